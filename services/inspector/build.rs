@@ -24,8 +24,14 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut list = String::new();
     for name in names {
         let path = format!("/../../shared/docs/{name}");
-        writeln!(list, "({name:?}, include_str!(concat!(env!(\"CARGO_MANIFEST_DIR\"), {path:?}))),")?;
+        writeln!(
+            list,
+            "({name:?}, include_str!(concat!(env!(\"CARGO_MANIFEST_DIR\"), {path:?}))),"
+        )?;
     }
-    fs::write(PathBuf::from(env::var("OUT_DIR")?).join("documents.rs"), format!("&[\n{list}]\n"))?;
+    fs::write(
+        PathBuf::from(env::var("OUT_DIR")?).join("documents.rs"),
+        format!("&[\n{list}]\n"),
+    )?;
     Ok(())
 }

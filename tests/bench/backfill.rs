@@ -16,17 +16,29 @@ pub async fn run(options: &Options) {
     let events = options.events.unwrap_or(EVENTS);
     for relay in relays.values() {
         relay.store("s0", events, &load::body(1)).await;
-        relay.client.batch_execute("vacuum analyze events").await.expect("vacuum");
+        relay
+            .client
+            .batch_execute("vacuum analyze events")
+            .await
+            .expect("vacuum");
     }
     let mut report = Report::new(options);
-    let builds = options.builds().into_iter().map(|(name, build)| (name, Some(build)));
+    let builds = options
+        .builds()
+        .into_iter()
+        .map(|(name, build)| (name, Some(build)));
     let sides: Vec<_> = builds.chain([("one query".to_owned(), None)]).collect();
     let measure = async |build: &Option<String>| match build {
         Some(folder) => {
             let relay = &relays[folder];
             let subscribe = relay.start("hooks-subscribe").await;
-            let meter = relay.meter(&[("subscribe", slice::from_ref(&subscribe))]).await;
-            Listeners::connect(subscribe.address().await, 1, "0").await.wait(events).await;
+            let meter = relay
+                .meter(&[("subscribe", slice::from_ref(&subscribe))])
+                .await;
+            Listeners::connect(subscribe.address().await, 1, "0")
+                .await
+                .wait(events)
+                .await;
             let values = meter.end(events as f64).await;
             stop(&subscribe).await;
             values
@@ -36,13 +48,19 @@ pub async fn run(options: &Options) {
             let meter = relay.meter(&[]).await;
             let sql = "select sequence, received_at, event_id, provider_id, event_type, method, target, headers, body, \
                 body_sha256 from events where source = 's0' order by sequence";
-            let rows = relay.client.query_raw(sql, [0; 0]).await.expect("the events");
+            let rows = relay
+                .client
+                .query_raw(sql, [0; 0])
+                .await
+                .expect("the events");
             pin_mut!(rows);
             let read = rows.count().await;
             assert_eq!(read, events);
             meter.end(events as f64).await
         }
     };
-    report.compare(&counted(events, "event"), &sides, measure).await;
+    report
+        .compare(&counted(events, "event"), &sides, measure)
+        .await;
     report.finish();
 }

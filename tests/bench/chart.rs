@@ -12,14 +12,24 @@ const STYLE: &str = "text{font:13px system-ui,sans-serif;fill:#24292f}.u{font-we
 
 pub fn draw(report: &Report) -> String {
     let units = distinct(report.rows.iter().map(|row| &*row.unit));
-    let sides = distinct(report.rows.iter().flat_map(|row| &row.sides).map(|series| &*series.side));
+    let sides = distinct(
+        report
+            .rows
+            .iter()
+            .flat_map(|row| &row.sides)
+            .map(|series| &*series.side),
+    );
     let (mut drawn, mut y) = (String::new(), LINE);
     let text = |class: &str, x: usize, y: usize, text: &str| {
         let text = text.replace('&', "&amp;").replace('<', "&lt;");
         format!("<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{text}</text>\n")
     };
     let bar = |side: &str, y: usize, width: usize| {
-        let class = sides.iter().position(|known| *known == side).unwrap_or_default().min(4);
+        let class = sides
+            .iter()
+            .position(|known| *known == side)
+            .unwrap_or_default()
+            .min(4);
         format!(
             "<rect class=\"b{class}\" x=\"{LABEL_WIDTH}\" y=\"{}\" width=\"{width}\" height=\"13\"/>\n",
             y - 11
@@ -31,7 +41,10 @@ pub fn draw(report: &Report) -> String {
     }
     for unit in units {
         let rows: Vec<&Row> = report.rows.iter().filter(|row| row.unit == unit).collect();
-        let values = rows.iter().flat_map(|row| &row.sides).map(|series| median(&series.rounds));
+        let values = rows
+            .iter()
+            .flat_map(|row| &row.sides)
+            .map(|series| median(&series.rounds));
         let max = values.fold(f64::MIN_POSITIVE, f64::max);
         y += LINE / 2;
         drawn += &text("u", LABEL_WIDTH, y, unit);
@@ -41,8 +54,8 @@ pub fn draw(report: &Report) -> String {
             for series in &row.sides {
                 let value = median(&series.rounds);
                 let width = (value / max * MAX_BAR_WIDTH).max(1.0) as usize;
-                drawn +=
-                    &(bar(&series.side, y, width) + &text("", LABEL_WIDTH + width + 6, y, &short(value)));
+                drawn += &(bar(&series.side, y, width)
+                    + &text("", LABEL_WIDTH + width + 6, y, &short(value)));
                 y += LINE;
             }
         }

@@ -6,7 +6,12 @@ use std::fs;
 fn used(pid: u32) -> f64 {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     let fields = fields(&stat);
-    let ticks: u64 = fields.iter().skip(11).take(4).filter_map(|text| text.parse::<u64>().ok()).sum();
+    let ticks: u64 = fields
+        .iter()
+        .skip(11)
+        .take(4)
+        .filter_map(|text| text.parse::<u64>().ok())
+        .sum();
     ticks as f64 / 100.0
 }
 
@@ -18,7 +23,8 @@ pub fn parent(pid: u32) -> Option<u32> {
 
 /// The fields after the process name. The name may contain spaces.
 fn fields(stat: &str) -> Vec<&str> {
-    stat.rsplit_once(')').map_or_else(Vec::new, |(_, rest)| rest.split_whitespace().collect())
+    stat.rsplit_once(')')
+        .map_or_else(Vec::new, |(_, rest)| rest.split_whitespace().collect())
 }
 
 /// The CPU seconds of a process and all its children, such as PostgreSQL's postmaster and its backends.
@@ -37,7 +43,8 @@ pub fn process_tree_seconds(pid: u32) -> f64 {
 pub fn family(pid: u32) -> Vec<u32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
-    pids.filter(|other| *other == pid || parent(*other) == Some(pid)).collect()
+    pids.filter(|other| *other == pid || parent(*other) == Some(pid))
+        .collect()
 }
 
 pub fn parent_pid(pid: u32) -> u32 {

@@ -21,7 +21,8 @@ pub fn proxy(port: u16, round_trip: Duration) -> u16 {
 }
 
 fn copy(from: &TcpStream, to: &TcpStream, delay: Duration) {
-    let [mut from, mut to] = [from, to].map(|stream| stream.try_clone().expect("a file descriptor"));
+    let [mut from, mut to] =
+        [from, to].map(|stream| stream.try_clone().expect("a file descriptor"));
     to.set_nodelay(true).expect("nodelay");
     let (sender, pieces) = channel();
     spawn(move || {

@@ -28,28 +28,42 @@ pub async fn run(options: &Options) {
     let ingests = start_each(&relays, "hooks-ingest").await;
     let messages = options.events.unwrap_or(MESSAGES);
     // Each listener takes two file descriptors of hooks-subscribe.
-    let max_listeners =
-        usize::try_from(raise_descriptors() / 2).map_or(usize::MAX, |half| half.saturating_sub(200));
+    let max_listeners = usize::try_from(raise_descriptors() / 2)
+        .map_or(usize::MAX, |half| half.saturating_sub(200));
     let mut report = Report::new(options);
-    let bursts = [1, 1_000, 10_000].into_iter().filter(|listeners| *listeners <= messages);
-    let bursts =
-        bursts.map(|listeners| (listeners, Events::Burst((messages / listeners).clamp(1, 2_000)), "a burst"));
-    let paced =
-        (1_000, Events::Paced(options.seconds.div_duration_f64(PAUSE) as usize), "10 events per second");
+    let bursts = [1, 1_000, 10_000]
+        .into_iter()
+        .filter(|listeners| *listeners <= messages);
+    let bursts = bursts.map(|listeners| {
+        (
+            listeners,
+            Events::Burst((messages / listeners).clamp(1, 2_000)),
+            "a burst",
+        )
+    });
+    let paced = (
+        1_000,
+        Events::Paced(options.seconds.div_duration_f64(PAUSE) as usize),
+        "10 events per second",
+    );
     for (listeners, events, load) in bursts.chain([paced]) {
         let listeners = listeners.min(max_listeners);
         let measure = async |side: &Side| match side {
             Side::Build(folder) => {
                 let (relay, ingest) = (&relays[folder], &ingests[folder]);
                 let subscribe = relay.start("hooks-subscribe").await;
-                let services =
-                    [("ingest", slice::from_ref(ingest)), ("subscribe", slice::from_ref(&subscribe))];
+                let services = [
+                    ("ingest", slice::from_ref(ingest)),
+                    ("subscribe", slice::from_ref(&subscribe)),
+                ];
                 let (to, from) = (ingest.address().await, subscribe.address().await);
                 let values = stream(to, from, listeners, events, relay.meter(&services)).await;
                 stop(&subscribe).await;
                 values
             }
-            Side::Peer(address) => stream(*address, *address, listeners, events, options.peer_meter()).await,
+            Side::Peer(address) => {
+                stream(*address, *address, listeners, events, options.peer_meter()).await
+            }
         };
         let name = format!("{}, {load}", counted(listeners, "listener"));
         report.compare(&name, &options.sides(), measure).await;
@@ -80,7 +94,11 @@ async fn stream(
                 let sent = Instant::now();
                 load::burst(to, 1).await;
                 let arrivals = connected.wait(number * listeners).await;
-                milliseconds.extend(arrivals.iter().map(|at| (*at - sent).as_secs_f64() * 1000.0));
+                milliseconds.extend(
+                    arrivals
+                        .iter()
+                        .map(|at| (*at - sent).as_secs_f64() * 1000.0),
+                );
             }
             // Without the rate, which the pause determines.
             let costs = meter.end((events * listeners) as f64).await.split_off(1);

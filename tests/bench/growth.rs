@@ -37,8 +37,16 @@ async fn load_relay(cluster: &Cluster, events: usize) -> LoadedRelay {
     let relay = Relay::on(cluster, "").await;
     let received = subscribe(&relay).await;
     relay.store("s0", events, b"{}").await;
-    relay.client.batch_execute(DELIVER).await.expect("deliveries");
-    relay.client.batch_execute("vacuum analyze").await.expect("vacuum");
+    relay
+        .client
+        .batch_execute(DELIVER)
+        .await
+        .expect("deliveries");
+    relay
+        .client
+        .batch_execute("vacuum analyze")
+        .await
+        .expect("vacuum");
     LoadedRelay { relay, received }
 }
 
@@ -48,7 +56,9 @@ pub async fn run(options: &Options) {
     sizes.retain(|size| *size <= max_events);
     sizes.dedup();
     // Buffers and compression as in deploy/docker-compose.production.yml.
-    let settings = pg::Options::durable().with("shared_buffers", "1GB").with("wal_compression", "lz4");
+    let settings = pg::Options::durable()
+        .with("shared_buffers", "1GB")
+        .with("wal_compression", "lz4");
     let cluster = Cluster::start(settings).await;
     let mut sides = Vec::new();
     for &size in &sizes {
@@ -60,31 +70,52 @@ pub async fn run(options: &Options) {
     // After a checkpoint, the first change to a page writes all of it to the WAL. Keys are random, so in a large index
     // each event changes another page, until the day's events have grown by about 1%.
     report
-        .compare("ingest, right after a checkpoint", &sides, async |LoadedRelay { relay, .. }| {
-            relay.client.batch_execute("checkpoint").await.expect("a checkpoint");
-            ingest(relay, each).await
-        })
+        .compare(
+            "ingest, right after a checkpoint",
+            &sides,
+            async |LoadedRelay { relay, .. }| {
+                relay
+                    .client
+                    .batch_execute("checkpoint")
+                    .await
+                    .expect("a checkpoint");
+                ingest(relay, each).await
+            },
+        )
         .await;
     for ((_, LoadedRelay { relay, .. }), size) in sides.iter().zip(sizes) {
         ingest(relay, size / 100).await;
     }
     report
-        .compare("ingest, later between checkpoints", &sides, async |side| ingest(&side.relay, each).await)
-        .await;
-    report
-        .compare("push, 1 worker", &sides, async |LoadedRelay { relay, received }| {
-            drain(relay, "hooks-push-worker", 1, each, received).await
+        .compare("ingest, later between checkpoints", &sides, async |side| {
+            ingest(&side.relay, each).await
         })
         .await;
-    for (name, path) in
-        [("list of events", "/api/events?source=s0"), ("list of deliveries", "/api/deliveries")]
-    {
+    report
+        .compare(
+            "push, 1 worker",
+            &sides,
+            async |LoadedRelay { relay, received }| {
+                drain(relay, "hooks-push-worker", 1, each, received).await
+            },
+        )
+        .await;
+    for (name, path) in [
+        ("list of events", "/api/events?source=s0"),
+        ("list of deliveries", "/api/deliveries"),
+    ] {
         report
             .compare(name, &sides, async |LoadedRelay { relay, .. }| {
-                relay.client.batch_execute(INDEXED).await.expect("the progress of the index");
+                relay
+                    .client
+                    .batch_execute(INDEXED)
+                    .await
+                    .expect("the progress of the index");
                 let inspector = relay.start("hooks-inspector").await;
                 let address = inspector.address().await;
-                let meter = relay.meter(&[("inspector", slice::from_ref(&inspector))]).await;
+                let meter = relay
+                    .meter(&[("inspector", slice::from_ref(&inspector))])
+                    .await;
                 load::fetch(address, path, pages).await;
                 let values = meter.end(pages as f64).await;
                 stop(&inspector).await;

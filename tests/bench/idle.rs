@@ -10,7 +10,12 @@ use hooks_testkit::until;
 use std::slice;
 use std::time::{Duration, Instant};
 
-const SERVICES: [&str; 4] = ["hooks-ingest", "hooks-subscribe", "hooks-push-worker", "hooks-inspector"];
+const SERVICES: [&str; 4] = [
+    "hooks-ingest",
+    "hooks-subscribe",
+    "hooks-push-worker",
+    "hooks-inspector",
+];
 
 pub async fn run(options: &Options) {
     let relays = Relay::per_build(options).await;
@@ -24,15 +29,29 @@ pub async fn run(options: &Options) {
         let before = (service.cpu_seconds(), cpu::process_tree_seconds(postmaster));
         let time = 4 * options.seconds;
         wait(time).await;
-        let used = (service.cpu_seconds() - before.0, cpu::process_tree_seconds(postmaster) - before.1);
-        for (unit, used) in [("% of a core", used.0), ("% of a core in PostgreSQL", used.1)] {
-            report.add(&format!("{name}, idle"), unit, "this build", used / time.as_secs_f64() * 100.0);
+        let used = (
+            service.cpu_seconds() - before.0,
+            cpu::process_tree_seconds(postmaster) - before.1,
+        );
+        for (unit, used) in [
+            ("% of a core", used.0),
+            ("% of a core in PostgreSQL", used.1),
+        ] {
+            report.add(
+                &format!("{name}, idle"),
+                unit,
+                "this build",
+                used / time.as_secs_f64() * 100.0,
+            );
         }
         stop(&service).await;
     }
 
     let ingests = start_each(&relays, "hooks-ingest").await;
-    let builds = options.builds().into_iter().map(|(name, build)| (name, Some(build)));
+    let builds = options
+        .builds()
+        .into_iter()
+        .map(|(name, build)| (name, Some(build)));
     let sides: Vec<_> = builds.chain([("no worker".to_owned(), None)]).collect();
     let measure = async |build: &Option<String>| {
         let mut workers = Vec::new();
@@ -44,17 +63,28 @@ pub async fn run(options: &Options) {
         }
         let services = [("ingest", slice::from_ref(ingest)), ("worker", &workers)];
         let meter = relay.meter(&services).await;
-        let values = meter.end(accepted(&[address], FULL, &None, options.seconds).await).await;
+        let values = meter
+            .end(accepted(&[address], FULL, &None, options.seconds).await)
+            .await;
         for worker in &workers {
             stop(worker).await;
         }
         values
     };
-    report.compare("ingest beside a worker without subscriptions", &sides, measure).await;
+    report
+        .compare(
+            "ingest beside a worker without subscriptions",
+            &sides,
+            measure,
+        )
+        .await;
     report.finish();
 }
 
 async fn wait(time: Duration) {
     let started = Instant::now();
-    until(2 * time, "the measured time", async || started.elapsed() >= time).await;
+    until(2 * time, "the measured time", async || {
+        started.elapsed() >= time
+    })
+    .await;
 }

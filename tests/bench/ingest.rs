@@ -27,7 +27,12 @@ pub struct Shape {
 }
 
 const fn shape(connections: usize, sources: usize, processes: usize) -> Shape {
-    Shape { connections, sources, processes, duplicates: 0 }
+    Shape {
+        connections,
+        sources,
+        processes,
+        duplicates: 0,
+    }
 }
 
 const SHAPES: [Shape; 9] = [
@@ -48,7 +53,10 @@ pub const ONE_SOURCE: Shape = shape(64, 1, 1);
 /// A few providers at once.
 pub const SIXTEEN_CONNECTIONS: Shape = shape(16, 1, 1);
 /// A provider that sends some events twice.
-const RETRIED: Shape = Shape { duplicates: 5, ..ONE_SOURCE };
+const RETRIED: Shape = Shape {
+    duplicates: 5,
+    ..ONE_SOURCE
+};
 
 const INSERT: &str = "insert into events (source, sequence, received_at, event_id, dedupe_key, provider_id, \
     event_type, provider_timestamp, method, target, headers, exact, remote_addr, body, body_sha256) \
@@ -59,11 +67,20 @@ const INSERT: &str = "insert into events (source, sequence, received_at, event_i
 
 impl fmt::Display for Shape {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}, {}", counted(self.connections, "connection"), counted(self.sources, "source"))?;
+        write!(
+            f,
+            "{}, {}",
+            counted(self.connections, "connection"),
+            counted(self.sources, "source")
+        )?;
         if self.duplicates > 0 {
             write!(f, ", {}% duplicates", self.duplicates)?;
         }
-        if self.processes == 1 { Ok(()) } else { write!(f, ", {} processes", self.processes) }
+        if self.processes == 1 {
+            Ok(())
+        } else {
+            write!(f, ", {} processes", self.processes)
+        }
     }
 }
 
@@ -76,27 +93,57 @@ pub async fn run(options: &Options) {
             Side::Build(folder) => with_ingest(&relays[folder], shape, seconds).await,
             Side::Peer(address) => {
                 let meter = options.peer_meter().await;
-                meter.end(accepted(&[*address], shape, &options.beside_request, seconds).await).await
+                meter
+                    .end(accepted(&[*address], shape, &options.beside_request, seconds).await)
+                    .await
             }
         };
-        report.compare(&shape.to_string(), &options.sides(), measure).await;
+        report
+            .compare(&shape.to_string(), &options.sides(), measure)
+            .await;
     }
     // On a new database each time, so that no round inherits unindexed events.
-    let measure = async |folder: &String| with_all_services(&Relay::from_build(folder).await, seconds).await;
-    report.compare("64 connections, all services", &options.builds(), measure).await;
-    let sides = [("8 sources".to_owned(), FULL), ("1 source".to_owned(), ONE_SOURCE)];
+    let measure =
+        async |folder: &String| with_all_services(&Relay::from_build(folder).await, seconds).await;
+    report
+        .compare("64 connections, all services", &options.builds(), measure)
+        .await;
+    let sides = [
+        ("8 sources".to_owned(), FULL),
+        ("1 source".to_owned(), ONE_SOURCE),
+    ];
     let measure = async |shape: &Shape| with_ingest(relay, *shape, seconds).await;
-    report.compare("64 connections, 8 sources against 1", &sides, measure).await;
-    let sides = [("with".to_owned(), RETRIED), ("without".to_owned(), ONE_SOURCE)];
-    report.compare("64 connections, with and without duplicates", &sides, measure).await;
+    report
+        .compare("64 connections, 8 sources against 1", &sides, measure)
+        .await;
+    let sides = [
+        ("with".to_owned(), RETRIED),
+        ("without".to_owned(), ONE_SOURCE),
+    ];
+    report
+        .compare(
+            "64 connections, with and without duplicates",
+            &sides,
+            measure,
+        )
+        .await;
     let mut sequence = 0;
     for size in [1, 64] {
-        let sides = [("this build".to_owned(), true), ("PostgreSQL alone".to_owned(), false)];
+        let sides = [
+            ("this build".to_owned(), true),
+            ("PostgreSQL alone".to_owned(), false),
+        ];
         let measure = async |has_ingest: &bool| match has_ingest {
             true => with_ingest(relay, shape(size, 1, 1), seconds).await,
             false => without(relay, &mut sequence, size as i64, seconds).await,
         };
-        report.compare(&format!("{} against the limit", counted(size, "connection")), &sides, measure).await;
+        report
+            .compare(
+                &format!("{} against the limit", counted(size, "connection")),
+                &sides,
+                measure,
+            )
+            .await;
     }
     check(relay).await;
     report.finish();
@@ -110,7 +157,9 @@ pub async fn with_ingest(relay: &Relay, shape: Shape, seconds: Duration) -> Valu
         services.push(service);
     }
     let meter = relay.meter(&[("ingest", &services)]).await;
-    let values = meter.end(accepted(&addresses, shape, &None, seconds).await).await;
+    let values = meter
+        .end(accepted(&addresses, shape, &None, seconds).await)
+        .await;
     for service in &services {
         stop(service).await;
     }
@@ -124,9 +173,14 @@ async fn with_all_services(relay: &Relay, seconds: Duration) -> Values {
         services.push((name, relay.start(&format!("hooks-{name}")).await));
     }
     let address = services[0].1.address().await;
-    let measured: Vec<_> = services.iter().map(|(name, service)| (*name, slice::from_ref(service))).collect();
+    let measured: Vec<_> = services
+        .iter()
+        .map(|(name, service)| (*name, slice::from_ref(service)))
+        .collect();
     let meter = relay.meter(&measured).await;
-    let values = meter.end(accepted(&[address], ONE_SOURCE, &None, seconds).await).await;
+    let values = meter
+        .end(accepted(&[address], ONE_SOURCE, &None, seconds).await)
+        .await;
     for (_, service) in &services {
         stop(service).await;
     }
@@ -142,13 +196,19 @@ pub async fn accepted(
 ) -> f64 {
     let ended = Arc::new(AtomicBool::new(false));
     let began = Instant::now();
-    let share = Shape { connections: shape.connections / addresses.len(), ..shape };
+    let share = Shape {
+        connections: shape.connections / addresses.len(),
+        ..shape
+    };
     let running: Vec<_> = addresses
         .iter()
         .map(|address| load::closed_loop(*address, share, template.clone(), ended.clone()))
         .map(tokio::spawn)
         .collect();
-    until(2 * seconds, "the measured time", async || began.elapsed() >= seconds).await;
+    until(2 * seconds, "the measured time", async || {
+        began.elapsed() >= seconds
+    })
+    .await;
     ended.store(true, Ordering::Relaxed);
     let mut accepted = 0;
     for running in running {
@@ -165,8 +225,16 @@ pub async fn offered(addresses: &[SocketAddr], shape: Shape, seconds: Duration) 
 
 /// Inserts batches without ingest.
 async fn without(relay: &Relay, sequence: &mut i64, batch: i64, seconds: Duration) -> Values {
-    let statement = relay.client.prepare(INSERT).await.expect("the baseline statement");
-    relay.client.batch_execute("set plan_cache_mode = force_generic_plan").await.expect("a setting");
+    let statement = relay
+        .client
+        .prepare(INSERT)
+        .await
+        .expect("the baseline statement");
+    relay
+        .client
+        .batch_execute("set plan_cache_mode = force_generic_plan")
+        .await
+        .expect("a setting");
     // As long as the real ones. PostgreSQL would compress a longer row, and write less.
     let headers = vec![b'h'; 180];
     let meter = relay.meter(&[]).await;
@@ -175,12 +243,19 @@ async fn without(relay: &Relay, sequence: &mut i64, batch: i64, seconds: Duratio
         let numbers: Vec<i64> = (*sequence + 1..=*sequence + batch).collect();
         *sequence += batch;
         let ids: Vec<String> = numbers.iter().map(|n| format!("evt_{n:026}")).collect();
-        let keys: Vec<Vec<u8>> = numbers.iter().map(|n| [&n.to_be_bytes()[..]; 4].concat()).collect();
+        let keys: Vec<Vec<u8>> = numbers
+            .iter()
+            .map(|n| [&n.to_be_bytes()[..]; 4].concat())
+            .collect();
         let bodies: Vec<Vec<u8>> = numbers.iter().map(|n| load::body(*n as u64)).collect();
         let heads: Vec<&[u8]> = numbers.iter().map(|_| headers.as_slice()).collect();
         let values: [&(dyn tokio_postgres::types::ToSql + Sync); 7] =
             [&numbers, &ids, &keys, &ids, &heads, &bodies, &keys];
-        relay.client.execute(&statement, &values).await.expect("the baseline insert");
+        relay
+            .client
+            .execute(&statement, &values)
+            .await
+            .expect("the baseline insert");
         stored += batch;
     }
     meter.end(stored as f64).await
@@ -191,7 +266,11 @@ async fn check(relay: &Relay) {
     let sql = "select count(*) as stored, count(distinct (source, sequence)) as numbers, \
         (select coalesce(sum(last_sequence), 0)::bigint from source_heads) as heads from events where source <> 'baseline'";
     let row = relay.database.query_one(sql, &[]).await;
-    let (stored, numbers, heads): (i64, i64, i64) = (row.get("stored"), row.get("numbers"), row.get("heads"));
-    assert!(stored == numbers && stored == heads, "{stored} stored, {numbers} numbers, heads at {heads}");
+    let (stored, numbers, heads): (i64, i64, i64) =
+        (row.get("stored"), row.get("numbers"), row.get("heads"));
+    assert!(
+        stored == numbers && stored == heads,
+        "{stored} stored, {numbers} numbers, heads at {heads}"
+    );
     println!("\n{stored} events stored, no gaps in their sequence numbers");
 }

@@ -40,7 +40,10 @@ impl Listeners {
         }
         let all = async || counts.connected.load(Ordering::Relaxed) == listeners;
         until(TIMEOUT, "the listeners to be connected", all).await;
-        Self { counts, _tasks: tasks }
+        Self {
+            counts,
+            _tasks: tasks,
+        }
     }
 
     /// Waits until they have this many messages together. Returns when messages arrived since the last call.
@@ -52,11 +55,16 @@ impl Listeners {
 }
 
 async fn open(address: SocketAddr, since: &str) -> TcpStream {
-    let mut stream = TcpStream::connect(address).await.expect("connect to the stream");
+    let mut stream = TcpStream::connect(address)
+        .await
+        .expect("connect to the stream");
     let request = format!(
         "GET /subscribe/s0?since={since} HTTP/1.1\r\nHost: relay\r\nAccept: text/event-stream\r\nAuthorization: Bearer {LISTENER}\r\n\r\n"
     );
-    stream.write_all(request.as_bytes()).await.expect("send the request");
+    stream
+        .write_all(request.as_bytes())
+        .await
+        .expect("send the request");
     stream
 }
 
@@ -83,7 +91,10 @@ async fn count(mut stream: TcpStream, counts: Arc<Counts>) {
 pub async fn arrivals(address: SocketAddr) -> UnboundedReceiver<(String, Instant)> {
     let mut stream = open(address, "latest").await;
     let mut buffer = Vec::with_capacity(64 << 10);
-    stream.read_buf(&mut buffer).await.expect("the head of the stream");
+    stream
+        .read_buf(&mut buffer)
+        .await
+        .expect("the head of the stream");
     let (arrived, results) = unbounded_channel();
     tokio::spawn(async move {
         while !arrived.is_closed() && matches!(stream.read_buf(&mut buffer).await, Ok(1..)) {
@@ -94,7 +105,10 @@ pub async fn arrivals(address: SocketAddr) -> UnboundedReceiver<(String, Instant
                 let json: serde_json::Value =
                     serde_json::from_slice(&buffer[begin..begin + length]).expect("JSON");
                 // Other servers send the body as it is.
-                let id = json["delivery_id"].as_str().or(json["data"]["id"].as_str()).expect("an id");
+                let id = json["delivery_id"]
+                    .as_str()
+                    .or(json["data"]["id"].as_str())
+                    .expect("an id");
                 let _ = arrived.send((id.to_owned(), now));
                 buffer.drain(..begin + length);
             }

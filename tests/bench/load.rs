@@ -19,7 +19,13 @@ static GIVEN: OnceLock<Vec<Vec<u8>>> = OnceLock::new();
 /// Makes [`body`] return these lines in turn.
 pub fn use_bodies(lines: Option<Arc<str>>) {
     if let Some(lines) = lines {
-        GIVEN.get_or_init(|| lines.lines().filter(|line| !line.is_empty()).map(Vec::from).collect());
+        GIVEN.get_or_init(|| {
+            lines
+                .lines()
+                .filter(|line| !line.is_empty())
+                .map(Vec::from)
+                .collect()
+        });
     }
 }
 
@@ -29,8 +35,9 @@ pub fn body(number: u64) -> Vec<u8> {
         return given[number as usize % given.len()].clone();
     }
     static PARTS: LazyLock<Vec<String>> = LazyLock::new(|| {
-        let filler: String =
-            (0..31).map(|n| format!(r#""field_{n}":"value # of an ordinary event","#)).collect();
+        let filler: String = (0..31)
+            .map(|n| format!(r#""field_{n}":"value # of an ordinary event","#))
+            .collect();
         let body = format!(r#"{{"type":"deploy_ended","data":{{{filler}"id":"evt-#"}}}}"#);
         body.split('#').map(str::to_owned).collect()
     });
@@ -41,8 +48,9 @@ pub fn body(number: u64) -> Vec<u8> {
 fn request(source: &str) -> (String, Vec<u8>) {
     let number = NUMBER.fetch_add(1, Ordering::Relaxed);
     let (id, body) = (format!("evt-{number}"), body(number));
-    let mut head =
-        format!("POST /ingest/{source} HTTP/1.1\r\nHost: relay\r\nContent-Type: application/json\r\n");
+    let mut head = format!(
+        "POST /ingest/{source} HTTP/1.1\r\nHost: relay\r\nContent-Type: application/json\r\n"
+    );
     for (name, value) in sign::standard_webhooks(SECRET, &id, sign::now(), &body) {
         head.push_str(&format!("{name}: {value}\r\n"));
     }
@@ -53,7 +61,9 @@ fn request(source: &str) -> (String, Vec<u8>) {
 /// The bytes of a new request in the format of another server. `template` is its head, an empty line, and its body,
 /// in which `{body}` stands for the event.
 fn filled(template: &str) -> Vec<u8> {
-    let (head, text) = template.split_once("\n\n").expect("an empty line between the head and the body");
+    let (head, text) = template
+        .split_once("\n\n")
+        .expect("an empty line between the head and the body");
     let event = String::from_utf8(body(NUMBER.fetch_add(1, Ordering::Relaxed))).expect("JSON");
     let body = text.trim_end().replace("{body}", &event);
     let head = head.replace('\n', "\r\n");
@@ -68,27 +78,47 @@ struct Connection {
 
 impl Connection {
     async fn open(address: SocketAddr) -> Self {
-        let stream = TcpStream::connect(address).await.expect("connect to the measured server");
+        let stream = TcpStream::connect(address)
+            .await
+            .expect("connect to the measured server");
         stream.set_nodelay(true).expect("nodelay");
-        Self { stream, buffer: Vec::with_capacity(1024) }
+        Self {
+            stream,
+            buffer: Vec::with_capacity(1024),
+        }
     }
 
     /// Sends a request and reads the whole response. Panics unless the status is 2xx.
     async fn send(&mut self, request: &[u8]) {
-        self.stream.write_all(request).await.expect("send a request");
+        self.stream
+            .write_all(request)
+            .await
+            .expect("send a request");
         self.buffer.clear();
         loop {
-            let read = self.stream.read_buf(&mut self.buffer).await.expect("a response");
+            let read = self
+                .stream
+                .read_buf(&mut self.buffer)
+                .await
+                .expect("a response");
             assert!(read > 0, "the server closed the connection");
             let mut headers = [httparse::EMPTY_HEADER; 32];
             let mut response = httparse::Response::new(&mut headers);
             let parsed = response.parse(&self.buffer).expect("an HTTP response");
-            let httparse::Status::Complete(head) = parsed else { continue };
+            let httparse::Status::Complete(head) = parsed else {
+                continue;
+            };
             let status = response.code.unwrap_or_default();
-            assert!((200..300).contains(&status), "the server responded with {status}");
+            assert!(
+                (200..300).contains(&status),
+                "the server responded with {status}"
+            );
+            let length = response
+                .headers
+                .iter()
+                .find(|header| header.name.eq_ignore_ascii_case("content-length"));
             let length =
-                response.headers.iter().find(|header| header.name.eq_ignore_ascii_case("content-length"));
-            let length = length.and_then(|header| std::str::from_utf8(header.value).ok()?.parse().ok());
+                length.and_then(|header| std::str::from_utf8(header.value).ok()?.parse().ok());
             if self.buffer.len() >= head + length.unwrap_or(0) {
                 return;
             }
@@ -100,7 +130,12 @@ impl Connection {
 /// Returns the number of accepted requests.
 pub async fn closed_loop(
     address: SocketAddr,
-    Shape { connections, sources, duplicates, .. }: Shape,
+    Shape {
+        connections,
+        sources,
+        duplicates,
+        ..
+    }: Shape,
     template: Option<Arc<str>>,
     stop: Arc<AtomicBool>,
 ) -> u64 {
@@ -111,9 +146,14 @@ pub async fn closed_loop(
             let mut link = Connection::open(address).await;
             let (mut accepted, mut bytes) = (0, Vec::new());
             while !stop.load(Ordering::Relaxed) {
-                let source = format!("s{}", (connection + accepted as usize * connections) % sources);
+                let source = format!(
+                    "s{}",
+                    (connection + accepted as usize * connections) % sources
+                );
                 if accepted == 0 || !rand::random_ratio(duplicates, 100) {
-                    bytes = template.as_deref().map_or_else(|| request(&source).1, filled);
+                    bytes = template
+                        .as_deref()
+                        .map_or_else(|| request(&source).1, filled);
                 }
                 link.send(&bytes).await;
                 accepted += 1;
@@ -132,7 +172,11 @@ pub async fn burst(address: SocketAddr, events: usize) {
         let left = left.clone();
         connections.spawn(async move {
             let mut link = Connection::open(address).await;
-            let take = || left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
+            let take = || {
+                left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
+                    left.checked_sub(1)
+                })
+            };
             while take().is_ok() {
                 link.send(&request("s0").1).await;
             }
@@ -143,7 +187,8 @@ pub async fn burst(address: SocketAddr, events: usize) {
 
 /// Reads a page of the inspector several times.
 pub async fn fetch(address: SocketAddr, path: &str, times: usize) {
-    let request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {ADMIN}\r\n\r\n");
+    let request =
+        format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {ADMIN}\r\n\r\n");
     let mut link = Connection::open(address).await;
     for _ in 0..times {
         link.send(request.as_bytes()).await;
@@ -175,7 +220,9 @@ pub async fn open_loop(
         let began = tokio::time::Instant::now();
         for number in 0..(f64::from(per_second) * duration.as_secs_f64()) as u32 {
             tokio::time::sleep_until(began + Duration::from_secs(1) * number / per_second).await;
-            queues[number as usize % queues.len()].send(request("s0")).expect("a connection");
+            queues[number as usize % queues.len()]
+                .send(request("s0"))
+                .expect("a connection");
         }
     });
     results

@@ -37,7 +37,10 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     let options = Options::read();
     load::use_bodies(options.bodies.clone());
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(2)
+        .enable_all()
+        .build();
     runtime.expect("a runtime").block_on(async {
         match options.scenario {
             Scenario::Soak => return soak::run(&options).await,

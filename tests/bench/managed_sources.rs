@@ -27,18 +27,36 @@ const CHANGE_INTERVAL: Duration = Duration::from_secs(1);
 const CREATORS: usize = 8;
 const LOAD_TIMEOUT: Duration = Duration::from_secs(60);
 /// Counts the processes that have applied all changes.
-const UP_TO_DATE: &str = "select count(*) from service_instances join source_revision using (revision)";
+const UP_TO_DATE: &str =
+    "select count(*) from service_instances join source_revision using (revision)";
 
 pub async fn run(options: &Options) {
-    let count = if options.rounds == 0 { MANAGED_IN_QUICK_RUN } else { MANAGED };
+    let count = if options.rounds == 0 {
+        MANAGED_IN_QUICK_RUN
+    } else {
+        MANAGED
+    };
     let mut report = Report::new(options);
-    let managed = Relay { config: ConfigFile::write("sources: {}\n"), ..Relay::new().await };
+    let managed = Relay {
+        config: ConfigFile::write("sources: {}\n"),
+        ..Relay::new().await
+    };
     create(&managed, count).await;
-    let sides = [("with".to_owned(), (managed, count)), ("without".to_owned(), (Relay::new().await, 0))];
+    let sides = [
+        ("with".to_owned(), (managed, count)),
+        ("without".to_owned(), (Relay::new().await, 0)),
+    ];
     let mut changes = 0;
-    let side =
-        async |(relay, count): &(Relay, usize)| measure(relay, *count, &mut changes, options.seconds).await;
-    report.compare(&format!("{}, 1 change/s", counted(count, "managed source")), &sides, side).await;
+    let side = async |(relay, count): &(Relay, usize)| {
+        measure(relay, *count, &mut changes, options.seconds).await
+    };
+    report
+        .compare(
+            &format!("{}, 1 change/s", counted(count, "managed source")),
+            &sides,
+            side,
+        )
+        .await;
     report.finish();
 }
 
@@ -47,11 +65,12 @@ async fn create(relay: &Relay, count: usize) {
     let inspector = relay.start("hooks-inspector").await;
     let address = inspector.address().await;
     let create = async |n| {
-        let source =
-            json!({"name": format!("s{n}"), "verifier": "standard_webhooks", "secret": load::SECRET});
+        let source = json!({"name": format!("s{n}"), "verifier": "standard_webhooks", "secret": load::SECRET});
         call(address, "POST", "/api/sources", &source).await;
     };
-    stream::iter(0..count).for_each_concurrent(CREATORS, create).await;
+    stream::iter(0..count)
+        .for_each_concurrent(CREATORS, create)
+        .await;
     stop(&inspector).await;
 }
 
@@ -61,15 +80,30 @@ async fn measure(relay: &Relay, managed: usize, changes: &mut usize, seconds: Du
     let inspector = [relay.start("hooks-inspector").await];
     let subscribe = [relay.start("hooks-subscribe").await];
     let worker = [relay.start("hooks-push-worker").await];
-    let services: [(_, &[Service]); 4] =
-        [("ingest", &ingest), ("inspector", &inspector), ("subscribe", &subscribe), ("push-worker", &worker)];
-    let loaded =
-        async || relay.database.query_one(UP_TO_DATE, &[]).await.get::<_, i64>(0) >= services.len() as i64;
+    let services: [(_, &[Service]); 4] = [
+        ("ingest", &ingest),
+        ("inspector", &inspector),
+        ("subscribe", &subscribe),
+        ("push-worker", &worker),
+    ];
+    let loaded = async || {
+        relay
+            .database
+            .query_one(UP_TO_DATE, &[])
+            .await
+            .get::<_, i64>(0)
+            >= services.len() as i64
+    };
     until(LOAD_TIMEOUT, "all services to load the sources", loaded).await;
     let (addresses, inspector) = ([ingest[0].address().await], inspector[0].address().await);
     let meter = relay.meter(&services).await;
-    let load = async { meter.end(accepted(&addresses, FULL, &None, seconds).await).await };
-    let (mut values, waits) = tokio::join!(load, change_sources(inspector, managed, changes, seconds));
+    let load = async {
+        meter
+            .end(accepted(&addresses, FULL, &None, seconds).await)
+            .await
+    };
+    let (mut values, waits) =
+        tokio::join!(load, change_sources(inspector, managed, changes, seconds));
     if !waits.is_empty() {
         values.push(("ms until a change is applied".to_owned(), median(&waits)));
     }
@@ -93,10 +127,19 @@ async fn change_sources(
         let due = interval.tick().await;
         *changes += 1;
         let turn = *changes / 2;
-        let source =
-            if changes.is_multiple_of(2) { turn % SOURCES } else { SOURCES + turn % (managed - SOURCES) };
+        let source = if changes.is_multiple_of(2) {
+            turn % SOURCES
+        } else {
+            SOURCES + turn % (managed - SOURCES)
+        };
         let settings = json!({"retention": format!("{}d", 30 + *changes)});
-        call(inspector, "PATCH", &format!("/api/sources/s{source}"), &settings).await;
+        call(
+            inspector,
+            "PATCH",
+            &format!("/api/sources/s{source}"),
+            &settings,
+        )
+        .await;
         waits.push(due.elapsed().as_secs_f64() * 1e3);
     }
     waits
@@ -105,7 +148,18 @@ async fn change_sources(
 /// Sends a request to the API. Panics unless it succeeds.
 async fn call(inspector: SocketAddr, method: &str, path: &str, body: &Value) {
     let authorization = format!("Bearer {ADMIN}");
-    let headers = [("Authorization", &*authorization), ("Content-Type", "application/json")];
-    let response = exchange(inspector, &request(method, path, &headers, body.to_string().as_bytes())).await;
-    assert!((200..300).contains(&response.status), "{method} {path}: {}", response.text());
+    let headers = [
+        ("Authorization", &*authorization),
+        ("Content-Type", "application/json"),
+    ];
+    let response = exchange(
+        inspector,
+        &request(method, path, &headers, body.to_string().as_bytes()),
+    )
+    .await;
+    assert!(
+        (200..300).contains(&response.status),
+        "{method} {path}: {}",
+        response.text()
+    );
 }

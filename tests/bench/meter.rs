@@ -17,8 +17,16 @@ pub struct Meter<'a> {
 
 impl<'a> Meter<'a> {
     /// Begins to measure. The children of the processes count too. `client` reads how much WAL PostgreSQL writes.
-    pub async fn start(programs: Vec<(&'static str, Vec<u32>)>, client: Option<&'a Client>) -> Self {
-        let mut meter = Self { programs, client, before: Vec::new(), began: Instant::now() };
+    pub async fn start(
+        programs: Vec<(&'static str, Vec<u32>)>,
+        client: Option<&'a Client>,
+    ) -> Self {
+        let mut meter = Self {
+            programs,
+            client,
+            before: Vec::new(),
+            began: Instant::now(),
+        };
         meter.before = meter.read().await;
         meter.began = Instant::now();
         meter
@@ -30,7 +38,13 @@ impl<'a> Meter<'a> {
         let mut values: Vec<f64> = self.programs.iter().map(|(_, pids)| family(pids)).collect();
         if let Some(client) = self.client {
             let sql = "select (pg_current_wal_insert_lsn() - '0/0')::float8";
-            values.push(client.query_one(sql, &[]).await.expect("the WAL position").get(0));
+            values.push(
+                client
+                    .query_one(sql, &[])
+                    .await
+                    .expect("the WAL position")
+                    .get(0),
+            );
         }
         values
     }
@@ -38,18 +52,30 @@ impl<'a> Meter<'a> {
     /// The number of `events` per second, and the cost of one.
     pub async fn end(self, events: f64) -> Values {
         let rate = events / self.began.elapsed().as_secs_f64();
-        let used: Vec<f64> =
-            self.read().await.iter().zip(&self.before).map(|(now, before)| (now - before) / events).collect();
+        let used: Vec<f64> = self
+            .read()
+            .await
+            .iter()
+            .zip(&self.before)
+            .map(|(now, before)| (now - before) / events)
+            .collect();
         let programs = used.iter().zip(&self.programs);
         let mut values = vec![("per second".to_owned(), rate)];
         if !self.programs.is_empty() {
-            values.push(("CPU µs each".to_owned(), programs.clone().map(|(used, _)| used * 1e6).sum()));
+            values.push((
+                "CPU µs each".to_owned(),
+                programs.clone().map(|(used, _)| used * 1e6).sum(),
+            ));
         }
         if self.programs.len() > 1 {
-            values.extend(programs.map(|(used, (name, _))| (format!("{name} µs each"), used * 1e6)));
+            values
+                .extend(programs.map(|(used, (name, _))| (format!("{name} µs each"), used * 1e6)));
         }
         if self.client.is_some() {
-            values.extend(used.last().map(|bytes| ("WAL bytes each".to_owned(), *bytes)));
+            values.extend(
+                used.last()
+                    .map(|bytes| ("WAL bytes each".to_owned(), *bytes)),
+            );
         }
         values
     }

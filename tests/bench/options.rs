@@ -125,7 +125,9 @@ impl Options {
                 "--bodies"
             }
             scenario if options.against.is_some() && !scenario.takes_builds() => "--against",
-            scenario if options.database_outage && scenario != Scenario::Soak => "--database-outage",
+            scenario if options.database_outage && scenario != Scenario::Soak => {
+                "--database-outage"
+            }
             _ => return options,
         };
         let text = format!("this scenario does not support {unsupported}\n");
@@ -134,41 +136,84 @@ impl Options {
 
     /// The same options for a moment's run of another scenario.
     pub fn quick(&self, scenario: Scenario) -> Self {
-        let (seconds, events) = (Duration::from_millis(200), Some(self.events.unwrap_or(1_000)));
-        Self { scenario, rounds: 0, seconds, events, ..self.clone() }
+        let (seconds, events) = (
+            Duration::from_millis(200),
+            Some(self.events.unwrap_or(1_000)),
+        );
+        Self {
+            scenario,
+            rounds: 0,
+            seconds,
+            events,
+            ..self.clone()
+        }
     }
 
     /// The builds to measure, each as its name in the results and the prefix of its programs.
     pub fn builds(&self) -> Vec<(String, String)> {
-        let other = self.against.iter().map(|path| ("other build".to_owned(), format!("{path}/")));
-        std::iter::once(("this build".to_owned(), String::new())).chain(other).collect()
+        let other = self
+            .against
+            .iter()
+            .map(|path| ("other build".to_owned(), format!("{path}/")));
+        std::iter::once(("this build".to_owned(), String::new()))
+            .chain(other)
+            .collect()
     }
 
     /// Measures the other server.
     pub async fn peer_meter(&self) -> Meter<'static> {
         let known = !self.beside_pid.is_empty();
-        Meter::start(known.then(|| ("server", self.beside_pid.clone())).into_iter().collect(), None).await
+        Meter::start(
+            known
+                .then(|| ("server", self.beside_pid.clone()))
+                .into_iter()
+                .collect(),
+            None,
+        )
+        .await
     }
 
     /// The builds, and the other server.
     pub fn sides(&self) -> Vec<(String, Side)> {
-        let builds = self.builds().into_iter().map(|(name, build)| (name, Side::Build(build)));
-        builds.chain(self.beside.iter().map(|(name, address)| (name.clone(), Side::Peer(*address)))).collect()
+        let builds = self
+            .builds()
+            .into_iter()
+            .map(|(name, build)| (name, Side::Build(build)));
+        builds
+            .chain(
+                self.beside
+                    .iter()
+                    .map(|(name, address)| (name.clone(), Side::Peer(*address))),
+            )
+            .collect()
     }
 }
 
 fn at_least_one(text: &str) -> Result<usize, &'static str> {
-    text.parse().ok().filter(|number| *number > 0).ok_or("expected a whole number above 0")
+    text.parse()
+        .ok()
+        .filter(|number| *number > 0)
+        .ok_or("expected a whole number above 0")
 }
 
 fn seconds(text: &str) -> Result<Duration, &'static str> {
-    let seconds = text.parse().ok().filter(|seconds| (0.1..=86_400.0).contains(seconds));
-    seconds.map(Duration::from_secs_f64).ok_or("expected a number of seconds from 0.1 to 86400")
+    let seconds = text
+        .parse()
+        .ok()
+        .filter(|seconds| (0.1..=86_400.0).contains(seconds));
+    seconds
+        .map(Duration::from_secs_f64)
+        .ok_or("expected a number of seconds from 0.1 to 86400")
 }
 
 fn directory(text: &str) -> Result<String, &'static str> {
-    const PROGRAMS: [&str; 5] =
-        ["hooksctl", "hooks-ingest", "hooks-subscribe", "hooks-push-worker", "hooks-inspector"];
+    const PROGRAMS: [&str; 5] = [
+        "hooksctl",
+        "hooks-ingest",
+        "hooks-subscribe",
+        "hooks-push-worker",
+        "hooks-inspector",
+    ];
     let path = std::fs::canonicalize(text)
         .ok()
         .filter(|path| PROGRAMS.iter().all(|program| path.join(program).is_file()));
@@ -177,8 +222,9 @@ fn directory(text: &str) -> Result<String, &'static str> {
 }
 
 fn peer(text: &str) -> Result<(String, SocketAddr), &'static str> {
-    let parts =
-        text.split_once('=').and_then(|(name, address)| Some((name.to_owned(), address.parse().ok()?)));
+    let parts = text
+        .split_once('=')
+        .and_then(|(name, address)| Some((name.to_owned(), address.parse().ok()?)));
     parts.ok_or("expected a name and an IP address with a port, such as nchan=127.0.0.1:8090")
 }
 
@@ -193,7 +239,13 @@ fn bodies(path: &str) -> Result<Arc<str>, std::io::Error> {
 
 fn template(path: &str) -> Result<Arc<str>, std::io::Error> {
     let text = std::fs::read_to_string(path)?;
-    let complete = text.split_once("\n\n").is_some_and(|(_, body)| body.contains("{body}"));
+    let complete = text
+        .split_once("\n\n")
+        .is_some_and(|(_, body)| body.contains("{body}"));
     let what = "expected the head of a request, an empty line, and a body with {body}";
-    if complete { Ok(text.into()) } else { Err(std::io::Error::new(std::io::ErrorKind::InvalidData, what)) }
+    if complete {
+        Ok(text.into())
+    } else {
+        Err(std::io::Error::new(std::io::ErrorKind::InvalidData, what))
+    }
 }

@@ -28,7 +28,11 @@ const ADD_CUSTOMERS: &str = r#"update events set body = convert_to('{"customer":
 pub async fn run(options: &Options) {
     let mut report = Report::new(options);
     let sides = SIDES.map(|(name, settings)| (name.to_owned(), settings));
-    report.compare("receiver of 100 ms", &sides, async |settings| measure(settings, options).await).await;
+    report
+        .compare("receiver of 100 ms", &sides, async |settings| {
+            measure(settings, options).await
+        })
+        .await;
     report.finish();
 }
 
@@ -39,9 +43,21 @@ async fn measure(settings: &[&str], options: &Options) -> Values {
         count.fetch_add(1, Ordering::Relaxed);
         HANDLER
     });
-    relay.subscribe("sink", "s0", receiver.await, settings).await;
-    let warm_up = if options.rounds == 0 { HANDLER } else { WARM_UP };
-    relay.store("s0", ((warm_up + options.seconds).as_secs_f64() * BACKLOG) as usize, &load::body(1)).await;
+    relay
+        .subscribe("sink", "s0", receiver.await, settings)
+        .await;
+    let warm_up = if options.rounds == 0 {
+        HANDLER
+    } else {
+        WARM_UP
+    };
+    relay
+        .store(
+            "s0",
+            ((warm_up + options.seconds).as_secs_f64() * BACKLOG) as usize,
+            &load::body(1),
+        )
+        .await;
     relay.database.execute(ADD_CUSTOMERS, &[]).await;
     relay.database.execute("vacuum analyze events", &[]).await;
     let worker = relay.start("hooks-push-worker").await;
@@ -50,5 +66,8 @@ async fn measure(settings: &[&str], options: &Options) -> Values {
     sleep(options.seconds).await;
     let delivered = f64::from(received.load(Ordering::Relaxed));
     stop(&worker).await;
-    vec![("delivered per second".to_owned(), delivered / options.seconds.as_secs_f64())]
+    vec![(
+        "delivered per second".to_owned(),
+        delivered / options.seconds.as_secs_f64(),
+    )]
 }

@@ -18,9 +18,9 @@ use tokio_postgres::Client;
 const CLIENTS: usize = 8;
 const PER_SECOND: u32 = 100;
 const ORDER: &str = "insert into orders (item) values ('tea')";
-const PUBLISH: &str = "select hooks.publish('shop', 'order.placed', '{\"id\": 42}'::jsonb, key => $1)";
-const INSERT: &str =
-    "insert into plain (source, type, data, key) values ('shop', 'order.placed', '{\"id\": 42}', $1)";
+const PUBLISH: &str =
+    "select hooks.publish('shop', 'order.placed', '{\"id\": 42}'::jsonb, key => $1)";
+const INSERT: &str = "insert into plain (source, type, data, key) values ('shop', 'order.placed', '{\"id\": 42}', $1)";
 
 pub async fn run(options: &Options) {
     let config = ConfigFile::write(&format!(
@@ -28,7 +28,10 @@ pub async fn run(options: &Options) {
          s0: {{verifier: standard_webhooks, secret: \"{}\"}}\npush: {{allow_destinations: [loopback]}}\n",
         load::SECRET
     ));
-    let relay = Relay { config, ..Relay::new().await };
+    let relay = Relay {
+        config,
+        ..Relay::new().await
+    };
     let tables = "create table orders (id bigserial primary key, item text);
         create table plain (id bigserial primary key, source text, type text, data jsonb, key text)";
     relay.client.batch_execute(tables).await.expect("tables");
@@ -52,11 +55,21 @@ pub async fn run(options: &Options) {
     let worker = relay.start("hooks-push-worker").await;
     let sides = ["commit", "webhook"].map(|side| (side.to_owned(), side));
     let measure = async |side: &&str| {
-        let services = [("ingest", slice::from_ref(&ingest)), ("worker", slice::from_ref(&worker))];
+        let services = [
+            ("ingest", slice::from_ref(&ingest)),
+            ("worker", slice::from_ref(&worker)),
+        ];
         let meter = relay.meter(&services);
         match *side {
             "webhook" => {
-                latencies(ingest.address().await, PER_SECOND, options.seconds, &mut arrivals, meter).await
+                latencies(
+                    ingest.address().await,
+                    PER_SECOND,
+                    options.seconds,
+                    &mut arrivals,
+                    meter,
+                )
+                .await
             }
             _ => {
                 let committed = commits(relay.database.client().await, options.seconds);
@@ -64,16 +77,22 @@ pub async fn run(options: &Options) {
             }
         }
     };
-    report.compare("to the push receiver", &sides, measure).await;
+    report
+        .compare("to the push receiver", &sides, measure)
+        .await;
     stop(&worker).await;
 
-    let sides =
-        [("hooks.publish", PUBLISH), ("plain insert", INSERT)].map(|(name, sql)| (name.to_owned(), sql));
+    let sides = [("hooks.publish", PUBLISH), ("plain insert", INSERT)]
+        .map(|(name, sql)| (name.to_owned(), sql));
     let measure = async |sql: &&str| transactions(&relay, sql, options.seconds).await;
-    report.compare("8 clients, while ingest moves the events", &sides, measure).await;
+    report
+        .compare("8 clients, while ingest moves the events", &sides, measure)
+        .await;
     stop(&ingest).await;
     let measure = async |sql: &&str| transactions(&relay, sql, options.seconds).await;
-    report.compare("8 clients, without ingest", &sides, measure).await;
+    report
+        .compare("8 clients, without ingest", &sides, measure)
+        .await;
     report.finish();
 }
 
@@ -97,7 +116,8 @@ async fn commits(client: Client, seconds: Duration) -> UnboundedReceiver<(String
 async fn transactions(relay: &Relay, sql: &str, seconds: Duration) -> Values {
     let clients = join_all((0..CLIENTS).map(|_| relay.database.client())).await;
     let server = postmaster(&relay.client).await;
-    let meter = crate::meter::Meter::start(vec![("PostgreSQL", vec![server])], Some(&relay.client)).await;
+    let meter =
+        crate::meter::Meter::start(vec![("PostgreSQL", vec![server])], Some(&relay.client)).await;
     let end = Instant::now() + seconds;
     let work = clients.iter().map(async |client| {
         let statement = client.prepare(sql).await.expect("prepared");
@@ -105,7 +125,10 @@ async fn transactions(relay: &Relay, sql: &str, seconds: Duration) -> Values {
         while Instant::now() < end {
             client.batch_execute("begin").await.expect("begin");
             client.batch_execute(ORDER).await.expect("an order");
-            client.query(&statement, &[&None::<&str>]).await.expect("the event");
+            client
+                .query(&statement, &[&None::<&str>])
+                .await
+                .expect("the event");
             client.batch_execute("commit").await.expect("commit");
             done += 1;
         }

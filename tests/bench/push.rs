@@ -30,15 +30,21 @@ pub async fn run(options: &Options) {
     let mut report = Report::new(options);
     for workers in [1, 2, 4] {
         report
-            .compare(&counted(workers, "worker"), &sides, async |(received, relay)| {
-                drain(relay, "hooks-push-worker", workers, backlog, received).await
-            })
+            .compare(
+                &counted(workers, "worker"),
+                &sides,
+                async |(received, relay)| {
+                    drain(relay, "hooks-push-worker", workers, backlog, received).await
+                },
+            )
             .await;
     }
     report
-        .compare("accepted and delivered, 16 connections", &sides, async |(received, relay)| {
-            live(relay, backlog.div_ceil(2), received).await
-        })
+        .compare(
+            "accepted and delivered, 16 connections",
+            &sides,
+            async |(received, relay)| live(relay, backlog.div_ceil(2), received).await,
+        )
         .await;
     compare_script(&mut report, sides.swap_remove(0).1, backlog.div_ceil(5)).await;
     report.finish();
@@ -50,12 +56,25 @@ async fn compare_script(report: &mut Report, plain: (Arc<AtomicUsize>, Relay), b
     let received = subscribe(&relay).await;
     let folder = ConfigFile::write("");
     let script = folder.add_file("script.js", SCRIPT);
-    relay.operate(&["push", "update", "sink", "--transform", script.to_str().expect("a path")]).await;
-    let sides = [("with a script".to_owned(), (received, relay)), ("without".to_owned(), plain)];
+    relay
+        .operate(&[
+            "push",
+            "update",
+            "sink",
+            "--transform",
+            script.to_str().expect("a path"),
+        ])
+        .await;
+    let sides = [
+        ("with a script".to_owned(), (received, relay)),
+        ("without".to_owned(), plain),
+    ];
     report
-        .compare("one subscription, a small script", &sides, async |(received, relay)| {
-            drain(relay, "hooks-push-worker", 1, backlog, received).await
-        })
+        .compare(
+            "one subscription, a small script",
+            &sides,
+            async |(received, relay)| drain(relay, "hooks-push-worker", 1, backlog, received).await,
+        )
         .await;
 }
 
@@ -63,11 +82,20 @@ async fn compare_script(report: &mut Report, plain: (Arc<AtomicUsize>, Relay), b
 async fn live(relay: &Relay, events: usize, received: &AtomicUsize) -> Values {
     let ingest = [relay.start("hooks-ingest").await];
     let worker = [relay.start("hooks-push-worker").await];
-    relay.client.batch_execute("vacuum analyze deliveries").await.expect("vacuum");
+    relay
+        .client
+        .batch_execute("vacuum analyze deliveries")
+        .await
+        .expect("vacuum");
     let expected = received.load(Ordering::Relaxed) + events;
-    let meter = relay.meter(&[("ingest", &ingest), ("worker", &worker)]).await;
+    let meter = relay
+        .meter(&[("ingest", &ingest), ("worker", &worker)])
+        .await;
     load::burst(ingest[0].address().await, events).await;
-    until(TIMEOUT, "the events to arrive", async || received.load(Ordering::Relaxed) >= expected).await;
+    until(TIMEOUT, "the events to arrive", async || {
+        received.load(Ordering::Relaxed) >= expected
+    })
+    .await;
     let values = meter.end(events as f64).await;
     tokio::join!(stop(&ingest[0]), stop(&worker[0]));
     values
@@ -81,7 +109,9 @@ pub async fn subscribe(relay: &Relay) -> Arc<AtomicUsize> {
         count.fetch_add(1, Ordering::Relaxed);
         Duration::ZERO
     });
-    relay.subscribe("sink", "s0", receiver.await, &["--max-in-flight", "200"]).await;
+    relay
+        .subscribe("sink", "s0", receiver.await, &["--max-in-flight", "200"])
+        .await;
     received
 }
 
@@ -95,8 +125,10 @@ pub async fn drain(
 ) -> Values {
     let run = async |sql: &str| relay.client.batch_execute(sql).await.expect("a statement");
     // The workers wait until the measurement begins, and do not deliver earlier events.
-    run("update subscription_cursors c set state = 'paused', cursor = h.last_sequence
-        from source_heads h where h.source = c.source")
+    run(
+        "update subscription_cursors c set state = 'paused', cursor = h.last_sequence
+        from source_heads h where h.source = c.source",
+    )
     .await;
     let mut running = Vec::new();
     for _ in 0..workers {
@@ -110,8 +142,16 @@ pub async fn drain(
     run("update subscription_cursors set state = 'active'; notify hooks, '*'").await;
     let all = async || received.load(Ordering::Relaxed) - before >= backlog;
     until(TIMEOUT, "the backlog to arrive", all).await;
-    let done = "select not exists (select from deliveries where state in ('pending', 'processing'))";
-    let recorded = async || relay.client.query_one(done, &[]).await.expect("a state").get::<_, bool>(0);
+    let done =
+        "select not exists (select from deliveries where state in ('pending', 'processing'))";
+    let recorded = async || {
+        relay
+            .client
+            .query_one(done, &[])
+            .await
+            .expect("a state")
+            .get::<_, bool>(0)
+    };
     until(TIMEOUT, "the results to be recorded", recorded).await;
     let values = meter.end(backlog as f64).await;
     for service in &running {

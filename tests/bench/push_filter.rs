@@ -30,11 +30,23 @@ pub async fn run(options: &Options) {
         "sources:\n  s0: {{verifier: github, secret: benchmark}}\npush:\n  subscriptions:\n{subscriptions}"
     ));
     relay.store("s0", 0, b"").await;
-    relay.operate(&["push", "apply", "--yes", file.path().to_str().expect("a path")]).await;
+    relay
+        .operate(&[
+            "push",
+            "apply",
+            "--yes",
+            file.path().to_str().expect("a path"),
+        ])
+        .await;
     let ingest = relay.start("hooks-ingest").await;
     let address = [ingest.address().await];
     let count = async |sql: &str, after: i64| {
-        relay.client.query_one(sql, &[&after]).await.expect("a number").get::<_, i64>(0)
+        relay
+            .client
+            .query_one(sql, &[&after])
+            .await
+            .expect("a number")
+            .get::<_, i64>(0)
     };
 
     let mut report = Report::new(options);
@@ -44,29 +56,45 @@ pub async fn run(options: &Options) {
                 state = case when substr(s.name, 2)::bigint < $1 then 'active' else 'paused' end
             from source_heads h, push_subscriptions s where h.source = c.source and s.id = c.subscription_id";
         relay.database.execute(sql, &[&(*filters as i64)]).await;
-        let first =
-            count("select last_sequence from source_heads where source = 's0' and $1 = 0::bigint", 0).await;
+        let first = count(
+            "select last_sequence from source_heads where source = 's0' and $1 = 0::bigint",
+            0,
+        )
+        .await;
         let worker = relay.start("hooks-push-worker").await;
-        let services = [("ingest", slice::from_ref(&ingest)), ("worker", slice::from_ref(&worker))];
+        let services = [
+            ("ingest", slice::from_ref(&ingest)),
+            ("worker", slice::from_ref(&worker)),
+        ];
         let (meter, used) = (relay.meter(&services).await, worker.cpu_seconds());
         let events = accepted(&address, ONE_SOURCE, &None, options.seconds).await;
         let mut values = meter.end(events).await;
         if *filters == FILTERS {
             let ended = Instant::now();
-            let behind = "select count(*) from subscription_cursors join source_heads using (source)
+            let behind =
+                "select count(*) from subscription_cursors join source_heads using (source)
                 where cursor < last_sequence and $1 = 0::bigint";
-            until(TIMEOUT, "the filters to be applied", async || count(behind, 0).await == 0).await;
+            until(TIMEOUT, "the filters to be applied", async || {
+                count(behind, 0).await == 0
+            })
+            .await;
             let each = (worker.cpu_seconds() - used) * 1e6 / events / FILTERS as f64;
             values.push(("worker µs per filter".to_owned(), each));
             values.push(("seconds behind".to_owned(), ended.elapsed().as_secs_f64()));
             let created = count("select count(*) from deliveries where sequence > $1", first).await;
-            assert_eq!(created, count(MATCHING, first).await, "deliveries and matching events");
+            assert_eq!(
+                created,
+                count(MATCHING, first).await,
+                "deliveries and matching events"
+            );
             values.push(("deliveries".to_owned(), created as f64));
         }
         stop(&worker).await;
         values
     };
-    report.compare("one source, 64 connections", &sides, measure).await;
+    report
+        .compare("one source, 64 connections", &sides, measure)
+        .await;
     stop(&ingest).await;
     report.finish();
 }

@@ -26,7 +26,10 @@ pub async fn serve(
     arrived: impl Fn(&str, &[u8]) -> (Duration, u16) + Send + Sync + 'static,
 ) -> SocketAddr {
     let socket = TcpSocket::new_v4().expect("a socket");
-    socket.set_reuseaddr(true).and_then(|()| socket.bind(([127, 0, 0, 1], port).into())).expect("a port");
+    socket
+        .set_reuseaddr(true)
+        .and_then(|()| socket.bind(([127, 0, 0, 1], port).into()))
+        .expect("a port");
     let listener = socket.listen(4096).expect("a listener");
     let address = listener.local_addr().expect("its address");
     let arrived = Arc::new(arrived);
@@ -72,5 +75,6 @@ async fn respond(mut stream: TcpStream, arrived: Arc<impl Fn(&str, &[u8]) -> (Du
 
 /// A header of a request whose head is in lower case.
 pub fn header<'a>(head: &'a str, name: &str) -> Option<&'a str> {
-    head.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
+    head.lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
 }

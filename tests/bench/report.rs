@@ -39,18 +39,32 @@ pub struct Series {
 impl Row {
     /// The median of the first side divided by that of the last.
     fn ratio(&self) -> Option<f64> {
-        let [first, .., last] = &self.sides[..] else { return None };
+        let [first, .., last] = &self.sides[..] else {
+            return None;
+        };
         Some(median(&first.rounds) / median(&last.rounds)).filter(|ratio| ratio.is_finite())
     }
 }
 
 impl Report {
     pub fn new(options: &Options) -> Self {
-        let value = options.scenario.to_possible_value().expect("every scenario has a name");
+        let value = options
+            .scenario
+            .to_possible_value()
+            .expect("every scenario has a name");
         let scenario = value.get_name().to_owned();
         println!("\n# {scenario}");
-        let Options { rounds, only, out, .. } = options.clone();
-        Self { scenario, rows: Vec::new(), rounds, only, out, printed: 0 }
+        let Options {
+            rounds, only, out, ..
+        } = options.clone();
+        Self {
+            scenario,
+            rows: Vec::new(),
+            rounds,
+            only,
+            out,
+            printed: 0,
+        }
     }
 
     /// Measures all sides in turn, in several rounds. The first round only warms up, unless it is the only one.
@@ -67,7 +81,9 @@ impl Report {
             for (side, subject) in sides {
                 let values = measure(subject).await;
                 if round > 0 || self.rounds == 0 {
-                    values.iter().for_each(|(unit, value)| self.add(name, unit, side, *value));
+                    values
+                        .iter()
+                        .for_each(|(unit, value)| self.add(name, unit, side, *value));
                 }
             }
         }
@@ -76,28 +92,52 @@ impl Report {
 
     /// Adds the value of one round.
     pub fn add(&mut self, name: &str, unit: &str, side: &str, value: f64) {
-        let known = self.rows.iter().position(|row| row.name == name && row.unit == unit);
+        let known = self
+            .rows
+            .iter()
+            .position(|row| row.name == name && row.unit == unit);
         let row = known.unwrap_or_else(|| {
-            self.rows.push(Row { name: name.into(), unit: unit.into(), sides: Vec::new() });
+            self.rows.push(Row {
+                name: name.into(),
+                unit: unit.into(),
+                sides: Vec::new(),
+            });
             self.rows.len() - 1
         });
         let sides = &mut self.rows[row].sides;
         match sides.iter_mut().find(|series| series.side == side) {
             Some(series) => series.rounds.push(value),
-            None => sides.push(Series { side: side.into(), rounds: vec![value] }),
+            None => sides.push(Series {
+                side: side.into(),
+                rounds: vec![value],
+            }),
         }
     }
 
     /// Prints the rows that were added since the last call.
     fn print(&mut self) {
         for case in self.rows[self.printed..].chunk_by(|row, next| row.name == next.name) {
-            let sides = distinct(case.iter().flat_map(|row| &row.sides).map(|series| &*series.side));
+            let sides = distinct(
+                case.iter()
+                    .flat_map(|row| &row.sides)
+                    .map(|series| &*series.side),
+            );
             let heading: String = sides.iter().map(|side| format!("{side:>22}")).collect();
-            println!("\n{:<46}{heading}{}", case[0].name, if sides.len() > 1 { "    ratio" } else { "" });
+            println!(
+                "\n{:<46}{heading}{}",
+                case[0].name,
+                if sides.len() > 1 { "    ratio" } else { "" }
+            );
             for row in case {
-                let series = sides.iter().map(|side| row.sides.iter().find(|series| series.side == *side));
-                let medians = series.map(|series| format!("{:>22}", series.map_or("".into(), Series::text)));
-                let ratio = row.ratio().map(|ratio| format!("{ratio:>9.2}")).unwrap_or_default();
+                let series = sides
+                    .iter()
+                    .map(|side| row.sides.iter().find(|series| series.side == *side));
+                let medians =
+                    series.map(|series| format!("{:>22}", series.map_or("".into(), Series::text)));
+                let ratio = row
+                    .ratio()
+                    .map(|ratio| format!("{ratio:>9.2}"))
+                    .unwrap_or_default();
                 let line = format!("  {:<44}{}{ratio}", row.unit, medians.collect::<String>());
                 println!("{}", line.trim_end());
             }
@@ -121,14 +161,16 @@ impl Report {
             json!({"name": row.name, "unit": row.unit, "sides": sides.collect::<Vec<_>>()})
         });
         let processors = std::thread::available_parallelism().map_or(0, usize::from);
-        let all =
-            json!({"scenario": self.scenario, "processors": processors, "rows": rows.collect::<Vec<_>>()});
+        let all = json!({"scenario": self.scenario, "processors": processors, "rows": rows.collect::<Vec<_>>()});
         let path = |ending| self.out.join(format!("{}.{ending}", self.scenario));
         let written = std::fs::create_dir_all(&self.out)
             .and_then(|()| std::fs::write(path("json"), format!("{all:#}\n")))
             .and_then(|()| std::fs::write(path("svg"), chart::draw(&self)));
         match written {
-            Ok(()) => println!("\nwritten: {0}.json, {0}.svg", self.out.join(&self.scenario).display()),
+            Ok(()) => println!(
+                "\nwritten: {0}.json, {0}.svg",
+                self.out.join(&self.scenario).display()
+            ),
             Err(error) => eprintln!("--out: cannot write to {}: {error}", self.out.display()),
         }
     }
@@ -140,15 +182,28 @@ impl Series {
         let [low, middle, high] = [0.1, 0.5, 0.9].map(|share| percentile(&self.rounds, share));
         let spread = (high - low) / middle * 50.0;
         let shown = (0.5..1000.0).contains(&spread);
-        if shown { format!("{} ±{spread:>2.0}%", short(middle)) } else { short(middle) }
+        if shown {
+            format!("{} ±{spread:>2.0}%", short(middle))
+        } else {
+            short(middle)
+        }
     }
 }
 
 /// Such as `1 worker` or `10,000 events`.
 pub fn counted(number: usize, what: &str) -> String {
     let digits = number.to_string();
-    let groups = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy).collect::<Vec<_>>();
-    format!("{} {what}{}", groups.join(","), if number == 1 { "" } else { "s" })
+    let groups = digits
+        .as_bytes()
+        .rchunks(3)
+        .rev()
+        .map(String::from_utf8_lossy)
+        .collect::<Vec<_>>();
+    format!(
+        "{} {what}{}",
+        groups.join(","),
+        if number == 1 { "" } else { "s" }
+    )
 }
 
 /// The texts without repetitions, in their order.
@@ -164,7 +219,11 @@ pub fn distinct<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
 
 /// A number with about three digits.
 pub fn short(value: f64) -> String {
-    let decimals = if value.abs() < 10.0 { 2 } else { usize::from(value.abs() < 100.0) };
+    let decimals = if value.abs() < 10.0 {
+        2
+    } else {
+        usize::from(value.abs() < 100.0)
+    };
     format!("{value:.decimals$}")
 }
 

@@ -36,18 +36,28 @@ pub async fn run(options: &Options) {
     let relay = Relay::new().await;
     let body_bytes = store(&relay, events).await;
     let mut report = Report::new(options);
-    let name = format!("{} of {:.1} KB", counted(events, "event"), body_bytes / events as f64 / 1e3);
+    let name = format!(
+        "{} of {:.1} KB",
+        counted(events, "event"),
+        body_bytes / events as f64 / 1e3
+    );
 
     let inspector = relay.start("hooks-inspector").await;
     for (unit, value) in index(&relay, &inspector, events).await {
         report.add(&format!("index {name}"), &unit, "inspector", value);
     }
-    let size = relay.database.query_one("select pg_total_relation_size('search_terms')", &[]).await;
+    let size = relay
+        .database
+        .query_one("select pg_total_relation_size('search_terms')", &[])
+        .await;
     report.add("size", "MB", "index", size.get::<_, i64>(0) as f64 / 1e6);
     report.add("size", "MB", "uncompressed bodies", body_bytes / 1e6);
 
     let (address, email) = (inspector.address().await, email(events / 2));
-    let sides = [("scan".to_owned(), format!("body.email%5E={email}")), ("index".to_owned(), email)];
+    let sides = [
+        ("scan".to_owned(), format!("body.email%5E={email}")),
+        ("index".to_owned(), email),
+    ];
     let measure = async |search: &String| {
         let began = Instant::now();
         assert_eq!(count(address, search).await, 1, "{search}");
@@ -67,19 +77,34 @@ fn body(number: usize) -> Vec<u8> {
     let object = |object: usize| {
         let account = (number * 31 + object) % ACCOUNTS;
         let field = |field: usize| {
-            let unique = || hex::encode(&Sha256::digest(format!("{number} {object} {field}"))[..12]);
+            let unique =
+                || hex::encode(&Sha256::digest(format!("{number} {object} {field}"))[..12]);
             match field % 10 {
                 0..=2 => (format!("node_id_{field}"), json!(unique())),
-                3 => (format!("number_{field}"), json!(number * 1_000 + object * 30 + field)),
+                3 => (
+                    format!("number_{field}"),
+                    json!(number * 1_000 + object * 30 + field),
+                ),
                 4..=6 => (
                     format!("link_{field}"),
-                    json!(format!("https://api.example.com/accounts/{account}/relations/{field}")),
+                    json!(format!(
+                        "https://api.example.com/accounts/{account}/relations/{field}"
+                    )),
                 ),
-                7 => (format!("is_enabled_{field}"), json!(number.is_multiple_of(field))),
-                _ => (format!("current_state_{field}"), json!(["open", "closed", "merged"][account % 3])),
+                7 => (
+                    format!("is_enabled_{field}"),
+                    json!(number.is_multiple_of(field)),
+                ),
+                _ => (
+                    format!("current_state_{field}"),
+                    json!(["open", "closed", "merged"][account % 3]),
+                ),
             }
         };
-        (format!("object_{object}"), Value::Object((0..22).map(field).collect()))
+        (
+            format!("object_{object}"),
+            Value::Object((0..22).map(field).collect()),
+        )
     };
     let mut members: Map<String, Value> = (0..OBJECTS).map(object).collect();
     members.insert("email".into(), email(number).into());
@@ -94,18 +119,34 @@ async fn store(relay: &Relay, events: usize) -> f64 {
     for first in (0..events).step_by(BATCH) {
         let bodies: Vec<Vec<u8>> = (first..events.min(first + BATCH)).map(body).collect();
         bytes += bodies.iter().map(Vec::len).sum::<usize>();
-        relay.client.execute(STORE, &[&(first as i64), &bodies]).await.expect("stored events");
+        relay
+            .client
+            .execute(STORE, &[&(first as i64), &bodies])
+            .await
+            .expect("stored events");
     }
-    relay.client.batch_execute("vacuum analyze events").await.expect("vacuum");
+    relay
+        .client
+        .batch_execute("vacuum analyze events")
+        .await
+        .expect("vacuum");
     bytes as f64
 }
 
 /// Waits until all events are indexed. Returns the rate, including the indexer's pauses, and the cost per event.
 async fn index(relay: &Relay, inspector: &Service, events: usize) -> Vec<(String, f64)> {
-    let meter = relay.meter(&[("inspector", slice::from_ref(inspector))]).await;
+    let meter = relay
+        .meter(&[("inspector", slice::from_ref(inspector))])
+        .await;
     let sql = "select exists (select from search_terms where source = 's0' and slice in (-1, 0) and last_sequence = $1)";
     let limit = Duration::from_secs(60) + Duration::from_millis(50) * events as u32;
-    let is_indexed = async || relay.database.query_one(sql, &[&(events as i64)]).await.get::<_, bool>(0);
+    let is_indexed = async || {
+        relay
+            .database
+            .query_one(sql, &[&(events as i64)])
+            .await
+            .get::<_, bool>(0)
+    };
     until(limit, "the search index", is_indexed).await;
     meter.end(events as f64).await
 }
@@ -115,8 +156,17 @@ async fn count(address: SocketAddr, search: &str) -> usize {
     let (host, bearer) = (address.to_string(), format!("Bearer {ADMIN}"));
     let (mut found, mut next) = (0, Some(format!("/api/events?source=s0&q={search}")));
     while let Some(path) = next {
-        let page = get(address, &path, &[("Host", &host), ("Authorization", &bearer)]).await.json();
-        found += page["items"].as_array().unwrap_or_else(|| panic!("{page}")).len();
+        let page = get(
+            address,
+            &path,
+            &[("Host", &host), ("Authorization", &bearer)],
+        )
+        .await
+        .json();
+        found += page["items"]
+            .as_array()
+            .unwrap_or_else(|| panic!("{page}"))
+            .len();
         next = page["next"].as_str().map(str::to_owned);
     }
     found

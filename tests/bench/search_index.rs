@@ -47,7 +47,9 @@ pub async fn run(options: &Options) {
     }
     let mut report = Report::new(options);
     for (side, rates) in [("with inspector", &with), ("without inspector", &without)] {
-        rates.iter().for_each(|rate| report.add("ingest", "per second", side, *rate));
+        rates
+            .iter()
+            .for_each(|rate| report.add("ingest", "per second", side, *rate));
     }
     indexed_per_second
         .iter()
@@ -80,16 +82,32 @@ async fn indexed(database: &TestDb) -> i64 {
 async fn catch_up(report: &mut Report, database: &TestDb, postmaster: u32, seconds: Duration) {
     let inspector = start("hooks-inspector", database, &config("")).await;
     let first = indexed(database).await;
-    until(TIMEOUT, "the first block", async || indexed(database).await > first).await;
+    until(TIMEOUT, "the first block", async || {
+        indexed(database).await > first
+    })
+    .await;
     let processes = [("PostgreSQL", postmaster), ("inspector", inspector.pid())];
     let used = processes.map(|(_, pid)| cpu::process_tree_seconds(pid));
     let (before, began) = (indexed(database).await, Instant::now());
-    until(2 * seconds, "the measured time", async || began.elapsed() >= seconds).await;
+    until(2 * seconds, "the measured time", async || {
+        began.elapsed() >= seconds
+    })
+    .await;
     let events = (indexed(database).await - before) as f64;
-    report.add("index, after the load", "per second", "inspector", events / began.elapsed().as_secs_f64());
+    report.add(
+        "index, after the load",
+        "per second",
+        "inspector",
+        events / began.elapsed().as_secs_f64(),
+    );
     for ((name, pid), used) in processes.into_iter().zip(used) {
         let spent = (cpu::process_tree_seconds(pid) - used) * 1e6 / events;
-        report.add(&format!("index, {name}"), "µs per event", "inspector", spent);
+        report.add(
+            &format!("index, {name}"),
+            "µs per event",
+            "inspector",
+            spent,
+        );
     }
     stop(&inspector).await;
 }

@@ -27,18 +27,28 @@ pub async fn run(options: &Options) {
         Some(Side::Build(folder)) => {
             let (relay, ingest) = (&relays[folder], &ingests[folder]);
             let subscribe = relay.start("hooks-subscribe").await;
-            let services = [("ingest", slice::from_ref(ingest)), ("subscribe", slice::from_ref(&subscribe))];
+            let services = [
+                ("ingest", slice::from_ref(ingest)),
+                ("subscribe", slice::from_ref(&subscribe)),
+            ];
             let (to, from) = (ingest.address().await, subscribe.address().await);
             let values = tail(to, from, options.seconds, relay.meter(&services)).await;
             stop(&subscribe).await;
             values
         }
-        Some(Side::Peer(address)) => tail(*address, *address, options.seconds, options.peer_meter()).await,
+        Some(Side::Peer(address)) => {
+            tail(*address, *address, options.seconds, options.peer_meter()).await
+        }
         None => notify(&relays[""].database.url(), options.seconds).await,
     };
-    let sides = options.sides().into_iter().map(|(name, side)| (name, Some(side)));
+    let sides = options
+        .sides()
+        .into_iter()
+        .map(|(name, side)| (name, Some(side)));
     let sides: Vec<_> = sides.chain([("pg_notify".to_owned(), None)]).collect();
-    report.compare("from the 2xx to the listener", &sides, measure).await;
+    report
+        .compare("from the 2xx to the listener", &sides, measure)
+        .await;
     report.finish();
 }
 
@@ -75,14 +85,24 @@ pub async fn until_arrived(
     let (mut arrived, mut milliseconds) = (HashMap::new(), Vec::new());
     while let Some((id, began)) = accepted.recv().await {
         while !arrived.contains_key(&id) {
-            let next = tokio::time::timeout(TIMEOUT, arrivals.recv()).await.ok().flatten();
-            arrived.extend([next.unwrap_or_else(|| panic!("{id} was accepted, but did not arrive"))]);
+            let next = tokio::time::timeout(TIMEOUT, arrivals.recv())
+                .await
+                .ok()
+                .flatten();
+            arrived
+                .extend([next.unwrap_or_else(|| panic!("{id} was accepted, but did not arrive"))]);
         }
         milliseconds.push(arrived[&id].saturating_duration_since(began).as_secs_f64() * 1000.0);
     }
     let mut values = percentiles(&milliseconds);
     // Without the rate, which the schedule determines.
-    values.extend(meter.end(milliseconds.len() as f64).await.into_iter().skip(1));
+    values.extend(
+        meter
+            .end(milliseconds.len() as f64)
+            .await
+            .into_iter()
+            .skip(1),
+    );
     values
 }
 
@@ -103,16 +123,25 @@ async fn notify(url: &str, seconds: Duration) -> Values {
             }
         }
     });
-    listener.batch_execute("listen bench").await.expect("listen");
+    listener
+        .batch_execute("listen bench")
+        .await
+        .expect("listen");
     let (client, driver) = tokio_postgres::connect(url, NoTls).await.expect("connect");
     tokio::spawn(driver);
-    let statement = client.prepare("select pg_notify('bench', $1)").await.expect("prepare");
+    let statement = client
+        .prepare("select pg_notify('bench', $1)")
+        .await
+        .expect("prepare");
     let began = tokio::time::Instant::now();
     let mut milliseconds = Vec::new();
     for number in 0..(f64::from(PER_SECOND) * seconds.as_secs_f64()) as u32 {
         tokio::time::sleep_until(began + Duration::from_secs(1) * number / PER_SECOND).await;
         let sent = Instant::now();
-        client.query(&statement, &[&number.to_string()]).await.expect("notify");
+        client
+            .query(&statement, &[&number.to_string()])
+            .await
+            .expect("notify");
         let (_, at) = arrivals.recv().await.expect("a notification");
         milliseconds.push(at.duration_since(sent).as_secs_f64() * 1000.0);
     }

@@ -22,8 +22,12 @@ const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 /// Sizes of the body in bytes.
 const SIZES: [usize; 3] = [1 << 10, 64 << 10, 1 << 20];
 /// Schemes, and the prefix that they sign before the body. `{t}` stands for the time.
-const PRESETS: [(&str, &str); 4] =
-    [("standard_webhooks", "msg_1.{t}."), ("github", ""), ("slack", "v0:{t}:"), ("stripe", "{t}.")];
+const PRESETS: [(&str, &str); 4] = [
+    ("standard_webhooks", "msg_1.{t}."),
+    ("github", ""),
+    ("slack", "v0:{t}:"),
+    ("stripe", "{t}."),
+];
 /// Samples per round. They are short and taken in turn, so that other load on the machine slows all variants equally.
 const SLICES: usize = 40;
 
@@ -66,7 +70,10 @@ fn compare(preset: &str, front: &str, size: usize, rounds: usize, report: &mut R
     let mac = finish(prepared.clone());
     let written = [hex::encode(mac), STANDARD.encode(mac)];
     let carried = |value: &[u8]| written.iter().any(|mac| value.ends_with(mac.as_bytes()));
-    assert!(parts.headers.iter().any(|(_, value)| carried(value)), "{preset}: the request has another MAC");
+    assert!(
+        parts.headers.iter().any(|(_, value)| carried(value)),
+        "{preset}: the request has another MAC"
+    );
     let iterations = ((1 << 20) / (size + 2048)).max(1);
     let verify = |verifier: &Verifier| {
         let verdict = verifier.verify(black_box(&request), now);
@@ -74,7 +81,8 @@ fn compare(preset: &str, front: &str, size: usize, rounds: usize, report: &mut R
     };
     let name = format!("{preset}, {} KB", size >> 10);
     for _ in 0..(rounds * SLICES).max(3) {
-        let mut sample = |side, work: &dyn Fn()| report.add(&name, "µs", side, timed(iterations, work) * 1e6);
+        let mut sample =
+            |side, work: &dyn Fn()| report.add(&name, "µs", side, timed(iterations, work) * 1e6);
         sample("verified", &|| verify(&whole));
         sample("without reading JSON", &|| verify(&without));
         sample("HMAC, prepared key", &|| {
@@ -88,8 +96,14 @@ fn compare(preset: &str, front: &str, size: usize, rounds: usize, report: &mut R
 }
 
 fn verifier(verifier: Value) -> Verifier {
-    let settings = Settings { verifier, secrets: vec![Secret::from(SECRET)], ..Settings::default() };
-    Verifier::compile(&settings).expect("the preset compiles").verifier
+    let settings = Settings {
+        verifier,
+        secrets: vec![Secret::from(SECRET)],
+        ..Settings::default()
+    };
+    Verifier::compile(&settings)
+        .expect("the preset compiles")
+        .verifier
 }
 
 /// The mean duration of `work` in seconds.
@@ -111,7 +125,14 @@ fn body(size: usize) -> Vec<u8> {
 fn signed(preset: &str, body: &[u8], now: OffsetDateTime) -> OwnedRequest {
     let signer = Signer::new(&preset.into(), &Secret::from(SECRET)).expect("the preset signs");
     let url = "https://relay.example/ingest/test";
-    let message = Message { method: "POST", url, body, id: "msg_1", event_type: Some("deploy_ended"), now };
+    let message = Message {
+        method: "POST",
+        url,
+        body,
+        id: "msg_1",
+        event_type: Some("deploy_ended"),
+        now,
+    };
     let signed = signer.sign(&message).expect("a signature");
     // Other headers that a provider's request typically has.
     let mut headers: Vec<(Vec<u8>, Vec<u8>)> = [
@@ -130,7 +151,9 @@ fn signed(preset: &str, body: &[u8], now: OffsetDateTime) -> OwnedRequest {
     let own = signed.headers.iter().chain(&signed.defaults);
     headers.extend(own.map(|(name, value)| (name.as_bytes().to_vec(), value.as_bytes().to_vec())));
     // The server passes header names in lower case.
-    headers.iter_mut().for_each(|(name, _)| name.make_ascii_lowercase());
+    headers
+        .iter_mut()
+        .for_each(|(name, _)| name.make_ascii_lowercase());
     OwnedRequest {
         method: "POST".into(),
         target: "/ingest/test".into(),

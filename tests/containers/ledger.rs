@@ -9,15 +9,24 @@ use std::time::Duration;
 
 /// Checks that every accepted event is stored exactly once.
 pub async fn holds_every_accepted(stack: &Stack, prefix: &str, outcome: &Outcome) {
-    let sql =
-        format!("select provider_id from events where source = 'demo' and provider_id like '{prefix}-%'");
+    let sql = format!(
+        "select provider_id from events where source = 'demo' and provider_id like '{prefix}-%'"
+    );
     let rows = stack.psql(&sql).await;
     let mut stored: BTreeMap<&str, usize> = BTreeMap::new();
     for id in rows.lines() {
         *stored.entry(id).or_default() += 1;
     }
-    let missing: Vec<_> = outcome.accepted.iter().filter(|id| !stored.contains_key(id.as_str())).collect();
-    assert!(missing.is_empty(), "{} accepted events are not stored: {missing:?}", missing.len());
+    let missing: Vec<_> = outcome
+        .accepted
+        .iter()
+        .filter(|id| !stored.contains_key(id.as_str()))
+        .collect();
+    assert!(
+        missing.is_empty(),
+        "{} accepted events are not stored: {missing:?}",
+        missing.len()
+    );
     let twice: Vec<_> = stored.iter().filter(|(_, count)| **count > 1).collect();
     assert!(twice.is_empty(), "stored twice: {twice:?}");
 }
@@ -26,13 +35,26 @@ pub async fn holds_every_accepted(stack: &Stack, prefix: &str, outcome: &Outcome
 pub async fn is_gapless(stack: &Stack) {
     let sql = "select count(*) = max(sequence) and max(sequence) = (select last_sequence from source_heads where \
                source = 'demo') from events where source = 'demo'";
-    assert_eq!(stack.psql(sql).await, "t", "the sequence has a gap, or last_sequence is not the last number");
+    assert_eq!(
+        stack.psql(sql).await,
+        "t",
+        "the sequence has a gap, or last_sequence is not the last number"
+    );
 }
 
 /// Pushes every later event of `demo` to the receiver, with at most `max_in_flight` concurrent requests.
 pub async fn push_to_receiver(stack: &Stack, max_in_flight: u32) {
     let limit = max_in_flight.to_string();
-    stack.operate(&["push", "add", "demo", "http://receiver:8090/hook", "--max-in-flight", &limit]).await;
+    stack
+        .operate(&[
+            "push",
+            "add",
+            "demo",
+            "http://receiver:8090/hook",
+            "--max-in-flight",
+            &limit,
+        ])
+        .await;
 }
 
 /// One request that reached the receiver.
@@ -50,7 +72,11 @@ pub async fn received(stack: &Stack) -> Vec<Received> {
         let entry: Value = serde_json::from_str(line).expect("a line of the receiver's ledger");
         let text = |key: &str| entry[key].as_str().unwrap_or_default().to_owned();
         let [event, traceparent, tracestate] = ["event", "traceparent", "tracestate"].map(text);
-        Received { event, traceparent, tracestate }
+        Received {
+            event,
+            traceparent,
+            tracestate,
+        }
     };
     response.text().lines().map(read).collect()
 }
@@ -76,9 +102,16 @@ pub async fn until_delivered(stack: &Stack, count: usize, deadline: Duration) {
 /// - The attempts of each delivery are numbered without a gap, and exactly one of them succeeded in time.
 pub async fn push_balances(stack: &Stack, expected: usize, unrecorded_max: usize) {
     let received = received(stack).await;
-    let distinct: BTreeSet<&str> = received.iter().map(|arrival| arrival.event.as_str()).collect();
+    let distinct: BTreeSet<&str> = received
+        .iter()
+        .map(|arrival| arrival.event.as_str())
+        .collect();
     assert_eq!(distinct.len(), expected, "events at the receiver");
-    let recorded: usize = stack.psql("select count(*) from attempts").await.parse().expect("a number");
+    let recorded: usize = stack
+        .psql("select count(*) from attempts")
+        .await
+        .parse()
+        .expect("a number");
     let unrecorded = received.len().saturating_sub(recorded);
     assert!(
         unrecorded <= unrecorded_max,
@@ -92,5 +125,8 @@ pub async fn push_balances(stack: &Stack, expected: usize, unrecorded_max: usize
              where d.state <> 'delivered' or a.n <> d.attempts or a.last <> d.attempts or a.won <> 1",
         )
         .await;
-    assert_eq!(wrong, "0", "deliveries with missing or contradictory attempts");
+    assert_eq!(
+        wrong, "0",
+        "deliveries with missing or contradictory attempts"
+    );
 }

@@ -19,9 +19,20 @@ pub async fn heal(container: &str) {
 async fn iptables(container: &str, args: &[&str]) {
     let network = format!("container:{container}");
     let tools = tools();
-    let mut words = vec!["run", "--rm", "--network", &network, "--cap-add", "NET_ADMIN", &tools, "iptables"];
+    let mut words = vec![
+        "run",
+        "--rm",
+        "--network",
+        &network,
+        "--cap-add",
+        "NET_ADMIN",
+        &tools,
+        "iptables",
+    ];
     words.extend(args);
-    try_docker(&words, &[]).await.unwrap_or_else(|error| panic!("{error}"));
+    try_docker(&words, &[])
+        .await
+        .unwrap_or_else(|error| panic!("{error}"));
 }
 
 /// Kills the container's process, like a crash or the OOM killer. The engine does not restart it.

@@ -30,8 +30,16 @@ pub struct Outcome {
 
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { accepted, responses, max_wait } = self;
-        write!(f, "{} accepted, responses {responses:?}, longest wait {max_wait:.1?}", accepted.len())
+        let Self {
+            accepted,
+            responses,
+            max_wait,
+        } = self;
+        write!(
+            f,
+            "{} accepted, responses {responses:?}, longest wait {max_wait:.1?}",
+            accepted.len()
+        )
     }
 }
 
@@ -64,7 +72,11 @@ pub async fn send_with(ingest: SocketAddr, id: &str, more: &[(&str, &str)]) -> u
         connection.send(&bytes).await.ok()?;
         connection.recv().await.ok().map(|response| response.status)
     };
-    timeout(RESPONSE_TIMEOUT, response).await.ok().flatten().unwrap_or_default()
+    timeout(RESPONSE_TIMEOUT, response)
+        .await
+        .ok()
+        .flatten()
+        .unwrap_or_default()
 }
 
 /// Sends one event until it is accepted or `stop` is true.
@@ -107,7 +119,8 @@ pub async fn send(ingest: SocketAddr, prefix: &str, count: usize, connections: u
                 if number >= count {
                     return outcome;
                 }
-                outcome.add(send_until_accepted(ingest, format!("{prefix}-{number}"), &never).await);
+                outcome
+                    .add(send_until_accepted(ingest, format!("{prefix}-{number}"), &never).await);
             }
         });
     }
@@ -129,7 +142,10 @@ pub struct Running {
 impl Running {
     /// Starts `connections` senders. Each sends one event per `pause`.
     pub fn start(ingest: SocketAddr, prefix: &str, connections: usize, pause: Duration) -> Self {
-        let (stop, accepted) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
+        let (stop, accepted) = (
+            Arc::new(AtomicBool::new(false)),
+            Arc::new(AtomicUsize::new(0)),
+        );
         let mut tasks = JoinSet::new();
         for sender in 0..connections {
             let (stop, accepted, prefix) = (stop.clone(), accepted.clone(), prefix.to_owned());
@@ -141,23 +157,36 @@ impl Running {
                         break;
                     }
                     let sent =
-                        send_until_accepted(ingest, format!("{prefix}-{sender}-{number}"), &stop).await;
+                        send_until_accepted(ingest, format!("{prefix}-{sender}-{number}"), &stop)
+                            .await;
                     accepted.fetch_add(sent.accepted.len(), Ordering::Relaxed);
                     outcome.add(sent);
                 }
                 outcome
             });
         }
-        Self { stop, accepted, tasks }
+        Self {
+            stop,
+            accepted,
+            tasks,
+        }
     }
 
     /// Waits until `count` more events have been accepted.
     pub async fn wait_accepted(&self, count: usize) {
         let wanted = self.accepted.load(Ordering::Relaxed) + count;
-        until(Duration::from_secs(60), &format!("{count} more events to be accepted"), async || {
-            let accepted = self.accepted.load(Ordering::Relaxed);
-            if accepted >= wanted { Ok(()) } else { Err(format!("{accepted} of {wanted}")) }
-        })
+        until(
+            Duration::from_secs(60),
+            &format!("{count} more events to be accepted"),
+            async || {
+                let accepted = self.accepted.load(Ordering::Relaxed);
+                if accepted >= wanted {
+                    Ok(())
+                } else {
+                    Err(format!("{accepted} of {wanted}"))
+                }
+            },
+        )
         .await;
     }
 

@@ -24,7 +24,8 @@ const MAX_CONCURRENT: usize = 3;
 async fn main() -> ExitCode {
     report::name_panics();
     let wanted: Vec<String> = std::env::args().skip(1).collect();
-    let chosen = |name: &str| wanted.is_empty() || wanted.iter().any(|part| name.contains(part.as_str()));
+    let chosen =
+        |name: &str| wanted.is_empty() || wanted.iter().any(|part| name.contains(part.as_str()));
     let mut passed = 0;
     let mut failed = Vec::new();
     let mut count = |name: &'static str, ok: bool| if ok { passed += 1 } else { failed.push(name) };
@@ -33,8 +34,15 @@ async fn main() -> ExitCode {
     }
     let permits = Arc::new(Semaphore::new(MAX_CONCURRENT));
     let mut running = JoinSet::new();
-    for (name, scenario) in scenarios::CONCURRENT.iter().filter(|(name, _)| chosen(name)) {
-        let permit = permits.clone().acquire_owned().await.expect("the semaphore is never closed");
+    for (name, scenario) in scenarios::CONCURRENT
+        .iter()
+        .filter(|(name, _)| chosen(name))
+    {
+        let permit = permits
+            .clone()
+            .acquire_owned()
+            .await
+            .expect("the semaphore is never closed");
         running.spawn(async move {
             let ok = run(name, *scenario).await;
             drop(permit);
@@ -49,7 +57,11 @@ async fn main() -> ExitCode {
         println!("failed: {name}");
     }
     println!("containers: {passed} passed, {} failed", failed.len());
-    if failed.is_empty() && passed > 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if failed.is_empty() && passed > 0 {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
 }
 
 /// Runs one scenario and returns whether it passed. It runs in a separate task, so that a panic ends only the scenario.
@@ -57,6 +69,10 @@ async fn run(name: &'static str, scenario: Scenario) -> bool {
     println!("{name} …");
     let began = Instant::now();
     let ok = tokio::spawn(report::named(name, scenario())).await.is_ok();
-    println!("{name} … {} ({:.0} s)", if ok { "ok" } else { "FAILED" }, began.elapsed().as_secs_f64());
+    println!(
+        "{name} … {} ({:.0} s)",
+        if ok { "ok" } else { "FAILED" },
+        began.elapsed().as_secs_f64()
+    );
     ok
 }

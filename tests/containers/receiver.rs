@@ -17,9 +17,14 @@ struct Behaviour {
 
 #[tokio::main]
 async fn main() {
-    let address = std::env::args().nth(1).expect("usage: receiver <address:port>");
+    let address = std::env::args()
+        .nth(1)
+        .expect("usage: receiver <address:port>");
     let receiver = Receiver::start_on(address.parse().expect("an address and port")).await;
-    let behaviour = Arc::new(Behaviour { delay_ms: AtomicU64::new(0), status: AtomicU16::new(200) });
+    let behaviour = Arc::new(Behaviour {
+        delay_ms: AtomicU64::new(0),
+        status: AtomicU16::new(200),
+    });
     let ledger = Arc::new(Mutex::new(String::new()));
     let shared = ledger.clone();
     receiver.respond_elsewhere_with(move |request| match (request.method(), request.path()) {
@@ -29,7 +34,9 @@ async fn main() {
         _ => {
             shared.lock().push_str(&line(request));
             let status = behaviour.status.load(Ordering::Relaxed);
-            Script::status(status).delay(Duration::from_millis(behaviour.delay_ms.load(Ordering::Relaxed)))
+            Script::status(status).delay(Duration::from_millis(
+                behaviour.delay_ms.load(Ordering::Relaxed),
+            ))
         }
     });
     std::future::pending::<()>().await;
@@ -39,8 +46,12 @@ fn control(behaviour: &Behaviour, request: &Request) -> Script {
     let (_, query) = request.target().split_once('?').unwrap_or_default();
     for (key, value) in query.split('&').filter_map(|pair| pair.split_once('=')) {
         match key {
-            "delay" => behaviour.delay_ms.store(value.parse().unwrap_or(0), Ordering::Relaxed),
-            "status" => behaviour.status.store(value.parse().unwrap_or(200), Ordering::Relaxed),
+            "delay" => behaviour
+                .delay_ms
+                .store(value.parse().unwrap_or(0), Ordering::Relaxed),
+            "status" => behaviour
+                .status
+                .store(value.parse().unwrap_or(200), Ordering::Relaxed),
             _ => return Script::status(400),
         }
     }

@@ -28,8 +28,15 @@ impl Stack {
     /// Describes a stack without starting it. `overlays` are names of files in this directory, without `.yml`.
     pub fn new(overlays: &[&str]) -> Self {
         let [ingest, subscribe, inspector, receiver] = std::array::from_fn(|_| port::free());
-        let mut files = vec!["docker-compose.yml".to_owned(), "tests/containers/compose.yml".to_owned()];
-        files.extend(overlays.iter().map(|name| format!("tests/containers/{name}.yml")));
+        let mut files = vec![
+            "docker-compose.yml".to_owned(),
+            "tests/containers/compose.yml".to_owned(),
+        ];
+        files.extend(
+            overlays
+                .iter()
+                .map(|name| format!("tests/containers/{name}.yml")),
+        );
         let number = |port: u16| port.to_string();
         let env = [
             ("INGEST_PORT", number(ingest)),
@@ -37,7 +44,10 @@ impl Stack {
             ("INSPECTOR_PORT", number(inspector)),
             ("POSTGRES_PORT", number(port::free())),
             ("RECEIVER_PORT", number(receiver)),
-            ("HOOKS_CONFIG_FILE", "./tests/containers/hooks.yaml".to_owned()),
+            (
+                "HOOKS_CONFIG_FILE",
+                "./tests/containers/hooks.yaml".to_owned(),
+            ),
             ("HOOKS_BINARIES", "prebuilt".to_owned()),
             ("HOOKS_TAG", tag()),
             ("DEMO_INTERVAL", "1".to_owned()),
@@ -75,7 +85,10 @@ impl Stack {
 
     fn words<'a>(&'a self, args: &[&'a str]) -> Vec<&'a str> {
         let mut words = vec!["compose", "--progress", "quiet", "-p", &self.project];
-        words.extend(["--project-directory", self.root.to_str().expect("a path in UTF-8")]);
+        words.extend([
+            "--project-directory",
+            self.root.to_str().expect("a path in UTF-8"),
+        ]);
         for file in &self.files {
             words.extend(["-f", file]);
         }
@@ -90,7 +103,9 @@ impl Stack {
 
     /// Like [`Self::try_compose`], but panics if it fails.
     pub async fn compose(&self, args: &[&str]) -> String {
-        self.try_compose(args).await.unwrap_or_else(|error| panic!("{error}"))
+        self.try_compose(args)
+            .await
+            .unwrap_or_else(|error| panic!("{error}"))
     }
 
     /// Starts `services` (all if empty) and waits until they are healthy.
@@ -109,7 +124,9 @@ impl Stack {
 
     /// The ids of a service's running containers.
     pub async fn containers(&self, service: &str) -> Vec<String> {
-        let ids = self.compose(&["ps", "-q", "--status", "running", service]).await;
+        let ids = self
+            .compose(&["ps", "-q", "--status", "running", service])
+            .await;
         ids.lines().map(str::to_owned).collect()
     }
 
@@ -134,21 +151,29 @@ impl Stack {
     }
 
     pub async fn psql(&self, sql: &str) -> String {
-        self.try_psql(sql).await.unwrap_or_else(|error| panic!("{error}"))
+        self.try_psql(sql)
+            .await
+            .unwrap_or_else(|error| panic!("{error}"))
     }
 
     /// Waits until `sql` prints `expected`.
     pub async fn until_psql(&self, deadline: Duration, sql: &str, expected: &str) {
         until(deadline, sql, async || {
             let found = self.try_psql(sql).await?;
-            if found == expected { Ok(()) } else { Err(format!("{found} instead of {expected}")) }
+            if found == expected {
+                Ok(())
+            } else {
+                Err(format!("{found} instead of {expected}"))
+            }
         })
         .await;
     }
 
     /// Runs `hooksctl` in a container that can reach the database.
     pub async fn hooksctl(&self, args: &[&str]) -> String {
-        self.try_hooksctl(args).await.unwrap_or_else(|error| panic!("{error}"))
+        self.try_hooksctl(args)
+            .await
+            .unwrap_or_else(|error| panic!("{error}"))
     }
 
     pub async fn try_hooksctl(&self, args: &[&str]) -> Result<String, String> {
@@ -160,8 +185,14 @@ impl Stack {
     /// Runs `hooksctl` on this machine as the first administrator. It connects to the inspector.
     pub async fn operate(&self, args: &[&str]) -> String {
         let inspector = format!("http://127.0.0.1:{}", self.inspector);
-        let env = [("HOOKS_INSPECTOR", inspector.as_str()), ("HOOKS_TOKEN", ADMINISTRATOR)];
-        process::run("hooksctl", args, &env, b"").await.expect_success().stdout
+        let env = [
+            ("HOOKS_INSPECTOR", inspector.as_str()),
+            ("HOOKS_TOKEN", ADMINISTRATOR),
+        ];
+        process::run("hooksctl", args, &env, b"")
+            .await
+            .expect_success()
+            .stdout
     }
 
     /// Creates a listener token for the source `demo`.
@@ -171,7 +202,11 @@ impl Stack {
 
     pub async fn token_for(&self, source: &str) -> String {
         let output = self.hooksctl(&["tokens", "add", "--scope", source]).await;
-        output.lines().find(|line| line.starts_with("hk_")).expect("a line with the token").to_owned()
+        output
+            .lines()
+            .find(|line| line.starts_with("hk_"))
+            .expect("a line with the token")
+            .to_owned()
     }
 
     pub fn ingest(&self) -> SocketAddr {
@@ -216,7 +251,18 @@ impl Stack {
         let network = format!("container:{container}");
         let url = format!("http://127.0.0.1:{port}{path}");
         try_docker(
-            &["run", "--rm", "--network", &network, &tools(), "curl", "-sS", "--max-time", "5", &url],
+            &[
+                "run",
+                "--rm",
+                "--network",
+                &network,
+                &tools(),
+                "curl",
+                "-sS",
+                "--max-time",
+                "5",
+                &url,
+            ],
             &[],
         )
         .await
@@ -240,7 +286,11 @@ pub fn tools() -> String {
 
 /// The directory of docker-compose.yml.
 pub fn repository() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("the folder above tests/").to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .ancestors()
+        .nth(2)
+        .expect("the folder above tests/")
+        .to_owned()
 }
 
 impl Drop for Stack {
@@ -258,7 +308,15 @@ impl Drop for Stack {
                 }
             }
         }
-        let all = ["--profile", "*", "down", "--volumes", "--remove-orphans", "--timeout", "1"];
+        let all = [
+            "--profile",
+            "*",
+            "down",
+            "--volumes",
+            "--remove-orphans",
+            "--timeout",
+            "1",
+        ];
         if std::env::var_os("HOOKS_KEEP_STACK").is_none() {
             let _ = run(&all);
         }

@@ -28,22 +28,33 @@ pub fn json_value(random: &mut Random, depth: usize) -> Value {
         1 => json!(random.below(1_000_000)),
         2 => Value::Null,
         3 => json!(random.one_in(2)),
-        4 => (0..random.below(4)).map(|_| json_value(random, depth - 1)).collect(),
+        4 => (0..random.below(4))
+            .map(|_| json_value(random, depth - 1))
+            .collect(),
         _ => {
-            let fields = (0..random.below(5)).map(|_| (name(random), json_value(random, depth - 1)));
+            let fields =
+                (0..random.below(5)).map(|_| (name(random), json_value(random, depth - 1)));
             Value::Object(fields.collect::<Map<String, Value>>())
         }
     }
 }
 
 fn name(random: &mut Random) -> String {
-    if random.one_in(8) { random.text(6) } else { (*random.pick(&["a", "b", "list", "payload"])).to_owned() }
+    if random.one_in(8) {
+        random.text(6)
+    } else {
+        (*random.pick(&["a", "b", "list", "payload"])).to_owned()
+    }
 }
 
 fn form(random: &mut Random) -> Vec<u8> {
     let mut text = Vec::new();
     for _ in 0..random.below(6) {
-        text.extend_from_slice(random.pick(&["f", "%66", "g", "payload", "f+f", ""]).as_bytes());
+        text.extend_from_slice(
+            random
+                .pick(&["f", "%66", "g", "payload", "f+f", ""])
+                .as_bytes(),
+        );
         text.extend_from_slice(random.pick(&["=", "==", ""]).as_bytes());
         text.extend_from_slice(random.pick(&["tok", "t%6fk", "tok+", "%", ""]).as_bytes());
         text.extend_from_slice(random.pick(&["&", "&&", ";"]).as_bytes());
@@ -58,7 +69,11 @@ pub fn run(random: &mut Random) {
     let now = OffsetDateTime::UNIX_EPOCH;
     let verifier = |from: &str, id: &str| {
         let verifier = json!({"type": "token", "from": from, "id": id});
-        let settings = Settings { verifier, secrets: vec![Secret::from(TOKEN)], ..Settings::default() };
+        let settings = Settings {
+            verifier,
+            secrets: vec![Secret::from(TOKEN)],
+            ..Settings::default()
+        };
         Verifier::compile(&settings).expect("a good table").verifier
     };
     let mut parts = OwnedRequest {
@@ -72,10 +87,15 @@ pub fn run(random: &mut Random) {
         .filter(|(name, _)| name == "f")
         .map(|(_, value)| value.into_owned())
         .collect();
-    let there =
-        values.first().is_some_and(|first| first == TOKEN) && values.iter().all(|value| value == TOKEN);
+    let there = values.first().is_some_and(|first| first == TOKEN)
+        && values.iter().all(|value| value == TOKEN);
     let verdict = checked(&verifier("form:f", "form:g"), &parts, now);
-    assert_eq!(matches!(verdict, Verdict::Ok(_)), there, "form {}: {verdict:?}", parts.body.escape_ascii());
+    assert_eq!(
+        matches!(verdict, Verdict::Ok(_)),
+        there,
+        "form {}: {verdict:?}",
+        parts.body.escape_ascii()
+    );
 
     let mut root = json_value(random, 4);
     if let (Value::Object(map), true) = (&mut root, random.one_in(2)) {
@@ -85,16 +105,36 @@ pub fn run(random: &mut Random) {
     if random.one_in(4) {
         random.mutate(&mut parts.body);
     }
-    let pointer = *random.pick(&["/a", "/a/b", "/b/a", "/list/0", "/list/1/a", "/payload", "/a/b/list"]);
+    let pointer = *random.pick(&[
+        "/a",
+        "/a/b",
+        "/b/a",
+        "/list/0",
+        "/list/1/a",
+        "/payload",
+        "/a/b/list",
+    ]);
     let there = has_token(&parts.body);
-    let verdict = checked(&verifier("json:/token", &format!("json:{pointer}")), &parts, now);
-    assert_eq!(matches!(verdict, Verdict::Ok(_)), there, "JSON {}: {verdict:?}", parts.body.escape_ascii());
-    let (Verdict::Ok(verified), Ok(root)) = (verdict, serde_json::from_slice::<Value>(&parts.body)) else {
+    let verdict = checked(
+        &verifier("json:/token", &format!("json:{pointer}")),
+        &parts,
+        now,
+    );
+    assert_eq!(
+        matches!(verdict, Verdict::Ok(_)),
+        there,
+        "JSON {}: {verdict:?}",
+        parts.body.escape_ascii()
+    );
+    let (Verdict::Ok(verified), Ok(root)) = (verdict, serde_json::from_slice::<Value>(&parts.body))
+    else {
         return;
     };
     let expected = match root.pointer(pointer) {
         Some(Value::String(text)) if text.is_empty() => None,
-        Some(Value::String(text)) if text.len() > 255 || text.chars().any(char::is_control) => return,
+        Some(Value::String(text)) if text.len() > 255 || text.chars().any(char::is_control) => {
+            return;
+        }
         Some(Value::String(text)) => Some(text.clone()),
         Some(Value::Number(number)) if number.is_f64() => return,
         Some(Value::Number(number)) => Some(number.to_string()),
@@ -115,9 +155,9 @@ fn has_token(body: &[u8]) -> bool {
     let repaired = replace_unpaired_surrogates(body);
     let members: HashMap<String, &RawValue> =
         serde_json::from_slice(repaired.as_deref().unwrap_or(body)).unwrap_or_default();
-    members
-        .get("token")
-        .is_some_and(|token| serde_json::from_str::<String>(token.get()).is_ok_and(|text| text == TOKEN))
+    members.get("token").is_some_and(|token| {
+        serde_json::from_str::<String>(token.get()).is_ok_and(|text| text == TOKEN)
+    })
 }
 
 /// Replaces each escaped unpaired surrogate with `\ufffd`. Returns `None` if there is none.
@@ -128,12 +168,20 @@ fn replace_unpaired_surrogates(text: &[u8]) -> Option<Vec<u8>> {
     while !rest.is_empty() {
         let length = match rest {
             [b'\\', b'u', hex @ ..]
-                if hex.iter().take(4).filter(|byte| byte.is_ascii_hexdigit()).count() == 4 =>
+                if hex
+                    .iter()
+                    .take(4)
+                    .filter(|byte| byte.is_ascii_hexdigit())
+                    .count()
+                    == 4 =>
             {
                 6
             }
             [b'\\', ..] => rest.len().min(2),
-            _ => rest.iter().position(|byte| *byte == b'\\').unwrap_or(rest.len()),
+            _ => rest
+                .iter()
+                .position(|byte| *byte == b'\\')
+                .unwrap_or(rest.len()),
         };
         let (piece, after) = rest.split_at(length);
         pieces.push(piece);
@@ -156,7 +204,13 @@ fn replace_unpaired_surrogates(text: &[u8]) -> Option<Vec<u8>> {
     };
     let halves: Vec<bool> = (0..pieces.len()).map(half).collect();
     halves.contains(&true).then(|| {
-        let mend = |(piece, half): (&&[u8], &bool)| if *half { br"\ufffd".to_vec() } else { piece.to_vec() };
+        let mend = |(piece, half): (&&[u8], &bool)| {
+            if *half {
+                br"\ufffd".to_vec()
+            } else {
+                piece.to_vec()
+            }
+        };
         pieces.iter().zip(&halves).flat_map(mend).collect()
     })
 }
@@ -168,8 +222,12 @@ mod tests {
     #[test]
     fn token_counts_beside_any_valid_json() {
         let deep = "[".repeat(200) + &"]".repeat(200);
-        for (other, is_valid) in [("9908091e400", true), (r#""\ud83d""#, true), (&deep, true), ("1e", false)]
-        {
+        for (other, is_valid) in [
+            ("9908091e400", true),
+            (r#""\ud83d""#, true),
+            (&deep, true),
+            ("1e", false),
+        ] {
             let body = format!(r#"{{"a":{other},"token":"tok"}}"#);
             assert_eq!(has_token(body.as_bytes()), is_valid, "{body}");
         }

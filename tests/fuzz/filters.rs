@@ -26,34 +26,62 @@ const OPERATORS: [&str; 15] = [
 /// A JSON value matches itself as a filter, in whatever way it is written, and does not match the negation.
 pub fn run(random: &mut Random) {
     let value = bodies::json_value(random, 5);
-    let text = if random.one_in(2) { value.to_string() } else { format!("{value:#}") };
+    let text = if random.one_in(2) {
+        value.to_string()
+    } else {
+        format!("{value:#}")
+    };
     let document = Document::json(text.clone()).expect("valid JSON");
     // Names such as `$x` and large values are not valid in filters.
     if let Ok(filter) = Filter::for_json(&value.to_string()) {
         assert!(filter.matches(&document), "{filter} does not match itself");
         assert_eq!(filter.explain(&document), None);
         let not = Filter::for_json(&json!({"$not": value}).to_string());
-        assert!(not.is_err() || not.is_ok_and(|not| !not.matches(&document)), "{value} matches its negation");
+        assert!(
+            not.is_err() || not.is_ok_and(|not| !not.matches(&document)),
+            "{value} matches its negation"
+        );
     }
     any_event(random);
 }
 
 /// Nothing panics, and an event has a reason for its exclusion exactly if the filter does not match.
 fn any_event(random: &mut Random) {
-    let types = ["application/json", "application/x-www-form-urlencoded", "text/plain"];
+    let types = [
+        "application/json",
+        "application/x-www-form-urlencoded",
+        "text/plain",
+    ];
     let content_type = random.pick(&types).as_bytes().to_vec();
-    let headers = [(b"Content-Type".to_vec(), content_type), (random.bytes(8), random.bytes(8))];
+    let headers = [
+        (b"Content-Type".to_vec(), content_type),
+        (random.bytes(8), random.bytes(8)),
+    ];
     let (target, body) = (random.bytes(20), body(random));
-    let event =
-        Event { event_type: None, method: "POST", target: &target, headers: &headers, body: body.into() };
+    let event = Event {
+        event_type: None,
+        method: "POST",
+        target: &target,
+        headers: &headers,
+        body: body.into(),
+    };
     let document = Document::event(&event);
-    let mut filter = json!({"body": condition(random, 4)}).to_string().into_bytes();
+    let mut filter = json!({"body": condition(random, 4)})
+        .to_string()
+        .into_bytes();
     if random.one_in(8) {
         random.mutate(&mut filter);
     }
     let filter = String::from_utf8_lossy(&filter).into_owned();
-    for filter in [Filter::read(&filter), Filter::read(&random.text(40))].into_iter().flatten() {
-        assert_eq!(filter.matches(&document), filter.explain(&document).is_none(), "{filter}");
+    for filter in [Filter::read(&filter), Filter::read(&random.text(40))]
+        .into_iter()
+        .flatten()
+    {
+        assert_eq!(
+            filter.matches(&document),
+            filter.explain(&document).is_none(),
+            "{filter}"
+        );
         assert_eq!(Filter::parse(filter.as_str()).as_ref(), Ok(&filter));
     }
     let _ = Search::parse(&random.text(40));
@@ -62,7 +90,10 @@ fn any_event(random: &mut Random) {
 /// Some bodies are nested 10,000 levels deep, and a few have 25 MB.
 fn body(random: &mut Random) -> Vec<u8> {
     let (before, after) = match random.below(1_000) {
-        0 => (format!(r#"{{"a":"{}","b":"#, "x".repeat(25_000_000)), "}".to_owned()),
+        0 => (
+            format!(r#"{{"a":"{}","b":"#, "x".repeat(25_000_000)),
+            "}".to_owned(),
+        ),
         1..10 => ("[".repeat(10_000), "]".repeat(10_000)),
         10..20 => (r#"{"a":["#.repeat(5_000), "]}".repeat(5_000)),
         _ => return bodies::any(random),
@@ -76,7 +107,9 @@ fn condition(random: &mut Random, depth: usize) -> Value {
     }
     let operator = *random.pick(&OPERATORS);
     let operand = match operator {
-        "$or" | "$and" => (0..random.below(3)).map(|_| condition(random, depth - 1)).collect(),
+        "$or" | "$and" => (0..random.below(3))
+            .map(|_| condition(random, depth - 1))
+            .collect(),
         "$exist" => json!(random.one_in(2)),
         "$not" => condition(random, depth - 1),
         _ => bodies::json_value(random, 1),

@@ -21,7 +21,9 @@ struct Corpus {
 
 impl Corpus {
     fn load() -> Self {
-        Self { vectors: vectors::load() }
+        Self {
+            vectors: vectors::load(),
+        }
     }
 
     fn run(&self, seed: u64, case: u64) {
@@ -58,13 +60,19 @@ fn fuzz(seed: u64, time: Duration) -> Result<u64, (u64, String)> {
 
 fn message(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().cloned();
-    text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned())).unwrap_or_default()
+    text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()))
+        .unwrap_or_default()
 }
 
 fn main() {
     let number = |flag: &str| -> Option<u64> {
-        let mut arguments = std::env::args().skip_while(|argument| argument != flag).skip(1);
-        arguments.next().map(|text| text.parse().unwrap_or_else(|_| panic!("{flag} takes a number")))
+        let mut arguments = std::env::args()
+            .skip_while(|argument| argument != flag)
+            .skip(1);
+        arguments.next().map(|text| {
+            text.parse()
+                .unwrap_or_else(|_| panic!("{flag} takes a number"))
+        })
     };
     let seed = number("--seed").unwrap_or_else(rand::random);
     if let Some(case) = number("--case") {

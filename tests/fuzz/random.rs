@@ -37,7 +37,9 @@ pub struct Random(StdRng);
 
 impl Random {
     pub fn new(seed: u64, case: u64) -> Self {
-        Self(StdRng::seed_from_u64(seed ^ case.wrapping_mul(0x9e37_79b9_7f4a_7c15)))
+        Self(StdRng::seed_from_u64(
+            seed ^ case.wrapping_mul(0x9e37_79b9_7f4a_7c15),
+        ))
     }
 
     /// A number from 0 to `max`, excluding `max`.
@@ -57,7 +59,9 @@ impl Random {
         match self.below(4) {
             0 => self.pick(&NASTY).to_vec(),
             1 => (0..self.below(max)).map(|_| self.0.random()).collect(),
-            2 => (0..self.below(max)).map(|_| self.0.random_range(b' '..=b'~')).collect(),
+            2 => (0..self.below(max))
+                .map(|_| self.0.random_range(b' '..=b'~'))
+                .collect(),
             _ => self.word().into_bytes(),
         }
     }
@@ -69,7 +73,9 @@ impl Random {
     /// A short word of lower-case letters.
     pub fn word(&mut self) -> String {
         let length = 1 + self.below(6);
-        (0..length).map(|_| char::from(self.0.random_range(b'a'..=b'f'))).collect()
+        (0..length)
+            .map(|_| char::from(self.0.random_range(b'a'..=b'f')))
+            .collect()
     }
 
     /// Makes one random change: flips a bit, or removes, repeats, truncates or inserts bytes.

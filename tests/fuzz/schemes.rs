@@ -43,13 +43,17 @@ const SELECTORS: [&str; 14] = [
 pub fn run(random: &mut Random) {
     let settings = Settings {
         verifier: verifier(random),
-        secrets: (0..random.below(3)).map(|_| Secret::from(random.text(40))).collect(),
+        secrets: (0..random.below(3))
+            .map(|_| Secret::from(random.text(40)))
+            .collect(),
         base_url: random.one_in(2).then(|| "https://relay.example".to_owned()),
         public_url: random.one_in(4).then(|| random.text(30)),
         verify_token: random.one_in(3).then(|| Secret::from("token")),
         ..Settings::default()
     };
-    let Ok(compiled) = Verifier::compile(&settings) else { return };
+    let Ok(compiled) = Verifier::compile(&settings) else {
+        return;
+    };
     let _ = compiled.verifier.summary();
     for _ in 0..4 {
         let request = request(random);
@@ -65,7 +69,9 @@ fn instant(random: &mut Random) -> OffsetDateTime {
 fn verifier(random: &mut Random) -> Value {
     match random.below(6) {
         0 => json!([table(random), table(random)]),
-        1 => json!({"combine": *random.pick(&["all", "any"]), "of": [table(random), table(random)]}),
+        1 => {
+            json!({"combine": *random.pick(&["all", "any"]), "of": [table(random), table(random)]})
+        }
         _ => table(random),
     }
 }
@@ -76,8 +82,16 @@ fn table(random: &mut Random) -> Value {
         let names: Vec<&str> = presets().map(|preset| preset.name).collect();
         table.insert("preset".into(), json!(*random.pick(&names)));
     } else {
-        let kind =
-            *random.pick(&["hmac", "hash", "token", "basic", "ed25519", "jws", "ecdsa_p256_sha256", "ip"]);
+        let kind = *random.pick(&[
+            "hmac",
+            "hash",
+            "token",
+            "basic",
+            "ed25519",
+            "jws",
+            "ecdsa_p256_sha256",
+            "ip",
+        ]);
         table.insert("type".into(), json!(kind));
         let selector_key = if kind == "token" { "from" } else { "signature" };
         table.insert(selector_key.into(), json!(source(random)));
@@ -95,14 +109,26 @@ fn table(random: &mut Random) -> Value {
 fn setting(random: &mut Random) -> (&'static str, Value) {
     match random.below(13) {
         0 => ("split", json!(*random.pick(&[" ", ",", ";", "|"]))),
-        1 => ("format", json!(*random.pick(&["{sig}", "t={timestamp},v1={sig}", "v1,{sig}", "{sig}}", "x"]))),
-        2 => ("encoding", json!(*random.pick(&["hex", "base64", "base64url", "none"]))),
-        3 => ("algorithm", json!(*random.pick(&["sha1", "sha256", "sha384", "sha512", "HS256", "ES256"]))),
+        1 => (
+            "format",
+            json!(*random.pick(&["{sig}", "t={timestamp},v1={sig}", "v1,{sig}", "{sig}}", "x"])),
+        ),
+        2 => (
+            "encoding",
+            json!(*random.pick(&["hex", "base64", "base64url", "none"])),
+        ),
+        3 => (
+            "algorithm",
+            json!(*random.pick(&["sha1", "sha256", "sha384", "sha512", "HS256", "ES256"])),
+        ),
         4 => ("id", json!([source(random), source(random)])),
         5 => ("event_type", json!(source(random))),
         6 => ("timestamp", timestamp(random)),
         7 => ("only_if", json!({source(random): random.text(8)})),
-        8 => ("require", json!([{"at": source(random), "equals": random.text(8)}])),
+        8 => (
+            "require",
+            json!([{"at": source(random), "equals": random.text(8)}]),
+        ),
         9 => (
             "key",
             json!({"strip_prefix": ["whsec_"], "encoding": *random.pick(&["utf8", "base64", "hex", "jwk"])}),
@@ -124,12 +150,20 @@ fn challenge(random: &mut Random) -> Value {
 }
 
 fn timestamp(random: &mut Random) -> Value {
-    let from = if random.one_in(3) { "signature".to_owned() } else { source(random) };
+    let from = if random.one_in(3) {
+        "signature".to_owned()
+    } else {
+        source(random)
+    };
     json!({"from": from, "unit": *random.pick(&["s", "ms", "rfc3339", "http_date"]), "max_age": random.one_in(2).then_some(300)})
 }
 
 fn source(random: &mut Random) -> String {
-    if random.one_in(12) { random.text(12) } else { (*random.pick(&SOURCES)).to_owned() }
+    if random.one_in(12) {
+        random.text(12)
+    } else {
+        (*random.pick(&SOURCES)).to_owned()
+    }
 }
 
 fn template(random: &mut Random) -> String {
@@ -142,16 +176,27 @@ fn template(random: &mut Random) -> String {
 }
 
 fn request(random: &mut Random) -> OwnedRequest {
-    const NAMES: [&str; 8] =
-        ["X-Sig", "x-sig-1", "X-Sig-100", "X-Time", "X-Id", "Authorization", "Content-Type", "X-A"];
-    let headers =
-        (0..random.below(8)).map(|_| (random.pick(&NAMES).as_bytes().to_vec(), random.bytes(80))).collect();
+    const NAMES: [&str; 8] = [
+        "X-Sig",
+        "x-sig-1",
+        "X-Sig-100",
+        "X-Time",
+        "X-Id",
+        "Authorization",
+        "Content-Type",
+        "X-A",
+    ];
+    let headers = (0..random.below(8))
+        .map(|_| (random.pick(&NAMES).as_bytes().to_vec(), random.bytes(80)))
+        .collect();
     OwnedRequest {
         method: (*random.pick(&["GET", "POST"])).to_owned(),
         target: format!("/ingest/x?q={}", random.text(20)),
         headers,
         body: crate::bodies::any(random),
-        remote_addr: random.one_in(2).then_some(std::net::Ipv4Addr::LOCALHOST.into()),
+        remote_addr: random
+            .one_in(2)
+            .then_some(std::net::Ipv4Addr::LOCALHOST.into()),
     }
 }
 
@@ -160,9 +205,17 @@ fn request(random: &mut Random) -> OwnedRequest {
 pub fn round_trip(random: &mut Random) {
     const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
     let now = OffsetDateTime::UNIX_EPOCH + time::Duration::seconds(1_700_000_000);
-    let (split, format) =
-        *random.pick(&[(" ", "v1,{sig}"), (",", "t={timestamp},v1={sig}"), (";", "{sig}"), (",", "s={sig}")]);
-    let time = if format.contains("{timestamp}") { "signature" } else { "header:X-Time" };
+    let (split, format) = *random.pick(&[
+        (" ", "v1,{sig}"),
+        (",", "t={timestamp},v1={sig}"),
+        (";", "{sig}"),
+        (",", "s={sig}"),
+    ]);
+    let time = if format.contains("{timestamp}") {
+        "signature"
+    } else {
+        "header:X-Time"
+    };
     let table = json!({
         "type": "hmac",
         "algorithm": *random.pick(&["sha1", "sha256", "sha384", "sha512"]),
@@ -186,18 +239,43 @@ pub fn round_trip(random: &mut Random) {
     let body = crate::bodies::any(random);
     let id = random.word();
     let url = "https://relay.example/ingest/x";
-    let message = Message { method: "POST", url, body: &body, id: &id, event_type: None, now };
+    let message = Message {
+        method: "POST",
+        url,
+        body: &body,
+        id: &id,
+        event_type: None,
+        now,
+    };
     let signed = signer.sign(&message).expect("a signature");
-    let bytes = |(name, value): &(String, String)| (name.clone().into_bytes(), value.clone().into_bytes());
-    let headers = signed.headers.iter().chain(&signed.defaults).map(bytes).collect();
-    let mut parts =
-        OwnedRequest { method: "POST".into(), target: "/ingest/x".into(), headers, body, remote_addr: None };
+    let bytes =
+        |(name, value): &(String, String)| (name.clone().into_bytes(), value.clone().into_bytes());
+    let headers = signed
+        .headers
+        .iter()
+        .chain(&signed.defaults)
+        .map(bytes)
+        .collect();
+    let mut parts = OwnedRequest {
+        method: "POST".into(),
+        target: "/ingest/x".into(),
+        headers,
+        body,
+        remote_addr: None,
+    };
     let verdict = checked(&verifier, &parts, now);
-    assert!(matches!(verdict, Verdict::Ok(_)), "a valid signature is rejected: {table} {verdict:?}");
+    assert!(
+        matches!(verdict, Verdict::Ok(_)),
+        "a valid signature is rejected: {table} {verdict:?}"
+    );
     if !parts.body.is_empty() {
         let at = random.below(parts.body.len());
         parts.body[at] ^= 1 << random.below(8);
         let verdict = checked(&verifier, &parts, now);
-        assert_eq!(verdict.as_str(), "bad_signature", "a changed body is not rejected: {table}");
+        assert_eq!(
+            verdict.as_str(),
+            "bad_signature",
+            "a changed body is not rejected: {table}"
+        );
     }
 }

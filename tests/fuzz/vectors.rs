@@ -23,7 +23,12 @@ pub fn load() -> Vec<Entry> {
 fn entry(recorded: &Recorded) -> Option<Entry> {
     let settings = recorded.settings();
     let verifier = Verifier::compile(&settings).ok()?.verifier;
-    Some(Entry { parts: recorded.parts().ok()?, now: recorded.timestamp()?, settings, verifier })
+    Some(Entry {
+        parts: recorded.parts().ok()?,
+        now: recorded.timestamp()?,
+        settings,
+        verifier,
+    })
 }
 
 pub fn run(entries: &[Entry], random: &mut Random) {
@@ -35,7 +40,12 @@ pub fn run(entries: &[Entry], random: &mut Random) {
     let verdict = checked(&entry.verifier, &parts, entry.now);
     // The doctor is slow, because it tries many possible causes, so run it less often.
     if random.one_in(40) {
-        let case = Case { settings: &entry.settings, request: &parts, now: entry.now, others: &[] };
+        let case = Case {
+            settings: &entry.settings,
+            request: &parts,
+            now: entry.now,
+            others: &[],
+        };
         let diagnosis = doctor::examine(&case);
         assert_eq!(diagnosis.verdict, verdict.as_str(), "the doctor disagrees");
         assert!(!diagnosis.reasons.is_empty(), "the doctor gives no reason");
@@ -62,8 +72,13 @@ fn change(parts: &mut OwnedRequest, entries: &[Entry], random: &mut Random) {
             random.mutate(&mut target);
             parts.target = String::from_utf8_lossy(&target).into_owned();
         }
-        7 => parts.method = (*random.pick(&["GET", "POST", "OPTIONS", "HEAD", "", "PÖST"])).to_owned(),
-        _ => parts.headers.extend(random.pick(entries).parts.headers.iter().cloned()),
+        7 => {
+            parts.method =
+                (*random.pick(&["GET", "POST", "OPTIONS", "HEAD", "", "PÖST"])).to_owned()
+        }
+        _ => parts
+            .headers
+            .extend(random.pick(entries).parts.headers.iter().cloned()),
     }
 }
 
@@ -73,13 +88,23 @@ pub fn checked(verifier: &Verifier, parts: &OwnedRequest, now: OffsetDateTime) -
     let _ = verifier.required_key(&request);
     let verdict = verifier.verify(&request, now);
     let again = verifier.verify(&request, now);
-    assert_eq!(format!("{verdict:?}"), format!("{again:?}"), "two different verdicts for one request");
+    assert_eq!(
+        format!("{verdict:?}"),
+        format!("{again:?}"),
+        "two different verdicts for one request"
+    );
     match &verdict {
         Verdict::Ok(verified) => {
-            let _ = verified.dedupe.as_ref().map(|dedupe| dedupe.key(verified.duplicate_policy, &[0; 32]));
+            let _ = verified
+                .dedupe
+                .as_ref()
+                .map(|dedupe| dedupe.key(verified.duplicate_policy, &[0; 32]));
             let texts = verified.delivery_id.iter().chain(&verified.event_type);
             for text in texts {
-                assert!(!text.chars().any(char::is_control), "a control character in {text:?}");
+                assert!(
+                    !text.chars().any(char::is_control),
+                    "a control character in {text:?}"
+                );
             }
         }
         Verdict::Challenge(response) => {
@@ -90,12 +115,18 @@ pub fn checked(verifier: &Verifier, parts: &OwnedRequest, now: OffsetDateTime) -
             );
             for (name, value) in &response.headers {
                 let breaks = |text: &str| text.contains(['\r', '\n', '\0']);
-                assert!(!breaks(name) && !breaks(value), "header injection: {name}: {value:?}");
+                assert!(
+                    !breaks(name) && !breaks(value),
+                    "header injection: {name}: {value:?}"
+                );
             }
         }
         Verdict::Rejected(rejection) => {
             let status = verifier.reject_status(rejection.reason);
-            assert!(status >= 400 && !matches!(status, 404 | 410), "rejected with {status}");
+            assert!(
+                status >= 400 && !matches!(status, 404 | 410),
+                "rejected with {status}"
+            );
         }
     }
     verdict

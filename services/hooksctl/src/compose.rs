@@ -9,7 +9,8 @@ use std::path::Path;
 use url::Url;
 
 /// Without these files, a command would replace production with the development services.
-const IN_PRODUCTION: &str = "docker compose -f docker-compose.yml -f deploy/docker-compose.production.yml";
+const IN_PRODUCTION: &str =
+    "docker compose -f docker-compose.yml -f deploy/docker-compose.production.yml";
 
 fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
@@ -23,7 +24,9 @@ pub fn is_own(service: &str, base: &Url) -> bool {
 /// The administrator's token for a service of the project. Only in development.
 pub fn token(service: &str, base: &Url) -> Option<Secret> {
     let applies = is_own(service, base) && is_development(&variable);
-    variable("HOOKS_BOOTSTRAP_TOKEN").filter(|token| applies && !token.is_empty()).map(Secret::from)
+    variable("HOOKS_BOOTSTRAP_TOKEN")
+        .filter(|token| applies && !token.is_empty())
+        .map(Secret::from)
 }
 
 /// The address of a service of the project for a browser on the host.
@@ -35,14 +38,24 @@ pub fn published(service: &str, base: &Url) -> Option<Url> {
 /// Whether a file would be deleted with the container, because its folder is not on a mounted volume.
 pub fn is_lost_with_container(file: &Path) -> bool {
     let device = |folder: &Path| folder.metadata().ok().map(|metadata| metadata.dev());
-    let Ok(file) = std::path::absolute(file) else { return false };
+    let Ok(file) = std::path::absolute(file) else {
+        return false;
+    };
     in_compose() && file.parent().and_then(device) == device(Path::new("/"))
 }
 
 /// Advice with its commands as the user must type them.
 pub fn advice(text: &str) -> Cow<'_, str> {
-    let compose = if is_development(&variable) { "docker compose" } else { IN_PRODUCTION };
-    if in_compose() { spelled(compose, text).into() } else { text.into() }
+    let compose = if is_development(&variable) {
+        "docker compose"
+    } else {
+        IN_PRODUCTION
+    };
+    if in_compose() {
+        spelled(compose, text).into()
+    } else {
+        text.into()
+    }
 }
 
 fn spelled(compose: &str, text: &str) -> String {
@@ -52,7 +65,10 @@ fn spelled(compose: &str, text: &str) -> String {
     let mut pieces = text.split("hooksctl ");
     let mut out = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
-        let word = piece.split(|c: char| !c.is_ascii_lowercase()).next().unwrap_or_default();
+        let word = piece
+            .split(|c: char| !c.is_ascii_lowercase())
+            .next()
+            .unwrap_or_default();
         if cli.find_subcommand(word).is_some() && !out.ends_with(&run) {
             out.push_str(&run);
         }
@@ -67,7 +83,10 @@ mod tests {
 
     #[test]
     fn only_commands_are_spelled_for_compose_and_only_once() {
-        let advice = spelled("docker compose", "hooksctl needs `hooksctl dev`, then `hooksctl push list`");
+        let advice = spelled(
+            "docker compose",
+            "hooksctl needs `hooksctl dev`, then `hooksctl push list`",
+        );
         assert_eq!(
             advice,
             "hooksctl needs `docker compose up`, then `docker compose run --rm hooksctl push list`"

@@ -43,7 +43,9 @@ pub fn ignore_folder() {
 
 /// Waits for a `dev` that is starting in this folder.
 pub async fn until_started() {
-    let Some(folder) = DevFolder::find().filter(DevFolder::is_starting) else { return };
+    let Some(folder) = DevFolder::find().filter(DevFolder::is_starting) else {
+        return;
+    };
     note("Waiting for `hooksctl dev` to start in this folder");
     while folder.is_starting() {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -53,7 +55,9 @@ pub async fn until_started() {
 /// The address of ingest on this machine, in the folder of a running `dev` or in the development Compose setup.
 pub fn ingest_url() -> Option<String> {
     let in_compose = || Dev::from_env(&|name| std::env::var(name).ok())?.ingest_url;
-    DevFolder::find().and_then(|folder| folder.url("ingest")).or_else(in_compose)
+    DevFolder::find()
+        .and_then(|folder| folder.url("ingest"))
+        .or_else(in_compose)
 }
 
 /// Creates a link that signs in to the inspector of `dev` once. `None` in production, where such links do not work.
@@ -61,8 +65,13 @@ pub fn sign_in_link(folder: &Path, inspector: &str) -> Result<Option<String>> {
     if std::env::var(production::VARIABLE).is_ok_and(|text| text == "production") {
         return Ok(None);
     }
-    let code = SignInLinks::in_folder(folder).create().context("a sign-in link cannot be created")?;
-    Ok(Some(format!("{inspector}/enter?code={}", code.expose_secret())))
+    let code = SignInLinks::in_folder(folder)
+        .create()
+        .context("a sign-in link cannot be created")?;
+    Ok(Some(format!(
+        "{inspector}/enter?code={}",
+        code.expose_secret()
+    )))
 }
 
 /// A `.hooks` folder.
@@ -72,8 +81,13 @@ pub struct DevFolder(PathBuf);
 impl DevFolder {
     /// Finds the nearest folder, from the current one upwards.
     pub fn find() -> Option<Self> {
-        let here = std::env::current_dir().ok().filter(|_| !IS_IGNORED.load(Ordering::Relaxed))?;
-        here.ancestors().map(|folder| folder.join(NAME)).find(|folder| folder.is_dir()).map(Self)
+        let here = std::env::current_dir()
+            .ok()
+            .filter(|_| !IS_IGNORED.load(Ordering::Relaxed))?;
+        here.ancestors()
+            .map(|folder| folder.join(NAME))
+            .find(|folder| folder.is_dir())
+            .map(Self)
     }
 
     /// The address of a service, if `dev` runs it.
@@ -85,7 +99,8 @@ impl DevFolder {
 
     fn is_starting(&self) -> bool {
         let holder = || self.read(LOCK)?.trim().parse().ok();
-        let runs = |pid: i32| program_name(pid).is_some_and(|name| program_name(own_pid()) == Some(name));
+        let runs =
+            |pid: i32| program_name(pid).is_some_and(|name| program_name(own_pid()) == Some(name));
         !self.file(URLS).exists() && holder().is_some_and(runs)
     }
 
@@ -112,12 +127,19 @@ impl DevFolder {
     /// The URL of the database that `dev` runs at the moment.
     pub fn database_url(&self) -> Option<Secret> {
         let url = Secret::from(lookup(&self.read(URLS)?, "database")?);
-        self.if_local("database", Target::parse(&url).is_ok_and(|target| target.is_local()).then_some(url))
+        self.if_local(
+            "database",
+            Target::parse(&url)
+                .is_ok_and(|target| target.is_local())
+                .then_some(url),
+        )
     }
 
     /// Whether `dev` uses this database at the moment, wherever it is.
     pub fn uses_database(&self, url: &str) -> bool {
-        self.read(URLS).and_then(|text| lookup(&text, "database")).is_some_and(|own| own == url)
+        self.read(URLS)
+            .and_then(|text| lookup(&text, "database"))
+            .is_some_and(|own| own == url)
     }
 
     /// The file with the keys that encrypt secrets in the database of `dev`.
@@ -140,7 +162,10 @@ impl DevFolder {
     fn if_local<T>(&self, name: &str, address: Option<T>) -> Option<T> {
         if address.is_none() {
             let path = self.file(URLS);
-            warn_once(format!("`{name}` in {} is not used: it is not on this machine", path.display()));
+            warn_once(format!(
+                "`{name}` in {} is not used: it is not on this machine",
+                path.display()
+            ));
         }
         address
     }
@@ -149,7 +174,11 @@ impl DevFolder {
 /// One command reads the files several times.
 fn warn_once(warning: String) {
     static GIVEN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    if GIVEN.lock().unwrap_or_else(PoisonError::into_inner).insert(warning.clone()) {
+    if GIVEN
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .insert(warning.clone())
+    {
         note(&format!("warning: {warning}"));
     }
 }
@@ -160,7 +189,10 @@ fn own_pid() -> i32 {
 
 /// The value after `name` on its line. Lines that begin with `#` are comments.
 pub fn lookup(text: &str, name: &str) -> Option<String> {
-    let pairs = text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(' '));
+    let pairs = text
+        .lines()
+        .filter(|line| !line.starts_with('#'))
+        .filter_map(|line| line.split_once(' '));
     let (_, value) = pairs.into_iter().find(|(known, _)| *known == name)?;
     Some(value.trim().to_owned()).filter(|value| !value.is_empty())
 }
@@ -168,9 +200,15 @@ pub fn lookup(text: &str, name: &str) -> Option<String> {
 /// Fails if others can read a file, or if it belongs to another user.
 pub fn private(path: &Path) -> Result<()> {
     let meta = std::fs::metadata(path)?;
-    ensure!(meta.uid() == rustix::process::geteuid().as_raw(), "it belongs to another user");
+    ensure!(
+        meta.uid() == rustix::process::geteuid().as_raw(),
+        "it belongs to another user"
+    );
     let mode = if meta.is_dir() { "700" } else { "600" };
-    ensure!(meta.mode() & 0o077 == 0, "others may read it; if you created it, run `chmod {mode}` on it");
+    ensure!(
+        meta.mode() & 0o077 == 0,
+        "others may read it; if you created it, run `chmod {mode}` on it"
+    );
     Ok(())
 }
 

@@ -23,7 +23,9 @@ pub enum Exit {
 
 impl From<&anyhow::Error> for Exit {
     fn from(error: &anyhow::Error) -> Self {
-        error.downcast_ref::<CommandError>().map_or(Self::Failure, |error| error.exit)
+        error
+            .downcast_ref::<CommandError>()
+            .map_or(Self::Failure, |error| error.exit)
     }
 }
 
@@ -45,7 +47,11 @@ pub struct CommandError {
 
 impl CommandError {
     fn new(exit: Exit, message: impl Into<String>) -> Self {
-        Self { exit, message: Some(message.into()), is_erased: false }
+        Self {
+            exit,
+            message: Some(message.into()),
+            is_erased: false,
+        }
     }
 
     pub fn failed(message: impl Into<String>) -> Self {
@@ -62,7 +68,10 @@ impl CommandError {
 
     /// The requested event was erased. For scripts it does not exist.
     pub fn erased(message: impl Into<String>) -> Self {
-        Self { is_erased: true, ..Self::not_found(message) }
+        Self {
+            is_erased: true,
+            ..Self::not_found(message)
+        }
     }
 
     pub fn rejected(message: impl Into<String>) -> Self {
@@ -75,7 +84,11 @@ impl CommandError {
 
     /// Ends the command without a message, usually because it has already printed its result.
     pub fn silent(exit: Exit) -> Self {
-        Self { exit, message: None, is_erased: false }
+        Self {
+            exit,
+            message: None,
+            is_erased: false,
+        }
     }
 }
 
@@ -87,18 +100,23 @@ pub trait ExitExt {
 
 impl ExitExt for anyhow::Error {
     fn is_exit(&self, exit: Exit) -> bool {
-        self.downcast_ref::<CommandError>().is_some_and(|error| error.exit == exit)
+        self.downcast_ref::<CommandError>()
+            .is_some_and(|error| error.exit == exit)
     }
 }
 
 /// True if the error needs no message.
 pub fn is_silent(error: &anyhow::Error) -> bool {
-    error.downcast_ref::<CommandError>().is_some_and(|error| error.message.is_none())
+    error
+        .downcast_ref::<CommandError>()
+        .is_some_and(|error| error.message.is_none())
 }
 
 /// True if the requested event was erased.
 pub fn is_erased(error: &anyhow::Error) -> bool {
-    error.downcast_ref::<CommandError>().is_some_and(|error| error.is_erased)
+    error
+        .downcast_ref::<CommandError>()
+        .is_some_and(|error| error.is_erased)
 }
 
 #[cfg(test)]
@@ -107,7 +125,8 @@ mod tests {
 
     #[test]
     fn context_keeps_the_exit_code() {
-        let error = anyhow::Error::from(CommandError::not_found("no such event")).context("replay failed");
+        let error =
+            anyhow::Error::from(CommandError::not_found("no such event")).context("replay failed");
         assert_eq!(Exit::from(&error), Exit::NotFound);
         assert!(error.is_exit(Exit::NotFound) && !is_silent(&error));
     }

@@ -23,7 +23,10 @@ impl Interrupts {
 
     /// Discards signals that have already arrived.
     pub async fn drain(&mut self) {
-        while tokio::time::timeout(std::time::Duration::ZERO, self.next()).await.is_ok() {}
+        while tokio::time::timeout(std::time::Duration::ZERO, self.next())
+            .await
+            .is_ok()
+        {}
     }
 
     /// Waits for the next signal. SIGHUP means that the terminal was closed.
@@ -37,7 +40,9 @@ impl Interrupts {
 }
 
 /// Runs `work` until it ends or a signal arrives.
-pub async fn unless_interrupted<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+pub async fn unless_interrupted<T>(
+    work: impl Future<Output = anyhow::Result<T>>,
+) -> anyhow::Result<T> {
     let mut interrupts = Interrupts::watch()?;
     tokio::select! {
         done = work => done,

@@ -89,8 +89,10 @@ async fn run_parent() -> ExitCode {
             return Exit::Usage.into();
         }
         Err(error) => {
-            let arguments: Vec<String> =
-                std::env::args_os().skip(1).map(|word| word.to_string_lossy().into()).collect();
+            let arguments: Vec<String> = std::env::args_os()
+                .skip(1)
+                .map(|word| word.to_string_lossy().into())
+                .collect();
             let Some(advice) = args::removed::explain(&Cli::command(), &arguments, &error) else {
                 error.exit()
             };
@@ -112,7 +114,11 @@ async fn run_parent() -> ExitCode {
 async fn run(mut cli: Cli) -> anyhow::Result<()> {
     if !matches!(
         cli.command,
-        Command::Dev(_) | Command::Login(_) | Command::Logout(_) | Command::Mcp(_) | Command::Profiles(_)
+        Command::Dev(_)
+            | Command::Login(_)
+            | Command::Logout(_)
+            | Command::Mcp(_)
+            | Command::Profiles(_)
     ) {
         cli.global.select_profile()?;
     }

@@ -17,7 +17,11 @@ pub struct Identity {
 
 impl Identity {
     pub fn from_pid(pid: i32, program: &str) -> Option<Self> {
-        Some(Self { pid, started: started(pid)?, program: program.to_owned() })
+        Some(Self {
+            pid,
+            started: started(pid)?,
+            program: program.to_owned(),
+        })
     }
 
     /// Formats this as a line of a file.
@@ -29,7 +33,11 @@ impl Identity {
         let mut parts = line.splitn(3, ' ');
         let pid = parts.next()?.parse().ok().filter(|pid| *pid > 1)?;
         let (program, started) = (parts.next()?.to_owned(), parts.next()?.to_owned());
-        Some(Self { pid, started, program })
+        Some(Self {
+            pid,
+            started,
+            program,
+        })
     }
 
     /// True only if the process with this id is certainly the same one: it started at the same time, runs the same
@@ -67,7 +75,9 @@ fn marked(pid: i32, folder: &str) -> bool {
     match std::fs::read(format!("/proc/{pid}/environ")) {
         Ok(environ) => {
             let mark = format!("{FOLDER}={folder}");
-            environ.split(|byte| *byte == 0).any(|pair| pair == mark.as_bytes())
+            environ
+                .split(|byte| *byte == 0)
+                .any(|pair| pair == mark.as_bytes())
         }
         // Without /proc this cannot be checked. Start time and program have already been compared.
         Err(_) => !std::path::Path::new("/proc/self/environ").exists(),
@@ -76,7 +86,8 @@ fn marked(pid: i32, folder: &str) -> bool {
 
 /// True if the process exists, even if it belongs to another user.
 pub fn is_alive(pid: i32) -> bool {
-    single_process(pid).is_some_and(|pid| matches!(test_kill_process(pid), Ok(()) | Err(Errno::PERM)))
+    single_process(pid)
+        .is_some_and(|pid| matches!(test_kill_process(pid), Ok(()) | Err(Errno::PERM)))
 }
 
 /// Sends a signal. It does not matter whether the process still exists.
@@ -112,7 +123,11 @@ mod tests {
     use super::*;
 
     fn sleeper(folder: &str) -> std::process::Child {
-        Command::new("sleep").arg("60").env(FOLDER, folder).spawn().expect("start sleep")
+        Command::new("sleep")
+            .arg("60")
+            .env(FOLDER, folder)
+            .spawn()
+            .expect("start sleep")
     }
 
     #[test]
@@ -131,11 +146,26 @@ mod tests {
             std::thread::yield_now();
         }
         let identity = Identity::from_pid(pid, &program).expect("its start");
-        assert_eq!(Identity::from_line(identity.to_line().trim_end()), Some(identity.clone()));
+        assert_eq!(
+            Identity::from_line(identity.to_line().trim_end()),
+            Some(identity.clone())
+        );
         assert!(identity.is_still("/here/.hooks") && is_alive(pid));
         assert!(!identity.is_still("/elsewhere/.hooks"));
-        assert!(!Identity { started: "1".to_owned(), ..identity.clone() }.is_still("/here/.hooks"));
-        assert!(!Identity { program: "other".to_owned(), ..identity.clone() }.is_still("/here/.hooks"));
+        assert!(
+            !Identity {
+                started: "1".to_owned(),
+                ..identity.clone()
+            }
+            .is_still("/here/.hooks")
+        );
+        assert!(
+            !Identity {
+                program: "other".to_owned(),
+                ..identity.clone()
+            }
+            .is_still("/here/.hooks")
+        );
         child.kill().expect("kill it");
         child.wait().expect("reap it");
         assert!(!identity.is_still("/here/.hooks"));

@@ -31,7 +31,9 @@ impl Ranges {
 
     /// The numbers from `first` on.
     pub fn starting_at(&self, first: i64) -> impl Iterator<Item = RangeInclusive<i64>> {
-        self.0.iter().map(move |range| first.max(*range.start())..=*range.end())
+        self.0
+            .iter()
+            .map(move |range| first.max(*range.start())..=*range.end())
     }
 
     pub fn is_empty(&self) -> bool {
@@ -39,7 +41,10 @@ impl Ranges {
     }
 
     pub fn count(&self) -> u64 {
-        self.0.iter().map(|range| range.end().abs_diff(*range.start()) + 1).sum()
+        self.0
+            .iter()
+            .map(|range| range.end().abs_diff(*range.start()) + 1)
+            .sum()
     }
 }
 
@@ -72,7 +77,8 @@ impl FromStr for Ranges {
 }
 
 fn range(text: &str) -> Result<RangeInclusive<i64>, FieldError> {
-    let bad = || format!("`{text}` is neither an event's number such as 17 nor a range such as 5..9");
+    let bad =
+        || format!("`{text}` is neither an event's number such as 17 nor a range such as 5..9");
     let number = |text: &str| text.parse::<i64>().ok().filter(|n| *n > 0).ok_or_else(bad);
     let (first, last) = match text.split_once("..") {
         Some((first, last)) => (number(first)?, number(last.trim_start_matches('='))?),
@@ -100,9 +106,15 @@ mod tests {
             ("1..9,2..3,11", "1..9,11", 10),
         ] {
             let ranges: Ranges = text.parse().expect(text);
-            assert_eq!((ranges.to_string().as_str(), ranges.count()), (expected, count), "{text}");
+            assert_eq!(
+                (ranges.to_string().as_str(), ranges.count()),
+                (expected, count),
+                "{text}"
+            );
         }
-        for bad in ["", "0", "-1", "9..5", "5..", "..9", "5-9", "latest", "1,", "1,,2"] {
+        for bad in [
+            "", "0", "-1", "9..5", "5..", "..9", "5-9", "latest", "1,", "1,,2",
+        ] {
             assert!(bad.parse::<Ranges>().is_err(), "{bad}");
         }
     }

@@ -36,7 +36,8 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-const ABOUT: &str = "This is the ingest service of hooks. Providers send webhooks to /ingest/<source>.\n";
+const ABOUT: &str =
+    "This is the ingest service of hooks. Providers send webhooks to /ingest/<source>.\n";
 /// How long open requests and held webhooks may take after SIGTERM. The grace periods in `deploy/` are longer.
 const DRAIN_SECONDS: u64 = 20;
 /// The least memory for connections without a verified request: about 5,000 idle ones, or 2,000 that upload.
@@ -60,7 +61,10 @@ pub struct Running {
 
 /// Starts the service with its real dependencies.
 pub async fn start(config: Config, addresses: &Addresses) -> Result<Running, StartError> {
-    let dependencies = Dependencies { spans: Spans::from_env("hooks-ingest")?, ..Dependencies::default() };
+    let dependencies = Dependencies {
+        spans: Spans::from_env("hooks-ingest")?,
+        ..Dependencies::default()
+    };
     build(config, addresses, dependencies).await
 }
 
@@ -87,7 +91,9 @@ pub async fn build(
         &pool,
         &[ready::SOURCES, ready::HEADS, ready::PARTITION],
     )?;
-    skeleton.readiness.tolerate_outages(dependencies.ready_in_outage_for);
+    skeleton
+        .readiness
+        .tolerate_outages(dependencies.ready_in_outage_for);
     let stopping = skeleton.shutdown.clone();
     let metrics = Metrics::register(&skeleton.metrics);
     let notifier = Notifier::start(target.clone(), "hooks-ingest notify");
@@ -119,16 +125,27 @@ pub async fn build(
         sources: sources.clone(),
         instance: skeleton.instance.id,
     };
-    skeleton.tasks.push(tokio::spawn(reporter.run(stopping.clone())));
+    skeleton
+        .tasks
+        .push(tokio::spawn(reporter.run(stopping.clone())));
     let rows = SourceRows::new(pool.clone(), sources.clone());
     follow(&mut skeleton, &live, sources.clone(), rows.clone());
-    let side_tasks = SideTasks::start(connections.side_tasks, keys, &sources, &dependencies, &stopping)?;
+    let side_tasks = SideTasks::start(
+        connections.side_tasks,
+        keys,
+        &sources,
+        &dependencies,
+        &stopping,
+    )?;
     let ingest = Ingest {
         side_tasks,
         sources: sources.clone(),
         lanes,
         outages,
-        hold_limit: config.ingest.hold_for.map(|time| time.saturating_add(config.ingest.commit_deadline)),
+        hold_limit: config
+            .ingest
+            .hold_for
+            .map(|time| time.saturating_add(config.ingest.commit_deadline)),
         budget: Budget::new(config.ingest.byte_budget),
         clock: dependencies.clock,
         metrics,
@@ -143,12 +160,18 @@ pub async fn build(
         processors: Arc::new(Semaphore::new(sources::MAX_PROCESSORS)),
     };
 
-    tokio::spawn(ready::watch(pool.clone(), rows.clone(), skeleton.readiness.clone(), stopping));
+    tokio::spawn(ready::watch(
+        pool.clone(),
+        rows.clone(),
+        skeleton.readiness.clone(),
+        stopping,
+    ));
     let movers = Movers::start(ingest.clone(), pool, &config).await?;
     let drained = CancellationToken::new();
     let draining = drained.clone().drop_guard();
     recover::start(direct, ingest.clone(), drained)?;
-    let server = serve(listener, &skeleton, ingest).map_err(|error| skeleton.cannot_serve(error))?;
+    let server =
+        serve(listener, &skeleton, ingest).map_err(|error| skeleton.cannot_serve(error))?;
     Ok(Running {
         skeleton,
         sources,
@@ -176,11 +199,17 @@ fn follow(skeleton: &mut Skeleton, live: &LiveSources, sources: CurrentSources, 
     });
 }
 
-fn serve(listener: std::net::TcpListener, skeleton: &Skeleton, ingest: Ingest) -> std::io::Result<Server> {
+fn serve(
+    listener: std::net::TcpListener,
+    skeleton: &Skeleton,
+    ingest: Ingest,
+) -> std::io::Result<Server> {
     let stranger_bytes = STRANGER_BYTES.max(ingest.budget.limit() / 2);
     let data = web::Data::new(ingest);
-    let options =
-        Options { drain_seconds: DRAIN_SECONDS, ..Options::public(&skeleton.metrics, stranger_bytes) };
+    let options = Options {
+        drain_seconds: DRAIN_SECONDS,
+        ..Options::public(&skeleton.metrics, stranger_bytes)
+    };
     Server::start(listener, options, move || {
         App::new()
             .app_data(data.clone())
@@ -221,7 +250,12 @@ impl service::Running for Running {
         let before = self.live.current();
         let after = self.live.reconfigure(config);
         self.sources.update();
-        for gone in before.config().file_sources().keys().filter(|name| !after.contains(name)) {
+        for gone in before
+            .config()
+            .file_sources()
+            .keys()
+            .filter(|name| !after.contains(name))
+        {
             log::warn!(
                 "source {gone} is no longer configured: its webhooks now get 404. Its push subscriptions stay active \
                  until you delete them (hooksctl push list --source {gone})"

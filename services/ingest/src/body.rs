@@ -88,7 +88,10 @@ impl Buffer {
         match self {
             Self::Heap(bytes) if needed <= MAX_HEAP_BYTES => {
                 if needed > bytes.capacity() {
-                    let capacity = (2 * bytes.capacity()).min(most).min(MAX_HEAP_BYTES).max(needed);
+                    let capacity = (2 * bytes.capacity())
+                        .min(most)
+                        .min(MAX_HEAP_BYTES)
+                        .max(needed);
                     memory.grow_to(capacity as u64)?;
                     bytes.reserve_exact(capacity - bytes.len());
                 }
@@ -97,7 +100,10 @@ impl Buffer {
             Self::Heap(bytes) => {
                 let mut pages = map(most)?;
                 pages[..bytes.len()].copy_from_slice(bytes);
-                *self = Self::Mapped { pages, length: bytes.len() };
+                *self = Self::Mapped {
+                    pages,
+                    length: bytes.len(),
+                };
                 return self.append(chunk, most, memory);
             }
             Self::Mapped { pages, length } => {
@@ -118,10 +124,14 @@ impl Buffer {
 }
 
 fn map(length: usize) -> Result<MmapMut, Cut> {
-    let pages = MmapOptions::new().len(length).no_reserve_swap().map_anon().map_err(|error| {
-        log::warn!("cannot get {length} bytes of memory for a request body: {error}");
-        Cut
-    })?;
+    let pages = MmapOptions::new()
+        .len(length)
+        .no_reserve_swap()
+        .map_anon()
+        .map_err(|error| {
+            log::warn!("cannot get {length} bytes of memory for a request body: {error}");
+            Cut
+        })?;
     // A huge page would take 2 MiB for the first byte. A kernel without them returns an error.
     #[cfg(target_os = "linux")]
     let _ = pages.advise(memmap2::Advice::NoHugePage);

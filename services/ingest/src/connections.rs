@@ -23,10 +23,18 @@ pub struct Connections {
 impl Connections {
     /// Opens no connection yet.
     pub fn new(target: &Target, settings: &IngestSettings) -> Self {
-        let pool =
-            |name, size| db::pool(target, ConnectionOptions::service(name), size, Duration::from_secs(3));
+        let pool = |name, size| {
+            db::pool(
+                target,
+                ConnectionOptions::service(name),
+                size,
+                Duration::from_secs(3),
+            )
+        };
         let free = settings.max_connections - FIXED;
-        let lanes = settings.lanes.min((free / 2).max(free.saturating_sub(SEPARATE)) as usize);
+        let lanes = settings
+            .lanes
+            .min((free / 2).max(free.saturating_sub(SEPARATE)) as usize);
         let for_pools = free - lanes as u32;
         let shared = (for_pools < SEPARATE).then(|| pool("hooks-ingest", for_pools));
         let part = |name, size| shared.clone().unwrap_or_else(|| pool(name, size));

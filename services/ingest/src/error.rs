@@ -33,7 +33,12 @@ pub enum IngestError {
     NoCapacity,
     /// The verification scheme decides the status.
     #[error("{}", .reason.as_str())]
-    Rejected { reason: Reason, status: u16, detail: String, www_authenticate: Vec<&'static str> },
+    Rejected {
+        reason: Reason,
+        status: u16,
+        detail: String,
+        www_authenticate: Vec<&'static str>,
+    },
     #[error("the time for a first handshake is over")]
     LateHandshake(Arc<str>),
     #[error("loop detected: relays have sent this event on {hops} times")]
@@ -169,7 +174,11 @@ impl IngestError {
             IngestError::Unavailable | IngestError::SourcesNotLoaded => {
                 response.insert_header((RETRY_AFTER, "5"));
             }
-            IngestError::Rejected { status: 401, www_authenticate, .. } => {
+            IngestError::Rejected {
+                status: 401,
+                www_authenticate,
+                ..
+            } => {
                 for value in www_authenticate {
                     response.append_header((WWW_AUTHENTICATE, *value));
                 }

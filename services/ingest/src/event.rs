@@ -39,8 +39,15 @@ pub struct NewEvent {
 impl NewEvent {
     /// Approximate size in a batch or in memory, in bytes.
     pub fn size(&self) -> usize {
-        let texts = [&self.provider_id, &self.event_type].into_iter().flatten().map(String::len);
-        self.body.len() + self.headers.len() + self.target.len() + texts.sum::<usize>() + OVERHEAD_BYTES
+        let texts = [&self.provider_id, &self.event_type]
+            .into_iter()
+            .flatten()
+            .map(String::len);
+        self.body.len()
+            + self.headers.len()
+            + self.target.len()
+            + texts.sum::<usize>()
+            + OVERHEAD_BYTES
     }
 
     /// An event that tests the database, and is never committed. Its body cannot be compressed and needs several new
@@ -76,9 +83,10 @@ pub fn identity(
     event_id: &str,
 ) -> ([u8; 32], i64) {
     match dedupe {
-        Some((dedupe, DedupeWindow::For(window))) => {
-            (dedupe.key(policy, body_sha256), window.as_secs() as i64 + i64::from(window.subsec_nanos() > 0))
-        }
+        Some((dedupe, DedupeWindow::For(window))) => (
+            dedupe.key(policy, body_sha256),
+            window.as_secs() as i64 + i64::from(window.subsec_nanos() > 0),
+        ),
         // The key is unique, so it matches only if the lane sends this same event again.
         _ => (Sha256::digest(event_id).into(), 0),
     }

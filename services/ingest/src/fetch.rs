@@ -31,28 +31,39 @@ impl HttpFetch {
     ) -> Result<Self, StartError> {
         // Installs the TLS provider of the process. This fails only if one is already installed.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let client =
-            builder().https_only(true).redirect(reqwest::redirect::Policy::none()).timeout(limit).build();
-        client
-            .map(Self)
-            .map_err(|error| format!("cannot create the HTTP client for providers' keys: {error}").into())
+        let client = builder()
+            .https_only(true)
+            .redirect(reqwest::redirect::Policy::none())
+            .timeout(limit)
+            .build();
+        client.map(Self).map_err(|error| {
+            format!("cannot create the HTTP client for providers' keys: {error}").into()
+        })
     }
 
     async fn get(&self, request: FetchRequest) -> Result<Vec<u8>, FetchError> {
         let started = match request.json {
             None => self.0.get(&request.url),
-            Some(body) => self.0.post(&request.url).header("content-type", "application/json").body(body),
+            Some(body) => self
+                .0
+                .post(&request.url)
+                .header("content-type", "application/json")
+                .body(body),
         };
         let mut response = started.send().await.map_err(describe)?;
         if !response.status().is_success() {
-            let note =
-                hooks_http1::redirect::note(response.status().as_u16(), response.headers().get("location"));
+            let note = hooks_http1::redirect::note(
+                response.status().as_u16(),
+                response.headers().get("location"),
+            );
             return Err(format!("the provider responded with {}{note}", response.status()).into());
         }
         let mut body = Vec::new();
         while let Some(piece) = response.chunk().await.map_err(describe)? {
             if body.len() + piece.len() > MAX_RESPONSE_BYTES {
-                return Err(format!("the response is longer than {MAX_RESPONSE_BYTES} bytes").into());
+                return Err(
+                    format!("the response is longer than {MAX_RESPONSE_BYTES} bytes").into(),
+                );
             }
             body.extend_from_slice(&piece);
         }

@@ -24,11 +24,12 @@ pub struct CapturedHead {
 
 /// Uses the raw head only if it is equivalent to `parsed`. So the log never contains a head that was not verified.
 pub fn capture(raw: Option<&[u8]>, parsed: &Parsed<'_>) -> CapturedHead {
-    raw.and_then(|raw| exact(raw, parsed)).unwrap_or_else(|| CapturedHead {
-        target: parsed.target.as_bytes().to_vec(),
-        headers: parsed.headers.to_vec(),
-        exact: false,
-    })
+    raw.and_then(|raw| exact(raw, parsed))
+        .unwrap_or_else(|| CapturedHead {
+            target: parsed.target.as_bytes().to_vec(),
+            headers: parsed.headers.to_vec(),
+            exact: false,
+        })
 }
 
 fn exact(raw: &[u8], parsed: &Parsed<'_>) -> Option<CapturedHead> {
@@ -41,8 +42,11 @@ fn exact(raw: &[u8], parsed: &Parsed<'_>) -> Option<CapturedHead> {
     if !same_target(target, parsed.target) {
         return None;
     }
-    let mut headers: Vec<Header> =
-        request.headers.iter().map(|h| (h.name.as_bytes().to_vec(), trim(h.value).to_vec())).collect();
+    let mut headers: Vec<Header> = request
+        .headers
+        .iter()
+        .map(|h| (h.name.as_bytes().to_vec(), trim(h.value).to_vec()))
+        .collect();
     // The parsed head no longer has them.
     cookies::remove_reserved(&mut headers);
     (folded(&headers) == folded(parsed.headers)).then(|| CapturedHead {
@@ -55,9 +59,9 @@ fn exact(raw: &[u8], parsed: &Parsed<'_>) -> Option<CapturedHead> {
 /// Allows for the absolute form of a target, and for fragments, which actix drops.
 fn same_target(raw: &str, parsed: &str) -> bool {
     let path = match raw.find("://") {
-        Some(at) if !raw.starts_with('/') => {
-            raw[at + 3..].find('/').map_or("/", |slash| &raw[at + 3 + slash..])
-        }
+        Some(at) if !raw.starts_with('/') => raw[at + 3..]
+            .find('/')
+            .map_or("/", |slash| &raw[at + 3 + slash..]),
         _ => raw,
     };
     path == parsed || path.split('#').next() == Some(parsed)
@@ -69,8 +73,10 @@ fn trim(value: &[u8]) -> &[u8] {
 
 /// Sorts the headers and lower-cases their names, for comparison.
 fn folded(headers: &[Header]) -> Vec<(Vec<u8>, &[u8])> {
-    let mut all: Vec<_> =
-        headers.iter().map(|(name, value)| (name.to_ascii_lowercase(), trim(value))).collect();
+    let mut all: Vec<_> = headers
+        .iter()
+        .map(|(name, value)| (name.to_ascii_lowercase(), trim(value)))
+        .collect();
     all.sort_unstable();
     all
 }
@@ -80,38 +86,83 @@ mod tests {
     use super::*;
 
     fn pairs(list: &[(&str, &[u8])]) -> Vec<Header> {
-        list.iter().map(|(name, value)| (name.as_bytes().to_vec(), value.to_vec())).collect()
+        list.iter()
+            .map(|(name, value)| (name.as_bytes().to_vec(), value.to_vec()))
+            .collect()
     }
 
-    const RAW: &[u8] = b"POST /in/a?x=%2F HTTP/1.1\r\nX-B: 2 \r\nHOST: h\r\nx-b:\xff1\r\nEmpty:\r\n\r\n";
+    const RAW: &[u8] =
+        b"POST /in/a?x=%2F HTTP/1.1\r\nX-B: 2 \r\nHOST: h\r\nx-b:\xff1\r\nEmpty:\r\n\r\n";
 
     #[test]
     fn matching_raw_head_keeps_order_spelling_and_bytes() {
-        let headers = pairs(&[("empty", b""), ("host", b"h"), ("x-b", b"\xff1"), ("x-b", b"2")]);
-        let parsed = Parsed { method: "POST", target: "/in/a?x=%2F", headers: &headers };
+        let headers = pairs(&[
+            ("empty", b""),
+            ("host", b"h"),
+            ("x-b", b"\xff1"),
+            ("x-b", b"2"),
+        ]);
+        let parsed = Parsed {
+            method: "POST",
+            target: "/in/a?x=%2F",
+            headers: &headers,
+        };
         let captured = capture(Some(RAW), &parsed);
         assert!(captured.exact);
         assert_eq!(captured.target, b"/in/a?x=%2F");
         assert_eq!(
             captured.headers,
-            pairs(&[("X-B", b"2"), ("HOST", b"h"), ("x-b", b"\xff1"), ("Empty", b"")])
+            pairs(&[
+                ("X-B", b"2"),
+                ("HOST", b"h"),
+                ("x-b", b"\xff1"),
+                ("Empty", b"")
+            ])
         );
     }
 
     #[test]
     fn mismatching_raw_head_is_replaced_by_the_parsed_one() {
-        let good = pairs(&[("empty", b""), ("host", b"h"), ("x-b", b"\xff1"), ("x-b", b"2")]);
+        let good = pairs(&[
+            ("empty", b""),
+            ("host", b"h"),
+            ("x-b", b"\xff1"),
+            ("x-b", b"2"),
+        ]);
         let short = pairs(&[("empty", b""), ("host", b"h"), ("x-b", b"2")]);
-        for (method, target, headers) in
-            [("PUT", "/in/a?x=%2F", &good), ("POST", "/in/a?x=/", &good), ("POST", "/in/a?x=%2F", &short)]
-        {
-            let captured = capture(Some(RAW), &Parsed { method, target, headers });
+        for (method, target, headers) in [
+            ("PUT", "/in/a?x=%2F", &good),
+            ("POST", "/in/a?x=/", &good),
+            ("POST", "/in/a?x=%2F", &short),
+        ] {
+            let captured = capture(
+                Some(RAW),
+                &Parsed {
+                    method,
+                    target,
+                    headers,
+                },
+            );
             assert_eq!(
                 captured,
-                CapturedHead { target: target.into(), headers: headers.clone(), exact: false }
+                CapturedHead {
+                    target: target.into(),
+                    headers: headers.clone(),
+                    exact: false
+                }
             );
         }
-        assert!(!capture(None, &Parsed { method: "POST", target: "/", headers: &good }).exact);
+        assert!(
+            !capture(
+                None,
+                &Parsed {
+                    method: "POST",
+                    target: "/",
+                    headers: &good
+                }
+            )
+            .exact
+        );
     }
 
     #[test]

@@ -9,6 +9,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 // Requests have their own threads. The lanes and their connections share this one, and so wake no other.
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> std::process::ExitCode {
-    let about = "Receives webhooks from providers, verifies them and commits them before it responds";
+    let about =
+        "Receives webhooks from providers, verifies them and commits them before it responds";
     service::run(Service::Ingest, about, hooks_ingest::app::start).await
 }

@@ -67,7 +67,12 @@ hooks_core::metrics! {
 
 impl Metrics {
     pub fn count(&self, source: &str, outcome: &'static str, budget: &Budget) {
-        self.requests.get_or_create(&RequestLabels { source: source.to_owned(), outcome }).inc();
+        self.requests
+            .get_or_create(&RequestLabels {
+                source: source.to_owned(),
+                outcome,
+            })
+            .inc();
         self.budget_used_bytes.set(budget.used() as i64);
     }
 }

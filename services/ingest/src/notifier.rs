@@ -37,7 +37,9 @@ impl Notifier {
             let mut pause = Reconnect::default();
             loop {
                 // Held only briefly, so that the task notices a dropped notifier.
-                let Some(waiting) = weak.upgrade() else { return };
+                let Some(waiting) = weak.upgrade() else {
+                    return;
+                };
                 let woken = timeout(Duration::from_secs(1), waiting.wake.notified()).await;
                 if woken.is_err() && waiting.is_empty() {
                     continue;
@@ -91,7 +93,10 @@ impl Waiting {
     }
 }
 
-async fn send(database: &mut ReconnectingConnection, pending: &BTreeSet<String>) -> Result<(), StoreError> {
+async fn send(
+    database: &mut ReconnectingConnection,
+    pending: &BTreeSet<String>,
+) -> Result<(), StoreError> {
     let connection = database.connection().await?;
     Ok(notify(&connection, &payload(pending)).await?)
 }
@@ -101,7 +106,11 @@ fn payload(pending: &BTreeSet<String>) -> String {
     if length > MAX_PAYLOAD_BYTES {
         return "*".to_owned();
     }
-    pending.iter().map(String::as_str).collect::<Vec<_>>().join(",")
+    pending
+        .iter()
+        .map(String::as_str)
+        .collect::<Vec<_>>()
+        .join(",")
 }
 
 #[cfg(test)]

@@ -14,7 +14,12 @@ pub const HEADS: &str = "heads";
 pub const PARTITION: &str = "partition";
 
 /// Checks every second until both conditions hold, then every minute.
-pub async fn watch(pool: Pool, rows: SourceRows, readiness: Readiness, shutdown: CancellationToken) {
+pub async fn watch(
+    pool: Pool,
+    rows: SourceRows,
+    readiness: Readiness,
+    shutdown: CancellationToken,
+) {
     loop {
         let heads = rows.write_all().await;
         let partition = create_partitions(&pool).await;
@@ -29,5 +34,7 @@ pub async fn watch(pool: Pool, rows: SourceRows, readiness: Readiness, shutdown:
 }
 
 async fn create_partitions(pool: &Pool) -> Result<(), StoreError> {
-    partitions::create_missing(&*pool.get().await?).await.map(drop)
+    partitions::create_missing(&*pool.get().await?)
+        .await
+        .map(drop)
 }

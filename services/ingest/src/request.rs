@@ -21,12 +21,17 @@ pub struct Incoming {
 /// Leaves out the inspector's cookies, so that nothing can store, show or repeat them.
 pub fn incoming(request: &HttpRequest, body: Bytes, remote_addr: Option<IpAddr>) -> Incoming {
     let headers = request.headers().iter();
-    let mut headers: Vec<Header> =
-        headers.map(|(name, value)| (name.as_str().as_bytes().to_vec(), value.as_bytes().to_vec())).collect();
+    let mut headers: Vec<Header> = headers
+        .map(|(name, value)| (name.as_str().as_bytes().to_vec(), value.as_bytes().to_vec()))
+        .collect();
     cookies::remove_reserved(&mut headers);
     Incoming {
         method: request.method().as_str().to_owned(),
-        target: request.uri().path_and_query().map_or("/", |target| target.as_str()).to_owned(),
+        target: request
+            .uri()
+            .path_and_query()
+            .map_or("/", |target| target.as_str())
+            .to_owned(),
         headers,
         body,
         remote_addr,
@@ -46,7 +51,11 @@ impl Incoming {
     }
 
     pub fn parsed(&self) -> Parsed<'_> {
-        Parsed { method: &self.method, target: &self.target, headers: &self.headers }
+        Parsed {
+            method: &self.method,
+            target: &self.target,
+            headers: &self.headers,
+        }
     }
 
     pub fn request(&self) -> Request<'_> {
@@ -61,5 +70,12 @@ impl Incoming {
 }
 
 pub fn content_length(request: &HttpRequest) -> Option<u64> {
-    request.headers().get("content-length")?.to_str().ok()?.trim().parse().ok()
+    request
+        .headers()
+        .get("content-length")?
+        .to_str()
+        .ok()?
+        .trim()
+        .parse()
+        .ok()
 }

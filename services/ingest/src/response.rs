@@ -17,7 +17,10 @@ use std::sync::Arc;
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
 fn request_id(request: &HttpRequest, clock: &Clock) -> String {
-    let given = request.headers().get(&REQUEST_ID).map(HeaderValue::as_bytes);
+    let given = request
+        .headers()
+        .get(&REQUEST_ID)
+        .map(HeaderValue::as_bytes);
     ids::request_id_or_new(given, clock.now())
 }
 
@@ -63,13 +66,18 @@ impl Ingest {
         error: &IngestError,
     ) {
         let Some(advice) = error.advice() else { return };
-        let cause = Cause::Known { label: error.label(), status: error.status().as_u16(), advice };
+        let cause = Cause::Known {
+            label: error.label(),
+            status: error.status().as_u16(),
+            advice,
+        };
         let head = || {
             let incoming = incoming(request, Bytes::new(), self.sender(request));
             (incoming.parts(), capture(raw, &incoming.parsed()))
         };
         let length = content_length(request).unwrap_or(0) as usize;
-        self.side_tasks.record_rejected(source, cause, head, length, self.clock.now());
+        self.side_tasks
+            .record_rejected(source, cause, head, length, self.clock.now());
     }
 
     fn reject(&self, source: &str, error: &IngestError) -> HttpResponse {

@@ -30,15 +30,23 @@ impl IngestSpan {
     }
 
     pub fn end(self, spans: &Spans, outcome: &StoreOutcome, ended: OffsetDateTime) {
-        let Self { context, source, event_id, event_type, began } = self;
+        let Self {
+            context,
+            source,
+            event_id,
+            event_type,
+            began,
+        } = self;
         let (label, sequence, failure) = match outcome {
             StoreOutcome::Stored { sequence } => ("stored", Some(*sequence), None),
             StoreOutcome::Duplicate { sequence } => ("duplicate", Some(*sequence), None),
             StoreOutcome::NotStorable { .. } => ("not_storable", None, Some("not_storable")),
             StoreOutcome::Unavailable { .. } => ("unavailable", None, Some("unavailable")),
         };
-        let mut attributes =
-            vec![("hooks.source", source.to_string().into()), ("hooks.outcome", label.into())];
+        let mut attributes = vec![
+            ("hooks.source", source.to_string().into()),
+            ("hooks.outcome", label.into()),
+        ];
         // A duplicate's event was stored under another id.
         if matches!(outcome, StoreOutcome::Stored { .. }) {
             attributes.push(("hooks.event_id", event_id.into()));
@@ -47,7 +55,13 @@ impl IngestSpan {
         attributes.extend(event_type.map(|event_type| ("hooks.event_type", event_type.into())));
         spans.record_ingest(
             &context,
-            Operation { name: format!("ingest {source}"), began, ended, attributes, failure },
+            Operation {
+                name: format!("ingest {source}"),
+                began,
+                ended,
+                attributes,
+                failure,
+            },
         );
     }
 }

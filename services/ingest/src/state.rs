@@ -46,8 +46,11 @@ impl Ingest {
     /// The sender's address. `X-Forwarded-For` counts only if it comes from a trusted proxy.
     pub fn sender(&self, request: &HttpRequest) -> Option<IpAddr> {
         let peer = request.peer_addr().map(|address| address.ip());
-        let forwarded: Vec<_> =
-            request.headers().get_all("x-forwarded-for").map(|value| value.as_bytes()).collect();
+        let forwarded: Vec<_> = request
+            .headers()
+            .get_all("x-forwarded-for")
+            .map(|value| value.as_bytes())
+            .collect();
         remote::sender(peer, forwarded.into_iter(), &self.trusted_proxies)
     }
 

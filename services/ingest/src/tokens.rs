@@ -18,14 +18,26 @@ pub struct Tokens {
 
 impl Tokens {
     pub fn new(for_known: Pool, for_unknown: Pool) -> Self {
-        Self { known: Arc::default(), for_known, for_unknown }
+        Self {
+            known: Arc::default(),
+            for_known,
+            for_unknown,
+        }
     }
 
     /// The sources to which a token can publish. `None` if the token is invalid.
     pub async fn scopes(&self, token: &str) -> Result<Option<Vec<String>>, StoreError> {
         let hash = token::hash(token);
-        let pool = if self.known.lock().await.contains(&hash) { &self.for_known } else { &self.for_unknown };
-        let row = pool.get().await?.row(store::PUBLISH_SCOPES, &[&hash]).await?;
+        let pool = if self.known.lock().await.contains(&hash) {
+            &self.for_known
+        } else {
+            &self.for_unknown
+        };
+        let row = pool
+            .get()
+            .await?
+            .row(store::PUBLISH_SCOPES, &[&hash])
+            .await?;
         let scopes: Option<Vec<String>> = row.and_then(|row| row.get("scopes"));
         let mut known = self.known.lock().await;
         if scopes.is_some() {

@@ -89,16 +89,29 @@ pub async fn build(
         None => Keyring::from_env(&|name| std::env::var(name).ok())?,
     };
     let connections = config.inspector.max_connections - FIXED_CONNECTIONS;
-    let pool = db::pool(&target, ConnectionOptions::service(NAME), connections, CONNECTION_WAIT);
-    let (mut skeleton, listener) = Skeleton::start(Service::Inspector, &config, addresses, &pool, &[])?;
+    let pool = db::pool(
+        &target,
+        ConnectionOptions::service(NAME),
+        connections,
+        CONNECTION_WAIT,
+    );
+    let (mut skeleton, listener) =
+        Skeleton::start(Service::Inspector, &config, addresses, &pool, &[])?;
     let stopping = skeleton.shutdown.clone();
     let standby = standby_target.map(|target| {
-        let standby = Standby::new(&target, ConnectionOptions::service(NAME), connections, pool.clone());
+        let standby = Standby::new(
+            &target,
+            ConnectionOptions::service(NAME),
+            connections,
+            pool.clone(),
+        );
         standby.watched(&skeleton.readiness, &skeleton.metrics, &stopping)
     });
     if keyring.is_none() {
         let reason = "HOOKS_SECRET_KEYS is not set: creating push subscriptions and rotating their secrets is disabled";
-        skeleton.readiness.note("secret_keys", Some(reason.to_owned()));
+        skeleton
+            .readiness
+            .note("secret_keys", Some(reason.to_owned()));
     }
     let live = Live::default();
     let state = State::new(Inner {
@@ -108,7 +121,9 @@ pub async fn build(
         policy: RwLock::new(policy),
         resolver: dependencies.resolver,
         scripts: hooks_outgoing::script::Runner::new(),
-        dev: dependencies.dev.or_else(|| Dev::from_env(&|name| std::env::var(name).ok())),
+        dev: dependencies
+            .dev
+            .or_else(|| Dev::from_env(&|name| std::env::var(name).ok())),
         body_time: dependencies.body_time,
         pool,
         standby,
@@ -126,29 +141,55 @@ pub async fn build(
     });
     let hints = listen_target.map(|target| db::listen(target, "hooks-inspector listen").0);
     skeleton.tasks.extend([
-        tokio::spawn(indexer::run(state.clone(), target, live.hints(), stopping.clone())),
+        tokio::spawn(indexer::run(
+            state.clone(),
+            target,
+            live.hints(),
+            stopping.clone(),
+        )),
         tokio::spawn(sampler::run(state.clone(), stopping.clone())),
         tokio::spawn(keep_oidc_policy(state.clone())),
-        tokio::spawn(live.run(state.pool.clone(), state.live_sources.clone(), hints, stopping.clone())),
+        tokio::spawn(live.run(
+            state.pool.clone(),
+            state.live_sources.clone(),
+            hints,
+            stopping.clone(),
+        )),
     ]);
-    let server = serve(listener, &skeleton, state.clone()).map_err(|error| skeleton.cannot_serve(error))?;
-    let running = Running { skeleton, server, state };
+    let server =
+        serve(listener, &skeleton, state.clone()).map_err(|error| skeleton.cannot_serve(error))?;
+    let running = Running {
+        skeleton,
+        server,
+        state,
+    };
     Ok(running)
 }
 
 async fn keep_oidc_policy(state: State) {
-    state.stopping.run_until_cancelled(state.oidc_policy.keep(&state.live_sources, &state.pool)).await;
+    state
+        .stopping
+        .run_until_cancelled(state.oidc_policy.keep(&state.live_sources, &state.pool))
+        .await;
 }
 
 fn serve(listener: TcpListener, skeleton: &Skeleton, state: State) -> std::io::Result<Server> {
     let state = web::Data::new(state);
     let options = Options::public(&skeleton.metrics, STRANGER_BYTES);
-    Server::start(listener, Options { workers: 2, drain_seconds: DRAIN_SECONDS, ..options }, move || {
-        App::new()
-            .app_data(state.clone())
-            .route("/healthz", web::get().to(http::healthz))
-            .configure(|config| http::configure(config, routes::table()))
-    })
+    Server::start(
+        listener,
+        Options {
+            workers: 2,
+            drain_seconds: DRAIN_SECONDS,
+            ..options
+        },
+        move || {
+            App::new()
+                .app_data(state.clone())
+                .route("/healthz", web::get().to(http::healthz))
+                .configure(|config| http::configure(config, routes::table()))
+        },
+    )
 }
 
 /// The settings that the open database connections depend on. A reload applies all others in place.
@@ -158,8 +199,16 @@ fn connection_settings(config: &Config) -> impl PartialEq {
         Listen::Url(url) => Some(url.expose_secret()),
         Listen::Off => None,
     };
-    let standby = config.read_database_url.as_ref().map(|url| url.expose_secret());
-    (config.database_url.expose_secret(), listen, standby, config.inspector.max_connections)
+    let standby = config
+        .read_database_url
+        .as_ref()
+        .map(|url| url.expose_secret());
+    (
+        config.database_url.expose_secret(),
+        listen,
+        standby,
+        config.inspector.max_connections,
+    )
 }
 
 impl service::Running for Running {

@@ -37,7 +37,8 @@ pub fn table() -> &'static [Route] {
 fn overview() -> Vec<Route> {
     use crate::overview::{api, pages};
     vec![
-        route!(Get "/api/overview" Reader api::show).about("getOverview", "Show the status of the relay"),
+        route!(Get "/api/overview" Reader api::show)
+            .about("getOverview", "Show the status of the relay"),
         route!(Get "/" Reader pages::show),
     ]
 }
@@ -69,7 +70,8 @@ fn events_pages() -> Vec<Route> {
     vec![
         route!(Get "/events" Reader pages::list::list),
         route!(Get "/events/live" Reader pages::list::live).media(&["text/event-stream"]),
-        route!(Get "/events/export" Reader pages::export::download).media(&[hooks_core::export::MEDIA_TYPE]),
+        route!(Get "/events/export" Reader pages::export::download)
+            .media(&[hooks_core::export::MEDIA_TYPE]),
         route!(Get "/events/replay" Reader pages::replay::plan),
         route!(Post "/events/replay" Reader pages::replay::many),
         route!(Get "/events/compare" Reader pages::compare::pick),
@@ -88,7 +90,10 @@ fn erasure() -> Vec<Route> {
             .about("planErasure", "Find events to erase; changes nothing"),
         route!(Post "/api/erasures" Admin api::erase)
             .large_body()
-            .about("eraseEvents", "Erase the content of events and cancel their deliveries, for good"),
+            .about(
+                "eraseEvents",
+                "Erase the content of events and cancel their deliveries, for good",
+            ),
         route!(Get "/events/{source}/{sequence}/erase" Admin pages::confirm),
         route!(Post "/events/{source}/{sequence}/erase" Admin pages::erase),
     ]
@@ -185,26 +190,41 @@ fn sources_api() -> Vec<Route> {
     use crate::sources::api;
     vec![
         route!(Get "/api/sources" Reader api::sources::list).about("listSources", "List sources"),
-        route!(Get "/api/sources/{name}" Reader api::sources::show).about("getSource", "Show a source"),
+        route!(Get "/api/sources/{name}" Reader api::sources::show)
+            .about("getSource", "Show a source"),
         route!(Post "/api/sources" Admin api::managed::create)
-            .about("createSource", "Create a managed source; a generated secret is shown only once")
+            .about(
+                "createSource",
+                "Create a managed source; a generated secret is shown only once",
+            )
             .requires(&["name", "verifier"])
             .idempotent(),
-        route!(Patch "/api/sources/{name}" Admin api::managed::update)
-            .about("updateSource", "Update the settings of a managed source; null restores a default"),
-        route!(Delete "/api/sources/{name}" Admin api::managed::delete)
-            .about("deleteSource", "Delete a managed source and erase its secrets; its events stay"),
+        route!(Patch "/api/sources/{name}" Admin api::managed::update).about(
+            "updateSource",
+            "Update the settings of a managed source; null restores a default",
+        ),
+        route!(Delete "/api/sources/{name}" Admin api::managed::delete).about(
+            "deleteSource",
+            "Delete a managed source and erase its secrets; its events stay",
+        ),
         route!(Post "/api/sources/{name}/secret" Admin api::managed::set_secret)
-            .about("setSourceSecret", "Set or rotate the secret of a managed source")
+            .about(
+                "setSourceSecret",
+                "Set or rotate the secret of a managed source",
+            )
             .idempotent(),
-        route!(Post "/api/sources/{name}/recover" Operator api::recovery::request)
-            .about("recoverEvents", "Ask the provider for missed events; the source shows the result"),
+        route!(Post "/api/sources/{name}/recover" Operator api::recovery::request).about(
+            "recoverEvents",
+            "Ask the provider for missed events; the source shows the result",
+        ),
         route!(Post "/api/sources/{source}/renew-secret" Admin api::sources::renew_secret).about(
             "renewSourceSecret",
             "Let the provider set or replace its secret within the next ten minutes",
         ),
-        route!(Get "/api/sources/{source}/rejected" Admin api::rejected::list)
-            .about("listRejectedRequests", "List rejected requests of a source, newest first"),
+        route!(Get "/api/sources/{source}/rejected" Admin api::rejected::list).about(
+            "listRejectedRequests",
+            "List rejected requests of a source, newest first",
+        ),
         route!(Get "/api/sources/{source}/rejected/{id}" Admin api::rejected::show).about(
             "getRejectedRequest",
             "Show a rejected request and why it was rejected; use `latest` for the newest",
@@ -244,28 +264,41 @@ fn accounts_api() -> Vec<Route> {
         route!(Post "/api/auth/logout" Browser api::auth::logout).about("signOut", "Sign out"),
         route!(Post "/api/auth/signup" Public api::auth::signup)
             .about("signUp", "Create an account with an invite"),
-        route!(Post "/api/auth/device/start" Public api::device::start)
-            .about("startDevicePairing", "Start pairing a command line with a user account"),
+        route!(Post "/api/auth/device/start" Public api::device::start).about(
+            "startDevicePairing",
+            "Start pairing a command line with a user account",
+        ),
         route!(Post "/api/auth/device/poll" Public api::device::poll).about(
             "pollDevicePairing",
             "Fetch the token of an approved pairing; returns 202 while approval is pending",
         ),
-        route!(Post "/api/auth/device/approve" Browser api::device::approve)
-            .about("approveDevicePairing", "Approve a pairing and choose the scopes of its token"),
+        route!(Post "/api/auth/device/approve" Browser api::device::approve).about(
+            "approveDevicePairing",
+            "Approve a pairing and choose the scopes of its token",
+        ),
         route!(Post "/api/auth/device/deny" Browser api::device::deny)
             .about("denyDevicePairing", "Deny a pairing"),
         route!(Get "/api/me" User api::me::show).about("getMe", "Show your account"),
         route!(Patch "/api/me" User api::me::rename).about("updateMe", "Update your name"),
-        route!(Post "/api/me/password" Browser api::me::password)
-            .about("changeMyPassword", "Change your password and sign out your other browsers"),
+        route!(Post "/api/me/password" Browser api::me::password).about(
+            "changeMyPassword",
+            "Change your password and sign out your other browsers",
+        ),
         route!(Get "/api/me/tokens" User api::me::tokens).about("listMyTokens", "List your tokens"),
         route!(Post "/api/me/tokens" User api::me::create_token)
-            .about("createMyToken", "Create a token for yourself; its text is shown only once")
+            .about(
+                "createMyToken",
+                "Create a token for yourself; its text is shown only once",
+            )
             .idempotent(),
-        route!(Post "/api/me/tokens/{id}/revoke" User api::me::revoke_token)
-            .about("revokeMyToken", "Revoke one of your tokens; use `self` for the token of this request"),
-        route!(Get "/api/me/sessions" User api::me::sessions)
-            .about("listMySessions", "List the browsers in which you are signed in"),
+        route!(Post "/api/me/tokens/{id}/revoke" User api::me::revoke_token).about(
+            "revokeMyToken",
+            "Revoke one of your tokens; use `self` for the token of this request",
+        ),
+        route!(Get "/api/me/sessions" User api::me::sessions).about(
+            "listMySessions",
+            "List the browsers in which you are signed in",
+        ),
         route!(Delete "/api/me/sessions/{id}" User api::me::end_session)
             .about("endMySession", "Sign out one of your browsers"),
     ]
@@ -276,7 +309,10 @@ fn accounts_admin_api() -> Vec<Route> {
     vec![
         route!(Get "/api/tokens" Admin api::tokens::list).about("listTokens", "List all tokens"),
         route!(Post "/api/tokens" Admin api::tokens::create)
-            .about("createToken", "Create a token without an owner; its text is shown only once")
+            .about(
+                "createToken",
+                "Create a token without an owner; its text is shown only once",
+            )
             .idempotent(),
         route!(Get "/api/tokens/{id}" Admin api::tokens::show).about("getToken", "Show a token"),
         route!(Post "/api/tokens/{id}/revoke" Admin api::tokens::revoke)
@@ -285,18 +321,28 @@ fn accounts_admin_api() -> Vec<Route> {
         route!(Get "/api/users/{id}" Admin api::users::show).about("getUser", "Show a user"),
         route!(Patch "/api/users/{id}" Admin api::users::update)
             .about("updateUser", "Update the name, role or sources of a user"),
-        route!(Post "/api/users/{id}/deactivate" Admin api::users::deactivate)
-            .about("deactivateUser", "Deactivate a user, revoke their tokens and end their sessions"),
+        route!(Post "/api/users/{id}/deactivate" Admin api::users::deactivate).about(
+            "deactivateUser",
+            "Deactivate a user, revoke their tokens and end their sessions",
+        ),
         route!(Post "/api/users/{id}/reactivate" Admin api::users::reactivate)
             .about("reactivateUser", "Reactivate a user"),
-        route!(Post "/api/users/{id}/reset-password" Admin api::users::reset_password)
-            .about("resetUserPassword", "Set a new password for a user and end their sessions"),
-        route!(Post "/api/users/{id}/connect-link" Admin api::users::connect_link)
-            .about("createConnectLink", "Create a one-time link that connects a user to single sign-on"),
-        route!(Get "/api/oidc" Admin api::users::oidc_status).about("getOidcStatus", "Check single sign-on"),
+        route!(Post "/api/users/{id}/reset-password" Admin api::users::reset_password).about(
+            "resetUserPassword",
+            "Set a new password for a user and end their sessions",
+        ),
+        route!(Post "/api/users/{id}/connect-link" Admin api::users::connect_link).about(
+            "createConnectLink",
+            "Create a one-time link that connects a user to single sign-on",
+        ),
+        route!(Get "/api/oidc" Admin api::users::oidc_status)
+            .about("getOidcStatus", "Check single sign-on"),
         route!(Get "/api/invites" Admin api::invites::list).about("listInvites", "List invites"),
         route!(Post "/api/invites" Admin api::invites::create)
-            .about("createInvite", "Create an invite; its code is shown only once")
+            .about(
+                "createInvite",
+                "Create an invite; its code is shown only once",
+            )
             .idempotent(),
         route!(Delete "/api/invites/{code}" Admin api::invites::revoke)
             .about("revokeInvite", "Revoke an invite by its id or code"),

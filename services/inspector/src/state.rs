@@ -63,7 +63,9 @@ pub struct Inner {
 
 impl std::fmt::Debug for Inner {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Inner").field("keyring", &self.keyring).finish_non_exhaustive()
+        f.debug_struct("Inner")
+            .field("keyring", &self.keyring)
+            .finish_non_exhaustive()
     }
 }
 
@@ -72,7 +74,13 @@ impl State {
         let sources = inner.live_sources.current();
         let schemes = Arc::new(Schemes::default().updated(&sources));
         let newest = Arc::new(Mutex::new((sources.clone(), schemes.clone())));
-        Self { config: sources.config().clone(), sources, schemes, newest, inner: Arc::new(inner) }
+        Self {
+            config: sources.config().clone(),
+            sources,
+            schemes,
+            newest,
+            inner: Arc::new(inner),
+        }
     }
 
     /// The state with the newest configuration and sources. Compiles the sources that have changed.
@@ -82,12 +90,19 @@ impl State {
         if !Arc::ptr_eq(&sources, &newest.0) {
             *newest = (sources.clone(), Arc::new(newest.1.updated(&sources)));
         }
-        Self { config: sources.config().clone(), sources, schemes: newest.1.clone(), ..self.clone() }
+        Self {
+            config: sources.config().clone(),
+            sources,
+            schemes: newest.1.clone(),
+            ..self.clone()
+        }
     }
 
     /// Makes sure that the database has the current settings of single sign-on.
     pub async fn store_oidc_policy(&self) -> Result<(), StoreError> {
-        self.oidc_policy.update(&self.live_sources, &self.pool).await
+        self.oidc_policy
+            .update(&self.live_sources, &self.pool)
+            .await
     }
 
     /// Takes a connection from the pool.
@@ -102,7 +117,11 @@ impl State {
 
     /// The names of the sources that are not deleted, and of the built-in one.
     pub fn source_names(&self) -> Vec<String> {
-        self.sources.names().chain([SYSTEM_SOURCE]).map(str::to_owned).collect()
+        self.sources
+            .names()
+            .chain([SYSTEM_SOURCE])
+            .map(str::to_owned)
+            .collect()
     }
 
     pub fn knows_source(&self, name: &str) -> bool {
@@ -121,7 +140,8 @@ impl State {
 
     /// Whether ingest records rejected requests of this source.
     pub fn keeps_rejected(&self, name: &str) -> bool {
-        self.source(name).is_none_or(|source| source.record_rejected)
+        self.source(name)
+            .is_none_or(|source| source.record_rejected)
     }
 }
 

@@ -47,14 +47,22 @@ fn faulty(dependencies: Dependencies) -> Dependencies {
                 ..dependencies
             }
         }
-        "unsent" => Dependencies { resolver: Arc::new(Slow(dependencies.resolver.clone())), ..dependencies },
-        "old" => Dependencies { protocol: 0, ..dependencies },
-        "ahead" => {
-            Dependencies { clock: Clock::fixed(OffsetDateTime::now_utc() + minutes).0, ..dependencies }
-        }
-        "behind" => {
-            Dependencies { clock: Clock::fixed(OffsetDateTime::now_utc() - minutes).0, ..dependencies }
-        }
+        "unsent" => Dependencies {
+            resolver: Arc::new(Slow(dependencies.resolver.clone())),
+            ..dependencies
+        },
+        "old" => Dependencies {
+            protocol: 0,
+            ..dependencies
+        },
+        "ahead" => Dependencies {
+            clock: Clock::fixed(OffsetDateTime::now_utc() + minutes).0,
+            ..dependencies
+        },
+        "behind" => Dependencies {
+            clock: Clock::fixed(OffsetDateTime::now_utc() - minutes).0,
+            ..dependencies
+        },
         _ => dependencies,
     }
 }
@@ -72,7 +80,12 @@ impl Sender for Poisonable {
         deadline: Instant,
         cut: &'a CancellationToken,
     ) -> BoxFuture<'a, Result<Response, SendError>> {
-        if outgoing.request.body.windows(6).any(|window| window == b"poison") {
+        if outgoing
+            .request
+            .body
+            .windows(6)
+            .any(|window| window == b"poison")
+        {
             if self.aborts {
                 std::process::abort();
             }

@@ -32,7 +32,9 @@ use hooks_core::ExposeSecret as _;
 use hooks_core::admin;
 use hooks_core::config::declared;
 use hooks_core::config::{Config, Listen, Service};
-use hooks_core::db::{self, ConnectionOptions, Hint, ListenState, Pool, ReconnectingConnection, Target};
+use hooks_core::db::{
+    self, ConnectionOptions, Hint, ListenState, Pool, ReconnectingConnection, Target,
+};
 use hooks_core::sealed::Keyring;
 use hooks_core::server::{Options, Server};
 use hooks_core::service::{self, Addresses, Reloaded, Skeleton, StartError};
@@ -129,27 +131,54 @@ pub async fn build(
 ) -> Result<Running, StartError> {
     let target = Target::primary(&config)?;
     check_declared(&config)?;
-    let worker_config = watch::Sender::new(Arc::new(WorkerConfig::new(&config, &*dependencies.wrap_sender)?));
+    let worker_config = watch::Sender::new(Arc::new(WorkerConfig::new(
+        &config,
+        &*dependencies.wrap_sender,
+    )?));
     let schedule = watch::Sender::new(Arc::new(Schedule::new(&config)?));
     hooks_core::server::raise_descriptors();
     let sessions = config.push.max_connections - FIXED_SESSIONS;
-    let pool = db::pool(&target, ConnectionOptions::service(APPLICATION), sessions, Duration::from_secs(3));
-    let (mut skeleton, listener) =
-        Skeleton::start(Service::PushWorker, &config, addresses, &pool, &["protocol", CLAIMS])?;
+    let pool = db::pool(
+        &target,
+        ConnectionOptions::service(APPLICATION),
+        sessions,
+        Duration::from_secs(3),
+    );
+    let (mut skeleton, listener) = Skeleton::start(
+        Service::PushWorker,
+        &config,
+        addresses,
+        &pool,
+        &["protocol", CLAIMS],
+    )?;
     log::info!(worker:% = skeleton.instance.id, concurrency = config.push.concurrency; "claiming deliveries under this name");
 
     let metrics = Metrics::register(&skeleton.metrics);
-    let (sources, wakers) = (LiveSources::new(&config, pool.clone(), None), Wakers::default());
+    let (sources, wakers) = (
+        LiveSources::new(&config, pool.clone(), None),
+        Wakers::default(),
+    );
     let parts = Parts {
-        identity: WorkerIdentity { name: skeleton.instance.id.to_string(), protocol: dependencies.protocol },
+        identity: WorkerIdentity {
+            name: skeleton.instance.id.to_string(),
+            protocol: dependencies.protocol,
+        },
         config: LiveConfig(worker_config.subscribe()),
-        listen: start_listening(&config, wakers.clone(), sources.clone(), skeleton.shutdown.clone())?,
+        listen: start_listening(
+            &config,
+            wakers.clone(),
+            sources.clone(),
+            skeleton.shutdown.clone(),
+        )?,
         network: Network {
             resolver: dependencies.resolver.clone(),
             clock: dependencies.clock.clone(),
             cut: CancellationToken::new(),
         },
-        scripts: Scripts { runner: Runner::new(), metrics: metrics.clone() },
+        scripts: Scripts {
+            runner: Runner::new(),
+            metrics: metrics.clone(),
+        },
         windows: Windows::new(config.push.attempt_timeout),
         keyring,
         sources,
@@ -160,10 +189,15 @@ pub async fn build(
     let push = parts.start_push(&skeleton, &target, dependencies.spans.clone());
     parts.start_side_tasks(&mut skeleton);
     // Maintenance can be aborted at any point, because the next round finishes its work.
-    let maintenance =
-        maintenance::spawn(schedule.subscribe(), skeleton.readiness.clone(), skeleton.shutdown.clone());
+    let maintenance = maintenance::spawn(
+        schedule.subscribe(),
+        skeleton.readiness.clone(),
+        skeleton.shutdown.clone(),
+    );
     skeleton.tasks.extend([maintenance]);
-    let Parts { sources, wakers, .. } = parts;
+    let Parts {
+        sources, wakers, ..
+    } = parts;
     follow_sources(&mut skeleton, &sources, wakers);
     let server = serve_health(listener).map_err(|error| skeleton.cannot_serve(error))?;
     let running = Running {
@@ -208,12 +242,27 @@ struct Wakers {
 impl Parts {
     /// Starts the steps of a delivery, and connects them with channels: claim, attempt, record, health.
     fn start_push(&self, skeleton: &Skeleton, target: &Target, spans: Spans) -> Push {
-        let (Self { identity, config, pool, metrics, .. }, work) = (self, &self.wakers.work);
-        let Skeleton { readiness, shutdown, .. } = skeleton;
+        let (
+            Self {
+                identity,
+                config,
+                pool,
+                metrics,
+                ..
+            },
+            work,
+        ) = (self, &self.wakers.work);
+        let Skeleton {
+            readiness,
+            shutdown,
+            ..
+        } = skeleton;
         let concurrency = config.current().push.concurrency;
         let session = || {
-            let options =
-                ConnectionOptions { generic_plans: true, ..ConnectionOptions::service(APPLICATION) };
+            let options = ConnectionOptions {
+                generic_plans: true,
+                ..ConnectionOptions::service(APPLICATION)
+            };
             ReconnectingConnection::new(target.clone(), options)
         };
         let (reports, reported) = mpsc::channel(concurrency);
@@ -235,7 +284,11 @@ impl Parts {
             Limits {
                 slots: Slots::new(concurrency, metrics.in_flight.clone()),
                 windows: self.windows.clone(),
-                script_queue: ScriptQueue::new(concurrency, work.clone(), metrics.script_queue.clone()),
+                script_queue: ScriptQueue::new(
+                    concurrency,
+                    work.clone(),
+                    metrics.script_queue.clone(),
+                ),
             },
             SubscriptionCache::new(config.clone(), self.keyring.clone(), self.sources.clone()),
             Starter {
@@ -272,11 +325,31 @@ impl Parts {
 
     /// Starts the tasks that hold no claim, so that a shutdown need not drain them.
     fn start_side_tasks(&self, skeleton: &mut Skeleton) {
-        let Self { config, pool, listen, metrics, .. } = self;
-        let Wakers { work, new_events, new_tests, new_incidents } = self.wakers.clone();
-        let (protocol, readiness, shutdown) =
-            (self.identity.protocol, skeleton.readiness.clone(), skeleton.shutdown.clone());
-        let filtering = Filtering::new(pool.clone(), config.clone(), protocol, work.clone(), metrics.clone());
+        let Self {
+            config,
+            pool,
+            listen,
+            metrics,
+            ..
+        } = self;
+        let Wakers {
+            work,
+            new_events,
+            new_tests,
+            new_incidents,
+        } = self.wakers.clone();
+        let (protocol, readiness, shutdown) = (
+            self.identity.protocol,
+            skeleton.readiness.clone(),
+            skeleton.shutdown.clone(),
+        );
+        let filtering = Filtering::new(
+            pool.clone(),
+            config.clone(),
+            protocol,
+            work.clone(),
+            metrics.clone(),
+        );
         let tester = Arc::new(Tester {
             network: self.network.clone(),
             scripts: self.scripts.clone(),
@@ -302,10 +375,31 @@ impl Parts {
                 listen.clone(),
                 shutdown.clone(),
             )),
-            tokio::spawn(window::save(self.windows.clone(), pool.clone(), work, shutdown.clone())),
-            tokio::spawn(test_requests::run(tester, new_tests, listen.clone(), shutdown.clone())),
-            tokio::spawn(incidents::run(pool.clone(), config.clone(), new_incidents, shutdown.clone())),
-            tokio::spawn(status::run(pool.clone(), protocol, metrics.clone(), readiness, shutdown)),
+            tokio::spawn(window::save(
+                self.windows.clone(),
+                pool.clone(),
+                work,
+                shutdown.clone(),
+            )),
+            tokio::spawn(test_requests::run(
+                tester,
+                new_tests,
+                listen.clone(),
+                shutdown.clone(),
+            )),
+            tokio::spawn(incidents::run(
+                pool.clone(),
+                config.clone(),
+                new_incidents,
+                shutdown.clone(),
+            )),
+            tokio::spawn(status::run(
+                pool.clone(),
+                protocol,
+                metrics.clone(),
+                readiness,
+                shutdown,
+            )),
         ]);
     }
 }
@@ -318,22 +412,39 @@ fn keep_fixed_keys(running: &Config, changed: &mut Config) -> Vec<&'static str> 
         _ => false,
     };
     let keys = [
-        ("database_url", running.database_url.expose_secret() == changed.database_url.expose_secret()),
+        (
+            "database_url",
+            running.database_url.expose_secret() == changed.database_url.expose_secret(),
+        ),
         ("listen_database_url", same_listen),
-        ("push.concurrency", running.push.concurrency == changed.push.concurrency),
-        ("push.max_connections", running.push.max_connections == changed.push.max_connections),
+        (
+            "push.concurrency",
+            running.push.concurrency == changed.push.concurrency,
+        ),
+        (
+            "push.max_connections",
+            running.push.max_connections == changed.push.max_connections,
+        ),
     ];
     changed.database_url = running.database_url.clone();
     changed.listen = running.listen.clone();
     changed.push.concurrency = running.push.concurrency;
     changed.push.max_connections = running.push.max_connections;
-    keys.into_iter().filter(|(_, is_same)| !is_same).map(|(key, _)| key).collect()
+    keys.into_iter()
+        .filter(|(_, is_same)| !is_same)
+        .map(|(key, _)| key)
+        .collect()
 }
 
 /// Checks the subscriptions in `hooks.yaml` at startup, so that an invalid one does not first fail when it is applied.
 fn check_declared(config: &Config) -> Result<(), StartError> {
-    let text =
-        |errors: Vec<FieldError>| errors.iter().map(FieldError::to_string).collect::<Vec<_>>().join("\n");
+    let text = |errors: Vec<FieldError>| {
+        errors
+            .iter()
+            .map(FieldError::to_string)
+            .collect::<Vec<_>>()
+            .join("\n")
+    };
     declared::check(config).map_err(text)?;
     Ok(())
 }
@@ -354,7 +465,9 @@ fn start_listening(
     sources: LiveSources,
     shutdown: CancellationToken,
 ) -> Result<ListenState, StartError> {
-    let Some(target) = Target::for_listening(config)? else { return Ok(ListenState::default()) };
+    let Some(target) = Target::for_listening(config)? else {
+        return Ok(ListenState::default());
+    };
     let (mut hints, state) = db::listen(target, "hooks-push-worker-listen");
     tokio::spawn(async move {
         loop {
@@ -394,7 +507,10 @@ impl Push {
         let started = tokio::time::Instant::now();
         let _ = self.claimer.await;
         self.tasks.close();
-        if timeout(limit.saturating_sub(started.elapsed()), self.tasks.wait()).await.is_err() {
+        if timeout(limit.saturating_sub(started.elapsed()), self.tasks.wait())
+            .await
+            .is_err()
+        {
             log::warn!(open = self.tasks.len(); "the drain deadline has passed, cutting off open requests");
             self.cut.cancel();
             let _ = timeout(RECORD_LIMIT, self.tasks.wait()).await;

@@ -25,7 +25,9 @@ pub struct Dependencies {
 
 impl fmt::Debug for Dependencies {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Dependencies").field("protocol", &self.protocol).finish_non_exhaustive()
+        f.debug_struct("Dependencies")
+            .field("protocol", &self.protocol)
+            .finish_non_exhaustive()
     }
 }
 

@@ -3,7 +3,8 @@
 use hooks_api::Outcome;
 use parking_lot::Mutex;
 use prometheus_client::encoding::{
-    EncodeLabelSet, EncodeLabelValue, EncodeMetric, LabelSetEncoder, LabelValueEncoder, MetricEncoder,
+    EncodeLabelSet, EncodeLabelValue, EncodeMetric, LabelSetEncoder, LabelValueEncoder,
+    MetricEncoder,
 };
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::Counter;
@@ -49,7 +50,11 @@ pub struct Name(String);
 
 impl From<String> for Name {
     fn from(name: String) -> Self {
-        Self(name.replace('\\', r"\\").replace('"', r#"\""#).replace('\n', r"\n"))
+        Self(
+            name.replace('\\', r"\\")
+                .replace('"', r#"\""#)
+                .replace('\n', r"\n"),
+        )
     }
 }
 
@@ -71,7 +76,9 @@ impl Measured {
 
 impl EncodeMetric for Measured {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> std::fmt::Result {
-        self.0.lock().map_or(Ok(()), |value| encoder.encode_gauge(&value))
+        self.0
+            .lock()
+            .map_or(Ok(()), |value| encoder.encode_gauge(&value))
     }
 
     fn metric_type(&self) -> MetricType {
@@ -155,13 +162,17 @@ fn every_outcome() -> Family<Label, Counter> {
 impl Metrics {
     /// Counts events that the filter of a subscription excluded.
     pub fn filtered_out(&self, subscription: &str, events: u64) {
-        let label = SubscriptionLabel { subscription: subscription.to_owned().into() };
+        let label = SubscriptionLabel {
+            subscription: subscription.to_owned().into(),
+        };
         self.filtered_out.get_or_create(&label).inc_by(events);
     }
 
     /// Counts events that have no ordering key.
     pub fn without_key(&self, subscription: &str, events: u64) {
-        let label = SubscriptionLabel { subscription: subscription.to_owned().into() };
+        let label = SubscriptionLabel {
+            subscription: subscription.to_owned().into(),
+        };
         self.without_key.get_or_create(&label).inc_by(events);
     }
 
@@ -170,7 +181,9 @@ impl Metrics {
         self.failing_seconds.clear();
         for (subscription, seconds) in failing {
             self.failing_seconds
-                .get_or_create(&SubscriptionLabel { subscription: subscription.into() })
+                .get_or_create(&SubscriptionLabel {
+                    subscription: subscription.into(),
+                })
                 .set(seconds);
         }
     }

@@ -24,7 +24,8 @@ use tokio::sync::Semaphore;
 const STRANGER_BYTES: u64 = 128 << 20;
 /// The connections outside of the pool: one for LISTEN, one for new events.
 const FIXED_CONNECTIONS: u32 = 2;
-const ABOUT: &str = "This is the subscribe service of hooks. It streams events from /subscribe/<source>.\n";
+const ABOUT: &str =
+    "This is the subscribe service of hooks. It streams events from /subscribe/<source>.\n";
 const CONNECTION_WAIT: Duration = Duration::from_secs(3);
 /// `TCP_USER_TIMEOUT`: the kernel closes a connection whose peer acknowledges nothing for this long.
 const USER_TIMEOUT: Duration = Duration::from_secs(60);
@@ -84,16 +85,29 @@ pub async fn build(
     let pool = pool(&settings.target, options, pool_size, CONNECTION_WAIT);
     let (mut skeleton, listener) =
         Skeleton::start(config::Service::Subscribe, &config, addresses, &pool, &[])?;
-    let Skeleton { readiness, metrics, shutdown, instance, .. } = &skeleton;
+    let Skeleton {
+        readiness,
+        metrics,
+        shutdown,
+        instance,
+        ..
+    } = &skeleton;
     let standby = Target::standby(&config)?.map(|target| {
-        Standby::new(&target, options, pool_size, pool.clone()).watched(readiness, metrics, shutdown)
+        Standby::new(&target, options, pool_size, pool.clone())
+            .watched(readiness, metrics, shutdown)
     });
     let live = LiveSources::new(&config, pool.clone(), None);
     let database = Database::new(pool, standby);
     let counts = SubscribeMetrics::register(metrics);
     let registry = Registry::new(counts.clone());
     let gauge = counts.held_streams.clone();
-    let hub = Hub::start(settings, live.clone(), database.clone(), counts, shutdown.clone());
+    let hub = Hub::start(
+        settings,
+        live.clone(),
+        database.clone(),
+        counts,
+        shutdown.clone(),
+    );
     let service = Service {
         hub: Arc::clone(&hub),
         registry: registry.clone(),
@@ -109,19 +123,40 @@ pub async fn build(
         },
         shutdown: shutdown.clone(),
     };
-    watch_tokens(Arc::clone(&hub), registry.clone(), database.clone(), shutdown.clone());
-    watch_stalls(registry.clone(), config.subscribe.stall_timeout, shutdown.clone());
+    watch_tokens(
+        Arc::clone(&hub),
+        registry.clone(),
+        database.clone(),
+        shutdown.clone(),
+    );
+    watch_stalls(
+        registry.clone(),
+        config.subscribe.stall_timeout,
+        shutdown.clone(),
+    );
     let used = service.used.clone();
-    skeleton.tasks.push(publish_listeners(instance.id, registry.clone(), used, database, shutdown.clone()));
+    skeleton.tasks.push(publish_listeners(
+        instance.id,
+        registry.clone(),
+        used,
+        database,
+        shutdown.clone(),
+    ));
     let (followed, streams) = (Arc::clone(&hub), registry.clone());
     skeleton.follow_sources(&live, move |_| {
         update_sources(&followed, &streams);
         std::future::ready(Ok(()))
     });
     let user_timeout = USER_TIMEOUT.max(config.subscribe.stall_timeout);
-    let server =
-        serve(listener, &skeleton, service, user_timeout).map_err(|error| skeleton.cannot_serve(error))?;
-    let running = Running { skeleton, live, hub, registry, server };
+    let server = serve(listener, &skeleton, service, user_timeout)
+        .map_err(|error| skeleton.cannot_serve(error))?;
+    let running = Running {
+        skeleton,
+        live,
+        hub,
+        registry,
+        server,
+    };
     Ok(running)
 }
 
@@ -135,7 +170,11 @@ fn update_sources(hub: &Hub, registry: &Registry) {
 /// Listeners that are behind leave a fifth of the pool to other requests, unless it has only one connection.
 fn catch_up_reads(config: &Config) -> usize {
     let pool_size = (config.subscribe.max_connections - FIXED_CONNECTIONS) as usize;
-    config.subscribe.catch_up_reads.min(pool_size - pool_size.div_ceil(5).min(4)).max(1)
+    config
+        .subscribe
+        .catch_up_reads
+        .min(pool_size - pool_size.div_ceil(5).min(4))
+        .max(1)
 }
 
 fn hub_settings(config: &Config, ring_idle: Duration) -> Result<HubSettings, StartError> {
@@ -156,10 +195,13 @@ fn serve(
     user_timeout: Duration,
 ) -> std::io::Result<Server> {
     let service = web::Data::new(service);
-    let on_connect: OnConnect = Arc::new(move |stream, data| match StreamSocket::new(stream, user_timeout) {
-        Ok(socket) => drop(data.insert(Arc::new(socket))),
-        Err(error) => log::warn!("cannot prepare a connection for streaming: {error}"),
-    });
+    let on_connect: OnConnect =
+        Arc::new(
+            move |stream, data| match StreamSocket::new(stream, user_timeout) {
+                Ok(socket) => drop(data.insert(Arc::new(socket))),
+                Err(error) => log::warn!("cannot prepare a connection for streaming: {error}"),
+            },
+        );
     let options = Options {
         on_connect: Some(on_connect),
         // Detects a disconnected client at once instead of at the second keepalive.

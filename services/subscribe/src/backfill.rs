@@ -16,7 +16,11 @@ pub struct Window {
 impl Window {
     pub fn open(now: OffsetDateTime, skew: Duration) -> Self {
         let skew_signed = time::Duration::try_from(skew).unwrap_or(time::Duration::MAX);
-        Self { opened_at: now, skew, cutoff: now.saturating_sub(skew_signed) }
+        Self {
+            opened_at: now,
+            skew,
+            cutoff: now.saturating_sub(skew_signed),
+        }
     }
 
     /// Events signed before this are stale.
@@ -46,12 +50,17 @@ mod tests {
         let now = datetime!(2026-05-09 12:00 UTC);
         let window = Window::open(now, Duration::from_secs(300));
         let at = |seconds: i64| Some(now + time::Duration::seconds(seconds));
-        assert_eq!(window.stale_by_age(at(-301)), Some(Duration::from_secs(301)));
+        assert_eq!(
+            window.stale_by_age(at(-301)),
+            Some(Duration::from_secs(301))
+        );
         assert_eq!(window.stale_by_age(at(-300)), None);
         assert_eq!(window.stale_by_age(at(60)), None);
         assert_eq!(window.stale_by_age(None), None);
         assert_eq!(
-            window.stale_by_age(at(-300).map(|t| t - Duration::from_nanos(1))).map(|age| age.as_secs()),
+            window
+                .stale_by_age(at(-300).map(|t| t - Duration::from_nanos(1)))
+                .map(|age| age.as_secs()),
             Some(300)
         );
     }

@@ -32,11 +32,16 @@ impl Start {
             "latest" => Self::Latest,
             text => Self::After(parse_since(text)?),
         };
-        Ok(match (since, parse_last_event_id(last_event_id.unwrap_or_default())?) {
-            (Self::After(since), Some(seen)) => Self::After(since.max(seen)),
-            (Self::Latest, Some(seen)) => Self::After(seen),
-            (since, None) => since,
-        })
+        Ok(
+            match (
+                since,
+                parse_last_event_id(last_event_id.unwrap_or_default())?,
+            ) {
+                (Self::After(since), Some(seen)) => Self::After(since.max(seen)),
+                (Self::Latest, Some(seen)) => Self::After(seen),
+                (since, None) => since,
+            },
+        )
     }
 
     /// The same for each of several sources. `latest` and an empty `since` apply to all sources without a cursor.
@@ -70,13 +75,24 @@ fn parse_cursors<'a>(
     text: Option<&'a str>,
 ) -> Result<HashMap<&'a str, &'a str>, CursorError> {
     let text = text.unwrap_or_default();
-    let cursors = text.split(',').filter(|_| !text.is_empty()).map(|cursor| cursor.split_once(':'));
-    cursors.collect::<Option<_>>().ok_or_else(|| CursorError::Several { name, text: shown(text) })
+    let cursors = text
+        .split(',')
+        .filter(|_| !text.is_empty())
+        .map(|cursor| cursor.split_once(':'));
+    cursors
+        .collect::<Option<_>>()
+        .ok_or_else(|| CursorError::Several {
+            name,
+            text: shown(text),
+        })
 }
 
 /// The `id` of a message in a stream of several sources.
 pub fn join_cursors(cursors: &[(Arc<str>, i64)]) -> String {
-    let cursors: Vec<String> = cursors.iter().map(|(source, cursor)| format!("{source}:{cursor}")).collect();
+    let cursors: Vec<String> = cursors
+        .iter()
+        .map(|(source, cursor)| format!("{source}:{cursor}"))
+        .collect();
     cursors.join(",")
 }
 
@@ -85,17 +101,25 @@ fn parse_last_event_id(text: &str) -> Result<Option<i64>, CursorError> {
     if text.is_empty() {
         return Ok(None);
     }
-    let seen: i64 = text.parse().map_err(|_| CursorError::LastEventId(shown(text)))?;
+    let seen: i64 = text
+        .parse()
+        .map_err(|_| CursorError::LastEventId(shown(text)))?;
     Ok(Some(seen).filter(|seen| *seen >= 0))
 }
 
 fn parse_since(text: &str) -> Result<i64, CursorError> {
-    text.parse().ok().filter(|since| *since >= 0).ok_or_else(|| CursorError::Since(shown(text)))
+    text.parse()
+        .ok()
+        .filter(|since| *since >= 0)
+        .ok_or_else(|| CursorError::Since(shown(text)))
 }
 
 /// Shortens a client's text to 40 characters and replaces control characters.
 pub fn shown(text: &str) -> String {
-    text.chars().take(40).map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
+    text.chars()
+        .take(40)
+        .map(|c| if c.is_control() { '\u{fffd}' } else { c })
+        .collect()
 }
 
 #[cfg(test)]
@@ -131,25 +155,58 @@ mod tests {
         let sources = ["a", "b-1"].map(str::to_owned);
         let cursors = |since, last| {
             let starts = Start::parse_several(&sources, since, last)?;
-            Ok::<_, CursorError>(starts.into_iter().map(|start| start.cursor(100)).collect::<Vec<_>>())
+            Ok::<_, CursorError>(
+                starts
+                    .into_iter()
+                    .map(|start| start.cursor(100))
+                    .collect::<Vec<_>>(),
+            )
         };
         let id = join_cursors(&[("b-1".into(), 7), ("a".into(), 123)]);
         assert_eq!(id, "b-1:7,a:123");
         assert_eq!(cursors(None, Some(&id)), Ok(vec![123, 7]));
-        assert_eq!(cursors(Some("latest"), Some("b-1:7,gone:5")), Ok(vec![100, 7]));
+        assert_eq!(
+            cursors(Some("latest"), Some("b-1:7,gone:5")),
+            Ok(vec![100, 7])
+        );
         assert_eq!(cursors(Some("a:5"), Some("")), Ok(vec![5, 0]));
         assert_eq!(cursors(Some("a:5,b-1:latest"), None), Ok(vec![5, 100]));
-        let error = cursors(None, Some("42")).expect_err("one number for two sources").to_string();
-        assert_eq!(error, "Last-Event-ID: `42` does not name a cursor for each source, such as `a:123,b:7`");
-        assert_eq!(cursors(Some("a:x"), None), Err(CursorError::Since("x".to_owned())));
+        let error = cursors(None, Some("42"))
+            .expect_err("one number for two sources")
+            .to_string();
+        assert_eq!(
+            error,
+            "Last-Event-ID: `42` does not name a cursor for each source, such as `a:123,b:7`"
+        );
+        assert_eq!(
+            cursors(Some("a:x"), None),
+            Err(CursorError::Since("x".to_owned()))
+        );
     }
 
     #[test]
     fn invalid_cursors_are_rejected_by_name() {
-        for bad in ["-1", "x", "1.0", "0x1", " 1", "99999999999999999999", "Latest"] {
-            assert_eq!(cursor(Some(bad), None), Err(CursorError::Since(bad.to_owned())));
+        for bad in [
+            "-1",
+            "x",
+            "1.0",
+            "0x1",
+            " 1",
+            "99999999999999999999",
+            "Latest",
+        ] {
+            assert_eq!(
+                cursor(Some(bad), None),
+                Err(CursorError::Since(bad.to_owned()))
+            );
         }
-        assert_eq!(cursor(None, Some("x")), Err(CursorError::LastEventId("x".to_owned())));
-        assert_eq!(cursor(Some("a\nb"), None), Err(CursorError::Since("a\u{fffd}b".to_owned())));
+        assert_eq!(
+            cursor(None, Some("x")),
+            Err(CursorError::LastEventId("x".to_owned()))
+        );
+        assert_eq!(
+            cursor(Some("a\nb"), None),
+            Err(CursorError::Since("a\u{fffd}b".to_owned()))
+        );
     }
 }

@@ -37,9 +37,13 @@ struct Filtered<'a> {
 /// The document of an event, from its stream message. `body` replaces the body of the message, which a large event
 /// may lack.
 pub fn document(message: &[u8], body: Option<Bytes>) -> Document {
-    let start = message.iter().position(|byte| *byte == b'{').unwrap_or(message.len());
+    let start = message
+        .iter()
+        .position(|byte| *byte == b'{')
+        .unwrap_or(message.len());
     // This service wrote the message, so it is valid.
-    let event: Filtered<'_> = serde_json::from_slice(message[start..].trim_ascii_end()).unwrap_or_default();
+    let event: Filtered<'_> =
+        serde_json::from_slice(message[start..].trim_ascii_end()).unwrap_or_default();
     Document::event(&Event {
         event_type: event.event_type.as_deref(),
         method: &event.method,
@@ -51,7 +55,9 @@ pub fn document(message: &[u8], body: Option<Bytes>) -> Document {
 
 fn decode(text: &str) -> Vec<u8> {
     use base64::Engine as _;
-    base64::engine::general_purpose::STANDARD.decode(text).unwrap_or_default()
+    base64::engine::general_purpose::STANDARD
+        .decode(text)
+        .unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -70,7 +76,10 @@ mod tests {
                     r#"{"type": "deploy_ended", "method": "POST", "path": "/ingest/render", "query": {"a": "/"}}"#,
                     true,
                 ),
-                (r#"{"headers": {"x-twice": [{"$eq": "a"}, {"$eq": "b"}], "x-bytes": "\ufffd!"}}"#, true),
+                (
+                    r#"{"headers": {"x-twice": [{"$eq": "a"}, {"$eq": "b"}], "x-bytes": "\ufffd!"}}"#,
+                    true,
+                ),
                 (r#"{"body": {"a": 1}}"#, true),
                 (r#"{"query": {"key": "***"}}"#, true),
                 (r#"{"query": {"key": {"$startsWith": "s"}}}"#, false),

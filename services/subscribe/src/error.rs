@@ -69,7 +69,9 @@ impl ResponseError for RequestError {
         response.content_type("text/plain; charset=utf-8");
         response.insert_header((header::X_CONTENT_TYPE_OPTIONS, "nosniff"));
         match self {
-            RequestError::Unauthorized => response.insert_header((header::WWW_AUTHENTICATE, "Bearer")),
+            RequestError::Unauthorized => {
+                response.insert_header((header::WWW_AUTHENTICATE, "Bearer"))
+            }
             RequestError::MethodNotAllowed => response.insert_header((header::ALLOW, "GET")),
             RequestError::Unavailable(_) | RequestError::Stopping | RequestError::Exhausted => {
                 response.insert_header((header::RETRY_AFTER, HeaderValue::from_static("2")))

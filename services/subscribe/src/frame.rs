@@ -58,7 +58,9 @@ impl Report {
             Self::Filtered(missed) => (NoticeReason::Filtered, Some(missed)),
         };
         let data = serde_json::to_string(&Notice::new(reason, missed, source)).unwrap_or_default();
-        Bytes::from(format!("id:{cursor}\nevent:{NOTICE_EVENT}\ndata:{data}\n\n"))
+        Bytes::from(format!(
+            "id:{cursor}\nevent:{NOTICE_EVENT}\ndata:{data}\n\n"
+        ))
     }
 }
 
@@ -118,9 +120,14 @@ fn view(stored: &Stored, sending: Sending, by_reference: bool) -> Event<'_> {
         provider_timestamp: event.provider_timestamp.map(Timestamp),
         received_at: event.received_at.into(),
         headers: JoinedHeaders(Cow::Borrowed(&event.headers)),
-        body: if by_reference { Body::Reference } else { Body::Inline(Cow::Borrowed(&event.body)) },
+        body: if by_reference {
+            Body::Reference
+        } else {
+            Body::Inline(Cow::Borrowed(&event.body))
+        },
         body_sha256: hex::encode(&event.body_sha256),
-        body_ref: by_reference.then(|| format!("/subscribe/{}/events/{}/body", event.source, event.sequence)),
+        body_ref: by_reference
+            .then(|| format!("/subscribe/{}/events/{}/body", event.source, event.sequence)),
         body_bytes: by_reference.then_some(stored.body_bytes),
         event_id: Cow::Borrowed(&event.event_id),
         sequence: event.sequence,
@@ -177,7 +184,8 @@ pub(crate) mod tests {
 
     #[test]
     fn message_has_the_exact_format() {
-        let text = String::from_utf8(message(&stored(b"{}"), Sending::InOrder).to_vec()).expect("UTF-8");
+        let text =
+            String::from_utf8(message(&stored(b"{}"), Sending::InOrder).to_vec()).expect("UTF-8");
         assert_eq!(
             text,
             concat!(
@@ -196,7 +204,8 @@ pub(crate) mod tests {
     #[test]
     fn clients_read_back_what_a_message_has() {
         let stored = stored(&[0, 0xff]);
-        let event: Event<'_> = serde_json::from_str(&data(&stored, Sending::InOrder)).expect("an event");
+        let event: Event<'_> =
+            serde_json::from_str(&data(&stored, Sending::InOrder)).expect("an event");
         assert_eq!(*event.header_list.0, *stored.event.headers);
         assert_eq!(event.body, Body::Inline(vec![0, 0xff].into()));
         assert_eq!(event.received_at.0, stored.event.received_at);
@@ -205,7 +214,8 @@ pub(crate) mod tests {
 
     #[test]
     fn replay_has_no_id_and_is_marked() {
-        let text = String::from_utf8(message(&stored(b""), Sending::Replay).to_vec()).expect("UTF-8");
+        let text =
+            String::from_utf8(message(&stored(b""), Sending::Replay).to_vec()).expect("UTF-8");
         assert!(text.starts_with("event:render\ndata:{"), "{text}");
         assert!(text.ends_with("\"replay\":true}\n\n"), "{text}");
         assert!(text.contains("\"body\":\"\","), "{text}");
@@ -233,7 +243,8 @@ pub(crate) mod tests {
         stored.event.provider_timestamp = None;
         stored.event.event_type = None;
         stored.event.provider_id = None;
-        let json: serde_json::Value = serde_json::from_str(&data(&stored, Sending::InOrder)).expect("JSON");
+        let json: serde_json::Value =
+            serde_json::from_str(&data(&stored, Sending::InOrder)).expect("JSON");
         assert!(json["provider_timestamp"].is_null() && json["event_type"].is_null());
         assert_eq!(json["delivery_id"], "evt_1");
     }

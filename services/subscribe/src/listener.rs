@@ -7,7 +7,9 @@
 use crate::backfill::Window;
 use crate::document::document;
 use crate::frame::{KEEPALIVE, Report, comment};
-use crate::hub::{Attached, Entry, EntryPage, Feed, Found, Hub, Next, PageRequest, Selection, Selector};
+use crate::hub::{
+    Attached, Entry, EntryPage, Feed, Found, Hub, Next, PageRequest, Selection, Selector,
+};
 use crate::registry::{OpenStream, Registration};
 use crate::store::Head;
 use bytes::Bytes;
@@ -104,7 +106,12 @@ enum Read {
 
 impl Listener {
     /// Must be called right after `options.head` was read.
-    pub fn new(hub: Arc<Hub>, feed: Arc<Feed>, registration: Registration, options: StreamOptions) -> Self {
+    pub fn new(
+        hub: Arc<Hub>,
+        feed: Arc<Feed>,
+        registration: Registration,
+        options: StreamOptions,
+    ) -> Self {
         feed.advance_head(options.head);
         let attached = hub.attach(&feed);
         let next_replay = feed.next_replay_number();
@@ -113,7 +120,10 @@ impl Listener {
             hub,
             registration,
             _attached: attached,
-            phase: Phase::Initial { window: options.window, head: options.head.sequence },
+            phase: Phase::Initial {
+                window: options.window,
+                head: options.head.sequence,
+            },
             cursor: options.cursor,
             resumes: options.cursor > 0,
             page: VecDeque::new(),
@@ -183,7 +193,10 @@ impl Listener {
                 Read::Entry(_) if !self.outbox.is_empty() => {}
                 Read::Entry(entry) => {
                     let stale = window.and_then(|window| {
-                        Some((window.stale_by_age(entry.provider_timestamp)?, window.skew()))
+                        Some((
+                            window.stale_by_age(entry.provider_timestamp)?,
+                            window.skew(),
+                        ))
                     });
                     if let Some((age, skew)) = stale {
                         self.skip(&entry, age, skew);
@@ -259,9 +272,14 @@ impl Listener {
                 return Read::NotReady;
             }
             if self.resets != self.feed.resets() {
-                (self.resets, self.page, self.page_end) = (self.feed.resets(), VecDeque::new(), self.cursor);
+                (self.resets, self.page, self.page_end) =
+                    (self.feed.resets(), VecDeque::new(), self.cursor);
             }
-            while self.page.front().is_some_and(|entry| entry.sequence <= self.cursor) {
+            while self
+                .page
+                .front()
+                .is_some_and(|entry| entry.sequence <= self.cursor)
+            {
                 self.page.pop_front();
             }
             match self.page.front() {
@@ -298,7 +316,13 @@ impl Listener {
     fn read_page(&self, fresh_from: Option<OffsetDateTime>) -> AbortOnDropHandle<EntryPage> {
         let source = Arc::clone(&self.feed.source);
         let (after, head) = (self.cursor, self.feed.head());
-        self.hub.read_page(PageRequest { source, after, head, fresh_from, resumes: self.resumes })
+        self.hub.read_page(PageRequest {
+            source,
+            after,
+            head,
+            fresh_from,
+            resumes: self.resumes,
+        })
     }
 
     /// None: the read was interrupted. `read_next` then starts another one.
@@ -349,7 +373,10 @@ impl Listener {
         while self.hub.may_send() {
             let (number, entry) = self.feed.replay_from(self.next_replay)?;
             let is_selected = !entry.is_erased && self.selects(&entry, true)?;
-            self.feed.metrics.replays_missed.inc_by(number - self.next_replay);
+            self.feed
+                .metrics
+                .replays_missed
+                .inc_by(number - self.next_replay);
             self.next_replay = number + 1;
             if is_selected {
                 return Some(self.send(&entry));
@@ -382,14 +409,25 @@ impl Listener {
     /// Whether the filter matches. None if the event is large: `read_next` then waits for the check. `is_shared`: other
     /// listeners get the same entry, so their filters are checked, too.
     fn selects(&mut self, entry: &Arc<Entry>, is_shared: bool) -> Option<bool> {
-        let Some(selector) = &self.selector else { return Some(true) };
+        let Some(selector) = &self.selector else {
+            return Some(true);
+        };
         if let Some(known) = entry.verdicts.known(selector) {
             return Some(known);
         }
-        let selection = if is_shared { self.feed.selectors.all() } else { Selection::only(selector) };
+        let selection = if is_shared {
+            self.feed.selectors.all()
+        } else {
+            Selection::only(selector)
+        };
         if entry.is_large {
-            let (feed, entry, selector) = (Arc::clone(&self.feed), Arc::clone(entry), Arc::clone(selector));
-            self.checking.get_or_insert_with(|| self.hub.check_large(feed, entry, selector, selection));
+            let (feed, entry, selector) = (
+                Arc::clone(&self.feed),
+                Arc::clone(entry),
+                Arc::clone(selector),
+            );
+            self.checking
+                .get_or_insert_with(|| self.hub.check_large(feed, entry, selector, selection));
             return None;
         }
         Some(entry.verdicts.check(
@@ -402,7 +440,10 @@ impl Listener {
 
     fn send(&self, entry: &Entry) -> Bytes {
         self.feed.metrics.messages.inc();
-        let unmasked = entry.with_credentials.as_ref().filter(|_| self.registration.stream.has_credentials);
+        let unmasked = entry
+            .with_credentials
+            .as_ref()
+            .filter(|_| self.registration.stream.has_credentials);
         let message = unmasked.unwrap_or(&entry.message);
         self.feed.metrics.message_bytes.inc_by(message.len() as u64);
         message.clone()
@@ -410,7 +451,11 @@ impl Listener {
 
     /// When to send the next keepalive or notice, whatever happens.
     fn next_due(&self) -> Instant {
-        if self.filtered.count > 0 { self.keepalive_at.min(self.next_notice) } else { self.keepalive_at }
+        if self.filtered.count > 0 {
+            self.keepalive_at.min(self.next_notice)
+        } else {
+            self.keepalive_at
+        }
     }
 
     fn send_due(&mut self) {

@@ -92,7 +92,9 @@ impl Drop for Counted {
 
 impl SubscribeMetrics {
     pub fn for_source(&self, source: &str) -> SourceMetrics {
-        let label = SourceLabel { source: source.to_owned() };
+        let label = SourceLabel {
+            source: source.to_owned(),
+        };
         SourceMetrics {
             listeners: self.listeners.get_or_create(&label).clone(),
             ring_bytes: self.ring_bytes.get_or_create(&label).clone(),

@@ -22,10 +22,14 @@ pub fn text(server: &str) -> String {
     document.servers = Some(vec![Server::new(server)]);
     let token = HttpBuilder::new()
         .scheme(HttpAuthScheme::Bearer)
-        .description(Some("A token of kind `listener` whose scopes contain the source's name."));
+        .description(Some(
+            "A token of kind `listener` whose scopes contain the source's name.",
+        ));
     let components = document.components.get_or_insert_with(Components::new);
     for route in routes::table() {
-        document.paths.add_path_operation(route.path, vec![HttpMethod::Get], route.operation);
+        document
+            .paths
+            .add_path_operation(route.path, vec![HttpMethod::Get], route.operation);
         components.schemas.extend(route.schemas);
     }
     components.add_security_scheme("token", SecurityScheme::Http(token.build()));
@@ -34,6 +38,10 @@ pub fn text(server: &str) -> String {
 
 /// Adds `GET /openapi.json`. The server is relative, so that the document is correct behind any proxy.
 pub fn route(config: &mut web::ServiceConfig) {
-    let document = || async { HttpResponse::Ok().content_type("application/json").body(text("/")) };
+    let document = || async {
+        HttpResponse::Ok()
+            .content_type("application/json")
+            .body(text("/"))
+    };
     config.service(routes::only_get("/openapi.json", web::get().to(document)));
 }

@@ -119,7 +119,10 @@ pub struct Registration {
 
 impl Registry {
     pub fn new(metrics: SubscribeMetrics) -> Self {
-        Self(Arc::new(Shared { streams: Mutex::default(), metrics }))
+        Self(Arc::new(Shared {
+            streams: Mutex::default(),
+            metrics,
+        }))
     }
 
     /// Adds a stream. Returns None if the process is stopping.
@@ -131,7 +134,10 @@ impl Registry {
         }
         streams.open.insert(stream.id, Arc::clone(&stream));
         drop(streams);
-        Some(Registration { registry: self.clone(), stream })
+        Some(Registration {
+            registry: self.clone(),
+            stream,
+        })
     }
 
     /// Rejects new streams and cuts all open ones.
@@ -150,7 +156,12 @@ impl Registry {
 
     /// The tokens of all open streams, sorted and without duplicates.
     pub fn tokens(&self) -> Vec<Uuid> {
-        let mut tokens: Vec<Uuid> = self.lock().open.values().map(|stream| stream.token_id).collect();
+        let mut tokens: Vec<Uuid> = self
+            .lock()
+            .open
+            .values()
+            .map(|stream| stream.token_id)
+            .collect();
         tokens.sort_unstable();
         tokens.dedup();
         tokens

@@ -47,29 +47,59 @@ struct Derived {
 impl Rules {
     /// Derives the rules of the sources that have changed, and drops those of removed ones.
     pub fn update(&mut self, snapshot: &Snapshot) {
-        let system = Derived { from: None, rules: SourceRules { skew: None, paused: false } };
-        let derive =
-            |(name, entry): (&str, &Entry)| (name.to_owned(), self.derive(name, entry, snapshot.config()));
-        self.0 = snapshot.entries().map(derive).chain([(SYSTEM_SOURCE.to_owned(), system)]).collect();
+        let system = Derived {
+            from: None,
+            rules: SourceRules {
+                skew: None,
+                paused: false,
+            },
+        };
+        let derive = |(name, entry): (&str, &Entry)| {
+            (name.to_owned(), self.derive(name, entry, snapshot.config()))
+        };
+        self.0 = snapshot
+            .entries()
+            .map(derive)
+            .chain([(SYSTEM_SOURCE.to_owned(), system)])
+            .collect();
     }
 
     fn derive(&self, name: &str, entry: &Entry, config: &Config) -> Derived {
         let known = self.0.get(name);
         let (Entry::Defined(source) | Entry::Deleted(Some(source))) = entry else {
             // The settings cannot be read. They may say `paused`, so nothing is streamed unless earlier ones are known.
-            let unknown = Derived { from: None, rules: SourceRules { skew: None, paused: true } };
+            let unknown = Derived {
+                from: None,
+                rules: SourceRules {
+                    skew: None,
+                    paused: true,
+                },
+            };
             return known.cloned().unwrap_or(unknown);
         };
-        let is_current = |known: &&Derived| known.from.as_ref().is_some_and(|from| Arc::ptr_eq(from, source));
+        let is_current = |known: &&Derived| {
+            known
+                .from
+                .as_ref()
+                .is_some_and(|from| Arc::ptr_eq(from, source))
+        };
         known.filter(is_current).cloned().unwrap_or_else(|| {
             // Ingest reports an invalid verifier. Without a limit, no event is skipped.
-            let rules = SourceRules { skew: skew(source, config).unwrap_or(None), paused: source.paused };
-            Derived { from: Some(source.clone()), rules }
+            let rules = SourceRules {
+                skew: skew(source, config).unwrap_or(None),
+                paused: source.paused,
+            };
+            Derived {
+                from: Some(source.clone()),
+                rules,
+            }
         })
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (&str, SourceRules)> {
-        self.0.iter().map(|(name, derived)| (name.as_str(), derived.rules))
+        self.0
+            .iter()
+            .map(|(name, derived)| (name.as_str(), derived.rules))
     }
 
     pub fn contains(&self, name: &str) -> bool {

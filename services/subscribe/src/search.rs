@@ -36,8 +36,15 @@ pub struct Conditions {
 
 impl Conditions {
     fn matches(&self, stored: &Stored, locations: &Locations) -> bool {
-        let in_stream = || document(&message(stored, Sending::InOrder), Some(stored.event.body.clone()));
-        self.filter.as_ref().is_none_or(|filter| filter.matches(&in_stream()))
+        let in_stream = || {
+            document(
+                &message(stored, Sending::InOrder),
+                Some(stored.event.body.clone()),
+            )
+        };
+        self.filter
+            .as_ref()
+            .is_none_or(|filter| filter.matches(&in_stream()))
             && (self.search.is_empty() || self.finds(&stored.event, locations))
     }
 
@@ -84,14 +91,22 @@ impl Scan<'_> {
         if self.conditions.filter.is_none() && self.conditions.search.is_empty() {
             return store::list(self.connection, self.source, self.query).await;
         }
-        let page = self.read(self.query.limit(), MAX_BYTES, |listed, _, _| listed).await?;
-        Ok(ListPage { events: page.found, next_cursor: page.next_cursor })
+        let page = self
+            .read(self.query.limit(), MAX_BYTES, |listed, _, _| listed)
+            .await?;
+        Ok(ListPage {
+            events: page.found,
+            next_cursor: page.next_cursor,
+        })
     }
 
     /// The events that match, as open lines of an export.
     pub async fn export(&self) -> Result<Scanned<Vec<u8>>, Error> {
         let limit = self.query.limit.unwrap_or(MAX_EVENTS);
-        self.read(limit, MAX_EXPORT_BYTES, |_, event, locations| open_line(event, locations)).await
+        self.read(limit, MAX_EXPORT_BYTES, |_, event, locations| {
+            open_line(event, locations)
+        })
+        .await
     }
 
     async fn read<T: Send + 'static>(
@@ -108,15 +123,24 @@ impl Scan<'_> {
         while let Some((sequence, item)) = checked.next().await {
             found.extend(item?);
             if found.len() as i64 == limit || started.elapsed() > TIME_LIMIT {
-                return Ok(Scanned { found, next_cursor: Some(sequence) });
+                return Ok(Scanned {
+                    found,
+                    next_cursor: Some(sequence),
+                });
             }
         }
-        Ok(Scanned { found, next_cursor: candidates.next_cursor })
+        Ok(Scanned {
+            found,
+            next_cursor: candidates.next_cursor,
+        })
     }
 
     /// The next events, up to the one whose body exceeds `max_bytes` together with those before it.
     async fn candidates(&self, max_bytes: i64) -> Result<ListPage, Error> {
-        let query = EventQuery { limit: Some(MAX_EVENTS), ..self.query.clone() };
+        let query = EventQuery {
+            limit: Some(MAX_EVENTS),
+            ..self.query.clone()
+        };
         let mut page = store::list(self.connection, self.source, &query).await?;
         let mut bytes = 0;
         let last = page.events.iter().position(|event| {
@@ -137,17 +161,26 @@ impl Scan<'_> {
         convert: Convert<T>,
     ) -> Result<Option<T>, Error> {
         let day = Day::containing(listed.received_at);
-        let turn = if is_large(listed.body_bytes, &[], 0) { Some(document::turn().await) } else { None };
-        let stored = store::event(self.connection, self.source, listed.sequence, day, i64::MAX).await?;
+        let turn = if is_large(listed.body_bytes, &[], 0) {
+            Some(document::turn().await)
+        } else {
+            None
+        };
+        let stored =
+            store::event(self.connection, self.source, listed.sequence, day, i64::MAX).await?;
         // The event may have been deleted or erased since it was listed.
-        let Some(stored) = stored else { return Ok(None) };
+        let Some(stored) = stored else {
+            return Ok(None);
+        };
         let turn = match turn {
             None if is_large(0, &stored.event.headers, 0) => Some(document::turn().await),
             turn => turn,
         };
         let (conditions, locations) = (self.conditions.clone(), self.locations.clone());
         let check = move || {
-            conditions.matches(&stored, &locations).then(|| convert(listed, &stored.event, &locations))
+            conditions
+                .matches(&stored, &locations)
+                .then(|| convert(listed, &stored.event, &locations))
         };
         if turn.is_none() {
             return Ok(check());

@@ -60,6 +60,10 @@ impl StreamSocket {
                 &raw mut size,
             )
         };
-        if result == 0 { usize::try_from(count).unwrap_or(0) } else { 0 }
+        if result == 0 {
+            usize::try_from(count).unwrap_or(0)
+        } else {
+            0
+        }
     }
 }

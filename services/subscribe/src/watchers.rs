@@ -59,19 +59,27 @@ async fn check_tokens(registry: &Registry, database: &Database) -> Result<(), St
         return Ok(());
     }
     let ids = used.clone();
-    let valid = database.run(async move |connection| store::valid_tokens(&connection, &ids).await).await?;
+    let valid = database
+        .run(async move |connection| store::valid_tokens(&connection, &ids).await)
+        .await?;
     let valid: HashMap<Uuid, Token> = valid.into_iter().map(|token| (token.id, token)).collect();
     // A stream that has started meanwhile was checked at its start.
     registry.cut_where(Cut::Token, |stream| {
         used.binary_search(&stream.token_id).is_ok()
-            && !valid.get(&stream.token_id).is_some_and(|token| stream.is_allowed_for(token))
+            && !valid
+                .get(&stream.token_id)
+                .is_some_and(|token| stream.is_allowed_for(token))
     });
     Ok(())
 }
 
 /// Cuts streams that have made no progress for `limit`: the server did not poll them, and the client's kernel
 /// acknowledged no byte.
-pub fn watch_stalls(registry: Registry, limit: Duration, shutdown: CancellationToken) -> JoinHandle<()> {
+pub fn watch_stalls(
+    registry: Registry,
+    limit: Duration,
+    shutdown: CancellationToken,
+) -> JoinHandle<()> {
     until_shutdown(shutdown, async move {
         let mut seen: HashMap<Uuid, Observed> = HashMap::new();
         loop {
@@ -90,7 +98,11 @@ struct Observed {
     since: Instant,
 }
 
-fn find_stalled(registry: &Registry, seen: &mut HashMap<Uuid, Observed>, limit: Duration) -> HashSet<Uuid> {
+fn find_stalled(
+    registry: &Registry,
+    seen: &mut HashMap<Uuid, Observed>,
+    limit: Duration,
+) -> HashSet<Uuid> {
     let now = Instant::now();
     let mut before = std::mem::take(seen);
     let mut stalled = HashSet::new();
@@ -145,7 +157,8 @@ pub fn publish_listeners(
                 _ = tick.tick() => {}
                 () = shutdown.cancelled() => break,
             }
-            if let Err(error) = write_listeners(instance, &registry, &mut has_rows, &database).await {
+            if let Err(error) = write_listeners(instance, &registry, &mut has_rows, &database).await
+            {
                 log::debug!("cannot write the listeners: {error}");
             }
             let mut tokens = used.take();
@@ -156,8 +169,9 @@ pub fn publish_listeners(
             record_use(tokens, &database).await;
         }
         if has_rows {
-            let deleted = database
-                .run(async move |connection| store::delete_listeners(&connection, instance, &[]).await);
+            let deleted = database.run(async move |connection| {
+                store::delete_listeners(&connection, instance, &[]).await
+            });
             let _ = deleted.await;
         }
     })
@@ -193,8 +207,9 @@ async fn record_use(tokens: HashSet<Uuid>, database: &Database) {
     }
     let mut ids: Vec<Uuid> = tokens.into_iter().collect();
     ids.sort_unstable();
-    let recorded =
-        database.run(async move |connection| store::record_token_use(&connection, &ids).await).await;
+    let recorded = database
+        .run(async move |connection| store::record_token_use(&connection, &ids).await)
+        .await;
     if let Err(error) = recorded {
         log::debug!("cannot write the last use of tokens: {error}");
     }

@@ -9,9 +9,10 @@ use uuid::Uuid;
 
 /// Who acted: `by ada@example.com`, or `with the token “deploy”` for a token without an owner.
 pub fn by(actor: &str) -> String {
-    actor
-        .strip_prefix("token ")
-        .map_or_else(|| format!("by {actor}"), |name| format!("with the token “{name}”"))
+    actor.strip_prefix("token ").map_or_else(
+        || format!("by {actor}"),
+        |name| format!("with the token “{name}”"),
+    )
 }
 
 /// An action or a sign-in, including rejected ones.

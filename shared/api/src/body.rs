@@ -14,8 +14,10 @@ pub fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, FieldError> {
     if body.trim_ascii_start().starts_with(b"[") {
         return Err("the body must be a JSON object, not a list".into());
     }
-    let mut reader = serde_json::Deserializer::from_slice(if body.is_empty() { b"{}" } else { body });
-    let value = serde_path_to_error::deserialize(&mut reader).map_err(|error| locate("", &error))?;
+    let mut reader =
+        serde_json::Deserializer::from_slice(if body.is_empty() { b"{}" } else { body });
+    let value =
+        serde_path_to_error::deserialize(&mut reader).map_err(|error| locate("", &error))?;
     reader.end().map_err(|error| describe("", &error))?;
     Ok(value)
 }
@@ -45,14 +47,20 @@ pub fn unknown(name: &str, known: &[&str]) -> FieldError {
     let name: String = name.chars().filter(|c| !c.is_control()).take(40).collect();
     match known {
         [] => FieldError::new(name, "is not a member; there are none"),
-        known => FieldError::new(name, format!("is not a member; valid ones: {}", known.join(", "))),
+        known => FieldError::new(
+            name,
+            format!("is not a member; valid ones: {}", known.join(", ")),
+        ),
     }
 }
 
 fn locate(parent: &str, error: &serde_path_to_error::Error<serde_json::Error>) -> FieldError {
     let path = error.path().to_string();
     let separator = if path.starts_with('[') { "" } else { "." };
-    describe(format!("{parent}{separator}{path}").trim_matches('.'), error.inner())
+    describe(
+        format!("{parent}{separator}{path}").trim_matches('.'),
+        error.inner(),
+    )
 }
 
 /// Words an error at `path` without the names of Rust types. serde offers its errors only as text, and the tests below
@@ -63,24 +71,39 @@ pub(crate) fn describe(path: &str, error: &serde_json::Error) -> FieldError {
         return format!("the body is not valid JSON: line {line}, column {column}").into();
     }
     let text = error.to_string();
-    let text = text.strip_suffix(&format!(" at line {line} column {column}")).unwrap_or(&text);
-    let within =
-        |error: FieldError, parent: &str| if parent.is_empty() { error } else { error.within(parent) };
+    let text = text
+        .strip_suffix(&format!(" at line {line} column {column}"))
+        .unwrap_or(&text);
+    let within = |error: FieldError, parent: &str| {
+        if parent.is_empty() {
+            error
+        } else {
+            error.within(parent)
+        }
+    };
     if let Some(name) = text.strip_prefix("missing field `") {
         return within(missing(name.trim_end_matches('`')), path);
     }
     if let Some(rest) = text.strip_prefix("unknown field `")
-        && let Some((name, known)) =
-            rest.rsplit_once("`, expected ").or_else(|| rest.rsplit_once("`, there are no"))
+        && let Some((name, known)) = rest
+            .rsplit_once("`, expected ")
+            .or_else(|| rest.rsplit_once("`, there are no"))
     {
         // Every second piece is a known name; names contain no backticks. The rest is punctuation.
         let known: Vec<&str> = known.split('`').skip(1).step_by(2).collect();
-        return within(unknown(name, &known), path.strip_suffix(name).unwrap_or(path).trim_end_matches('.'));
+        return within(
+            unknown(name, &known),
+            path.strip_suffix(name)
+                .unwrap_or(path)
+                .trim_end_matches('.'),
+        );
     }
     let is_wrong_type = text.starts_with("invalid type: ") || text.starts_with("invalid value: ");
     match text.rsplit_once(", expected ").filter(|_| is_wrong_type) {
         Some(_) if path.is_empty() => "the body must be a JSON object".into(),
-        Some((_, expected)) => FieldError::new(path, format!("must be {}", type_in_words(expected))),
+        Some((_, expected)) => {
+            FieldError::new(path, format!("must be {}", type_in_words(expected)))
+        }
         None => FieldError::new(path, text),
     }
 }
@@ -121,19 +144,37 @@ mod tests {
     fn error_names_the_member_and_what_it_must_be() {
         for (body, expected) in [
             ("", "a: is required"),
-            (r#"{"a": "hunter2"}"#, "a: must be a whole number from 0 to 4294967295"),
-            (r#"{"a": -1}"#, "a: must be a whole number from 0 to 4294967295"),
+            (
+                r#"{"a": "hunter2"}"#,
+                "a: must be a whole number from 0 to 4294967295",
+            ),
+            (
+                r#"{"a": -1}"#,
+                "a: must be a whole number from 0 to 4294967295",
+            ),
             (r#"{"b": 1}"#, "b: must be a list"),
             (r#"{"b": [1]}"#, "b[0]: must be an object"),
             (r#"{"c": 1}"#, "c: is not a member; valid ones: a, b"),
-            (r#"{"b": [{"c": 1}]}"#, "b[0].c: is not a member; there are none"),
+            (
+                r#"{"b": [{"c": 1}]}"#,
+                "b[0].c: is not a member; there are none",
+            ),
             // A name that looks like part of serde's message.
-            (r#"{"x`, expected `y": 1}"#, "x`, expected `y: is not a member; valid ones: a, b"),
+            (
+                r#"{"x`, expected `y": 1}"#,
+                "x`, expected `y: is not a member; valid ones: a, b",
+            ),
             ("[1]", "the body must be a JSON object, not a list"),
             ("1", "the body must be a JSON object"),
-            (r#"{"a": 1} x"#, "the body is not valid JSON: line 1, column 10"),
+            (
+                r#"{"a": 1} x"#,
+                "the body is not valid JSON: line 1, column 10",
+            ),
         ] {
-            assert_eq!(read::<Body>(body.as_bytes()).expect_err(body).to_string(), expected);
+            assert_eq!(
+                read::<Body>(body.as_bytes()).expect_err(body).to_string(),
+                expected
+            );
         }
     }
 
@@ -141,6 +182,9 @@ mod tests {
     fn single_member_gets_the_same_error_as_in_a_whole_body() {
         let body = br#"{"b": [1]}"#;
         let mut members = read(body).expect("an object");
-        assert_eq!(take::<Vec<Nothing>>(&mut members, "b").err(), read::<Body>(body).err());
+        assert_eq!(
+            take::<Vec<Nothing>>(&mut members, "b").err(),
+            read::<Body>(body).err()
+        );
     }
 }

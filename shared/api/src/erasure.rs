@@ -55,7 +55,9 @@ pub struct ErasureQuery {
 /// Leaves out the searched text, which is personal data.
 impl fmt::Debug for ErasureQuery {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ErasureQuery").field("sources", &self.sources).finish_non_exhaustive()
+        f.debug_struct("ErasureQuery")
+            .field("sources", &self.sources)
+            .finish_non_exhaustive()
     }
 }
 
@@ -85,7 +87,10 @@ pub struct PlannedEvent {
 
 impl PlannedEvent {
     pub fn key(&self) -> EventKey {
-        EventKey { source: self.source.clone(), sequence: self.sequence }
+        EventKey {
+            source: self.source.clone(),
+            sequence: self.sequence,
+        }
     }
 }
 

@@ -23,20 +23,29 @@ pub struct FieldError {
 
 impl FieldError {
     pub fn new(field: impl Into<String>, message: impl ToString) -> Self {
-        Self { field: field.into(), message: message.to_string() }
+        Self {
+            field: field.into(),
+            message: message.to_string(),
+        }
     }
 
     /// Prepends `parent` to the path.
     pub fn within(self, parent: &str) -> Self {
-        let field =
-            if self.field.is_empty() { parent.to_owned() } else { format!("{parent}.{}", self.field) };
+        let field = if self.field.is_empty() {
+            parent.to_owned()
+        } else {
+            format!("{parent}.{}", self.field)
+        };
         Self { field, ..self }
     }
 }
 
 impl<T: Into<String>> From<T> for FieldError {
     fn from(message: T) -> Self {
-        Self { field: String::new(), message: message.into() }
+        Self {
+            field: String::new(),
+            message: message.into(),
+        }
     }
 }
 

@@ -23,7 +23,9 @@ pub struct ErrorDetail {
 }
 
 fn known_or_unknown<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ErrorCode, D::Error> {
-    Ok(String::deserialize(deserializer)?.parse().unwrap_or(ErrorCode::Unknown))
+    Ok(String::deserialize(deserializer)?
+        .parse()
+        .unwrap_or(ErrorCode::Unknown))
 }
 
 text_enum! {

@@ -324,7 +324,9 @@ impl<'de> Deserialize<'de> for PushTargets {
         }
         match Written::deserialize(deserializer)? {
             Written::Word(word) if word == "all" => Ok(PushTargets::All),
-            Written::Word(_) => Err(serde::de::Error::custom("must be `all` or a list of subscription ids")),
+            Written::Word(_) => Err(serde::de::Error::custom(
+                "must be `all` or a list of subscription ids",
+            )),
             Written::Ids(ids) => Ok(PushTargets::Only(ids)),
         }
     }
@@ -332,11 +334,17 @@ impl<'de> Deserialize<'de> for PushTargets {
 
 impl PartialSchema for PushTargets {
     fn schema() -> RefOr<Schema> {
-        let all = ObjectBuilder::new().schema_type(Type::String).enum_values(Some(["all"]));
+        let all = ObjectBuilder::new()
+            .schema_type(Type::String)
+            .enum_values(Some(["all"]));
         let ids = ArrayBuilder::new().items(ObjectBuilder::new().schema_type(Type::String));
         let description = "Push subscriptions that receive the event: `all` whose filter matches, or a list of ids, \
             whatever their filters.";
-        OneOfBuilder::new().item(all).item(ids).description(Some(description)).into()
+        OneOfBuilder::new()
+            .item(all)
+            .item(ids)
+            .description(Some(description))
+            .into()
     }
 }
 

@@ -22,7 +22,11 @@ pub fn is_invisible(c: char) -> bool {
 pub fn check_text(text: &str) -> Result<(), FieldError> {
     match text.chars().find(|c| is_invisible(*c)) {
         None => Ok(()),
-        Some(c) => Err(format!("contains the invisible character U+{:04X}: remove it", u32::from(c)).into()),
+        Some(c) => Err(format!(
+            "contains the invisible character U+{:04X}: remove it",
+            u32::from(c)
+        )
+        .into()),
     }
 }
 
@@ -44,12 +48,27 @@ mod tests {
 
     #[test]
     fn names_with_invisible_characters_are_rejected() {
-        for fine in ["ci", "Zoë", "名前", "می\u{200c}خواهم", "👩\u{200d}🚀", &"x".repeat(200)] {
+        for fine in [
+            "ci",
+            "Zoë",
+            "名前",
+            "می\u{200c}خواهم",
+            "👩\u{200d}🚀",
+            &"x".repeat(200),
+        ] {
             assert_eq!(check(fine), Ok(()), "{fine}");
         }
-        for bad in
-            ["", "  ", &"x".repeat(201), "a\0", "a\nb", "a\u{1b}[2J", "a\u{202e}b", "\u{2067}a", "a\u{200b}"]
-        {
+        for bad in [
+            "",
+            "  ",
+            &"x".repeat(201),
+            "a\0",
+            "a\nb",
+            "a\u{1b}[2J",
+            "a\u{202e}b",
+            "\u{2067}a",
+            "a\u{200b}",
+        ] {
             assert!(check(bad).is_err(), "{bad:?}");
         }
         assert!(check("a\u{202e}b").is_err_and(|why| why.message.contains("U+202E")));

@@ -73,7 +73,10 @@ impl StoreProblem {
 
     /// What an operator can do, in sentences.
     pub fn advice(self) -> String {
-        format!("{} Do not restart ingest: it holds webhooks in memory.", self.words().1)
+        format!(
+            "{} Do not restart ingest: it holds webhooks in memory.",
+            self.words().1
+        )
     }
 
     fn words(self) -> (&'static str, &'static str) {
@@ -95,7 +98,10 @@ impl StoreProblem {
                 "commits wait for a synchronous standby",
                 "Start the standby. If you remove it from synchronous_standby_names instead, a failover can lose accepted events.",
             ),
-            Self::DiskFull => ("the database's disk is full", "Enlarge the disk, or free some of it."),
+            Self::DiskFull => (
+                "the database's disk is full",
+                "Enlarge the disk, or free some of it.",
+            ),
             Self::Exhausted => (
                 "the database has no free connections or memory",
                 "End idle sessions, or raise the server's max_connections.",
@@ -104,8 +110,14 @@ impl StoreProblem {
                 "another session keeps a lock",
                 "Find the oldest transaction in pg_stat_activity, and end it.",
             ),
-            Self::Slow => ("the database is too slow", "Check its load, its disk and its standbys."),
-            Self::Rejected => ("the database rejects the statements", "The log of ingest has the error."),
+            Self::Slow => (
+                "the database is too slow",
+                "Check its load, its disk and its standbys.",
+            ),
+            Self::Rejected => (
+                "the database rejects the statements",
+                "The log of ingest has the error.",
+            ),
         }
     }
 }
@@ -163,7 +175,11 @@ pub struct Rejections {
 impl Rejections {
     /// What must follow the number of requests: ` (10 kept)`, or nothing if all are stored.
     pub fn qualifier(&self) -> String {
-        if self.kept < self.requests { format!(" ({} kept)", self.kept) } else { String::new() }
+        if self.kept < self.requests {
+            format!(" ({} kept)", self.kept)
+        } else {
+            String::new()
+        }
     }
 }
 

@@ -28,12 +28,19 @@ impl<T> From<Vec<T>> for Page<T> {
 
 impl<T: ToSchema> PartialSchema for Page<T> {
     fn schema() -> RefOr<Schema> {
-        let next =
-            "Link to the next page; missing on the last page. A page may be empty and still have a next one.";
+        let next = "Link to the next page; missing on the last page. A page may be empty and still have a next one.";
         ObjectBuilder::new()
-            .property("items", ArrayBuilder::new().items(Ref::from_schema_name(T::name())))
+            .property(
+                "items",
+                ArrayBuilder::new().items(Ref::from_schema_name(T::name())),
+            )
             .required("items")
-            .property("next", ObjectBuilder::new().schema_type(Type::String).description(Some(next)))
+            .property(
+                "next",
+                ObjectBuilder::new()
+                    .schema_type(Type::String)
+                    .description(Some(next)),
+            )
             .into()
     }
 }

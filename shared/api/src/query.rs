@@ -9,12 +9,16 @@ pub(crate) fn number<'de, D: Deserializer<'de>, const MAX: i64>(
 ) -> Result<Option<i64>, D::Error> {
     match String::deserialize(deserializer)?.parse() {
         Ok(number) if (1..=MAX).contains(&number) => Ok(Some(number)),
-        _ => Err(D::Error::custom(format!("must be a whole number from 1 to {MAX}"))),
+        _ => Err(D::Error::custom(format!(
+            "must be a whole number from 1 to {MAX}"
+        ))),
     }
 }
 
 /// `true` or `1`, `false` or `0`.
-pub(crate) fn flag<'de, D: Deserializer<'de>, T: From<bool>>(deserializer: D) -> Result<T, D::Error> {
+pub(crate) fn flag<'de, D: Deserializer<'de>, T: From<bool>>(
+    deserializer: D,
+) -> Result<T, D::Error> {
     match String::deserialize(deserializer)?.as_str() {
         "true" | "1" => Ok(true.into()),
         "false" | "0" => Ok(false.into()),

@@ -16,7 +16,10 @@ pub struct RecoveryRequest {
 
 impl Default for RecoveryRequest {
     fn default() -> Self {
-        Self { since_seconds: 3 * 86_400, dry_run: false }
+        Self {
+            since_seconds: 3 * 86_400,
+            dry_run: false,
+        }
     }
 }
 
@@ -81,9 +84,15 @@ impl RecoveryReport {
                 (false, fetched) => format!("{fetched} fetched"),
             },
         ];
-        let skipped = [(self.rejected, "rejected by ingest"), (self.expired, "older than the retention")];
+        let skipped = [
+            (self.rejected, "rejected by ingest"),
+            (self.expired, "older than the retention"),
+        ];
         parts.extend(
-            skipped.iter().filter(|(count, _)| *count > 0).map(|(count, text)| format!("{count} {text}")),
+            skipped
+                .iter()
+                .filter(|(count, _)| *count > 0)
+                .map(|(count, text)| format!("{count} {text}")),
         );
         parts.join(", ")
     }
@@ -95,14 +104,31 @@ mod tests {
 
     #[test]
     fn summary_names_what_is_skipped() {
-        let report =
-            RecoveryReport { sent: 412, stored: 405, missing: 7, requested: 7, ..RecoveryReport::default() };
-        assert_eq!(report.summary(), "412 sent, 405 in the log, 7 requested again");
+        let report = RecoveryReport {
+            sent: 412,
+            stored: 405,
+            missing: 7,
+            requested: 7,
+            ..RecoveryReport::default()
+        };
         assert_eq!(
-            RecoveryReport { dry_run: true, ..report }.summary(),
+            report.summary(),
+            "412 sent, 405 in the log, 7 requested again"
+        );
+        assert_eq!(
+            RecoveryReport {
+                dry_run: true,
+                ..report
+            }
+            .summary(),
             "412 sent, 405 in the log, 7 missing"
         );
-        let report = RecoveryReport { sent: 9, rejected: 4, expired: 3, ..RecoveryReport::default() };
+        let report = RecoveryReport {
+            sent: 9,
+            rejected: 4,
+            expired: 3,
+            ..RecoveryReport::default()
+        };
         assert_eq!(
             report.summary(),
             "9 sent, 0 in the log, 0 requested again, 4 rejected by ingest, 3 older than the retention"

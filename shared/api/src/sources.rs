@@ -3,7 +3,8 @@
 mod managed;
 
 pub use managed::{
-    ChangedSource, DEFAULT_OVERLAP_SECONDS, NewSource, NewSourceSecret, SourceChange, SourceSettings,
+    ChangedSource, DEFAULT_OVERLAP_SECONDS, NewSource, NewSourceSecret, SourceChange,
+    SourceSettings,
 };
 
 use crate::Timestamp;

@@ -17,7 +17,13 @@ pub struct Timestamp(pub OffsetDateTime);
 
 impl std::fmt::Display for Timestamp {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0.to_offset(UtcOffset::UTC).format(&Rfc3339).unwrap_or_default())
+        f.write_str(
+            &self
+                .0
+                .to_offset(UtcOffset::UTC)
+                .format(&Rfc3339)
+                .unwrap_or_default(),
+        )
     }
 }
 
@@ -29,12 +35,17 @@ impl Serialize for Timestamp {
 
 impl<'de> Deserialize<'de> for Timestamp {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        parse(&String::deserialize(deserializer)?).map(Self).map_err(serde::de::Error::custom)
+        parse(&String::deserialize(deserializer)?)
+            .map(Self)
+            .map_err(serde::de::Error::custom)
     }
 }
 
 impl<'a> FromSql<'a> for Timestamp {
-    fn from_sql(kind: &SqlType, raw: &'a [u8]) -> Result<Self, Box<dyn std::error::Error + Sync + Send>> {
+    fn from_sql(
+        kind: &SqlType,
+        raw: &'a [u8],
+    ) -> Result<Self, Box<dyn std::error::Error + Sync + Send>> {
         OffsetDateTime::from_sql(kind, raw).map(Self)
     }
 
@@ -74,7 +85,8 @@ pub fn parse(text: &str) -> Result<OffsetDateTime, &'static str> {
         .or_else(|_| PrimitiveDateTime::parse(text, CALENDAR).map(PrimitiveDateTime::assume_utc))
         .map_err(|_| "must be a time such as 2026-05-09T14:00:00Z")?
         .checked_to_offset(UtcOffset::UTC);
-    at.filter(|at| (1970..=9999).contains(&at.year())).ok_or("must be in the years 1970 to 9999")
+    at.filter(|at| (1970..=9999).contains(&at.year()))
+        .ok_or("must be in the years 1970 to 9999")
 }
 
 impl From<OffsetDateTime> for Timestamp {
@@ -92,7 +104,10 @@ mod tests {
         assert_eq!(Timestamp(at).to_string(), "2026-05-09T14:00:00.12Z");
         let plain = parse("2026-05-09T14:00").expect("a time");
         assert_eq!(
-            (Timestamp(plain).to_string().as_str(), parse("2026-05-09T14:00:01").is_ok()),
+            (
+                Timestamp(plain).to_string().as_str(),
+                parse("2026-05-09T14:00:01").is_ok()
+            ),
             ("2026-05-09T14:00:00Z", true)
         );
         assert!(parse("9999-12-31T23:59:59-01:00").is_err());

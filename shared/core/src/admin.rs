@@ -108,8 +108,13 @@ impl Conditions {
     }
 
     fn is_ready(&self) -> bool {
-        let is_tolerated = self.failing_since.is_some_and(|since| since.elapsed() < self.tolerance);
-        self.required.values().flatten().all(|complaint| complaint.is_outage && is_tolerated)
+        let is_tolerated = self
+            .failing_since
+            .is_some_and(|since| since.elapsed() < self.tolerance);
+        self.required
+            .values()
+            .flatten()
+            .all(|complaint| complaint.is_outage && is_tolerated)
     }
 }
 
@@ -131,7 +136,12 @@ impl Readiness {
 
     /// Sets a condition to true. Logs this if the log said that it failed.
     pub fn hold(&self, condition: &'static str) {
-        if self.0.lock().set(condition, None).is_some_and(|reason| reason != NOT_CHECKED) {
+        if self
+            .0
+            .lock()
+            .set(condition, None)
+            .is_some_and(|reason| reason != NOT_CHECKED)
+        {
             log::info!(condition; "ready again");
         }
     }
@@ -156,9 +166,19 @@ impl Readiness {
 
     fn complain(&self, condition: &'static str, reason: String, is_outage: bool) {
         let mut conditions = self.0.lock();
-        let before = conditions.set(condition, Some(Complaint { reason: reason.clone(), is_outage }));
+        let before = conditions.set(
+            condition,
+            Some(Complaint {
+                reason: reason.clone(),
+                is_outage,
+            }),
+        );
         if before.as_ref() != Some(&reason) && reason != NOT_CHECKED {
-            let state = if conditions.is_ready() { "still ready, but a check fails" } else { "not ready" };
+            let state = if conditions.is_ready() {
+                "still ready, but a check fails"
+            } else {
+                "not ready"
+            };
             log::warn!(condition, reason; "{state}");
         }
     }
@@ -166,7 +186,13 @@ impl Readiness {
     /// Reports that the service stops on purpose. This is no reason for a warning.
     pub fn stop(&self) {
         let reason = "the service is stopping".to_owned();
-        self.0.lock().set("running", Some(Complaint { reason, is_outage: false }));
+        self.0.lock().set(
+            "running",
+            Some(Complaint {
+                reason,
+                is_outage: false,
+            }),
+        );
     }
 
     /// Adds a note to `/readyz` that does not affect readiness. None removes it.
@@ -180,7 +206,12 @@ impl Readiness {
 
     /// One line per note.
     pub fn notes(&self) -> Vec<String> {
-        self.0.lock().notes.iter().map(|(about, text)| format!("{about}: {text}")).collect()
+        self.0
+            .lock()
+            .notes
+            .iter()
+            .map(|(about, text)| format!("{about}: {text}"))
+            .collect()
     }
 
     pub fn is_ready(&self) -> bool {
@@ -195,12 +226,20 @@ impl Readiness {
     /// One line per condition that does not hold.
     pub fn complaints(&self) -> Vec<String> {
         let required = &self.0.lock().required;
-        required.iter().filter_map(|(name, why)| Some(format!("{name}: {}", why.as_ref()?.reason))).collect()
+        required
+            .iter()
+            .filter_map(|(name, why)| Some(format!("{name}: {}", why.as_ref()?.reason)))
+            .collect()
     }
 
     /// Every condition and whether it holds.
     fn conditions(&self) -> Vec<(&'static str, bool)> {
-        self.0.lock().required.iter().map(|(name, why)| (*name, why.is_none())).collect()
+        self.0
+            .lock()
+            .required
+            .iter()
+            .map(|(name, why)| (*name, why.is_none()))
+            .collect()
     }
 }
 
@@ -244,7 +283,9 @@ pub const TIME_HEADER: &str = "x-hooks-time";
 
 /// `GET /healthz`: the process is alive. Never touches the database.
 pub async fn healthz() -> HttpResponse {
-    let now = OffsetDateTime::now_utc().format(&Rfc3339).unwrap_or_default();
+    let now = OffsetDateTime::now_utc()
+        .format(&Rfc3339)
+        .unwrap_or_default();
     HttpResponse::Ok()
         .insert_header((TIME_HEADER, now))
         .content_type("text/plain; charset=utf-8")
@@ -255,12 +296,17 @@ async fn readyz(readiness: web::Data<Readiness>) -> HttpResponse {
     let complaints = readiness.complaints();
     let (mut response, mut lines) = match (readiness.is_ready(), complaints.is_empty()) {
         (true, true) => (HttpResponse::Ok(), vec!["ready".to_owned()]),
-        (true, false) => (HttpResponse::Ok(), vec!["ready during an outage of the database".to_owned()]),
+        (true, false) => (
+            HttpResponse::Ok(),
+            vec!["ready during an outage of the database".to_owned()],
+        ),
         (false, _) => (HttpResponse::ServiceUnavailable(), Vec::new()),
     };
     lines.extend(complaints);
     lines.extend(readiness.notes());
-    response.content_type("text/plain; charset=utf-8").body(lines.join("\n") + "\n")
+    response
+        .content_type("text/plain; charset=utf-8")
+        .body(lines.join("\n") + "\n")
 }
 
 async fn show_metrics(
@@ -270,7 +316,10 @@ async fn show_metrics(
     common: web::Data<CommonMetrics>,
 ) -> HttpResponse {
     for (condition, holds) in readiness.conditions() {
-        common.ready.get_or_create(&ConditionLabel { condition }).set(i64::from(holds));
+        common
+            .ready
+            .get_or_create(&ConditionLabel { condition })
+            .set(i64::from(holds));
     }
     let mut text = String::new();
     let registry = metrics.lock();
@@ -283,7 +332,9 @@ async fn show_metrics(
             .content_type("application/openmetrics-text; version=1.0.0; charset=utf-8")
             .body(text)
     } else {
-        HttpResponse::Ok().content_type("text/plain; version=0.0.4; charset=utf-8").body(classic(&text))
+        HttpResponse::Ok()
+            .content_type("text/plain; version=0.0.4; charset=utf-8")
+            .body(classic(&text))
     }
 }
 
@@ -295,11 +346,15 @@ fn classic(open_metrics: &str) -> String {
     for line in open_metrics.lines() {
         if let Some(named) = line.strip_prefix("# HELP ") {
             help = named;
-        } else if let Some((name, kind)) = line.strip_prefix("# TYPE ").and_then(|line| line.split_once(' '))
+        } else if let Some((name, kind)) = line
+            .strip_prefix("# TYPE ")
+            .and_then(|line| line.split_once(' '))
         {
             let end = if kind == "counter" { "_total" } else { "" };
             let help = help.strip_prefix(name).unwrap_or_default();
-            text.push_str(&format!("# HELP {name}{end}{help}\n# TYPE {name}{end} {kind}\n"));
+            text.push_str(&format!(
+                "# HELP {name}{end}{help}\n# TYPE {name}{end} {kind}\n"
+            ));
         } else if !line.starts_with('#') {
             text.push_str(line);
             text.push('\n');

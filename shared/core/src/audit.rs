@@ -30,7 +30,10 @@ pub struct Actor {
 impl Actor {
     /// An actor outside of any request, such as a command that uses the database.
     pub fn named(name: &str) -> Self {
-        Self { name: name.to_owned(), ..Self::default() }
+        Self {
+            name: name.to_owned(),
+            ..Self::default()
+        }
     }
 }
 
@@ -48,11 +51,21 @@ impl Entry {
     /// An action that was done to one object.
     pub fn new(action: impl ToString, subject: impl ToString) -> Self {
         let (action, subject) = (action.to_string(), subject.to_string());
-        Self { action, subject, outcome: AuditOutcome::Done, affected: 1, details: None }
+        Self {
+            action,
+            subject,
+            outcome: AuditOutcome::Done,
+            affected: 1,
+            details: None,
+        }
     }
 
     pub fn rejected(self) -> Self {
-        Self { outcome: AuditOutcome::Rejected, affected: 0, ..self }
+        Self {
+            outcome: AuditOutcome::Rejected,
+            affected: 0,
+            ..self
+        }
     }
 
     /// Sets the number of objects changed.
@@ -61,7 +74,10 @@ impl Entry {
     }
 
     pub fn details(self, details: impl Into<Option<Value>>) -> Self {
-        Self { details: details.into(), ..self }
+        Self {
+            details: details.into(),
+            ..self
+        }
     }
 }
 

@@ -28,9 +28,16 @@ crate::statements! {
 ///
 /// # Errors
 /// If a statement fails. Earlier batches stay committed, and the call can be repeated.
-pub async fn restart(connection: &Connection, subscription: &str) -> Result<u64, tokio_postgres::Error> {
-    let ids: Vec<String> =
-        connection.rows(WAITING, &[&subscription]).await?.iter().map(|row| row.get("id")).collect();
+pub async fn restart(
+    connection: &Connection,
+    subscription: &str,
+) -> Result<u64, tokio_postgres::Error> {
+    let ids: Vec<String> = connection
+        .rows(WAITING, &[&subscription])
+        .await?
+        .iter()
+        .map(|row| row.get("id"))
+        .collect();
     let mut restarted = 0;
     for ids in ids.chunks(BATCH) {
         let batch = async {

@@ -16,7 +16,9 @@ impl Reconnect {
 
     /// The next pause. Each call counts as one more failure.
     pub fn next_pause(&mut self) -> Duration {
-        let whole = Self::FIRST.saturating_mul(1 << self.failures.min(10)).min(Self::MAX_PAUSE);
+        let whole = Self::FIRST
+            .saturating_mul(1 << self.failures.min(10))
+            .min(Self::MAX_PAUSE);
         self.failures = self.failures.saturating_add(1);
         whole.mul_f64(rand::rng().random_range(0.5..=1.0))
     }

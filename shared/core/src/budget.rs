@@ -51,7 +51,10 @@ pub struct Cut;
 
 impl Budget {
     pub fn new(limit: u64) -> Self {
-        Self(Arc::new(Mutex::new(Usage { limit, ..Usage::default() })))
+        Self(Arc::new(Mutex::new(Usage {
+            limit,
+            ..Usage::default()
+        })))
     }
 
     /// Registers a new body. The caller must read it inside an `Abortable` with the returned registration, because the
@@ -61,8 +64,22 @@ impl Budget {
         let mut usage = self.lock();
         usage.last_id += 1;
         let id = usage.last_id;
-        usage.arriving.insert(id, Arriving { bytes: 0, sender: sender.map(network), cut });
-        (Reservation { budget: self.clone(), id, protected_bytes: 0 }, registration)
+        usage.arriving.insert(
+            id,
+            Arriving {
+                bytes: 0,
+                sender: sender.map(network),
+                cut,
+            },
+        );
+        (
+            Reservation {
+                budget: self.clone(),
+                id,
+                protected_bytes: 0,
+            },
+            registration,
+        )
     }
 
     /// Reserves memory that cannot be cut. If there is not enough, unverified bodies are cut.
@@ -114,7 +131,11 @@ impl Reservation {
         let mut usage = self.budget.lock();
         usage.grow_to(self.id, bytes)?;
         usage.cut_to_limit();
-        if usage.arriving.contains_key(&self.id) { Ok(()) } else { Err(Cut) }
+        if usage.arriving.contains_key(&self.id) {
+            Ok(())
+        } else {
+            Err(Cut)
+        }
     }
 
     /// Protects the body from being cut until this is dropped.
@@ -172,11 +193,15 @@ impl Usage {
     }
 
     fn next_to_cut(&self) -> Option<u64> {
-        let is_greedy =
-            |sender: &IpAddr| self.senders.get(sender) > Some(&(self.used.min(self.limit) / SENDER_SHARE));
+        let is_greedy = |sender: &IpAddr| {
+            self.senders.get(sender) > Some(&(self.used.min(self.limit) / SENDER_SHARE))
+        };
         let greedy = self.greedy.filter(is_greedy);
-        let from_greedy = greedy.and_then(|_| self.arriving.iter().find(|(_, body)| body.sender == greedy));
-        from_greedy.or_else(|| self.arriving.first_key_value()).map(|(id, _)| *id)
+        let from_greedy =
+            greedy.and_then(|_| self.arriving.iter().find(|(_, body)| body.sender == greedy));
+        from_greedy
+            .or_else(|| self.arriving.first_key_value())
+            .map(|(id, _)| *id)
     }
 
     fn cut(&mut self, id: u64) {
@@ -229,7 +254,10 @@ mod tests {
         let (oldest, cut) = budget.register(None);
         let (older, _) = budget.register(None);
         let (new, _) = budget.register(None);
-        assert_eq!((oldest.grow_to(20), older.grow_to(70), new.grow_to(15)), (Ok(()), Ok(()), Ok(())));
+        assert_eq!(
+            (oldest.grow_to(20), older.grow_to(70), new.grow_to(15)),
+            (Ok(()), Ok(()), Ok(()))
+        );
         assert!(cut.handle().is_aborted());
         assert_eq!((oldest.grow_to(21), budget.used()), (Err(Cut), 85));
         assert_eq!(
@@ -257,7 +285,10 @@ mod tests {
         let (from_bob, _) = budget.register(BOB);
         let (first, _) = budget.register(ADA);
         let (second, _) = budget.register(ADA);
-        assert_eq!((from_bob.grow_to(25), first.grow_to(40), second.grow_to(35)), (Ok(()), Ok(()), Ok(())));
+        assert_eq!(
+            (from_bob.grow_to(25), first.grow_to(40), second.grow_to(35)),
+            (Ok(()), Ok(()), Ok(()))
+        );
         let (unknown, _) = budget.register(None);
         assert_eq!(unknown.grow_to(50), Ok(()));
         assert_eq!((first.grow_to(0), second.grow_to(0)), (Err(Cut), Err(Cut)));
@@ -270,13 +301,19 @@ mod tests {
         let bodies = [BOB, ADA, ADA, ADA, ADA].map(|sender| budget.register(sender).0);
         assert!(bodies.iter().all(|body| body.grow_to(1).is_ok()));
         budget.cut_one();
-        assert_eq!((bodies[0].grow_to(1), bodies[1].grow_to(1)), (Ok(()), Err(Cut)));
+        assert_eq!(
+            (bodies[0].grow_to(1), bodies[1].grow_to(1)),
+            (Ok(()), Err(Cut))
+        );
     }
 
     #[test]
     fn ipv6_64_network_counts_as_one_sender() {
         let parse = |text: &str| text.parse::<IpAddr>().expect("an address");
-        assert_eq!(network(parse("2001:db8:1:2:3:4:5:6")), parse("2001:db8:1:2::"));
+        assert_eq!(
+            network(parse("2001:db8:1:2:3:4:5:6")),
+            parse("2001:db8:1:2::")
+        );
         assert_eq!(network(parse("192.0.2.1")), parse("192.0.2.1"));
     }
 }

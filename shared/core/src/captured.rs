@@ -27,7 +27,9 @@ pub async fn renew(
     source: &str,
 ) -> Result<Option<OffsetDateTime>, tokio_postgres::Error> {
     transaction(connection, async {
-        let Some(row) = connection.row(RENEW_SECRET, &[&source, &HANDSHAKE_WINDOW.as_secs_f64()]).await?
+        let Some(row) = connection
+            .row(RENEW_SECRET, &[&source, &HANDSHAKE_WINDOW.as_secs_f64()])
+            .await?
         else {
             return Ok(None);
         };

@@ -11,8 +11,9 @@ const BROWSER_PREFIXES: [&str; 3] = ["", "__Host-", "__Secure-"];
 
 /// Whether a cookie is the inspector's. Takes its name, or any text that begins with the name.
 pub fn is_reserved(cookie: &[u8]) -> bool {
-    let mut names =
-        BROWSER_PREFIXES.iter().filter_map(|start| cookie.trim_ascii().strip_prefix(start.as_bytes()));
+    let mut names = BROWSER_PREFIXES
+        .iter()
+        .filter_map(|start| cookie.trim_ascii().strip_prefix(start.as_bytes()));
     names.any(|name| name.starts_with(PREFIX.as_bytes()))
 }
 
@@ -41,7 +42,10 @@ mod tests {
             ("hooks_session=s", None),
             ("__Host-hooks_a=1;\t__Secure-hooks_b=2", None),
             ("hooks_session=s; a=1", Some("a=1")),
-            ("a=\"1\";b; hooks_session=s;  c= 3; hooks_later=t", Some("a=\"1\";b;  c= 3")),
+            (
+                "a=\"1\";b; hooks_session=s;  c= 3; hooks_later=t",
+                Some("a=\"1\";b;  c= 3"),
+            ),
             (others, Some(others)),
             ("", Some("")),
         ] {
@@ -49,7 +53,11 @@ mod tests {
             let mut headers = vec![other.clone(), ("cOOkie".into(), given.into())];
             remove_reserved(&mut headers);
             let kept = expected.map(|value| ("cOOkie".into(), value.into()));
-            assert_eq!(headers, [other].into_iter().chain(kept).collect::<Vec<Header>>(), "{given}");
+            assert_eq!(
+                headers,
+                [other].into_iter().chain(kept).collect::<Vec<Header>>(),
+                "{given}"
+            );
         }
     }
 }

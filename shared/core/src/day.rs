@@ -24,7 +24,11 @@ impl Day {
 
     /// The start of the next day.
     pub fn end(self) -> OffsetDateTime {
-        self.0.next_day().unwrap_or(Date::MAX).with_time(Time::MIDNIGHT).assume_utc()
+        self.0
+            .next_day()
+            .unwrap_or(Date::MAX)
+            .with_time(Time::MIDNIGHT)
+            .assume_utc()
     }
 }
 

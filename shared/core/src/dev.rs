@@ -46,8 +46,11 @@ impl Dev {
         if set(crate::service::production::VARIABLE).is_some_and(|text| text == "production") {
             return None;
         }
-        let is_local =
-            |bind: &str| bind.trim_matches(['[', ']']).parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+        let is_local = |bind: &str| {
+            bind.trim_matches(['[', ']'])
+                .parse()
+                .is_ok_and(|ip: IpAddr| ip.is_loopback())
+        };
         let bind = env(COMPOSE_BIND);
         bind.as_deref().is_none_or(is_local).then_some(Self {
             in_compose: bind.is_some(),
@@ -80,7 +83,10 @@ impl SignInLinks {
     /// # Errors
     /// If the folder cannot be created or written.
     pub fn create(&self) -> io::Result<Secret> {
-        DirBuilder::new().recursive(true).mode(0o700).create(&self.0)?;
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&self.0)?;
         for entry in std::fs::read_dir(&self.0)?.flatten() {
             if !is_valid(&entry.path()) {
                 let _ = std::fs::remove_file(entry.path());
@@ -127,17 +133,28 @@ mod tests {
         let (folder, links) = links();
         let code = links.create().expect("a link");
         let code = code.expose_secret();
-        let names: Vec<_> = std::fs::read_dir(&links.0).expect("the links").flatten().collect();
+        let names: Vec<_> = std::fs::read_dir(&links.0)
+            .expect("the links")
+            .flatten()
+            .collect();
         assert_eq!(names.len(), 1);
         let name = names[0].file_name().into_string().expect("text");
         assert_eq!(name, hex::encode(invite::hash(code)));
         assert_eq!(std::fs::read(names[0].path()).expect("the file"), b"");
         assert!(links.is_open(code) && !links.is_open("AAAA-BBBB-CCCC-DDDD"));
         let used = std::thread::scope(|scope| {
-            let uses: Vec<_> = (0..8).map(|_| scope.spawn(|| links.consume(code))).collect();
-            uses.into_iter().filter_map(|thread| thread.join().ok()).filter(|used| *used).count()
+            let uses: Vec<_> = (0..8)
+                .map(|_| scope.spawn(|| links.consume(code)))
+                .collect();
+            uses.into_iter()
+                .filter_map(|thread| thread.join().ok())
+                .filter(|used| *used)
+                .count()
         });
-        assert_eq!((used, links.is_open(code), links.consume(code)), (1, false, false));
+        assert_eq!(
+            (used, links.is_open(code), links.consume(code)),
+            (1, false, false)
+        );
         std::fs::remove_dir_all(folder).expect("clean up");
     }
 
@@ -147,35 +164,51 @@ mod tests {
         let code = links.create().expect("a link");
         let age = |seconds: u64| {
             let file = File::open(links.file(code.expose_secret())).expect("the file");
-            file.set_modified(SystemTime::now() - Duration::from_secs(seconds)).expect("set its time");
+            file.set_modified(SystemTime::now() - Duration::from_secs(seconds))
+                .expect("set its time");
         };
         age(590);
         assert!(links.is_open(code.expose_secret()));
         age(600);
         assert!(!links.is_open(code.expose_secret()) && !links.consume(code.expose_secret()));
         links.create().expect("another");
-        assert_eq!(std::fs::read_dir(&links.0).expect("the links").count(), 1, "the expired one is deleted");
+        assert_eq!(
+            std::fs::read_dir(&links.0).expect("the links").count(),
+            1,
+            "the expired one is deleted"
+        );
         std::fs::remove_dir_all(folder).expect("clean up");
     }
 
     #[test]
     fn only_dev_enables_links_and_never_in_production() {
         let from = |pairs: &[(&str, &str)]| {
-            let find =
-                |name: &str| pairs.iter().find(|(known, _)| *known == name).map(|(_, v)| (*v).to_owned());
+            let find = |name: &str| {
+                pairs
+                    .iter()
+                    .find(|(known, _)| *known == name)
+                    .map(|(_, v)| (*v).to_owned())
+            };
             Dev::from_env(&find).is_some()
         };
         assert!(!from(&[]));
         assert!(!from(&[(FOLDER, "")]));
         assert!(from(&[(FOLDER, "/x/.hooks")]));
-        assert!(!from(&[(FOLDER, "/x/.hooks"), ("HOOKS_ENVIRONMENT", "production")]));
+        assert!(!from(&[
+            (FOLDER, "/x/.hooks"),
+            ("HOOKS_ENVIRONMENT", "production")
+        ]));
     }
 
     #[test]
     fn compose_has_links_only_on_loopback() {
-        for (bind, has_links) in
-            [("127.0.0.1", true), ("[::1]", true), ("0.0.0.0", false), ("192.0.2.1", false), ("", false)]
-        {
+        for (bind, has_links) in [
+            ("127.0.0.1", true),
+            ("[::1]", true),
+            ("0.0.0.0", false),
+            ("192.0.2.1", false),
+            ("", false),
+        ] {
             let env = |name: &str| {
                 [(FOLDER, "/x"), (COMPOSE_BIND, bind)]
                     .iter()

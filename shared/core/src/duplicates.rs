@@ -17,5 +17,8 @@ pub async fn for_event(
     source: &str,
     sequence: i64,
 ) -> Result<Duplicates, tokio_postgres::Error> {
-    Ok(connection.find(FOR_EVENT, &[&source, &sequence]).await?.unwrap_or_default())
+    Ok(connection
+        .find(FOR_EVENT, &[&source, &sequence])
+        .await?
+        .unwrap_or_default())
 }

@@ -13,15 +13,33 @@ pub fn seal(keyring: &Keyring, id: &str, settings: &EncryptedSettings) -> Option
     }
     // Strings, lists and maps of them always serialize.
     let text = Secret::from(serde_json::to_string(settings).unwrap_or_default());
-    Some(keyring.seal(&text, Location { row: id, column: COLUMN }))
+    Some(keyring.seal(
+        &text,
+        Location {
+            row: id,
+            column: COLUMN,
+        },
+    ))
 }
 
 /// Reads the column of the subscription `id`. Null means that no setting is set.
 ///
 /// # Errors
 /// As [`Keyring::open`]. Never send a request without the settings then.
-pub fn open(keyring: &Keyring, id: &str, column: Option<&[u8]>) -> Result<EncryptedSettings, OpenError> {
-    let Some(sealed) = column else { return Ok(EncryptedSettings::default()) };
-    let text = keyring.open(sealed, Location { row: id, column: COLUMN })?;
+pub fn open(
+    keyring: &Keyring,
+    id: &str,
+    column: Option<&[u8]>,
+) -> Result<EncryptedSettings, OpenError> {
+    let Some(sealed) = column else {
+        return Ok(EncryptedSettings::default());
+    };
+    let text = keyring.open(
+        sealed,
+        Location {
+            row: id,
+            column: COLUMN,
+        },
+    )?;
     serde_json::from_str(text.expose_secret()).map_err(|_| OpenError::Malformed)
 }

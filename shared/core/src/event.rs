@@ -67,7 +67,10 @@ impl FromRow for Event {
 
 /// Encodes headers for storage. This is unambiguous because HTTP forbids colons in names and line feeds everywhere.
 pub fn encode_headers<N: AsRef<[u8]>, V: AsRef<[u8]>>(headers: &[(N, V)]) -> Vec<u8> {
-    let length = headers.iter().map(|(name, value)| name.as_ref().len() + value.as_ref().len() + 2).sum();
+    let length = headers
+        .iter()
+        .map(|(name, value)| name.as_ref().len() + value.as_ref().len() + 2)
+        .sum();
     let mut out = Vec::with_capacity(length);
     for (name, value) in headers {
         out.extend_from_slice(name.as_ref());
@@ -91,7 +94,9 @@ pub fn decode_headers(stored: &[u8]) -> Vec<Header> {
 
 /// The value of the first header with this name. Case is ignored.
 pub fn header<'a>(headers: &'a [Header], name: &str) -> Option<&'a [u8]> {
-    let found = headers.iter().find(|(given, _)| given.eq_ignore_ascii_case(name.as_bytes()))?;
+    let found = headers
+        .iter()
+        .find(|(given, _)| given.eq_ignore_ascii_case(name.as_bytes()))?;
     Some(&found.1)
 }
 

@@ -34,8 +34,12 @@ pub async fn load(
 ) -> Result<Option<Body>, Error> {
     let statement = &connection.statement(BODY).await?;
     let up_to = |limit: i32| async move {
-        let row =
-            connection.query_opt(statement, &[&source, &sequence, &day.start(), &day.end(), &limit]).await?;
+        let row = connection
+            .query_opt(
+                statement,
+                &[&source, &sequence, &day.start(), &day.end(), &limit],
+            )
+            .await?;
         row.as_ref().map(Body::try_from_row).transpose()
     };
     match up_to(BYTES_PER_SECOND as i32).await? {

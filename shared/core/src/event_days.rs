@@ -21,7 +21,11 @@ pub struct DaySpan {
 ///
 /// # Errors
 /// If the database cannot be read.
-pub async fn day_after(connection: &Connection, source: &str, after: i64) -> Result<Option<DaySpan>, Error> {
+pub async fn day_after(
+    connection: &Connection,
+    source: &str,
+    after: i64,
+) -> Result<Option<DaySpan>, Error> {
     connection.find(DAY_AFTER, &[&source, &after]).await
 }
 
@@ -34,6 +38,8 @@ pub async fn day_containing(
     source: &str,
     sequence: i64,
 ) -> Result<Option<Day>, Error> {
-    let row = connection.row(DAY_CONTAINING, &[&source, &sequence]).await?;
+    let row = connection
+        .row(DAY_CONTAINING, &[&source, &sequence])
+        .await?;
     row.map(|row| row.try_get("day")).transpose()
 }

@@ -61,9 +61,17 @@ pub fn open_line(event: &Event, locations: &Locations) -> Vec<u8> {
         remote_addr: event.remote_addr,
         method: &event.method,
         path: locations.target(&event.target),
-        headers: HeaderList(locations.masked_headers(&event.target, &event.headers).into()),
+        headers: HeaderList(
+            locations
+                .masked_headers(&event.target, &event.headers)
+                .into(),
+        ),
         body: text,
-        body_base64: if text.is_none() { STANDARD.encode(&event.body) } else { String::new() },
+        body_base64: if text.is_none() {
+            STANDARD.encode(&event.body)
+        } else {
+            String::new()
+        },
         body_sha256: hex::encode(&event.body_sha256),
     };
     // No member can fail to serialise.
@@ -74,7 +82,9 @@ pub fn open_line(event: &Event, locations: &Locations) -> Vec<u8> {
 
 /// Complete lines without the ending of the last one. None if they do not end as lines of an export do.
 pub fn reopen(lines: &[u8]) -> Option<&[u8]> {
-    lines.strip_suffix(LAST_ENDING).or_else(|| lines.strip_suffix(ENDING))
+    lines
+        .strip_suffix(LAST_ENDING)
+        .or_else(|| lines.strip_suffix(ENDING))
 }
 
 /// Supplies the bytes between open lines, and after the last one.
@@ -91,7 +101,11 @@ impl Endings {
 
     /// What to write before another open line.
     pub fn before_line(&mut self) -> &'static [u8] {
-        if std::mem::replace(&mut self.is_open, true) { ENDING } else { b"" }
+        if std::mem::replace(&mut self.is_open, true) {
+            ENDING
+        } else {
+            b""
+        }
     }
 
     /// What to write when the export is complete.

@@ -32,8 +32,12 @@ fn request_id(now: OffsetDateTime) -> String {
 
 /// The id of a request: the client's `X-Request-Id` if it is short and printable, otherwise a new one.
 pub fn request_id_or_new(given: Option<&[u8]>, now: OffsetDateTime) -> String {
-    let usable = |id: &&[u8]| !id.is_empty() && id.len() <= 128 && id.iter().all(u8::is_ascii_graphic);
-    match given.filter(usable).and_then(|id| std::str::from_utf8(id).ok()) {
+    let usable =
+        |id: &&[u8]| !id.is_empty() && id.len() <= 128 && id.iter().all(u8::is_ascii_graphic);
+    match given
+        .filter(usable)
+        .and_then(|id| std::str::from_utf8(id).ok())
+    {
         Some(id) => id.to_owned(),
         None => request_id(now),
     }
@@ -43,7 +47,9 @@ fn with_prefix(prefix: &str, now: OffsetDateTime) -> String {
     let unix_millis = (now.unix_timestamp_nanos() / 1_000_000).max(0) as u64;
     let mut id = String::with_capacity(prefix.len() + ulid::ULID_LEN);
     id.push_str(prefix);
-    id.push_str(Ulid::from_parts(unix_millis, rand::random()).array_to_str(&mut [0; ulid::ULID_LEN]));
+    id.push_str(
+        Ulid::from_parts(unix_millis, rand::random()).array_to_str(&mut [0; ulid::ULID_LEN]),
+    );
     id[prefix.len()..].make_ascii_lowercase();
     id
 }
@@ -59,7 +65,13 @@ mod tests {
     #[test]
     fn printable_request_id_is_kept() {
         assert_eq!(request_id_or_new(Some(b"abc-1"), at(0)), "abc-1");
-        for bad in [None, Some(&b""[..]), Some(b"a b"), Some(b"a\x80"), Some(&[b'x'; 129])] {
+        for bad in [
+            None,
+            Some(&b""[..]),
+            Some(b"a b"),
+            Some(b"a\x80"),
+            Some(&[b'x'; 129]),
+        ] {
             assert!(request_id_or_new(bad, at(0)).starts_with("req_"));
         }
     }

@@ -15,8 +15,14 @@ const ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 pub fn mint() -> Secret {
     let mut bytes = [0u8; 16];
     rand::rng().fill_bytes(&mut bytes);
-    let letters: Vec<u8> = bytes.iter().map(|byte| ALPHABET[usize::from(byte & 31)]).collect();
-    let groups: Vec<&str> = letters.chunks(4).filter_map(|group| std::str::from_utf8(group).ok()).collect();
+    let letters: Vec<u8> = bytes
+        .iter()
+        .map(|byte| ALPHABET[usize::from(byte & 31)])
+        .collect();
+    let groups: Vec<&str> = letters
+        .chunks(4)
+        .filter_map(|group| std::str::from_utf8(group).ok())
+        .collect();
     Secret::from(groups.join("-"))
 }
 

@@ -35,16 +35,24 @@ pub fn start_at(service: &'static str, default_level: LevelFilter) {
     let given = std::env::var("HOOKS_LOG_LEVEL").unwrap_or_default();
     let json = std::env::var("HOOKS_LOG_FORMAT").is_ok_and(|format| format == "json");
     let mut builder = env_logger::Builder::new();
-    builder.filter_level(LevelFilter::Warn).filter_module(OURS, default_level);
+    builder
+        .filter_level(LevelFilter::Warn)
+        .filter_module(OURS, default_level);
     // actix would log an error for every malformed request.
     builder.filter_module("actix_http::h1", LevelFilter::Off);
     let (filters, invalid) = parse(&given);
     for (target, level) in filters {
         builder.filter_module(target, level);
     }
-    builder.target(env_logger::Target::Stderr).format(move |out, record| {
-        if json { write_json(out, record, service) } else { write_text(out, record, service) }
-    });
+    builder
+        .target(env_logger::Target::Stderr)
+        .format(move |out, record| {
+            if json {
+                write_json(out, record, service)
+            } else {
+                write_text(out, record, service)
+            }
+        });
     let _ = builder.try_init();
     for part in invalid {
         log::warn!(
@@ -57,7 +65,11 @@ pub fn start_at(service: &'static str, default_level: LevelFilter) {
 /// Returns targets with their levels, and the invalid parts.
 fn parse(text: &str) -> (Vec<(&str, LevelFilter)>, Vec<&str>) {
     let (mut filters, mut invalid) = (Vec::new(), Vec::new());
-    for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
+    for part in text
+        .split(',')
+        .map(str::trim)
+        .filter(|part| !part.is_empty())
+    {
         let (target, level) = part.split_once('=').unwrap_or((OURS, part));
         match level.trim().parse() {
             Ok(level) if !target.trim().is_empty() => filters.push((target.trim(), level)),
@@ -69,15 +81,27 @@ fn parse(text: &str) -> (Vec<(&str, LevelFilter)>, Vec<&str>) {
 
 /// The first `limit` characters of a text from outside, with control characters as escapes that no terminal obeys.
 pub fn printable(text: &str, limit: usize) -> String {
-    let escaped = |c: char| if c.is_control() { c.escape_default().to_string() } else { c.to_string() };
+    let escaped = |c: char| {
+        if c.is_control() {
+            c.escape_default().to_string()
+        } else {
+            c.to_string()
+        }
+    };
     text.chars().take(limit).map(escaped).collect()
 }
 
 fn now() -> String {
-    OffsetDateTime::now_utc().format(&Rfc3339).unwrap_or_default()
+    OffsetDateTime::now_utc()
+        .format(&Rfc3339)
+        .unwrap_or_default()
 }
 
-fn write_text(out: &mut impl Write, record: &log::Record<'_>, service: &str) -> std::io::Result<()> {
+fn write_text(
+    out: &mut impl Write,
+    record: &log::Record<'_>,
+    service: &str,
+) -> std::io::Result<()> {
     let mut fields = TextFields(String::new());
     let _ = record.key_values().visit(&mut fields);
     let level = record.level();
@@ -86,12 +110,21 @@ fn write_text(out: &mut impl Write, record: &log::Record<'_>, service: &str) -> 
     writeln!(out, "{} {level:5} {service} {message}{}", now(), fields.0)
 }
 
-fn write_json(out: &mut impl Write, record: &log::Record<'_>, service: &str) -> std::io::Result<()> {
+fn write_json(
+    out: &mut impl Write,
+    record: &log::Record<'_>,
+    service: &str,
+) -> std::io::Result<()> {
     let mut fields = JsonFields(serde_json::Map::new());
     fields.0.insert("time".into(), now().into());
-    fields.0.insert("level".into(), record.level().as_str().to_lowercase().into());
+    fields.0.insert(
+        "level".into(),
+        record.level().as_str().to_lowercase().into(),
+    );
     fields.0.insert("service".into(), service.into());
-    fields.0.insert("message".into(), record.args().to_string().into());
+    fields
+        .0
+        .insert("message".into(), record.args().to_string().into());
     fields.0.insert("target".into(), record.target().into());
     let _ = record.key_values().visit(&mut fields);
     writeln!(out, "{}", serde_json::Value::Object(fields.0))
@@ -102,7 +135,8 @@ struct TextFields(String);
 impl<'kvs> VisitSource<'kvs> for TextFields {
     fn visit_pair(&mut self, key: Key<'kvs>, value: Value<'kvs>) -> Result<(), Error> {
         let text = value.to_string();
-        let plain = !text.is_empty() && !text.contains(|c: char| c.is_control() || " \"=".contains(c));
+        let plain =
+            !text.is_empty() && !text.contains(|c: char| c.is_control() || " \"=".contains(c));
         let shown = if plain { text } else { format!("{text:?}") };
         self.0.push_str(&format!(" {key}={shown}"));
         Ok(())
@@ -132,7 +166,10 @@ mod tests {
     #[test]
     fn level_without_target_applies_to_own_crates() {
         assert_eq!(parse(""), (vec![], vec![]));
-        assert_eq!(parse("debug"), (vec![("hooks", LevelFilter::Debug)], vec![]));
+        assert_eq!(
+            parse("debug"),
+            (vec![("hooks", LevelFilter::Debug)], vec![])
+        );
         assert_eq!(
             parse("info, hooks_ingest=TRACE,tokio_postgres = debug"),
             (
@@ -148,7 +185,14 @@ mod tests {
 
     #[test]
     fn invalid_levels_are_reported_and_ignored() {
-        for text in ["verbose", "debug/x", "tokio_postgres", "=debug", "hooks=", "a=b=info"] {
+        for text in [
+            "verbose",
+            "debug/x",
+            "tokio_postgres",
+            "=debug",
+            "hooks=",
+            "a=b=info",
+        ] {
             assert_eq!(parse(text), (vec![], vec![text]), "{text}");
         }
     }

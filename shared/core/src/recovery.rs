@@ -34,12 +34,23 @@ pub async fn request(
     source: &str,
     request: RecoveryRequest,
 ) -> Result<Option<RequestedRecovery>, Error> {
-    let (request_id, since) = (uuid::Uuid::new_v4().to_string(), f64::from(request.since_seconds));
+    let (request_id, since) = (
+        uuid::Uuid::new_v4().to_string(),
+        f64::from(request.since_seconds),
+    );
     transaction(db, async {
-        if db.run(REQUEST_RECOVERY, &[&source, &request_id, &since, &request.dry_run]).await? == 0 {
+        if db
+            .run(
+                REQUEST_RECOVERY,
+                &[&source, &request_id, &since, &request.dry_run],
+            )
+            .await?
+            == 0
+        {
             return Ok(None);
         }
-        let entry = Entry::new("source.recover", format!("source:{source}")).details(json!(request));
+        let entry =
+            Entry::new("source.recover", format!("source:{source}")).details(json!(request));
         audit::record(db, actor, entry).await?;
         Ok(Some(RequestedRecovery { request_id }))
     })
@@ -51,7 +62,9 @@ pub async fn request(
 /// # Errors
 /// If the statement fails.
 pub async fn state(db: &Connection, source: &str) -> Result<Recovery, Error> {
-    let Some(row) = db.row(RECOVERY, &[&source]).await? else { return Ok(Recovery::default()) };
+    let Some(row) = db.row(RECOVERY, &[&source]).await? else {
+        return Ok(Recovery::default());
+    };
     let report = |column: &str| row.try_get(column).ok().map(|Json(report)| report);
     Ok(Recovery {
         ran_at: row.get("ran_at"),

@@ -6,7 +6,8 @@ use std::net::IpAddr;
 
 /// Whether only this machine can respond. Such requests never use a proxy, which would see their credentials.
 pub fn is_loopback(url: &url::Url) -> bool {
-    let is_local = |address: IpAddr| address.to_canonical().is_loopback() || address.is_unspecified();
+    let is_local =
+        |address: IpAddr| address.to_canonical().is_loopback() || address.is_unspecified();
     match url.host() {
         Some(url::Host::Domain(name)) => is_localhost(name),
         Some(url::Host::Ipv4(address)) => is_local(address.into()),
@@ -41,8 +42,14 @@ pub fn sender<'a>(
 /// Parses `10.1.2.3`, `10.1.2.3:80`, `::1` or `[::1]:80`.
 fn address(text: &str) -> Option<IpAddr> {
     let plain = text.parse::<IpAddr>().ok();
-    let with_port = || text.parse::<std::net::SocketAddr>().ok().map(|socket| socket.ip());
-    plain.or_else(with_port).map(|address| address.to_canonical())
+    let with_port = || {
+        text.parse::<std::net::SocketAddr>()
+            .ok()
+            .map(|socket| socket.ip())
+    };
+    plain
+        .or_else(with_port)
+        .map(|address| address.to_canonical())
 }
 
 #[cfg(test)]
@@ -50,19 +57,36 @@ mod tests {
     use super::*;
 
     fn who(peer: &str, forwarded: &[&str], trusted: &[&str]) -> String {
-        let trusted: Vec<IpNet> = trusted.iter().map(|net| net.parse().expect("a net")).collect();
+        let trusted: Vec<IpNet> = trusted
+            .iter()
+            .map(|net| net.parse().expect("a net"))
+            .collect();
         let values = forwarded.iter().map(|value| value.as_bytes());
-        sender(peer.parse().ok(), values, &trusted).map(|a| a.to_string()).unwrap_or_default()
+        sender(peer.parse().ok(), values, &trusted)
+            .map(|a| a.to_string())
+            .unwrap_or_default()
     }
 
     #[test]
     fn forwarded_addresses_count_only_from_trusted_hops() {
         assert_eq!(who("9.9.9.9", &["1.1.1.1"], &[]), "9.9.9.9");
         assert_eq!(who("10.0.0.1", &["1.1.1.1"], &["10.0.0.0/8"]), "1.1.1.1");
-        assert_eq!(who("10.0.0.1", &["6.6.6.6, 1.1.1.1, 10.0.0.2"], &["10.0.0.0/8"]), "1.1.1.1");
-        assert_eq!(who("10.0.0.1", &["6.6.6.6", "1.1.1.1"], &["10.0.0.0/8"]), "1.1.1.1");
+        assert_eq!(
+            who("10.0.0.1", &["6.6.6.6, 1.1.1.1, 10.0.0.2"], &["10.0.0.0/8"]),
+            "1.1.1.1"
+        );
+        assert_eq!(
+            who("10.0.0.1", &["6.6.6.6", "1.1.1.1"], &["10.0.0.0/8"]),
+            "1.1.1.1"
+        );
         assert_eq!(who("10.0.0.1", &["nonsense"], &["10.0.0.0/8"]), "10.0.0.1");
-        assert_eq!(who("10.0.0.1", &["[2001:db8::1]:443"], &["10.0.0.0/8"]), "2001:db8::1");
-        assert_eq!(who("::ffff:10.0.0.1", &["1.1.1.1:5"], &["10.0.0.0/8"]), "1.1.1.1");
+        assert_eq!(
+            who("10.0.0.1", &["[2001:db8::1]:443"], &["10.0.0.0/8"]),
+            "2001:db8::1"
+        );
+        assert_eq!(
+            who("::ffff:10.0.0.1", &["1.1.1.1:5"], &["10.0.0.0/8"]),
+            "1.1.1.1"
+        );
     }
 }

@@ -40,7 +40,9 @@ pub struct Location<'a> {
 pub enum OpenError {
     #[error("it was encrypted with the key `{0}`, which is not in {KEYS_VARIABLE}")]
     UnknownKey(String),
-    #[error("it was modified, copied from another row, or encrypted with another key of the same id")]
+    #[error(
+        "it was modified, copied from another row, or encrypted with another key of the same id"
+    )]
     Unauthentic,
     #[error("it is not an encrypted value")]
     Malformed,
@@ -48,7 +50,9 @@ pub enum OpenError {
 
 impl fmt::Debug for Keyring {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_list().entries(self.0.iter().map(|(id, _)| id)).finish()
+        f.debug_list()
+            .entries(self.0.iter().map(|(id, _)| id))
+            .finish()
     }
 }
 
@@ -62,13 +66,16 @@ impl Keyring {
         let (name, text) = match (set(KEYS_VARIABLE), set(KEYS_FILE_VARIABLE)) {
             (Some(text), _) => (KEYS_VARIABLE, Secret::from(text)),
             (None, Some(path)) => {
-                let text = crate::secret_file::read(&path)
-                    .map_err(|error| format!("{KEYS_FILE_VARIABLE}: `{path}` cannot be read: {error}"))?;
+                let text = crate::secret_file::read(&path).map_err(|error| {
+                    format!("{KEYS_FILE_VARIABLE}: `{path}` cannot be read: {error}")
+                })?;
                 (KEYS_FILE_VARIABLE, text)
             }
             (None, None) => return Ok(None),
         };
-        Self::parse(&text).map(Some).map_err(|error| format!("{name}: {error}").into())
+        Self::parse(&text)
+            .map(Some)
+            .map_err(|error| format!("{name}: {error}").into())
     }
 
     /// Reads the keys, for services that cannot run without them.
@@ -90,17 +97,30 @@ impl Keyring {
     /// If a pair is malformed. The message has its position and no key.
     pub fn parse(text: &Secret) -> Result<Self, FieldError> {
         let mut keys: Vec<(String, Aes256Gcm)> = Vec::new();
-        let pairs = text.expose_secret().split([',', '\n']).map(str::trim).filter(|pair| !pair.is_empty());
+        let pairs = text
+            .expose_secret()
+            .split([',', '\n'])
+            .map(str::trim)
+            .filter(|pair| !pair.is_empty());
         for (index, pair) in pairs.enumerate() {
             let place = index + 1;
-            let (id, key) = pair.split_once(':').ok_or(format!("pair {place} is not id:base64"))?;
+            let (id, key) = pair
+                .split_once(':')
+                .ok_or(format!("pair {place} is not id:base64"))?;
             let id_fits = (1..=32).contains(&id.len())
-                && id.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_' || b == b'-');
+                && id
+                    .bytes()
+                    .all(|b| b.is_ascii_alphanumeric() || b == b'_' || b == b'-');
             if !id_fits {
-                return Err(format!("the id of pair {place} must be 1 to 32 letters, digits, _ or -").into());
+                return Err(format!(
+                    "the id of pair {place} must be 1 to 32 letters, digits, _ or -"
+                )
+                .into());
             }
             let bytes = Zeroizing::new(
-                STANDARD.decode(key.trim()).map_err(|_| format!("the key `{id}` is not base64"))?,
+                STANDARD
+                    .decode(key.trim())
+                    .map_err(|_| format!("the key `{id}` is not base64"))?,
             );
             let cipher = Aes256Gcm::new_from_slice(&bytes)
                 .map_err(|_| format!("the key `{id}` has {} bytes, not 32", bytes.len()))?;
@@ -128,9 +148,14 @@ impl Keyring {
         let mut nonce = [0u8; NONCE];
         rand::rng().fill_bytes(&mut nonce);
         let aad = place.authenticated();
-        let payload = Payload { msg: secret.expose_secret().as_bytes(), aad: &aad };
+        let payload = Payload {
+            msg: secret.expose_secret().as_bytes(),
+            aad: &aad,
+        };
         // Encryption fails only above 64 GiB.
-        let sealed = cipher.encrypt(&Nonce::from(nonce), payload).unwrap_or_default();
+        let sealed = cipher
+            .encrypt(&Nonce::from(nonce), payload)
+            .unwrap_or_default();
         let mut out = Vec::with_capacity(2 + id.len() + NONCE + sealed.len());
         out.extend_from_slice(&[LAYOUT, id.len() as u8]);
         out.extend_from_slice(id.as_bytes());
@@ -145,7 +170,9 @@ impl Keyring {
     /// If the value is malformed, its key is not in the ring, or it was sealed for another location.
     pub fn open(&self, sealed: &[u8], place: Location<'_>) -> Result<Secret, OpenError> {
         let (id, rest) = split(sealed).ok_or(OpenError::Malformed)?;
-        let (nonce, text) = rest.split_first_chunk::<NONCE>().ok_or(OpenError::Malformed)?;
+        let (nonce, text) = rest
+            .split_first_chunk::<NONCE>()
+            .ok_or(OpenError::Malformed)?;
         let (_, cipher) = self
             .0
             .iter()
@@ -153,9 +180,17 @@ impl Keyring {
             .ok_or_else(|| OpenError::UnknownKey(id.to_owned()))?;
         let aad = place.authenticated();
         let opened = cipher
-            .decrypt(&Nonce::from(*nonce), Payload { msg: text, aad: &aad })
+            .decrypt(
+                &Nonce::from(*nonce),
+                Payload {
+                    msg: text,
+                    aad: &aad,
+                },
+            )
             .map_err(|_| OpenError::Unauthentic)?;
-        String::from_utf8(opened).map(Secret::from).map_err(|_| OpenError::Malformed)
+        String::from_utf8(opened)
+            .map(Secret::from)
+            .map_err(|_| OpenError::Malformed)
     }
 
     /// Whether a value was encrypted with another key than the first.
@@ -165,7 +200,9 @@ impl Keyring {
 }
 
 fn split(sealed: &[u8]) -> Option<(&str, &[u8])> {
-    let [LAYOUT, length, rest @ ..] = sealed else { return None };
+    let [LAYOUT, length, rest @ ..] = sealed else {
+        return None;
+    };
     let (id, rest) = rest.split_at_checked(*length as usize)?;
     Some((std::str::from_utf8(id).ok()?, rest))
 }
@@ -173,12 +210,18 @@ fn split(sealed: &[u8]) -> Option<(&str, &[u8])> {
 impl<'a> Location<'a> {
     /// The place of the secret that a provider sent in a handshake.
     pub fn captured(source: &'a str) -> Self {
-        Self { row: source, column: "captured_secrets.sealed" }
+        Self {
+            row: source,
+            column: "captured_secrets.sealed",
+        }
     }
 
     /// The place of the secrets with which push-workers renew the signatures of a source.
     pub fn for_renewal(source: &'a str) -> Self {
-        Self { row: source, column: "source_secrets.for_renewal" }
+        Self {
+            row: source,
+            column: "source_secrets.for_renewal",
+        }
     }
 
     /// The data that is authenticated together with the value. Length prefixes make it unambiguous.
@@ -197,10 +240,15 @@ mod tests {
     use super::*;
 
     fn opened(keyring: &Keyring, sealed: &[u8], place: Location<'_>) -> Result<String, OpenError> {
-        keyring.open(sealed, place).map(|secret| secret.expose_secret().to_owned())
+        keyring
+            .open(sealed, place)
+            .map(|secret| secret.expose_secret().to_owned())
     }
 
-    const HERE: Location<'_> = Location { row: "sub_1", column: "secret" };
+    const HERE: Location<'_> = Location {
+        row: "sub_1",
+        column: "secret",
+    };
 
     fn keys(pairs: &[&str]) -> Keyring {
         Keyring::parse(&Secret::from(pairs.join(","))).expect("good keys")
@@ -212,7 +260,16 @@ mod tests {
         let ring = keys(&[first.expose_secret()]);
         let sealed = ring.seal(&Secret::from("s3cret"), HERE);
         assert_eq!(opened(&ring, &sealed, HERE), Ok("s3cret".to_owned()));
-        for place in [Location { row: "sub_2", ..HERE }, Location { column: "previous_secret", ..HERE }] {
+        for place in [
+            Location {
+                row: "sub_2",
+                ..HERE
+            },
+            Location {
+                column: "previous_secret",
+                ..HERE
+            },
+        ] {
             assert_eq!(opened(&ring, &sealed, place), Err(OpenError::Unauthentic));
         }
         assert_eq!(
@@ -220,7 +277,10 @@ mod tests {
             Err(OpenError::UnknownKey("k1".into()))
         );
         let other_key = Keyring::mint("k1");
-        assert_eq!(opened(&keys(&[other_key.expose_secret()]), &sealed, HERE), Err(OpenError::Unauthentic));
+        assert_eq!(
+            opened(&keys(&[other_key.expose_secret()]), &sealed, HERE),
+            Err(OpenError::Unauthentic)
+        );
         for length in 0..sealed.len() {
             assert!(ring.open(&sealed[..length], HERE).is_err());
         }
@@ -241,7 +301,10 @@ mod tests {
     fn errors_about_invalid_keys_do_not_contain_them() {
         for text in ["", "k1", "k1:hunter2", "k1:aGk=", "k 1:aGk=", ",\n"] {
             let error = Keyring::parse(&Secret::from(text)).expect_err(text);
-            assert!(!error.message.contains("hunter2") && !error.message.contains("aGk"), "{error}");
+            assert!(
+                !error.message.contains("hunter2") && !error.message.contains("aGk"),
+                "{error}"
+            );
         }
         let pair = Keyring::mint("k");
         let twice = format!("{0}\n{0}\n", pair.expose_secret());
@@ -255,7 +318,8 @@ mod tests {
             error.message.contains(KEYS_VARIABLE) && error.message.contains(KEYS_FILE_VARIABLE),
             "{error}"
         );
-        let error = Keyring::from_env(&|name| (name == KEYS_FILE_VARIABLE).then(|| "/nowhere".into()));
+        let error =
+            Keyring::from_env(&|name| (name == KEYS_FILE_VARIABLE).then(|| "/nowhere".into()));
         assert!(error.is_err_and(|error| error.message.contains("/nowhere")));
     }
 }

@@ -21,13 +21,15 @@ pub fn read(path: impl AsRef<Path>) -> io::Result<Secret> {
 /// # Errors
 /// As [`read`].
 pub fn read_from(stream: impl Read) -> io::Result<Secret> {
-    let invalid = |problem: &str| io::Error::new(io::ErrorKind::InvalidData, format!("it {problem}"));
+    let invalid =
+        |problem: &str| io::Error::new(io::ErrorKind::InvalidData, format!("it {problem}"));
     let mut bytes = Zeroizing::new(Vec::new());
     if stream.take(MAX_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_BYTES {
         return Err(invalid("is larger than 1 MiB"));
     }
-    let text = std::str::from_utf8(&bytes)
-        .map_err(|_| invalid(hooks_http1::other_format(&bytes).unwrap_or("is not valid UTF-8 text")))?;
+    let text = std::str::from_utf8(&bytes).map_err(|_| {
+        invalid(hooks_http1::other_format(&bytes).unwrap_or("is not valid UTF-8 text"))
+    })?;
     // No secret has one, but `/proc/self/environ` does, with which a stranger's file would get HOOKS_TOKEN.
     if text.contains('\0') {
         return Err(invalid("contains a NUL byte, so it is not a text"));
@@ -37,7 +39,9 @@ pub fn read_from(stream: impl Read) -> io::Result<Secret> {
 
 fn trim(text: &str) -> &str {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    text.strip_suffix("\r\n").or(text.strip_suffix('\n')).unwrap_or(text)
+    text.strip_suffix("\r\n")
+        .or(text.strip_suffix('\n'))
+        .unwrap_or(text)
 }
 
 #[cfg(test)]
@@ -46,18 +50,29 @@ mod tests {
 
     #[test]
     fn only_what_editors_add_is_removed() {
-        for (text, secret) in [("a\n", "a"), ("\u{feff}a\r\n", "a"), (" a \n\n", " a \n"), ("a\r", "a\r")] {
+        for (text, secret) in [
+            ("a\n", "a"),
+            ("\u{feff}a\r\n", "a"),
+            (" a \n\n", " a \n"),
+            ("a\r", "a\r"),
+        ] {
             assert_eq!(trim(text), secret);
         }
     }
 
     #[test]
     fn environment_of_the_process_is_no_secret_file() {
-        assert_eq!(read("/proc/self/environ").expect_err("no text").kind(), io::ErrorKind::InvalidData);
+        assert_eq!(
+            read("/proc/self/environ").expect_err("no text").kind(),
+            io::ErrorKind::InvalidData
+        );
     }
 
     #[test]
     fn endless_file_is_rejected() {
-        assert_eq!(read("/dev/zero").expect_err("too large").kind(), io::ErrorKind::InvalidData);
+        assert_eq!(
+            read("/dev/zero").expect_err("too large").kind(),
+            io::ErrorKind::InvalidData
+        );
     }
 }

@@ -25,10 +25,20 @@ struct ServiceArgs {
     #[arg(long, env = "HOOKS_CONFIG", default_value = "hooks.yaml")]
     config: PathBuf,
     /// Address and port to listen on. Port 0 selects a free port.
-    #[arg(long, env = "HOOKS_LISTEN", value_name = "ADDRESS:PORT", required = false)]
+    #[arg(
+        long,
+        env = "HOOKS_LISTEN",
+        value_name = "ADDRESS:PORT",
+        required = false
+    )]
     listen: String,
     /// Address and port of /healthz, /readyz and /metrics.
-    #[arg(long, env = "HOOKS_ADMIN_LISTEN", value_name = "ADDRESS:PORT", required = false)]
+    #[arg(
+        long,
+        env = "HOOKS_ADMIN_LISTEN",
+        value_name = "ADDRESS:PORT",
+        required = false
+    )]
     admin_listen: String,
     /// Check the configuration and exit.
     #[arg(long)]
@@ -48,12 +58,22 @@ pub struct Ports {
 impl Service {
     pub fn ports(self) -> Ports {
         match self {
-            Service::Ingest => Ports { listen: "0.0.0.0:8080", admin: "127.0.0.1:9080" },
-            Service::Subscribe => Ports { listen: "0.0.0.0:8081", admin: "127.0.0.1:9081" },
-            Service::Inspector => Ports { listen: "127.0.0.1:8082", admin: "127.0.0.1:9082" },
-            Service::PushWorker | Service::Hooksctl | Service::Reader => {
-                Ports { listen: "127.0.0.1:8083", admin: "127.0.0.1:9083" }
-            }
+            Service::Ingest => Ports {
+                listen: "0.0.0.0:8080",
+                admin: "127.0.0.1:9080",
+            },
+            Service::Subscribe => Ports {
+                listen: "0.0.0.0:8081",
+                admin: "127.0.0.1:9081",
+            },
+            Service::Inspector => Ports {
+                listen: "127.0.0.1:8082",
+                admin: "127.0.0.1:9082",
+            },
+            Service::PushWorker | Service::Hooksctl | Service::Reader => Ports {
+                listen: "127.0.0.1:8083",
+                admin: "127.0.0.1:9083",
+            },
         }
     }
 }
@@ -105,14 +125,20 @@ pub async fn run<R: Running>(
     start: impl AsyncFn(Config, &Addresses) -> Result<R, StartError>,
 ) -> ExitCode {
     let flags = R::TASKS.iter().map(|task| {
-        let flag = Arg::new(task.flag).long(task.flag).help(task.help).action(ArgAction::SetTrue);
-        flag.group("task").conflicts_with_all(["check_config", "healthcheck"])
+        let flag = Arg::new(task.flag)
+            .long(task.flag)
+            .help(task.help)
+            .action(ArgAction::SetTrue);
+        flag.group("task")
+            .conflicts_with_all(["check_config", "healthcheck"])
     });
     let matches = ServiceArgs::command()
         .name(service.program())
         .about(about)
         .mut_arg("listen", |arg| arg.default_value(service.ports().listen))
-        .mut_arg("admin_listen", |arg| arg.default_value(service.ports().admin))
+        .mut_arg("admin_listen", |arg| {
+            arg.default_value(service.ports().admin)
+        })
         .args(flags)
         .get_matches();
     let args = ServiceArgs::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
@@ -147,15 +173,18 @@ async fn serve<R: Running>(
     args: &ServiceArgs,
     start: impl AsyncFn(Config, &Addresses) -> Result<R, StartError>,
 ) -> Result<(), StartError> {
-    let mut addresses = Addresses { listen: args.listen.clone(), admin: args.admin_listen.clone() };
+    let mut addresses = Addresses {
+        listen: args.listen.clone(),
+        admin: args.admin_listen.clone(),
+    };
     if let Some(health) = args.healthcheck {
         return healthcheck::query(&addresses.admin, health);
     }
     production::check()?;
     crate::logging::start(service.name());
     let read = || {
-        let config =
-            config::load(&args.config, service).map_err(|error| StartError::from(error.to_string()))?;
+        let config = config::load(&args.config, service)
+            .map_err(|error| StartError::from(error.to_string()))?;
         R::check(&config).map(|()| config)
     };
     let config = read()?;
@@ -165,10 +194,16 @@ async fn serve<R: Running>(
     if args.check_config {
         let count = config.file_sources().len();
         let plural = if count == 1 { "" } else { "s" };
-        println!("{} is valid ({count} source{plural})", args.config.display());
+        println!(
+            "{} is valid ({count} source{plural})",
+            args.config.display()
+        );
         return Ok(());
     }
-    let signals = |source| StartError::Io { action: "install signal handlers".to_owned(), source };
+    let signals = |source| StartError::Io {
+        action: "install signal handlers".to_owned(),
+        source,
+    };
     let stopping = cancel_on_signals().map_err(signals)?;
     let mut changed = signal(SignalKind::hangup()).map_err(signals)?;
     let mut running = start(config, &addresses).await?;
@@ -186,7 +221,9 @@ async fn serve<R: Running>(
             }
         };
         // A reload may wait for a database that does not respond.
-        let Some(reloaded) = stopping.run_until_cancelled(running.reload(&config)).await else { break };
+        let Some(reloaded) = stopping.run_until_cancelled(running.reload(&config)).await else {
+            break;
+        };
         match reloaded {
             Ok(Reloaded::InPlace) => {
                 running.skeleton().instance.reconfigured(&config.hash);
@@ -194,8 +231,15 @@ async fn serve<R: Running>(
             }
             Ok(Reloaded::NeedsStart) => {
                 log::info!(config_hash = config.hash; "starting again with the changed configuration");
-                let Skeleton { address, admin_address, .. } = running.skeleton();
-                addresses = Addresses { listen: address.to_string(), admin: admin_address.to_string() };
+                let Skeleton {
+                    address,
+                    admin_address,
+                    ..
+                } = running.skeleton();
+                addresses = Addresses {
+                    listen: address.to_string(),
+                    admin: admin_address.to_string(),
+                };
                 running.stop().await;
                 running = start(config, &addresses).await?;
                 announce(&running);
@@ -229,6 +273,10 @@ pub fn cancel_on_signals() -> std::io::Result<CancellationToken> {
 
 /// Logs the addresses of the service. Scripts read this line.
 fn announce(running: &impl Running) {
-    let Skeleton { address, admin_address, .. } = running.skeleton();
+    let Skeleton {
+        address,
+        admin_address,
+        ..
+    } = running.skeleton();
     log::info!(address:%, admin:% = admin_address; "listening");
 }

@@ -11,7 +11,9 @@ crate::statements! {
 ///
 /// # Errors
 /// If the database cannot be read.
-pub async fn store_problems(connection: &Connection) -> Result<Vec<StoreProblem>, tokio_postgres::Error> {
+pub async fn store_problems(
+    connection: &Connection,
+) -> Result<Vec<StoreProblem>, tokio_postgres::Error> {
     Ok(connection
         .rows(PROBLEMS, &[])
         .await?

@@ -22,7 +22,13 @@ pub const CREDENTIALS_SCOPE: &str = "credentials";
 
 /// Whether a scope is not the name of a source.
 pub fn is_special(scope: &str) -> bool {
-    [ADMIN_SCOPE, OPERATOR_SCOPE, ACCOUNT_SCOPE, CREDENTIALS_SCOPE].contains(&scope)
+    [
+        ADMIN_SCOPE,
+        OPERATOR_SCOPE,
+        ACCOUNT_SCOPE,
+        CREDENTIALS_SCOPE,
+    ]
+    .contains(&scope)
 }
 
 /// The longest validity of a token that expires.
@@ -45,7 +51,8 @@ pub fn from_authorization(value: &[u8]) -> Option<&str> {
     let text = std::str::from_utf8(value).ok()?;
     let (scheme, token) = text.split_once(' ')?;
     let token = token.trim();
-    (scheme.eq_ignore_ascii_case("bearer") && !token.is_empty() && token.len() <= 512).then_some(token)
+    (scheme.eq_ignore_ascii_case("bearer") && !token.is_empty() && token.len() <= 512)
+        .then_some(token)
 }
 
 #[cfg(test)]

@@ -55,7 +55,9 @@ impl BodyFormat {
     /// Reads `Content-Type` and `Content-Encoding`.
     pub fn from_headers(headers: &[(Vec<u8>, Vec<u8>)]) -> Self {
         let values = |wanted: &'static str| {
-            let lines = headers.iter().filter(move |(name, _)| name.eq_ignore_ascii_case(wanted.as_bytes()));
+            let lines = headers
+                .iter()
+                .filter(move |(name, _)| name.eq_ignore_ascii_case(wanted.as_bytes()));
             lines.map(|(_, value)| String::from_utf8_lossy(value.trim_ascii()))
         };
         let mut encodings = Vec::new();
@@ -63,7 +65,13 @@ impl BodyFormat {
             encodings.extend(line.split(',').map(|name| name.trim().to_ascii_lowercase()));
         }
         encodings.retain(|name| !matches!(name.as_str(), "" | "identity"));
-        Self { content_type: values("content-type").next().unwrap_or_default().into_owned(), encodings }
+        Self {
+            content_type: values("content-type")
+                .next()
+                .unwrap_or_default()
+                .into_owned(),
+            encodings,
+        }
     }
 
     /// Whether there is a content encoding other than `identity`.
@@ -79,8 +87,11 @@ impl BodyFormat {
         if self.encodings.len() > MAX_ENCODINGS {
             return Err(Unreadable::OtherEncoding);
         }
-        let decompressed =
-            self.encodings.iter().rev().try_fold(body.clone(), |body, name| decompress(name, &body));
+        let decompressed = self
+            .encodings
+            .iter()
+            .rev()
+            .try_fold(body.clone(), |body, name| decompress(name, &body));
         match decompressed {
             // Some proxies decompress and keep the header, and some senders name their character set in it.
             Err(Unreadable::BrokenEncoding | Unreadable::OtherEncoding)
@@ -103,19 +114,31 @@ impl BodyFormat {
         {
             return body;
         }
-        charset.decode_without_bom_handling(&body).0.into_owned().into()
+        charset
+            .decode_without_bom_handling(&body)
+            .0
+            .into_owned()
+            .into()
     }
 
     fn charset(&self) -> &'static Encoding {
-        let mut parameters = self.content_type.split(';').filter_map(|parameter| parameter.split_once('='));
+        let mut parameters = self
+            .content_type
+            .split(';')
+            .filter_map(|parameter| parameter.split_once('='));
         let label = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("charset"));
-        let known =
-            label.and_then(|(_, label)| Encoding::for_label(label.trim().trim_matches('"').as_bytes()));
+        let known = label
+            .and_then(|(_, label)| Encoding::for_label(label.trim().trim_matches('"').as_bytes()));
         known.unwrap_or(encoding_rs::UTF_8)
     }
 
     fn media_type(&self) -> String {
-        self.content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase()
+        self.content_type
+            .split(';')
+            .next()
+            .unwrap_or_default()
+            .trim()
+            .to_ascii_lowercase()
     }
 
     /// Whether a decompressed body can be a list. Cheap.
@@ -146,7 +169,10 @@ impl BodyFormat {
         if has_lines(&media_type) {
             let lines = serde_json::Deserializer::from_slice(&text).into_iter::<&RawValue>();
             let items = lines.collect::<Result<Vec<_>, _>>().ok();
-            return items.and_then(|items| to_json(&items)).map(Some).ok_or(Unreadable::BrokenJson);
+            return items
+                .and_then(|items| to_json(&items))
+                .map(Some)
+                .ok_or(Unreadable::BrokenJson);
         }
         // JSON first: curl declares it as a form unless told otherwise.
         let claims_json = media_type.contains("json") || matches!(first, Some(b'{' | b'['));
@@ -160,21 +186,36 @@ impl BodyFormat {
                 .map(Some)
                 .ok_or(Unreadable::BrokenForm);
         }
-        Err(if claims_json { Unreadable::BrokenJson } else { Unreadable::OtherType })
+        Err(if claims_json {
+            Unreadable::BrokenJson
+        } else {
+            Unreadable::OtherType
+        })
     }
 
     fn form(&self, text: &[u8]) -> Option<Fields<'static>> {
         let decode = |part: &[u8]| {
-            let spaced: Vec<u8> = part.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }).collect();
+            let spaced: Vec<u8> = part
+                .iter()
+                .map(|byte| if *byte == b'+' { b' ' } else { *byte })
+                .collect();
             self.field_text(percent_encoding::percent_decode(&spaced).collect())
         };
         let mut fields = Fields::new();
-        for (number, pair) in text.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()).enumerate() {
+        for (number, pair) in text
+            .split(|byte| *byte == b'&')
+            .filter(|pair| !pair.is_empty())
+            .enumerate()
+        {
             if number == MAX_FIELDS {
                 return None;
             }
             let mut parts = pair.splitn(2, |byte| *byte == b'=').map(decode);
-            add_field(&mut fields, parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+            add_field(
+                &mut fields,
+                parts.next().unwrap_or_default(),
+                parts.next().unwrap_or_default(),
+            );
         }
         Some(fields)
     }
@@ -182,11 +223,14 @@ impl BodyFormat {
     /// The value of a file is its name.
     fn multipart(&self, body: &Bytes) -> Option<Fields<'static>> {
         let boundary = multer::parse_boundary(&self.content_type).ok()?;
-        let mut parts = multer::Multipart::new(stream::iter([Ok::<_, Infallible>(body.clone())]), boundary);
+        let mut parts =
+            multer::Multipart::new(stream::iter([Ok::<_, Infallible>(body.clone())]), boundary);
         let read = async {
             let mut fields = Fields::new();
             for _ in 0..=MAX_FIELDS {
-                let Some(part) = parts.next_field().await.ok()? else { return Some(fields) };
+                let Some(part) = parts.next_field().await.ok()? else {
+                    return Some(fields);
+                };
                 let name = part.name().unwrap_or_default().to_owned();
                 let value = match part.file_name() {
                     Some(file) => file.to_owned(),
@@ -202,14 +246,19 @@ impl BodyFormat {
 
     fn field_text(&self, bytes: Vec<u8>) -> String {
         String::from_utf8(bytes).unwrap_or_else(|other| {
-            self.charset().decode_without_bom_handling(other.as_bytes()).0.into_owned()
+            self.charset()
+                .decode_without_bom_handling(other.as_bytes())
+                .0
+                .into_owned()
         })
     }
 }
 
 /// Whether the media type stands for one JSON value per line.
 fn has_lines(media_type: &str) -> bool {
-    ["ndjson", "jsonl", "jsonlines"].iter().any(|name| media_type.ends_with(name))
+    ["ndjson", "jsonl", "jsonlines"]
+        .iter()
+        .any(|name| media_type.ends_with(name))
 }
 
 fn decompress(encoding: &str, body: &[u8]) -> Result<Bytes, Unreadable> {
@@ -221,16 +270,20 @@ fn decompress(encoding: &str, body: &[u8]) -> Result<Bytes, Unreadable> {
             done => done,
         },
         "br" => read_all(brotli_decompressor::Decompressor::new(body, 4096)),
-        "zstd" => {
-            read_all(ruzstd::decoding::StreamingDecoder::new(body).map_err(|_| Unreadable::BrokenEncoding)?)
-        }
+        "zstd" => read_all(
+            ruzstd::decoding::StreamingDecoder::new(body)
+                .map_err(|_| Unreadable::BrokenEncoding)?,
+        ),
         _ => Err(Unreadable::OtherEncoding),
     }
 }
 
 fn read_all(reader: impl Read) -> Result<Bytes, Unreadable> {
     let mut out = Vec::new();
-    match reader.take(MAX_DECOMPRESSED_BYTES + 1).read_to_end(&mut out) {
+    match reader
+        .take(MAX_DECOMPRESSED_BYTES + 1)
+        .read_to_end(&mut out)
+    {
         Ok(length) if length as u64 > MAX_DECOMPRESSED_BYTES => Err(Unreadable::TooLarge),
         Ok(_) => Ok(out.into()),
         Err(_) => Err(Unreadable::BrokenEncoding),
@@ -261,8 +314,14 @@ pub(crate) fn add<'a>(fields: &mut Fields<'a>, name: Cow<'a, str>, value: Field<
 
 fn add_field(fields: &mut Fields<'_>, name: String, value: String) {
     let may_be_json = name == JSON_FIELD && value.trim_start().starts_with(['{', '[']);
-    let json = may_be_json.then(|| serde_json::from_str::<Box<RawValue>>(&value).ok()).flatten();
-    add(fields, name.into(), json.map_or(Field::Text(value.into()), Field::Json));
+    let json = may_be_json
+        .then(|| serde_json::from_str::<Box<RawValue>>(&value).ok())
+        .flatten();
+    add(
+        fields,
+        name.into(),
+        json.map_or(Field::Text(value.into()), Field::Json),
+    );
 }
 
 pub(crate) fn to_json(value: &impl Serialize) -> Option<Json> {

@@ -61,10 +61,17 @@ pub fn compile(text: &str, subject: Subject) -> Result<(Json, Condition), Filter
     let mut compiler = Compiler::default();
     let condition = compiler.condition(json.root(), "where", subject);
     if compiler.conditions > MAX_CONDITIONS {
-        let problem = format!("has {} conditions, but the limit is {MAX_CONDITIONS}", compiler.conditions);
+        let problem = format!(
+            "has {} conditions, but the limit is {MAX_CONDITIONS}",
+            compiler.conditions
+        );
         compiler.error("where", problem);
     }
-    if compiler.errors.is_empty() { Ok((json, condition)) } else { Err(FilterErrors(compiler.errors)) }
+    if compiler.errors.is_empty() {
+        Ok((json, condition))
+    } else {
+        Err(FilterErrors(compiler.errors))
+    }
 }
 
 #[derive(Debug, Default)]
@@ -77,7 +84,10 @@ struct Compiler {
 
 impl Compiler {
     fn error(&mut self, path: &str, problem: impl Into<String>) {
-        self.errors.push(FilterError { path: path.to_owned(), problem: problem.into() });
+        self.errors.push(FilterError {
+            path: path.to_owned(),
+            problem: problem.into(),
+        });
     }
 
     /// Faulty parts become conditions, too. They are never evaluated.
@@ -89,7 +99,10 @@ impl Compiler {
             self.error(path, "expected an object with conditions");
         }
         if subject == Subject::Type && node.is_array() {
-            self.error(path, format!("an event has one type; for one of several, write {{\"$in\": {node}}}"));
+            self.error(
+                path,
+                format!("an event has one type; for one of several, write {{\"$in\": {node}}}"),
+            );
         }
         self.reject_patterns(node, path, subject);
         if node.is_array() {
@@ -141,24 +154,43 @@ impl Compiler {
 
     fn member(&mut self, name: &str, value: Node<'_>, path: &str, subject: Subject) -> Member {
         if subject == Subject::Event && !MEMBERS.contains(&name) {
-            self.error(path, format!("unknown member; expected one of {}", MEMBERS.join(", ")));
+            self.error(
+                path,
+                format!("unknown member; expected one of {}", MEMBERS.join(", ")),
+            );
         }
         if subject == Subject::Type {
-            self.error(path, format!("the type has no members; expected one of {OPERATORS}"));
+            self.error(
+                path,
+                format!("the type has no members; expected one of {OPERATORS}"),
+            );
         }
         let condition = self.condition(value, path, subject.for_member(name));
-        let name = if subject == Subject::Headers { name.to_ascii_lowercase() } else { name.to_owned() };
+        let name = if subject == Subject::Headers {
+            name.to_ascii_lowercase()
+        } else {
+            name.to_owned()
+        };
         Member { name, condition }
     }
 
-    fn operator(&mut self, name: &str, operand: Node<'_>, path: &str, subject: Subject) -> Option<Part> {
+    fn operator(
+        &mut self,
+        name: &str,
+        operand: Node<'_>,
+        path: &str,
+        subject: Subject,
+    ) -> Option<Part> {
         if !matches!(name, "$or" | "$and" | "$not") {
             if subject == Subject::Event {
                 return self.expected(path, "a member of the event, $or, $and or $not");
             }
             self.conditions += 1;
         }
-        if matches!(name, "$eq" | "$neq" | "$in" | "$nin" | "$startsWith" | "$endsWith") {
+        if matches!(
+            name,
+            "$eq" | "$neq" | "$in" | "$nin" | "$startsWith" | "$endsWith"
+        ) {
             self.reject_patterns(operand, path, subject);
         }
         let test = match name {
@@ -168,12 +200,18 @@ impl Compiler {
             }
             "$or" | "$and" if operand.is_array() => {
                 let conditions = self.list(operand, path, subject);
-                let join = if name == "$or" { Condition::Any } else { Condition::All };
+                let join = if name == "$or" {
+                    Condition::Any
+                } else {
+                    Condition::All
+                };
                 return Some(Part::Condition(join(conditions)));
             }
             "$or" | "$and" => return self.expected(path, "a list of conditions"),
             "$exist" => match operand.scalar() {
-                Some(Scalar::Bool(exists)) => return Some(Part::Condition(Condition::Exists(exists))),
+                Some(Scalar::Bool(exists)) => {
+                    return Some(Part::Condition(Condition::Exists(exists)));
+                }
                 _ => return self.expected(path, "true or false"),
             },
             "$eq" | "$neq" => {
@@ -188,16 +226,24 @@ impl Compiler {
             "$startsWith" => Test::StartsWith(self.texts(operand, path)?),
             "$endsWith" => Test::EndsWith(self.texts(operand, path)?),
             _ => {
-                self.error(path, format!("unknown operator; expected one of {OPERATORS}"));
+                self.error(
+                    path,
+                    format!("unknown operator; expected one of {OPERATORS}"),
+                );
                 return None;
             }
         };
         Some(match name {
             "$nin" if matches!(test, Test::Contains(_)) => {
                 let lacks = Condition::Not(Box::new(Condition::Value(vec![test])));
-                Part::Condition(Condition::All(vec![Condition::Value(vec![Test::StringOrArray]), lacks]))
+                Part::Condition(Condition::All(vec![
+                    Condition::Value(vec![Test::StringOrArray]),
+                    lacks,
+                ]))
             }
-            "$neq" | "$nin" => Part::Condition(Condition::Not(Box::new(Condition::Value(vec![test])))),
+            "$neq" | "$nin" => {
+                Part::Condition(Condition::Not(Box::new(Condition::Value(vec![test]))))
+            }
             _ => Part::Test(test),
         })
     }
@@ -207,7 +253,12 @@ impl Compiler {
         None
     }
 
-    fn order(&mut self, is_wanted: fn(Ordering) -> bool, operand: Node<'_>, path: &str) -> Option<Test> {
+    fn order(
+        &mut self,
+        is_wanted: fn(Ordering) -> bool,
+        operand: Node<'_>,
+        path: &str,
+    ) -> Option<Test> {
         match operand.scalar() {
             Some(scalar @ (Scalar::Number(_) | Scalar::String(_))) => {
                 Some(Test::Order(is_wanted, scalar.into_owned()))
@@ -220,14 +271,19 @@ impl Compiler {
         if let Some(Scalar::String(part)) = operand.scalar() {
             return Some(Test::Contains(String::from_utf8_lossy(&part).into_owned()));
         }
-        let list: Option<Vec<_>> =
-            operand.elements().map(|element| Some(element.scalar()?.into_owned())).collect();
+        let list: Option<Vec<_>> = operand
+            .elements()
+            .map(|element| Some(element.scalar()?.into_owned()))
+            .collect();
         match list {
             Some(mut list) if operand.is_array() => {
                 list.sort();
                 Some(Test::OneOf(list))
             }
-            _ => self.expected(path, "a string, or a list of strings, numbers, true, false and null"),
+            _ => self.expected(
+                path,
+                "a string, or a list of strings, numbers, true, false and null",
+            ),
         }
     }
 
@@ -247,10 +303,15 @@ impl Compiler {
     /// Other tools take patterns for types. Compared as text, one would never match.
     fn reject_patterns(&mut self, operand: Node<'_>, path: &str, subject: Subject) {
         for value in operand.with_elements().filter(|_| subject == Subject::Type) {
-            let Some(Scalar::String(text)) = value.scalar() else { continue };
+            let Some(Scalar::String(text)) = value.scalar() else {
+                continue;
+            };
             let text = String::from_utf8_lossy(&text);
             let at_end = || text.strip_suffix(['%', '#', '>']).map(str::len);
-            let Some(at) = text.find(['*', '|', ',', '[', '{', '^', '\\', '&']).or_else(at_end) else {
+            let Some(at) = text
+                .find(['*', '|', ',', '[', '{', '^', '\\', '&'])
+                .or_else(at_end)
+            else {
                 continue;
             };
             let advice = match &text[..at] {
@@ -259,7 +320,10 @@ impl Compiler {
                 }
                 start => format!(r#"type={start}* or {{"$startsWith": "{start}"}}"#),
             };
-            self.error(path, format!("`{text}` would be compared as text, not as a pattern; write {advice}"));
+            self.error(
+                path,
+                format!("`{text}` would be compared as text, not as a pattern; write {advice}"),
+            );
         }
     }
 

@@ -43,18 +43,20 @@ pub enum Test {
 impl Condition {
     pub fn matches(&self, value: Value<'_>) -> bool {
         match self {
-            Self::Value(tests) => {
-                value.with_elements().any(|element| tests.iter().all(|test| test.passes(element)))
-            }
+            Self::Value(tests) => value
+                .with_elements()
+                .any(|element| tests.iter().all(|test| test.passes(element))),
             Self::Object(members, others) => value.with_elements().any(|element| {
                 element.is_object()
                     && members.iter().all(|member| member.matches(element))
                     && others.iter().all(|condition| condition.matches(element))
             }),
             Self::Array(conditions) => match value {
-                Value::Json(array) if array.is_array() => conditions
-                    .iter()
-                    .all(|condition| array.elements().any(|element| condition.matches(Value::Json(element)))),
+                Value::Json(array) if array.is_array() => conditions.iter().all(|condition| {
+                    array
+                        .elements()
+                        .any(|element| condition.matches(Value::Json(element)))
+                }),
                 _ => false,
             },
             Self::Exists(exists) => *exists,
@@ -68,10 +70,13 @@ impl Condition {
     pub fn needs_body(&self) -> bool {
         match self {
             Self::Object(members, others) => {
-                members.iter().any(|member| member.name == "body") || others.iter().any(Self::needs_body)
+                members.iter().any(|member| member.name == "body")
+                    || others.iter().any(Self::needs_body)
             }
             Self::Not(condition) => condition.needs_body(),
-            Self::All(conditions) | Self::Any(conditions) => conditions.iter().any(Self::needs_body),
+            Self::All(conditions) | Self::Any(conditions) => {
+                conditions.iter().any(Self::needs_body)
+            }
             Self::Value(_) | Self::Array(_) | Self::Exists(_) => false,
         }
     }
@@ -80,7 +85,9 @@ impl Condition {
     fn matches_missing(&self) -> bool {
         match self {
             Self::Exists(exists) => !exists,
-            Self::All(conditions) => !conditions.is_empty() && conditions.iter().all(Self::matches_missing),
+            Self::All(conditions) => {
+                !conditions.is_empty() && conditions.iter().all(Self::matches_missing)
+            }
             Self::Any(conditions) => conditions.iter().any(Self::matches_missing),
             _ => false,
         }
@@ -98,7 +105,9 @@ impl Member {
 
 impl Test {
     fn passes(&self, value: Value<'_>) -> bool {
-        let Value::Json(node) = value else { return false };
+        let Value::Json(node) = value else {
+            return false;
+        };
         match self {
             Self::Equals(literal) => literal.equals(node),
             Self::StringOrArray if node.is_array() => true,
@@ -108,7 +117,10 @@ impl Test {
 
     /// Whether no array or object can pass.
     pub fn needs_scalar(&self) -> bool {
-        !matches!(self, Self::StringOrArray | Self::Equals(Literal::Array(_) | Literal::Object(_)))
+        !matches!(
+            self,
+            Self::StringOrArray | Self::Equals(Literal::Array(_) | Literal::Object(_))
+        )
     }
 
     pub fn accepts(&self, scalar: &Scalar<'_>) -> bool {
@@ -149,7 +161,11 @@ impl Literal {
             None if node.is_array() => Self::Array(node.elements().map(Self::read).collect()),
             None => {
                 let name = |name: Cow<'_, [u8]>| String::from_utf8_lossy(&name).into_owned();
-                Self::Object(node.members().map(|(given, value)| (name(given), Self::read(value))).collect())
+                Self::Object(
+                    node.members()
+                        .map(|(given, value)| (name(given), Self::read(value)))
+                        .collect(),
+                )
             }
         }
     }
@@ -161,14 +177,17 @@ impl Literal {
             Self::Array(literals) => {
                 let mut elements = node.elements();
                 node.is_array()
-                    && literals
-                        .iter()
-                        .all(|literal| elements.next().is_some_and(|element| literal.equals(element)))
+                    && literals.iter().all(|literal| {
+                        elements
+                            .next()
+                            .is_some_and(|element| literal.equals(element))
+                    })
                     && elements.next().is_none()
             }
             Self::Object(members) => {
                 let is_equal = |(name, literal): &(String, Self)| {
-                    node.member(name).is_some_and(|member| literal.equals(member))
+                    node.member(name)
+                        .is_some_and(|member| literal.equals(member))
                 };
                 node.is_object()
                     && node.members().take(members.len() + 1).count() == members.len()

@@ -59,8 +59,14 @@ impl Document {
     /// Visits every value of the body that filters see, up to `depth` levels of objects and lists: the names that lead
     /// to it, joined by dots, and the text of a string, number, `true`, `false` or `null`. Elements have the path of
     /// their list. Stops when `visit` returns false. Returns whether it has visited all values.
-    pub fn each_value(&self, depth: usize, visit: &mut dyn FnMut(&str, Option<&str>) -> bool) -> bool {
-        let Some(Value::Json(body)) = self.root().member("body") else { return true };
+    pub fn each_value(
+        &self,
+        depth: usize,
+        visit: &mut dyn FnMut(&str, Option<&str>) -> bool,
+    ) -> bool {
+        let Some(Value::Json(body)) = self.root().member("body") else {
+            return true;
+        };
         let mut is_complete = true;
         body.walk(&mut String::new(), depth, visit, &mut is_complete) && is_complete
     }
@@ -69,12 +75,19 @@ impl Document {
     /// parameters, and the text of every string, number, `true`, `false` and `null` of the body, at any depth. Leaves
     /// out everything inside a field of the body whose name `is_credential` accepts; the body itself has the empty
     /// name. Stops when `visit` returns false.
-    pub fn each_bare_value(&self, is_credential: &dyn Fn(&str) -> bool, visit: &mut dyn FnMut(&str) -> bool) {
-        let mut visit_all = |name: &str, skips: &dyn Fn(&str) -> bool| match self.root().member(name) {
-            Some(Value::Json(node)) => node.each_scalar(skips, visit),
-            _ => true,
-        };
-        let goes_on = ["type", "headers", "query"].into_iter().all(|name| visit_all(name, &|_| false));
+    pub fn each_bare_value(
+        &self,
+        is_credential: &dyn Fn(&str) -> bool,
+        visit: &mut dyn FnMut(&str) -> bool,
+    ) {
+        let mut visit_all =
+            |name: &str, skips: &dyn Fn(&str) -> bool| match self.root().member(name) {
+                Some(Value::Json(node)) => node.each_scalar(skips, visit),
+                _ => true,
+            };
+        let goes_on = ["type", "headers", "query"]
+            .into_iter()
+            .all(|name| visit_all(name, &|_| false));
         if goes_on && !is_credential("") {
             visit_all("body", is_credential);
         }
@@ -82,45 +95,73 @@ impl Document {
 
     /// Why filters cannot see the body, if one has needed it. Such an event has no `body`.
     pub fn unreadable(&self) -> Option<Unreadable> {
-        let Inner::Event(root) = &self.0 else { return None };
+        let Inner::Event(root) = &self.0 else {
+            return None;
+        };
         root.body.get()?.as_ref().err().copied()
     }
 
     /// Whether a filter needed the body, and the body is not what it claims to be, or beyond the limits.
     pub fn has_broken_body(&self) -> bool {
-        self.unreadable().is_some_and(|reason| reason != Unreadable::OtherType)
+        self.unreadable()
+            .is_some_and(|reason| reason != Unreadable::OtherType)
     }
 
     /// The size of the body in memory. Decompresses it if necessary.
     pub fn body_bytes(&self) -> usize {
-        let Inner::Event(root) = &self.0 else { return 0 };
-        root.decompressed().as_ref().map_or(0, Bytes::len).max(root.raw_body.len())
+        let Inner::Event(root) = &self.0 else {
+            return 0;
+        };
+        root.decompressed()
+            .as_ref()
+            .map_or(0, Bytes::len)
+            .max(root.raw_body.len())
     }
 
     /// The document as a whole. The type of a batch is a list.
     pub(crate) fn root(&self) -> Value<'_> {
         match &self.0 {
-            Inner::Event(root) => {
-                Value::Event(Part { root, event_type: root.head.root().member("type"), item: None })
-            }
+            Inner::Event(root) => Value::Event(Part {
+                root,
+                event_type: root.head.root().member("type"),
+                item: None,
+            }),
             Inner::Json(json) => Value::Json(json.root()),
         }
     }
 
     /// Whether the document passes a test, or, if it is a batch, one of its items does.
     pub(crate) fn any(&self, needs_body: bool, test: impl Fn(Value<'_>) -> bool) -> bool {
-        let Value::Event(whole) = self.root() else { return test(self.root()) };
-        let types: Vec<Node<'_>> = whole.event_type.iter().flat_map(|list| list.elements()).collect();
-        let passes = |event_type, item| test(Value::Event(Part { event_type, item, ..whole }));
+        let Value::Event(whole) = self.root() else {
+            return test(self.root());
+        };
+        let types: Vec<Node<'_>> = whole
+            .event_type
+            .iter()
+            .flat_map(|list| list.elements())
+            .collect();
+        let passes = |event_type, item| {
+            test(Value::Event(Part {
+                event_type,
+                item,
+                ..whole
+            }))
+        };
         let with_each_type = |item| match types.is_empty() {
             true => passes(whole.event_type, item),
-            false => types.iter().any(|event_type| passes(Some(*event_type), item)),
+            false => types
+                .iter()
+                .any(|event_type| passes(Some(*event_type), item)),
         };
-        let Some(list) = needs_body.then(|| whole.root.list()).flatten() else { return with_each_type(None) };
+        let Some(list) = needs_body.then(|| whole.root.list()).flatten() else {
+            return with_each_type(None);
+        };
         match type_member(list, &types) {
             // Conditions on the list as a whole belong to no single type.
             Some(name) => {
-                list.elements().any(|item| passes(item.member(&name), Some(item))) || passes(None, None)
+                list.elements()
+                    .any(|item| passes(item.member(&name), Some(item)))
+                    || passes(None, None)
             }
             None => with_each_type(None) || list.elements().any(|item| with_each_type(Some(item))),
         }
@@ -129,14 +170,26 @@ impl Document {
 
 /// The member in which the items of a batch have these types, if there are several.
 fn type_member(list: Node<'_>, types: &[Node<'_>]) -> Option<String> {
-    let types: Vec<Scalar<'_>> = types.iter().filter_map(|event_type| event_type.scalar()).collect();
+    let types: Vec<Scalar<'_>> = types
+        .iter()
+        .filter_map(|event_type| event_type.scalar())
+        .collect();
     let (first, second) = (types.first()?, types.get(1)?);
-    let is_type =
-        |node: Option<Node<'_>>, wanted: &Scalar<'_>| node.and_then(Node::scalar).as_ref() == Some(wanted);
-    let candidates = list.elements().next()?.members().filter(|(_, value)| is_type(Some(*value), first));
-    let mut names =
-        candidates.take(MAX_CANDIDATES).map(|(name, _)| String::from_utf8_lossy(&name).into_owned());
-    names.find(|name| list.elements().any(|item| is_type(item.member(name), second)))
+    let is_type = |node: Option<Node<'_>>, wanted: &Scalar<'_>| {
+        node.and_then(Node::scalar).as_ref() == Some(wanted)
+    };
+    let candidates = list
+        .elements()
+        .next()?
+        .members()
+        .filter(|(_, value)| is_type(Some(*value), first));
+    let mut names = candidates
+        .take(MAX_CANDIDATES)
+        .map(|(name, _)| String::from_utf8_lossy(&name).into_owned());
+    names.find(|name| {
+        list.elements()
+            .any(|item| is_type(item.member(name), second))
+    })
 }
 
 /// Each member that may hold the type costs a pass over the batch.
@@ -165,20 +218,35 @@ struct Head<'a> {
 
 impl Root {
     fn new(event: &Event<'_>) -> Self {
-        let end = event.target.iter().position(|byte| *byte == b'?').unwrap_or(event.target.len());
+        let end = event
+            .target
+            .iter()
+            .position(|byte| *byte == b'?')
+            .unwrap_or(event.target.len());
         let (mut query, mut headers, mut types) = (Fields::new(), Fields::new(), Fields::new());
-        for (name, value) in form_urlencoded::parse(event.target.get(end + 1..).unwrap_or_default()) {
+        for (name, value) in form_urlencoded::parse(event.target.get(end + 1..).unwrap_or_default())
+        {
             add(&mut query, name, Field::Text(value));
         }
         for (name, value) in event.headers {
             let name = String::from_utf8_lossy(name).to_ascii_lowercase();
-            add(&mut headers, name.into(), Field::Text(String::from_utf8_lossy(value.trim_ascii())));
+            add(
+                &mut headers,
+                name.into(),
+                Field::Text(String::from_utf8_lossy(value.trim_ascii())),
+            );
         }
         for name in event.event_type.into_iter().flat_map(split_types) {
             add(&mut types, "type".into(), Field::Text(name.into()));
         }
         let path = String::from_utf8_lossy(&event.target[..end]);
-        let head = Head { event_type: types.remove("type"), method: event.method, path, query, headers };
+        let head = Head {
+            event_type: types.remove("type"),
+            method: event.method,
+            path,
+            query,
+            headers,
+        };
         Self {
             head: to_json(&head).expect("an object of strings"),
             format: BodyFormat::from_headers(event.headers),
@@ -189,17 +257,23 @@ impl Root {
     }
 
     fn decompressed(&self) -> &Result<Bytes, Unreadable> {
-        self.decompressed.get_or_init(|| self.format.decompress(&self.raw_body))
+        self.decompressed
+            .get_or_init(|| self.format.decompress(&self.raw_body))
     }
 
     fn body(&self) -> Option<Node<'_>> {
-        let parsed = self.body.get_or_init(|| self.format.parse(&self.decompressed().clone()?));
+        let parsed = self
+            .body
+            .get_or_init(|| self.format.parse(&self.decompressed().clone()?));
         Some(parsed.as_ref().ok()?.as_ref()?.root())
     }
 
     /// The body, if it is a list. Does not parse an object to find out.
     fn list(&self) -> Option<Node<'_>> {
-        let may_be = self.decompressed().as_ref().is_ok_and(|body| self.format.may_be_list(body));
+        let may_be = self
+            .decompressed()
+            .as_ref()
+            .is_ok_and(|body| self.format.may_be_list(body));
         may_be.then(|| self.body())?.filter(|body| body.is_array())
     }
 }

@@ -16,7 +16,10 @@ pub struct FilterErrors(pub Vec<FilterError>);
 
 impl FilterErrors {
     pub(crate) fn single(path: &str, problem: impl Into<String>) -> Self {
-        Self(vec![FilterError { path: path.to_owned(), problem: problem.into() }])
+        Self(vec![FilterError {
+            path: path.to_owned(),
+            problem: problem.into(),
+        }])
     }
 }
 

@@ -13,9 +13,13 @@ impl Field {
     /// None unless the text is the name of one field.
     pub fn parse(text: &str) -> Option<Self> {
         match Search::parse(&format!("{text}?")).ok()?.0.as_slice() {
-            [Term::Field { name, path, test: Test::Exists(true) }] if name == text => {
-                Some(Self(path.clone()))
-            }
+            [
+                Term::Field {
+                    name,
+                    path,
+                    test: Test::Exists(true),
+                },
+            ] if name == text => Some(Self(path.clone())),
             _ => None,
         }
     }
@@ -26,7 +30,10 @@ impl Field {
     }
 
     /// The field's strings, and its numbers as they are written. A list on the way gives those of all its elements.
-    pub fn values<'a>(&self, document: &'a Document) -> impl Iterator<Item = Cow<'a, str>> + use<'a> {
+    pub fn values<'a>(
+        &self,
+        document: &'a Document,
+    ) -> impl Iterator<Item = Cow<'a, str>> + use<'a> {
         let mut found = vec![document.root()];
         for name in &self.0 {
             found = found
@@ -35,11 +42,16 @@ impl Field {
                 .filter_map(|value| value.member(name))
                 .collect();
         }
-        found.into_iter().flat_map(Value::with_elements).filter_map(|value| match value {
-            Value::Json(node) if matches!(node.scalar(), Some(Scalar::String(_) | Scalar::Number(_))) => {
-                node.text()
-            }
-            _ => None,
-        })
+        found
+            .into_iter()
+            .flat_map(Value::with_elements)
+            .filter_map(|value| match value {
+                Value::Json(node)
+                    if matches!(node.scalar(), Some(Scalar::String(_) | Scalar::Number(_))) =>
+                {
+                    node.text()
+                }
+                _ => None,
+            })
     }
 }

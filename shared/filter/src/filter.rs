@@ -35,7 +35,8 @@ impl Filter {
         if text.trim_start().starts_with('{') {
             return Self::parse(text);
         }
-        let search = Search::parse(text).map_err(|error| FilterErrors::single("where", error.to_string()))?;
+        let search = Search::parse(text)
+            .map_err(|error| FilterErrors::single("where", error.to_string()))?;
         Self::parse(&search.to_json()?)
     }
 
@@ -49,7 +50,11 @@ impl Filter {
 
     fn compile(text: &str, subject: Subject) -> Result<Self, FilterErrors> {
         let (json, condition) = compile(text, subject)?;
-        Ok(Self { text: json.root().to_string(), subject, condition })
+        Ok(Self {
+            text: json.root().to_string(),
+            subject,
+            condition,
+        })
     }
 
     /// Whether the document meets all conditions. An event whose body is unreadable has no `body`.
@@ -69,9 +74,12 @@ impl Filter {
         }
         let json = Json::parse(self.text.clone().into()).ok()?;
         let found = exclusion(json.root(), self.subject, document.root(), "");
-        let is_about_body =
-            found.path.split('.').any(|name| name == "body") || found.condition.contains("\"body\"");
-        Some(Exclusion { unreadable: document.unreadable().filter(|_| is_about_body), ..found })
+        let is_about_body = found.path.split('.').any(|name| name == "body")
+            || found.condition.contains("\"body\"");
+        Some(Exclusion {
+            unreadable: document.unreadable().filter(|_| is_about_body),
+            ..found
+        })
     }
 
     pub(crate) fn condition(&self) -> &Condition {
@@ -107,25 +115,43 @@ impl fmt::Display for Exclusion {
 /// Finds the innermost condition that excludes the value. Inside an array, conditions depend on one another, so the
 /// search ends there.
 fn exclusion(filter: Node<'_>, subject: Subject, value: Value<'_>, path: &str) -> Exclusion {
-    let excludes = |filter: &str| !compile(filter, subject).is_ok_and(|(_, part)| part.matches(value));
+    let excludes =
+        |filter: &str| !compile(filter, subject).is_ok_and(|(_, part)| part.matches(value));
     for (name, part) in filter.members().filter(|_| value.is_object()) {
         let name = String::from_utf8_lossy(&name);
         if !excludes(&format!("{{{}:{part}}}", serde_json::Value::from(&*name))) {
             continue;
         }
-        let path = if path.is_empty() { name.to_string() } else { format!("{path}.{name}") };
+        let path = if path.is_empty() {
+            name.to_string()
+        } else {
+            format!("{path}.{name}")
+        };
         if name == "$and" {
-            let excluding = part.elements().enumerate().find(|(_, branch)| excludes(&branch.to_string()));
+            let excluding = part
+                .elements()
+                .enumerate()
+                .find(|(_, branch)| excludes(&branch.to_string()));
             if let Some((number, branch)) = excluding {
                 return exclusion(branch, subject, value, &format!("{path}[{number}]"));
             }
         }
         return match value.member(&name) {
-            Some(inner) if !name.starts_with('$') => exclusion(part, subject.for_member(&name), inner, &path),
-            _ => Exclusion { path, condition: part.to_string(), unreadable: None },
+            Some(inner) if !name.starts_with('$') => {
+                exclusion(part, subject.for_member(&name), inner, &path)
+            }
+            _ => Exclusion {
+                path,
+                condition: part.to_string(),
+                unreadable: None,
+            },
         };
     }
-    Exclusion { path: path.to_owned(), condition: filter.to_string(), unreadable: None }
+    Exclusion {
+        path: path.to_owned(),
+        condition: filter.to_string(),
+        unreadable: None,
+    }
 }
 
 impl FromStr for Filter {

@@ -34,10 +34,14 @@ impl Index {
             if fewest.as_ref().is_some_and(Vec::is_empty) {
                 return;
             }
-            let index =
-                by_path.entry(path.to_vec()).or_insert_with(|| PathIndex::read(path, documents.clone()));
+            let index = by_path
+                .entry(path.to_vec())
+                .or_insert_with(|| PathIndex::read(path, documents.clone()));
             let found = index.passing(test);
-            if fewest.as_ref().is_none_or(|known| found.len() < known.len()) {
+            if fewest
+                .as_ref()
+                .is_none_or(|known| found.len() < known.len())
+            {
                 fewest = Some(found);
             }
         });
@@ -57,7 +61,10 @@ impl PathIndex {
                 found.extend(self.by_value.get(value).into_iter().flatten())
             }
             _ => found.extend(
-                self.by_value.iter().filter(|(value, _)| test.accepts(value)).flat_map(|(_, with)| with),
+                self.by_value
+                    .iter()
+                    .filter(|(value, _)| test.accepts(value))
+                    .flat_map(|(_, with)| with),
             ),
         }
         found
@@ -79,7 +86,11 @@ impl PathIndex {
                 if let Value::Json(node) = value
                     && let Some(scalar) = node.scalar()
                 {
-                    index.by_value.entry(scalar.into_owned()).or_default().push(number);
+                    index
+                        .by_value
+                        .entry(scalar.into_owned())
+                        .or_default()
+                        .push(number);
                 }
             }
             if values.next().is_some() {
@@ -93,15 +104,22 @@ impl PathIndex {
 /// Visits the tests that a scalar of every matching document passes, with their places.
 fn visit_needed(condition: &Condition, path: &[String], visit: &mut impl FnMut(&[String], &Test)) {
     match condition {
-        Condition::Value(tests) => {
-            tests.iter().filter(|test| test.needs_scalar()).for_each(|test| visit(path, test))
-        }
+        Condition::Value(tests) => tests
+            .iter()
+            .filter(|test| test.needs_scalar())
+            .for_each(|test| visit(path, test)),
         Condition::Object(members, _) => {
             for member in members {
-                visit_needed(&member.condition, &[path, std::slice::from_ref(&member.name)].concat(), visit);
+                visit_needed(
+                    &member.condition,
+                    &[path, std::slice::from_ref(&member.name)].concat(),
+                    visit,
+                );
             }
         }
-        Condition::All(conditions) => conditions.iter().for_each(|part| visit_needed(part, path, visit)),
+        Condition::All(conditions) => conditions
+            .iter()
+            .for_each(|part| visit_needed(part, path, visit)),
         _ => {}
     }
 }

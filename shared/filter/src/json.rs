@@ -58,12 +58,19 @@ impl Json {
                 b',' | b':' | b' ' | b'\t' | b'\r' | b'\n' => at += 1,
                 _ => {
                     at = scalar_end(&text, at);
-                    entries.push(Entry { start, end: at as u32 });
+                    entries.push(Entry {
+                        start,
+                        end: at as u32,
+                    });
                 }
             }
         }
         entries.shrink_to_fit();
-        Ok(Self { text, entries, depth })
+        Ok(Self {
+            text,
+            entries,
+            depth,
+        })
     }
 
     pub fn into_text(self) -> Bytes {
@@ -88,7 +95,9 @@ fn scalar_end(text: &[u8], start: usize) -> usize {
         }
         return at;
     }
-    while text.get(at).is_some_and(|byte| !matches!(byte, b',' | b'}' | b']' | b' ' | b'\t' | b'\r' | b'\n'))
+    while text
+        .get(at)
+        .is_some_and(|byte| !matches!(byte, b',' | b'}' | b']' | b' ' | b'\t' | b'\r' | b'\n'))
     {
         at += 1;
     }
@@ -121,7 +130,11 @@ impl<'a> Node<'a> {
 
     /// The index of the first entry after this value.
     fn after(self) -> usize {
-        if self.is_array() || self.is_object() { self.entry().end as usize } else { self.at + 1 }
+        if self.is_array() || self.is_object() {
+            self.entry().end as usize
+        } else {
+            self.at + 1
+        }
     }
 
     /// None for arrays and objects.
@@ -152,13 +165,19 @@ impl<'a> Node<'a> {
         let mut inside = self.inside().take_while(move |_| self.is_object());
         std::iter::from_fn(move || {
             let Entry { start, end } = inside.next()?.entry();
-            Some((unescape(&self.json.text[start as usize..end as usize]), inside.next()?))
+            Some((
+                unescape(&self.json.text[start as usize..end as usize]),
+                inside.next()?,
+            ))
         })
     }
 
     /// If a name occurs several times, the last one counts, as in most JSON parsers.
     pub fn member(self, name: &str) -> Option<Node<'a>> {
-        self.members().filter(|(given, _)| **given == *name.as_bytes()).last().map(|(_, value)| value)
+        self.members()
+            .filter(|(given, _)| **given == *name.as_bytes())
+            .last()
+            .map(|(_, value)| value)
     }
 
     /// The text of a string, number, `true`, `false` or `null`.
@@ -195,7 +214,8 @@ impl<'a> Node<'a> {
             return true;
         }
         let length = path.len();
-        self.elements().all(|element| element.walk(path, depth - 1, visit, is_complete))
+        self.elements()
+            .all(|element| element.walk(path, depth - 1, visit, is_complete))
             && self.members().all(|(name, value)| {
                 path.push_str(if length == 0 { "" } else { "." });
                 path.push_str(&String::from_utf8_lossy(&name));
@@ -207,13 +227,19 @@ impl<'a> Node<'a> {
 
     /// Visits the text of every string, number, `true`, `false` and `null` in this value, at any depth. Leaves out the
     /// members whose name `skips` accepts. Stops, and returns false, when `visit` returns false.
-    pub fn each_scalar(self, skips: &dyn Fn(&str) -> bool, visit: &mut dyn FnMut(&str) -> bool) -> bool {
+    pub fn each_scalar(
+        self,
+        skips: &dyn Fn(&str) -> bool,
+        visit: &mut dyn FnMut(&str) -> bool,
+    ) -> bool {
         let (mut at, end) = (self.at, self.after());
         while at < end {
             let node = Node { at, ..self };
             at += 1;
             let Some(text) = node.text() else { continue };
-            let is_name = self.json.text[node.entry().end as usize..].trim_ascii_start().starts_with(b":");
+            let is_name = self.json.text[node.entry().end as usize..]
+                .trim_ascii_start()
+                .starts_with(b":");
             if is_name && skips(&text) {
                 at = Node { at, ..self }.after();
             } else if !is_name && !visit(&text) {
@@ -228,7 +254,11 @@ impl<'a> Node<'a> {
         let (mut at, end) = (self.at, self.after());
         std::iter::from_fn(move || {
             let node = (at < end).then_some(Node { at, ..self })?;
-            at = if node.is_array() { at + 1 } else { node.after() };
+            at = if node.is_array() {
+                at + 1
+            } else {
+                node.after()
+            };
             Some(node)
         })
     }
@@ -237,8 +267,9 @@ impl<'a> Node<'a> {
 /// Writes the value without white space.
 impl fmt::Display for Node<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text =
-            |Entry { start, end }| String::from_utf8_lossy(&self.json.text[start as usize..end as usize]);
+        let text = |Entry { start, end }| {
+            String::from_utf8_lossy(&self.json.text[start as usize..end as usize])
+        };
         let mut comma = "";
         if self.is_array() {
             f.write_str("[")?;

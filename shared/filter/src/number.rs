@@ -17,15 +17,32 @@ impl<'a> Number<'a> {
     /// Reads a valid JSON number.
     pub fn read(text: &'a [u8]) -> Self {
         let (sign, text) = text.strip_prefix(b"-").map_or((1, text), |rest| (-1, rest));
-        let end = text.iter().position(|byte| matches!(byte, b'e' | b'E')).unwrap_or(text.len());
+        let end = text
+            .iter()
+            .position(|byte| matches!(byte, b'e' | b'E'))
+            .unwrap_or(text.len());
         let (digits, exponent) = (&text[..end], text.get(end + 1..).unwrap_or_default());
         let Some(first) = digits.iter().position(|byte| matches!(byte, b'1'..=b'9')) else {
-            return Self { sign: 0, magnitude: 0, digits: Cow::Borrowed(b"") };
+            return Self {
+                sign: 0,
+                magnitude: 0,
+                digits: Cow::Borrowed(b""),
+            };
         };
-        let last = digits.iter().rposition(|byte| matches!(byte, b'1'..=b'9')).unwrap_or(first);
-        let point = digits.iter().position(|byte| *byte == b'.').unwrap_or(digits.len());
+        let last = digits
+            .iter()
+            .rposition(|byte| matches!(byte, b'1'..=b'9'))
+            .unwrap_or(first);
+        let point = digits
+            .iter()
+            .position(|byte| *byte == b'.')
+            .unwrap_or(digits.len());
         // In 0.05, the zero after the point makes the number smaller. The point itself is not a digit.
-        let shift = if first < point { point - first } else { first - point - 1 } as i64;
+        let shift = if first < point {
+            point - first
+        } else {
+            first - point - 1
+        } as i64;
         let shift = if first < point { shift } else { -shift };
         Self {
             sign,
@@ -35,7 +52,10 @@ impl<'a> Number<'a> {
     }
 
     pub fn into_owned(self) -> Number<'static> {
-        Number { digits: Cow::Owned(self.digits.into_owned()), ..self }
+        Number {
+            digits: Cow::Owned(self.digits.into_owned()),
+            ..self
+        }
     }
 
     fn digits(&self) -> impl Iterator<Item = &u8> {
@@ -45,7 +65,11 @@ impl<'a> Number<'a> {
 
 /// Exponents that do not fit into 64 bits count as the largest or smallest one that does.
 fn read_exponent(text: &[u8]) -> i64 {
-    let limit = if text.starts_with(b"-") { i64::MIN } else { i64::MAX };
+    let limit = if text.starts_with(b"-") {
+        i64::MIN
+    } else {
+        i64::MAX
+    };
     match std::str::from_utf8(text) {
         Ok("") => 0,
         Ok(text) => text.parse().unwrap_or(limit),
@@ -55,8 +79,18 @@ fn read_exponent(text: &[u8]) -> i64 {
 
 impl Ord for Number<'_> {
     fn cmp(&self, other: &Self) -> Ordering {
-        let size = || self.magnitude.cmp(&other.magnitude).then_with(|| self.digits().cmp(other.digits()));
-        self.sign.cmp(&other.sign).then_with(|| if self.sign < 0 { size().reverse() } else { size() })
+        let size = || {
+            self.magnitude
+                .cmp(&other.magnitude)
+                .then_with(|| self.digits().cmp(other.digits()))
+        };
+        self.sign.cmp(&other.sign).then_with(|| {
+            if self.sign < 0 {
+                size().reverse()
+            } else {
+                size()
+            }
+        })
     }
 }
 

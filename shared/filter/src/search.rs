@@ -31,7 +31,9 @@ pub struct Searched<'a> {
 
 impl std::fmt::Debug for Searched<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Searched").field("ids", &self.ids).finish_non_exhaustive()
+        f.debug_struct("Searched")
+            .field("ids", &self.ids)
+            .finish_non_exhaustive()
     }
 }
 
@@ -43,11 +45,17 @@ impl EventSearch {
     /// The text is too long or has `or`, or its conditions do not make a valid filter.
     pub fn parse(text: &str) -> Result<Self, FilterErrors> {
         if text.trim_start().starts_with('{') {
-            return Ok(Self { filter: Some(Filter::parse(text)?), ..Self::default() });
+            return Ok(Self {
+                filter: Some(Filter::parse(text)?),
+                ..Self::default()
+            });
         }
         let (terms, hint) = Search::parse_leniently(text)
             .map_err(|error| FilterErrors::single("search", error.to_string()))?;
-        let mut search = Self { hint, ..Self::default() };
+        let mut search = Self {
+            hint,
+            ..Self::default()
+        };
         for term in terms.0 {
             match term {
                 Term::Word(value) => search.values.push(value),
@@ -55,7 +63,9 @@ impl EventSearch {
             }
         }
         if !search.conditions.is_empty() {
-            search.filter = Some(Filter::parse(&Search(search.conditions.clone()).to_json()?)?);
+            search.filter = Some(Filter::parse(
+                &Search(search.conditions.clone()).to_json()?,
+            )?);
         }
         Ok(search)
     }
@@ -92,17 +102,22 @@ impl EventSearch {
 
     /// Whether the event has all bare values and matches the filter.
     pub fn matches(&self, event: &Searched<'_>) -> bool {
-        self.filter.as_ref().is_none_or(|filter| filter.matches(event.document)) && self.has_values(event)
+        self.filter
+            .as_ref()
+            .is_none_or(|filter| filter.matches(event.document))
+            && self.has_values(event)
     }
 
     fn has_values(&self, event: &Searched<'_>) -> bool {
         let mut missing: Vec<&str> = self.values.iter().map(String::as_str).collect();
         missing.retain(|value| !event.ids.iter().any(|id| is_same(value, id)));
         if !missing.is_empty() {
-            event.document.each_bare_value(event.is_credential, &mut |found| {
-                missing.retain(|value| !is_same(value, found));
-                !missing.is_empty()
-            });
+            event
+                .document
+                .each_bare_value(event.is_credential, &mut |found| {
+                    missing.retain(|value| !is_same(value, found));
+                    !missing.is_empty()
+                });
         }
         missing.is_empty()
     }
@@ -116,12 +131,17 @@ pub fn fold_case(text: &str) -> String {
 
 /// Compares as [`fold_case`] does, but copies nothing and stops at the first difference.
 fn is_same(one: &str, other: &str) -> bool {
-    one.chars().flat_map(char::to_uppercase).eq(other.chars().flat_map(char::to_uppercase))
+    one.chars()
+        .flat_map(char::to_uppercase)
+        .eq(other.chars().flat_map(char::to_uppercase))
 }
 
 impl From<Filter> for EventSearch {
     fn from(filter: Filter) -> Self {
-        Self { filter: Some(filter), ..Self::default() }
+        Self {
+            filter: Some(filter),
+            ..Self::default()
+        }
     }
 }
 

@@ -11,23 +11,40 @@ const EXACT_DIGITS: usize = 15;
 /// The setting for a filter that a user typed: an object if that changes nothing, otherwise the text.
 pub fn setting(text: &str) -> Value {
     let is_exact = |value: &Value| {
-        let typed = Json::parse(text.to_owned().into()).ok().map(|json| json.root().to_string());
+        let typed = Json::parse(text.to_owned().into())
+            .ok()
+            .map(|json| json.root().to_string());
         value.is_object() && typed == Some(value.to_string()) && rounded(value, "where").is_empty()
     };
-    serde_json::from_str(text).ok().filter(is_exact).unwrap_or_else(|| text.trim().into())
+    serde_json::from_str(text)
+        .ok()
+        .filter(is_exact)
+        .unwrap_or_else(|| text.trim().into())
 }
 
 /// What is wrong with a filter from a configuration file or a request, as paths and problems.
 pub fn check(filter: &Value) -> Vec<(String, String)> {
     let json = match Filter::try_from(filter) {
         Ok(filter) => serde_json::from_str(filter.as_str()).unwrap_or_default(),
-        Err(errors) => return errors.0.into_iter().map(|error| (error.path, error.problem)).collect(),
+        Err(errors) => {
+            return errors
+                .0
+                .into_iter()
+                .map(|error| (error.path, error.problem))
+                .collect();
+        }
     };
     let long = "has too many digits to be stored exactly; write the whole filter as a string";
-    let empty =
-        r#"is empty, so it matches every object; add the missing condition, or write {"$exist": true}"#;
-    let long = rounded(filter, "where").into_iter().map(|path| (path, long.to_owned()));
-    long.chain(empty_patterns(&json, "where").into_iter().map(|path| (path, empty.to_owned()))).collect()
+    let empty = r#"is empty, so it matches every object; add the missing condition, or write {"$exist": true}"#;
+    let long = rounded(filter, "where")
+        .into_iter()
+        .map(|path| (path, long.to_owned()));
+    long.chain(
+        empty_patterns(&json, "where")
+            .into_iter()
+            .map(|path| (path, empty.to_owned())),
+    )
+    .collect()
 }
 
 /// The paths of `{}` inside a filter. JavaScript writes that for `{customer: undefined}`, and one customer would get the
@@ -38,9 +55,11 @@ fn empty_patterns(value: &Value, path: &str) -> Vec<String> {
         _ => empty_patterns(value, &path),
     };
     match value {
-        Value::Array(list) => {
-            list.iter().enumerate().flat_map(|(at, item)| within(item, format!("{path}[{at}]"))).collect()
-        }
+        Value::Array(list) => list
+            .iter()
+            .enumerate()
+            .flat_map(|(at, item)| within(item, format!("{path}[{at}]")))
+            .collect(),
         Value::Object(members) => members
             .iter()
             .filter(|(name, _)| !name.starts_with('$') || matches!(name.as_str(), "$and" | "$or"))
@@ -52,7 +71,14 @@ fn empty_patterns(value: &Value, path: &str) -> Vec<String> {
 
 /// The paths of the numbers that may have been rounded.
 fn rounded(value: &Value, path: &str) -> Vec<String> {
-    let is_long = |number: f64| number.to_string().bytes().filter(u8::is_ascii_digit).count() > EXACT_DIGITS;
+    let is_long = |number: f64| {
+        number
+            .to_string()
+            .bytes()
+            .filter(u8::is_ascii_digit)
+            .count()
+            > EXACT_DIGITS
+    };
     match value {
         Value::Number(number) if number.is_f64() && number.as_f64().is_some_and(is_long) => {
             vec![path.to_owned()]
@@ -62,9 +88,10 @@ fn rounded(value: &Value, path: &str) -> Vec<String> {
             .enumerate()
             .flat_map(|(at, element)| rounded(element, &format!("{path}[{at}]")))
             .collect(),
-        Value::Object(members) => {
-            members.iter().flat_map(|(name, member)| rounded(member, &format!("{path}.{name}"))).collect()
-        }
+        Value::Object(members) => members
+            .iter()
+            .flat_map(|(name, member)| rounded(member, &format!("{path}.{name}")))
+            .collect(),
         _ => Vec::new(),
     }
 }
@@ -84,10 +111,18 @@ mod tests {
         ] {
             let text = format!(r#"{{"body":[{number}]}}"#);
             let typed = setting(&text);
-            assert_eq!((typed.is_object(), check(&typed)), (fits, Vec::new()), "{text}");
+            assert_eq!(
+                (typed.is_object(), check(&typed)),
+                (fits, Vec::new()),
+                "{text}"
+            );
             assert_eq!(Filter::try_from(&typed).expect("a filter").as_str(), text);
             let errors = check(&serde_json::from_str(&text).expect("JSON"));
-            assert_eq!(errors.iter().any(|(path, _)| path == "where.body[0]"), !fits, "{text}");
+            assert_eq!(
+                errors.iter().any(|(path, _)| path == "where.body[0]"),
+                !fits,
+                "{text}"
+            );
         }
     }
 
@@ -100,13 +135,20 @@ mod tests {
             ("{}", None),
         ] {
             for filter in [setting(text), text.into()] {
-                assert_eq!(check(&filter).first().map(|(path, _)| path.as_str()), path, "{filter}");
+                assert_eq!(
+                    check(&filter).first().map(|(path, _)| path.as_str()),
+                    path,
+                    "{filter}"
+                );
             }
         }
     }
 
     #[test]
     fn duplicate_name_is_reported() {
-        assert_eq!(check(&setting(r#"{"type": "a", "type": "b"}"#))[0].0, "where.type");
+        assert_eq!(
+            check(&setting(r#"{"type": "a", "type": "b"}"#))[0].0,
+            "where.type"
+        );
     }
 }

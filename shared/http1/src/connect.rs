@@ -33,7 +33,10 @@ impl TlsClient {
     /// A client that shares no connection with any other.
     pub fn new(connector: TlsConnector) -> Self {
         static NEXT_ID: AtomicU64 = AtomicU64::new(0);
-        Self { id: NEXT_ID.fetch_add(1, Ordering::Relaxed), connector }
+        Self {
+            id: NEXT_ID.fetch_add(1, Ordering::Relaxed),
+            connector,
+        }
     }
 }
 
@@ -76,13 +79,30 @@ impl Route {
         else {
             return Err(InvalidUrl::Scheme);
         };
-        let authority = url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
-        let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
-        Ok(Self { tls: url.scheme() == "https", tls_client: None, host, port, authority, addresses })
+        let authority = url
+            .port()
+            .map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
+        let host = host
+            .trim_start_matches('[')
+            .trim_end_matches(']')
+            .to_owned();
+        Ok(Self {
+            tls: url.scheme() == "https",
+            tls_client: None,
+            host,
+            port,
+            authority,
+            addresses,
+        })
     }
 
     fn key(&self) -> Key {
-        (self.tls, self.host.clone(), self.port, self.tls_client.as_ref().map(|client| client.id))
+        (
+            self.tls,
+            self.host.clone(),
+            self.port,
+            self.tls_client.as_ref().map(|client| client.id),
+        )
     }
 }
 
@@ -129,10 +149,18 @@ impl Proxy {
         let route = Route::to(&url, Vec::new())?;
         let decoded = |text: &str| percent_encoding::percent_decode_str(text).collect::<Vec<u8>>();
         let credentials = (!url.username().is_empty() || url.password().is_some()).then(|| {
-            let pair = [&decoded(url.username())[..], b":", &decoded(url.password().unwrap_or_default())];
+            let pair = [
+                &decoded(url.username())[..],
+                b":",
+                &decoded(url.password().unwrap_or_default()),
+            ];
             format!("Basic {}", STANDARD.encode(pair.concat()))
         });
-        Ok(Self { route, credentials, hosts })
+        Ok(Self {
+            route,
+            credentials,
+            hosts,
+        })
     }
 }
 
@@ -148,11 +176,17 @@ pub struct Connector {
 impl Connector {
     /// `tls` applies to the proxy, and to routes without their own client. The environment names no proxy.
     pub fn new(tls: TlsConnector, proxy: Option<Proxy>) -> Self {
-        Self { tls, proxy, pool: Pool::default() }
+        Self {
+            tls,
+            proxy,
+            pool: Pool::default(),
+        }
     }
 
     fn proxy_for(&self, route: &Route) -> Option<&Proxy> {
-        self.proxy.as_ref().filter(|proxy| proxy.hosts.includes(&route.host))
+        self.proxy
+            .as_ref()
+            .filter(|proxy| proxy.hosts.includes(&route.host))
     }
 
     /// Takes an idle connection that leads to one of the route's addresses, or to its proxy.
@@ -174,7 +208,10 @@ impl Connector {
         match self.proxy_for(route) {
             None => {
                 let (tcp, peer) = open(&route.addresses).await?;
-                Ok(Connection { stream: self.secured(route, tcp).await?, peer })
+                Ok(Connection {
+                    stream: self.secured(route, tcp).await?,
+                    peer,
+                })
             }
             Some(proxy) => self.connect_over(proxy, route).await,
         }
@@ -189,18 +226,37 @@ impl Connector {
             if !route.tls {
                 return Ok((stream, peer));
             }
-            Ok((tunnel(stream, proxy, route).await.map_err(ConnectError::Tunnel)?, peer))
+            Ok((
+                tunnel(stream, proxy, route)
+                    .await
+                    .map_err(ConnectError::Tunnel)?,
+                peer,
+            ))
         };
-        let (stream, peer) = through.await.map_err(|error| ConnectError::Proxy(Box::new(error)))?;
-        Ok(Connection { stream: self.secured(route, stream).await?, peer })
+        let (stream, peer) = through
+            .await
+            .map_err(|error| ConnectError::Proxy(Box::new(error)))?;
+        Ok(Connection {
+            stream: self.secured(route, stream).await?,
+            peer,
+        })
     }
 
-    async fn secured(&self, route: &Route, stream: impl Io + 'static) -> Result<Stream, ConnectError> {
+    async fn secured(
+        &self,
+        route: &Route,
+        stream: impl Io + 'static,
+    ) -> Result<Stream, ConnectError> {
         if !route.tls {
             return Ok(Box::new(stream));
         }
-        let tls = route.tls_client.as_ref().map_or(&self.tls, |client| &client.connector);
-        secure(tls, &route.host, stream).await.map_err(ConnectError::Tls)
+        let tls = route
+            .tls_client
+            .as_ref()
+            .map_or(&self.tls, |client| &client.connector);
+        secure(tls, &route.host, stream)
+            .await
+            .map_err(ConnectError::Tls)
     }
 
     /// The head of a request on this route. For plain HTTP through a proxy, it has the form that proxies expect (RFC
@@ -210,7 +266,10 @@ impl Connector {
             return request.head(&route.authority);
         };
         let target = format!("http://{}{}", route.authority, request.target);
-        let mut request = Request { target, ..request.clone() };
+        let mut request = Request {
+            target,
+            ..request.clone()
+        };
         if let Some(credentials) = &proxy.credentials {
             request.set("Proxy-Authorization", credentials);
         }
@@ -232,15 +291,21 @@ async fn tunnel(stream: Stream, proxy: &Proxy, route: &Route) -> io::Result<Stre
     }
     let response = send(stream, &request.head(&target), b"").await?;
     match response.head.status {
-        200..300 => {
-            response.into_tunnel().ok_or_else(|| io::Error::other("it sent data before the tunnel was used"))
-        }
-        status => Err(io::Error::other(format!("it responded to CONNECT with status {status}"))),
+        200..300 => response
+            .into_tunnel()
+            .ok_or_else(|| io::Error::other("it sent data before the tunnel was used")),
+        status => Err(io::Error::other(format!(
+            "it responded to CONNECT with status {status}"
+        ))),
     }
 }
 
 fn bracketed(host: &str) -> String {
-    if host.contains(':') { format!("[{host}]") } else { host.to_owned() }
+    if host.contains(':') {
+        format!("[{host}]")
+    } else {
+        host.to_owned()
+    }
 }
 
 /// Connects to the first address that accepts. Starts one attempt after another, and also the next as soon as one
@@ -251,7 +316,9 @@ async fn open(addresses: &[SocketAddr]) -> Result<(TcpStream, SocketAddr), Conne
     let mut last = ConnectError::NoAddress;
     loop {
         match left.next() {
-            Some(address) => attempts.push(async move { (TcpStream::connect(address).await, address) }),
+            Some(address) => {
+                attempts.push(async move { (TcpStream::connect(address).await, address) })
+            }
             None if attempts.is_empty() => return Err(last),
             None => {}
         }
@@ -277,9 +344,13 @@ mod tests {
 
     #[test]
     fn route_has_host_port_and_authority_of_its_url() {
-        let route = |text: &str| Route::to(&Url::parse(text).expect("a URL"), Vec::new()).expect("a route");
+        let route =
+            |text: &str| Route::to(&Url::parse(text).expect("a URL"), Vec::new()).expect("a route");
         let plain = route("http://shop.example/hook");
-        assert_eq!((plain.tls, plain.port, plain.authority.as_str()), (false, 80, "shop.example"));
+        assert_eq!(
+            (plain.tls, plain.port, plain.authority.as_str()),
+            (false, 80, "shop.example")
+        );
         let six = route("https://[2001:db8::1]:8443/");
         assert_eq!(
             (six.tls, six.host.as_str(), six.authority.as_str()),
@@ -290,69 +361,126 @@ mod tests {
 
     #[test]
     fn error_about_invalid_proxy_does_not_contain_its_password() {
-        for text in ["proxy:3128", "socks5://u:hunter2@proxy", "http://u:hunter2@"] {
-            let error = Proxy::parse(text, Proxied::default()).expect_err(text).to_string();
-            assert!(error.contains("URL") && !error.contains("hunter2"), "{error}");
+        for text in [
+            "proxy:3128",
+            "socks5://u:hunter2@proxy",
+            "http://u:hunter2@",
+        ] {
+            let error = Proxy::parse(text, Proxied::default())
+                .expect_err(text)
+                .to_string();
+            assert!(
+                error.contains("URL") && !error.contains("hunter2"),
+                "{error}"
+            );
         }
-        let proxy = Proxy::parse("http://u:p%40ss@proxy.example:3128", Proxied::default()).expect("a proxy");
+        let proxy = Proxy::parse("http://u:p%40ss@proxy.example:3128", Proxied::default())
+            .expect("a proxy");
         assert_eq!(proxy.credentials.as_deref(), Some("Basic dTpwQHNz"));
     }
 
     #[tokio::test]
     async fn tunnel_is_requested_from_the_proxy() {
-        let proxy = Proxy::parse("http://u:p@proxy.example:3128", Proxied::default()).expect("a proxy");
-        let route =
-            Route::to(&Url::parse("https://shop.example/hook").expect("a URL"), Vec::new()).expect("a route");
+        let proxy =
+            Proxy::parse("http://u:p@proxy.example:3128", Proxied::default()).expect("a proxy");
+        let route = Route::to(
+            &Url::parse("https://shop.example/hook").expect("a URL"),
+            Vec::new(),
+        )
+        .expect("a route");
         for (response, expected) in [
             ("HTTP/1.1 200 Connection established\r\n\r\n", None),
-            ("HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n", Some("with status 403")),
+            (
+                "HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n",
+                Some("with status 403"),
+            ),
             ("HTTP/1.1 200 OK\r\n\r\nand more", Some("it sent data")),
         ] {
             let (here, mut there) = tokio::io::duplex(1 << 10);
             there.write_all(response.as_bytes()).await.expect("room");
-            let refusal = tunnel(Box::new(here), &proxy, &route).await.err().map(|error| error.to_string());
+            let refusal = tunnel(Box::new(here), &proxy, &route)
+                .await
+                .err()
+                .map(|error| error.to_string());
             assert_eq!(refusal.is_some(), expected.is_some(), "{response}");
-            assert!(refusal.unwrap_or_default().contains(expected.unwrap_or_default()), "{response}");
+            assert!(
+                refusal
+                    .unwrap_or_default()
+                    .contains(expected.unwrap_or_default()),
+                "{response}"
+            );
             let mut asked = vec![0; 1 << 10];
             let length = there.read(&mut asked).await.expect("a request");
             let asked = String::from_utf8_lossy(&asked[..length]);
             assert!(
-                asked.starts_with("CONNECT shop.example:443 HTTP/1.1\r\nHost: shop.example:443\r\n"),
+                asked
+                    .starts_with("CONNECT shop.example:443 HTTP/1.1\r\nHost: shop.example:443\r\n"),
                 "{asked}"
             );
-            assert!(asked.contains("Proxy-Authorization: Basic dTpw\r\n"), "{asked}");
+            assert!(
+                asked.contains("Proxy-Authorization: Basic dTpw\r\n"),
+                "{asked}"
+            );
         }
     }
 
     #[tokio::test]
     async fn https_proxy_never_gets_the_client_certificate() {
-        let (server, client) = (Certificate::self_signed(&["localhost"]), Certificate::self_signed(&["a"]));
+        let (server, client) = (
+            Certificate::self_signed(&["localhost"]),
+            Certificate::self_signed(&["a"]),
+        );
         let (ca, cert, key) = (server.pem(), client.pem(), client.key_pem());
         let receiver = Receiver::start_tls(server.accepting_clients(&[&client])).await;
         receiver.respond_elsewhere(Script::status(403));
-        let machine = Pem { ca: Some(&ca), ..Pem::default() };
-        let own = Pem { cert: Some(&cert), key: Some(&key), ..machine }.connector().expect("valid");
+        let machine = Pem {
+            ca: Some(&ca),
+            ..Pem::default()
+        };
+        let own = Pem {
+            cert: Some(&cert),
+            key: Some(&key),
+            ..machine
+        }
+        .connector()
+        .expect("valid");
         let tls = machine.connector().expect("valid");
         let connector = Connector::new(tls, None);
-        let route =
-            Route::to(&Url::parse("https://shop.example").expect("a URL"), Vec::new()).expect("a route");
-        let route = Route { tls_client: Some(TlsClient::new(own)), ..route };
+        let route = Route::to(
+            &Url::parse("https://shop.example").expect("a URL"),
+            Vec::new(),
+        )
+        .expect("a route");
+        let route = Route {
+            tls_client: Some(TlsClient::new(own)),
+            ..route
+        };
         let proxy = Proxy::parse(&receiver.url("/"), Proxied::default()).expect("a proxy");
         assert!(connector.connect_over(&proxy, &route).await.is_err());
         let request = &receiver.requests()[0];
-        assert_eq!((request.method(), &request.client_certificate), ("CONNECT", &None));
+        assert_eq!(
+            (request.method(), &request.client_certificate),
+            ("CONNECT", &None)
+        );
     }
 
     #[tokio::test]
     async fn next_address_is_tried_after_a_refused_connection() {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("a port");
         let good = listener.local_addr().expect("an address");
-        let closed = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let closed = tokio::net::TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("a port");
         let bad = closed.local_addr().expect("an address");
         drop(closed);
         assert_eq!(open(&[bad, good]).await.expect("the second").1, good);
         let error = open(&[bad]).await.expect_err("refused").to_string();
-        assert!(error.contains(&bad.to_string()) && error.contains("refused"), "{error}");
+        assert!(
+            error.contains(&bad.to_string()) && error.contains("refused"),
+            "{error}"
+        );
         assert!(open(&[]).await.is_err());
     }
 }

@@ -10,7 +10,10 @@ use std::sync::Arc;
 use url::{Host, Url};
 
 /// The addresses of `localhost` names. Many resolvers do not know these names, and ask a name server.
-pub const LOOPBACK: [IpAddr; 2] = [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
+pub const LOOPBACK: [IpAddr; 2] = [
+    IpAddr::V4(Ipv4Addr::LOCALHOST),
+    IpAddr::V6(Ipv6Addr::LOCALHOST),
+];
 
 /// Where clouds serve credentials or the configuration of a machine. Azure's own address looks public, and the others
 /// lie in ranges that operators allow for other reasons.
@@ -60,10 +63,14 @@ pub struct Policy {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Blocked {
     /// The URL does not parse. Holds the parser's message.
-    #[error("the URL is invalid ({0}); write it in full, such as https://shop.example.com/webhooks")]
+    #[error(
+        "the URL is invalid ({0}); write it in full, such as https://shop.example.com/webhooks"
+    )]
     Unreadable(String),
     /// The URL has this scheme instead of `http` or `https`.
-    #[error("the scheme {0} is not supported; use http or https, such as https://shop.example.com/webhooks")]
+    #[error(
+        "the scheme {0} is not supported; use http or https, such as https://shop.example.com/webhooks"
+    )]
     Scheme(String),
     /// The URL has credentials, which would appear in logs and pages.
     #[error(
@@ -74,7 +81,9 @@ pub enum Blocked {
     #[error("the URL has no host")]
     NoHost,
     /// A loopback address, while the relay runs in a container.
-    #[error("in a container, localhost is the container itself; to reach your machine, use the host {host}")]
+    #[error(
+        "in a container, localhost is the container itself; to reach your machine, use the host {host}"
+    )]
     OwnContainer {
         /// The name under which the container reaches its machine.
         host: &'static str,
@@ -166,7 +175,10 @@ impl Policy {
     /// In a container, loopback is blocked unless it is listed as a range. `host` is the name under which the container
     /// reaches its machine, and None outside a container.
     pub fn in_container(self, host: Option<&'static str>) -> Self {
-        Self { container_host: host, ..self }
+        Self {
+            container_host: host,
+            ..self
+        }
     }
 
     /// Parses `push.allow_destinations`: `loopback`, `private`, or address ranges.
@@ -181,7 +193,9 @@ impl Policy {
                 "private" => policy.private = true,
                 range => policy
                     .networks
-                    .push(range.parse().map_err(|_| ParsePolicyError { entry: range.to_owned() })?),
+                    .push(range.parse().map_err(|_| ParsePolicyError {
+                        entry: range.to_owned(),
+                    })?),
             }
         }
         Ok(policy)
@@ -218,15 +232,30 @@ impl Policy {
         let carried = carried_by(address);
         let target = carried.unwrap_or(address);
         if METADATA.contains(&target) && !self.networks.contains(&IpNet::from(target)) {
-            return Err(Blocked::Address { address, kind: Kind::Metadata });
+            return Err(Blocked::Address {
+                address,
+                kind: Kind::Metadata,
+            });
         }
-        if self.networks.iter().any(|network| network.contains(&address)) {
+        if self
+            .networks
+            .iter()
+            .any(|network| network.contains(&address))
+        {
             return Ok(());
         }
         for candidate in std::iter::once(address).chain(carried) {
-            let Some(kind) = classify(candidate) else { continue };
-            let listed = self.networks.iter().any(|network| network.contains(&candidate));
-            if let Some(host) = self.container_host.filter(|_| kind == Kind::Loopback && !listed) {
+            let Some(kind) = classify(candidate) else {
+                continue;
+            };
+            let listed = self
+                .networks
+                .iter()
+                .any(|network| network.contains(&candidate));
+            if let Some(host) = self
+                .container_host
+                .filter(|_| kind == Kind::Loopback && !listed)
+            {
                 return Err(Blocked::OwnContainer { host });
             }
             let allowed = match kind {
@@ -259,31 +288,47 @@ impl Policy {
             Some(Host::Ipv6(address)) => vec![address.into()],
             // A policy may allow only one of the two addresses.
             Some(Host::Domain(name)) if is_localhost(name) => {
-                let allowed: Vec<_> =
-                    LOOPBACK.into_iter().filter(|address| self.check_address(*address).is_ok()).collect();
-                if allowed.is_empty() { LOOPBACK.to_vec() } else { allowed }
+                let allowed: Vec<_> = LOOPBACK
+                    .into_iter()
+                    .filter(|address| self.check_address(*address).is_ok())
+                    .collect();
+                if allowed.is_empty() {
+                    LOOPBACK.to_vec()
+                } else {
+                    allowed
+                }
             }
             Some(Host::Domain(name)) => match resolver.lookup(name).await {
                 Ok(found) if !found.is_empty() => found,
                 _ if self.proxied.includes(name) => Vec::new(),
                 failed => {
-                    let reason =
-                        failed.map_or_else(|error| error.to_string(), |_| "it has no address".to_owned());
-                    return Err(ResolveError::Unresolved { name: name.to_owned(), reason });
+                    let reason = failed.map_or_else(
+                        |error| error.to_string(),
+                        |_| "it has no address".to_owned(),
+                    );
+                    return Err(ResolveError::Unresolved {
+                        name: name.to_owned(),
+                        reason,
+                    });
                 }
             },
         };
         for address in &addresses {
             self.check_address(*address)?;
         }
-        Ok(addresses.into_iter().map(|address| SocketAddr::new(address, port)).collect())
+        Ok(addresses
+            .into_iter()
+            .map(|address| SocketAddr::new(address, port))
+            .collect())
     }
 }
 
 /// The IPv4 address inside an IPv6 address: mapped, translated, compatible, 6to4, or NAT64 (well-known and local
 /// prefix).
 fn carried_by(address: IpAddr) -> Option<IpAddr> {
-    let IpAddr::V6(address) = address else { return None };
+    let IpAddr::V6(address) = address else {
+        return None;
+    };
     let octets = address.octets();
     let at = |n: usize| Ipv4Addr::new(octets[n], octets[n + 1], octets[n + 2], octets[n + 3]);
     let inner = match address.segments() {
@@ -337,8 +382,14 @@ fn classify_v6(address: Ipv6Addr) -> Option<Kind> {
 
 /// Scheme, host and port of a URL, for everybody except administrators. Slack and Discord keep a secret in the path.
 pub fn origin(url: &str) -> String {
-    let origin = Url::parse(url).map(|url| url.origin()).ok().filter(url::Origin::is_tuple);
-    origin.map_or_else(|| "(invalid URL)".to_owned(), |origin| origin.ascii_serialization())
+    let origin = Url::parse(url)
+        .map(|url| url.origin())
+        .ok()
+        .filter(url::Origin::is_tuple);
+    origin.map_or_else(
+        || "(invalid URL)".to_owned(),
+        |origin| origin.ascii_serialization(),
+    )
 }
 
 #[cfg(test)]
@@ -374,7 +425,11 @@ mod tests {
             "127.0.0.1.",
         ];
         for host in loopback {
-            assert_eq!(rejected_kind(&closed, &format!("http://{host}/x")), Some(Kind::Loopback), "{host}");
+            assert_eq!(
+                rejected_kind(&closed, &format!("http://{host}/x")),
+                Some(Kind::Loopback),
+                "{host}"
+            );
         }
         let others = [
             ("169.254.0.1", Kind::LinkLocal),
@@ -396,13 +451,18 @@ mod tests {
             ("[2001::1]", Kind::Reserved),
         ];
         for (host, kind) in others {
-            assert_eq!(rejected_kind(&closed, &format!("https://{host}")), Some(kind), "{host}");
+            assert_eq!(
+                rejected_kind(&closed, &format!("https://{host}")),
+                Some(kind),
+                "{host}"
+            );
         }
     }
 
     #[test]
     fn metadata_services_are_rejected_in_every_notation_unless_listed_alone() {
-        let wide = Policy::parse(&["private", "0.0.0.0/0", "::/0"].map(str::to_owned)).expect("a policy");
+        let wide =
+            Policy::parse(&["private", "0.0.0.0/0", "::/0"].map(str::to_owned)).expect("a policy");
         for host in [
             "168.63.129.16",
             "0xa83f8110",
@@ -418,7 +478,11 @@ mod tests {
             "[fd20:ce::254]",
         ] {
             for policy in [&Policy::default(), &wide] {
-                assert_eq!(rejected_kind(policy, &format!("http://{host}")), Some(Kind::Metadata), "{host}");
+                assert_eq!(
+                    rejected_kind(policy, &format!("http://{host}")),
+                    Some(Kind::Metadata),
+                    "{host}"
+                );
             }
         }
         let alone = Policy::parse(&["100.100.100.200/32".to_owned()]).expect("a policy");
@@ -437,21 +501,41 @@ mod tests {
             "[2606:4700::1]",
             "[2002:808:808::]",
         ] {
-            assert_eq!(rejected_kind(&closed, &format!("http://{host}")), None, "{host}");
+            assert_eq!(
+                rejected_kind(&closed, &format!("http://{host}")),
+                None,
+                "{host}"
+            );
         }
     }
 
     #[test]
     fn policy_allows_only_the_listed_addresses() {
         let policy = |texts: &[&str]| {
-            Policy::parse(&texts.iter().map(|t| (*t).to_owned()).collect::<Vec<_>>()).expect("good texts")
+            Policy::parse(&texts.iter().map(|t| (*t).to_owned()).collect::<Vec<_>>())
+                .expect("good texts")
         };
         assert_eq!(rejected_kind(&policy(&["loopback"]), "http://127.1"), None);
-        assert_eq!(rejected_kind(&policy(&["loopback"]), "http://[::ffff:127.0.0.1]"), None);
-        assert_eq!(rejected_kind(&policy(&["loopback"]), "http://10.0.0.1"), Some(Kind::Private));
-        assert_eq!(rejected_kind(&policy(&["private"]), "http://169.254.0.1"), Some(Kind::LinkLocal));
-        assert_eq!(rejected_kind(&policy(&["10.1.0.0/16"]), "http://10.1.2.3"), None);
-        assert_eq!(rejected_kind(&policy(&["10.1.0.0/16"]), "http://10.2.2.3"), Some(Kind::Private));
+        assert_eq!(
+            rejected_kind(&policy(&["loopback"]), "http://[::ffff:127.0.0.1]"),
+            None
+        );
+        assert_eq!(
+            rejected_kind(&policy(&["loopback"]), "http://10.0.0.1"),
+            Some(Kind::Private)
+        );
+        assert_eq!(
+            rejected_kind(&policy(&["private"]), "http://169.254.0.1"),
+            Some(Kind::LinkLocal)
+        );
+        assert_eq!(
+            rejected_kind(&policy(&["10.1.0.0/16"]), "http://10.1.2.3"),
+            None
+        );
+        assert_eq!(
+            rejected_kind(&policy(&["10.1.0.0/16"]), "http://10.2.2.3"),
+            Some(Kind::Private)
+        );
         assert!(Policy::parse(&["everything".to_owned()]).is_err());
     }
 
@@ -465,8 +549,17 @@ mod tests {
         ] {
             assert_eq!(closed.check_url(url), Err(expected), "{url}");
         }
-        for url in ["", "example.com/x", "http://", "http://a b", "https://example.com:port/"] {
-            assert!(matches!(closed.check_url(url), Err(Blocked::Unreadable(_))), "{url}");
+        for url in [
+            "",
+            "example.com/x",
+            "http://",
+            "http://a b",
+            "https://example.com:port/",
+        ] {
+            assert!(
+                matches!(closed.check_url(url), Err(Blocked::Unreadable(_))),
+                "{url}"
+            );
         }
     }
 
@@ -483,12 +576,24 @@ mod tests {
     async fn name_with_one_internal_address_is_rejected() {
         let url = Url::parse("https://example.com/").expect("a URL");
         let ask = async |addresses: &[&str]| {
-            let resolved = addresses.iter().map(|a| a.parse().expect("an address")).collect();
+            let resolved = addresses
+                .iter()
+                .map(|a| a.parse().expect("an address"))
+                .collect();
             let resolver: Arc<dyn Resolver> = Arc::new(FixedResolver(resolved));
             Policy::default().resolve(&url, &resolver).await
         };
-        assert_eq!(ask(&["8.8.8.8"]).await, Ok(vec!["8.8.8.8:443".parse().expect("an address")]));
-        assert!(matches!(ask(&["8.8.8.8", "10.0.0.1"]).await, Err(ResolveError::Blocked(_))));
-        assert!(matches!(ask(&[]).await, Err(ResolveError::Unresolved { .. })));
+        assert_eq!(
+            ask(&["8.8.8.8"]).await,
+            Ok(vec!["8.8.8.8:443".parse().expect("an address")])
+        );
+        assert!(matches!(
+            ask(&["8.8.8.8", "10.0.0.1"]).await,
+            Err(ResolveError::Blocked(_))
+        ));
+        assert!(matches!(
+            ask(&[]).await,
+            Err(ResolveError::Unresolved { .. })
+        ));
     }
 }

@@ -45,12 +45,18 @@ pub struct Lenient {
 impl Lenient {
     /// Accepts only these certificates.
     pub fn trusting(trusted: Trusted) -> Self {
-        Self { trusted: Some(trusted), algorithms: provider().signature_verification_algorithms }
+        Self {
+            trusted: Some(trusted),
+            algorithms: provider().signature_verification_algorithms,
+        }
     }
 
     /// Accepts every certificate, so it does not authenticate the server.
     pub fn accepting_all() -> Self {
-        Self { trusted: None, algorithms: provider().signature_verification_algorithms }
+        Self {
+            trusted: None,
+            algorithms: provider().signature_verification_algorithms,
+        }
     }
 }
 
@@ -63,7 +69,12 @@ impl ServerCertVerifier for Lenient {
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let Some(Trusted { authorities, listed, checks }) = &self.trusted else {
+        let Some(Trusted {
+            authorities,
+            listed,
+            checks,
+        }) = &self.trusted
+        else {
             return Ok(ServerCertVerified::assertion());
         };
         let parsed = || ParsedCertificate::try_from(end_entity);
@@ -96,10 +107,19 @@ impl ServerCertVerifier for Lenient {
         }
         // For TLS 1.2, rustls has no function that takes a bare key. These are its steps for a certificate.
         let key = content(certificate)?.subject_public_key_info;
-        let key_bytes = key.subject_public_key.as_bytes().ok_or(CertificateError::BadEncoding)?;
+        let key_bytes = key
+            .subject_public_key
+            .as_bytes()
+            .ok_or(CertificateError::BadEncoding)?;
         let mut key_type = Vec::new();
-        key.algorithm.encode_value(&mut key_type).map_err(bad_encoding)?;
-        let of_scheme = self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signature.scheme);
+        key.algorithm
+            .encode_value(&mut key_type)
+            .map_err(bad_encoding)?;
+        let of_scheme = self
+            .algorithms
+            .mapping
+            .iter()
+            .filter(|(scheme, _)| *scheme == signature.scheme);
         let algorithm = of_scheme
             .flat_map(|(_, algorithms)| algorithms.iter())
             .find(|algorithm| *algorithm.public_key_alg_id() == *key_type)
@@ -119,7 +139,10 @@ impl ServerCertVerifier for Lenient {
         if ParsedCertificate::try_from(certificate).is_ok() {
             return verify_tls13_signature(message, certificate, signature, &self.algorithms);
         }
-        let key = content(certificate)?.subject_public_key_info.to_der().map_err(bad_encoding)?;
+        let key = content(certificate)?
+            .subject_public_key_info
+            .to_der()
+            .map_err(bad_encoding)?;
         verify_tls13_signature_with_raw_key(message, &key.into(), signature, &self.algorithms)
     }
 
@@ -130,7 +153,9 @@ impl ServerCertVerifier for Lenient {
 
 /// Also reads what rustls cannot, such as the version 1 certificates of `openssl x509 -req`.
 fn content(certificate: &CertificateDer<'_>) -> Result<TbsCertificate, CertificateError> {
-    Ok(Certificate::from_der(certificate).map_err(bad_encoding)?.tbs_certificate)
+    Ok(Certificate::from_der(certificate)
+        .map_err(bad_encoding)?
+        .tbs_certificate)
 }
 
 fn bad_encoding(_: der::Error) -> CertificateError {

@@ -65,7 +65,9 @@ pub enum PemError {
     #[error("is encrypted; decrypt it with `openssl pkey -in FILE`")]
     EncryptedKey,
     /// The TLS library cannot sign with the key.
-    #[error("is unsupported; use RSA with 2048 to 4096 bits, ECDSA with P-256 or P-384, or Ed25519")]
+    #[error(
+        "is unsupported; use RSA with 2048 to 4096 bits, ECDSA with P-256 or P-384, or Ed25519"
+    )]
     UnsupportedKey,
     /// The first certificate has another public key.
     #[error("does not match the client certificate, which must come first in its chain")]
@@ -79,9 +81,9 @@ impl PemError {
     /// The field that must change.
     pub fn field(&self) -> PemField {
         match self {
-            Self::InvalidCertificate(field) | Self::OtherFormat(field, _) | Self::MisplacedKey(field) => {
-                *field
-            }
+            Self::InvalidCertificate(field)
+            | Self::OtherFormat(field, _)
+            | Self::MisplacedKey(field) => *field,
             Self::MissingCertificate | Self::Library(_) => PemField::Cert,
             Self::MissingKey
             | Self::InvalidKey
@@ -104,7 +106,9 @@ impl Pem<'_> {
                 return Err(PemError::MisplacedKey(field));
             }
         }
-        self.ca.map(|ca| verifier(ca, RootCertStore::empty())).transpose()?;
+        self.ca
+            .map(|ca| verifier(ca, RootCertStore::empty()))
+            .transpose()?;
         self.identity().map(drop)
     }
 
@@ -127,13 +131,15 @@ impl Pem<'_> {
 
     fn trusting(&self, beside_ca: RootCertStore) -> Result<TlsConnector, PemError> {
         let builder = match self.ca {
-            Some(ca) => {
-                builder()?.dangerous().with_custom_certificate_verifier(Arc::new(verifier(ca, beside_ca)?))
-            }
+            Some(ca) => builder()?
+                .dangerous()
+                .with_custom_certificate_verifier(Arc::new(verifier(ca, beside_ca)?)),
             None => builder()?.with_root_certificates(machine_roots()),
         };
         Ok(connector(match self.identity()? {
-            Some(identity) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity))),
+            Some(identity) => {
+                builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
+            }
             None => builder.with_no_client_auth(),
         }))
     }
@@ -152,8 +158,15 @@ impl Pem<'_> {
 pub fn certificate_expiry(pem: &str) -> Option<OffsetDateTime> {
     let parsed = CertificateDer::pem_slice_iter(pem.as_bytes())
         .filter_map(|der| x509_cert::Certificate::from_der(&der.ok()?).ok());
-    let ends = parsed.map(|certificate| certificate.tbs_certificate.validity.not_after.to_unix_duration());
-    ends.min().map(|since_epoch| OffsetDateTime::UNIX_EPOCH + since_epoch)
+    let ends = parsed.map(|certificate| {
+        certificate
+            .tbs_certificate
+            .validity
+            .not_after
+            .to_unix_duration()
+    });
+    ends.min()
+        .map(|since_epoch| OffsetDateTime::UNIX_EPOCH + since_epoch)
 }
 
 /// Returns at least one certificate.
@@ -171,7 +184,10 @@ fn with_format(error: PemError, text: &str) -> PemError {
 
 /// For a certificate or key that cannot be read: its format and the conversion, as a phrase that begins with "is".
 pub fn other_format(file: &[u8]) -> Option<&'static str> {
-    let has = |label: &str| file.windows(label.len()).any(|part| part == label.as_bytes());
+    let has = |label: &str| {
+        file.windows(label.len())
+            .any(|part| part == label.as_bytes())
+    };
     // The binary formats are ASN.1 sequences, and differ in their first member.
     let first_member = match file {
         [0x30, 0x82, _, _, rest @ ..] | [0x30, 0x81, _, rest @ ..] | [0x30, _, rest @ ..] => rest,
@@ -212,7 +228,11 @@ fn verifier(ca: &str, mut roots: RootCertStore) -> Result<Lenient, PemError> {
     if let (0, _) = roots.add_parsable_certificates(listed.iter().cloned()) {
         return Err(PemError::InvalidCertificate(PemField::Ca));
     }
-    Ok(Lenient::trusting(Trusted { authorities: roots, listed, checks: Checks::UnlessListed }))
+    Ok(Lenient::trusting(Trusted {
+        authorities: roots,
+        listed,
+        checks: Checks::UnlessListed,
+    }))
 }
 
 fn identity(cert: &str, key: &str) -> Result<CertifiedKey, PemError> {
@@ -222,9 +242,12 @@ fn identity(cert: &str, key: &str) -> Result<CertifiedKey, PemError> {
     if key.contains("BEGIN ENCRYPTED PRIVATE KEY") || key.contains("Proc-Type: 4,ENCRYPTED") {
         return Err(PemError::EncryptedKey);
     }
-    let key =
-        PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|_| with_format(PemError::InvalidKey, key))?;
-    let key = provider().key_provider.load_private_key(key).map_err(|_| PemError::UnsupportedKey)?;
+    let key = PrivateKeyDer::from_pem_slice(key.as_bytes())
+        .map_err(|_| with_format(PemError::InvalidKey, key))?;
+    let key = provider()
+        .key_provider
+        .load_private_key(key)
+        .map_err(|_| PemError::UnsupportedKey)?;
     if key.public_key().is_some_and(|own| *own != *public_key) {
         return Err(PemError::MismatchedKey);
     }
@@ -233,7 +256,12 @@ fn identity(cert: &str, key: &str) -> Result<CertifiedKey, PemError> {
 
 /// rustls can compare keys too, but it rejects the version 1 certificates of `openssl x509 -req`, which servers accept.
 fn public_key(certificate: &CertificateDer<'_>) -> Option<Vec<u8>> {
-    x509_cert::Certificate::from_der(certificate).ok()?.tbs_certificate.subject_public_key_info.to_der().ok()
+    x509_cert::Certificate::from_der(certificate)
+        .ok()?
+        .tbs_certificate
+        .subject_public_key_info
+        .to_der()
+        .ok()
 }
 
 #[cfg(test)]
@@ -246,7 +274,10 @@ mod tests {
         let key = rcgen::KeyPair::generate().expect("a key");
         let mut params = rcgen::CertificateParams::default();
         params.not_after = rcgen::date_time_ymd(year, 1, 1);
-        (params.self_signed(&key).expect("a certificate").pem(), key.serialize_pem())
+        (
+            params.self_signed(&key).expect("a certificate").pem(),
+            key.serialize_pem(),
+        )
     }
 
     fn block(label: &str, content: &str) -> String {
@@ -257,22 +288,89 @@ mod tests {
     fn each_invalid_setting_has_its_own_error() {
         let ((cert, key), (_, other_key)) = (pair(2090), pair(2090));
         let (garbage, both) = (block("CERTIFICATE", "AAAA"), format!("{cert}{key}"));
-        let valid = Pem { ca: Some(&cert), cert: Some(&cert), key: Some(&key) };
+        let valid = Pem {
+            ca: Some(&cert),
+            cert: Some(&cert),
+            key: Some(&key),
+        };
         assert_eq!((valid.check(), Pem::default().check()), (Ok(()), Ok(())));
         assert!(valid.connector().is_ok() && !format!("{valid:?}").contains("PRIVATE"));
-        let old_format = block("RSA PRIVATE KEY", "Proc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\nAAAA");
+        let old_format = block(
+            "RSA PRIVATE KEY",
+            "Proc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\nAAAA",
+        );
         for (pem, expected) in [
-            (Pem { ca: Some("ca.pem"), ..valid }, InvalidCertificate(PemField::Ca)),
-            (Pem { ca: Some(&garbage), ..valid }, InvalidCertificate(PemField::Ca)),
-            (Pem { cert: Some(&garbage), ..valid }, InvalidCertificate(PemField::Cert)),
-            (Pem { cert: Some(&both), ..valid }, MisplacedKey(PemField::Cert)),
-            (Pem { cert: None, ..valid }, MissingCertificate),
+            (
+                Pem {
+                    ca: Some("ca.pem"),
+                    ..valid
+                },
+                InvalidCertificate(PemField::Ca),
+            ),
+            (
+                Pem {
+                    ca: Some(&garbage),
+                    ..valid
+                },
+                InvalidCertificate(PemField::Ca),
+            ),
+            (
+                Pem {
+                    cert: Some(&garbage),
+                    ..valid
+                },
+                InvalidCertificate(PemField::Cert),
+            ),
+            (
+                Pem {
+                    cert: Some(&both),
+                    ..valid
+                },
+                MisplacedKey(PemField::Cert),
+            ),
+            (
+                Pem {
+                    cert: None,
+                    ..valid
+                },
+                MissingCertificate,
+            ),
             (Pem { key: None, ..valid }, MissingKey),
-            (Pem { key: Some(&cert), ..valid }, InvalidKey),
-            (Pem { key: Some(&block("ENCRYPTED PRIVATE KEY", "AAAA")), ..valid }, EncryptedKey),
-            (Pem { key: Some(&old_format), ..valid }, EncryptedKey),
-            (Pem { key: Some(&block("PRIVATE KEY", "AAAA")), ..valid }, UnsupportedKey),
-            (Pem { key: Some(&other_key), ..valid }, MismatchedKey),
+            (
+                Pem {
+                    key: Some(&cert),
+                    ..valid
+                },
+                InvalidKey,
+            ),
+            (
+                Pem {
+                    key: Some(&block("ENCRYPTED PRIVATE KEY", "AAAA")),
+                    ..valid
+                },
+                EncryptedKey,
+            ),
+            (
+                Pem {
+                    key: Some(&old_format),
+                    ..valid
+                },
+                EncryptedKey,
+            ),
+            (
+                Pem {
+                    key: Some(&block("PRIVATE KEY", "AAAA")),
+                    ..valid
+                },
+                UnsupportedKey,
+            ),
+            (
+                Pem {
+                    key: Some(&other_key),
+                    ..valid
+                },
+                MismatchedKey,
+            ),
         ] {
             assert_eq!(pem.check(), Err(expected));
         }
@@ -281,7 +379,10 @@ mod tests {
     #[test]
     fn chain_expires_with_its_earliest_certificate() {
         let chain = pair(2090).0 + &pair(2080).0;
-        assert_eq!(certificate_expiry(&chain).map(OffsetDateTime::year), Some(2080));
+        assert_eq!(
+            certificate_expiry(&chain).map(OffsetDateTime::year),
+            Some(2080)
+        );
         assert_eq!(certificate_expiry("text"), None);
     }
 }

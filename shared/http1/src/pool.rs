@@ -52,9 +52,12 @@ impl Pool {
     fn newest(&self, key: &Key, leads: &impl Fn(SocketAddr) -> bool) -> Option<Connection> {
         let mut all = self.0.lock();
         let kept = all.get_mut(key)?;
-        let is_usable =
-            |idle: &IdleConnection| idle.since.elapsed() < IDLE_TIMEOUT && leads(idle.connection.peer);
-        std::iter::from_fn(|| kept.pop()).find(is_usable).map(|idle| idle.connection)
+        let is_usable = |idle: &IdleConnection| {
+            idle.since.elapsed() < IDLE_TIMEOUT && leads(idle.connection.peer)
+        };
+        std::iter::from_fn(|| kept.pop())
+            .find(is_usable)
+            .map(|idle| idle.connection)
     }
 
     /// Returns a connection to the pool.
@@ -63,7 +66,10 @@ impl Pool {
         let first = all.is_empty();
         let kept = all.entry(key).or_default();
         if kept.len() < MAX_PER_RECEIVER {
-            kept.push(IdleConnection { connection, since: Instant::now() });
+            kept.push(IdleConnection {
+                connection,
+                since: Instant::now(),
+            });
         }
         if first {
             tokio::spawn(self.clone().sweep());

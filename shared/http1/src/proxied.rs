@@ -29,10 +29,17 @@ impl Proxied {
     /// # Errors
     /// If an entry is none of these.
     pub fn parse(has_proxy: bool, no_proxy: &[String]) -> Result<Self, NoProxyError> {
-        let mut proxied = Self { has_proxy, ..Self::default() };
+        let mut proxied = Self {
+            has_proxy,
+            ..Self::default()
+        };
         for (index, text) in no_proxy.iter().enumerate() {
             let name = text.strip_prefix("*.").unwrap_or(text).trim_matches('.');
-            match (text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)), Host::parse(name)) {
+            match (
+                text.parse()
+                    .or_else(|_| text.parse::<IpAddr>().map(IpNet::from)),
+                Host::parse(name),
+            ) {
                 (Ok(network), _) => proxied.except_networks.push(network),
                 (_, Ok(Host::Domain(name))) if !name.contains(['*', ',']) => {
                     proxied.except_domains.push(name)
@@ -50,7 +57,11 @@ impl Proxied {
             return false;
         }
         if let Ok(address) = host.parse::<IpAddr>().map(|address| address.to_canonical()) {
-            return !address.is_loopback() && !self.except_networks.iter().any(|net| net.contains(&address));
+            return !address.is_loopback()
+                && !self
+                    .except_networks
+                    .iter()
+                    .any(|net| net.contains(&address));
         }
         let is_in = |domain: &String| {
             let before = host.trim_end_matches('.').strip_suffix(domain.as_str());
@@ -62,7 +73,10 @@ impl Proxied {
 
 /// Whether a name is `localhost` or ends in `.localhost`. Such names always mean loopback (RFC 6761, section 6.3).
 pub fn is_localhost(name: &str) -> bool {
-    name.trim_end_matches('.').rsplit('.').next().is_some_and(|last| last.eq_ignore_ascii_case("localhost"))
+    name.trim_end_matches('.')
+        .rsplit('.')
+        .next()
+        .is_some_and(|last| last.eq_ignore_ascii_case("localhost"))
 }
 
 #[cfg(test)]
@@ -73,12 +87,24 @@ mod tests {
     fn listed_hosts_and_loopback_bypass_the_proxy() {
         let list = ["Corp.example", "*.svc", ".lan", "10.0.0.0/8", "fd00::1"].map(String::from);
         let proxied = Proxied::parse(true, &list).expect("a list");
-        for host in
-            ["corp.example", "a.corp.example.", "a.svc", "b.lan", "10.1.2.3", "fd00::1", "::1", "a.localhost"]
-        {
+        for host in [
+            "corp.example",
+            "a.corp.example.",
+            "a.svc",
+            "b.lan",
+            "10.1.2.3",
+            "fd00::1",
+            "::1",
+            "a.localhost",
+        ] {
             assert!(!proxied.includes(host), "{host}");
         }
-        for host in ["evilcorp.example", "corp.example.com", "11.1.2.3", "localhost.example"] {
+        for host in [
+            "evilcorp.example",
+            "corp.example.com",
+            "11.1.2.3",
+            "localhost.example",
+        ] {
             assert!(proxied.includes(host), "{host}");
         }
         for bad in ["", "*", "a,b", "http://a", "a:80", "10.0.0.0/40"] {

@@ -13,14 +13,20 @@ pub fn target(location: &str) -> String {
 
 /// Scheme, host and port of the target, for logs, alerts and everybody except administrators.
 pub fn origin(location: &str) -> String {
-    split(location).map_or_else(|| "a path on the same server".to_owned(), |(origin, _)| origin)
+    split(location).map_or_else(
+        || "a path on the same server".to_owned(),
+        |(origin, _)| origin,
+    )
 }
 
 /// The words that follow a status in a log or an alert. Empty unless the response is a redirect.
 pub fn note(status: u16, location: Option<impl AsRef<[u8]>>) -> String {
     match (status, location) {
         (300..400, Some(location)) => {
-            format!(" and redirects to {}", origin(&String::from_utf8_lossy(location.as_ref())))
+            format!(
+                " and redirects to {}",
+                origin(&String::from_utf8_lossy(location.as_ref()))
+            )
         }
         _ => String::new(),
     }
@@ -29,11 +35,16 @@ pub fn note(status: u16, location: Option<impl AsRef<[u8]>>) -> String {
 /// Origin and path. None if the target is on the same server.
 fn split(location: &str) -> Option<(String, String)> {
     // `//example.com/a` has the scheme of the request, which is unknown here.
-    let scheme = if location.starts_with("//") { "https:" } else { "" };
+    let scheme = if location.starts_with("//") {
+        "https:"
+    } else {
+        ""
+    };
     match Url::parse(&format!("{scheme}{location}")) {
-        Ok(url) if url.origin().is_tuple() => {
-            Some((url.origin().ascii_serialization().split_off(scheme.len()), url.path().to_owned()))
-        }
+        Ok(url) if url.origin().is_tuple() => Some((
+            url.origin().ascii_serialization().split_off(scheme.len()),
+            url.path().to_owned(),
+        )),
         Err(url::ParseError::RelativeUrlWithoutBase) => None,
         _ => Some(("an invalid URL".to_owned(), String::new())),
     }
@@ -47,15 +58,29 @@ mod tests {
     fn secrets_are_removed_from_every_form_of_location() {
         let here = "a path on the same server";
         for (location, with_path, without_path) in [
-            ("http://u:p@example.com:81/a?key=k#f", "http://example.com:81/a", "http://example.com:81"),
-            ("//u:p@example.com/a?key=k", "//example.com/a", "//example.com"),
+            (
+                "http://u:p@example.com:81/a?key=k#f",
+                "http://example.com:81/a",
+                "http://example.com:81",
+            ),
+            (
+                "//u:p@example.com/a?key=k",
+                "//example.com/a",
+                "//example.com",
+            ),
             ("/login;jsessionid=k", "/login", here),
             ("?key=k", "the same path", here),
             ("https://u:p@<b>/a", "an invalid URL", "an invalid URL"),
         ] {
-            assert_eq!([target(location), origin(location)], [with_path, without_path]);
+            assert_eq!(
+                [target(location), origin(location)],
+                [with_path, without_path]
+            );
         }
-        assert_eq!(note(301, Some("https://example.com/k")), " and redirects to https://example.com");
+        assert_eq!(
+            note(301, Some("https://example.com/k")),
+            " and redirects to https://example.com"
+        );
         assert_eq!(note(401, Some("/login")), "");
     }
 }

@@ -17,7 +17,10 @@ pub(crate) struct Watched<S> {
 
 impl<S> Watched<S> {
     pub(crate) fn new(stream: TlsStream<S>) -> Self {
-        Self { stream, has_refused: false }
+        Self {
+            stream,
+            has_refused: false,
+        }
     }
 }
 
@@ -27,7 +30,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Watched<S> {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let Self { stream, has_refused } = self.get_mut();
+        let Self {
+            stream,
+            has_refused,
+        } = self.get_mut();
         let (had_output, filled) = (stream.get_ref().1.wants_write(), buffer.filled().len());
         let read = Pin::new(&mut *stream).poll_read(cx, buffer);
         if stream.get_ref().1.protocol_version() != Some(ProtocolVersion::TLSv1_2) {
@@ -43,15 +49,24 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Watched<S> {
             // While a large body is being sent, the refusal goes out unnoticed.
             Poll::Ready(Err(error)) => {
                 *has_refused
-                    || rustls_error(error) == Some(&Error::AlertReceived(AlertDescription::HandshakeFailure))
+                    || rustls_error(error)
+                        == Some(&Error::AlertReceived(AlertDescription::HandshakeFailure))
             }
         };
-        if has_given_up { Poll::Ready(Err(io::Error::other(Renegotiation))) } else { read }
+        if has_given_up {
+            Poll::Ready(Err(io::Error::other(Renegotiation)))
+        } else {
+            read
+        }
     }
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Watched<S> {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(cx, bytes)
     }
 

@@ -22,7 +22,8 @@ pub struct Request {
 impl Request {
     /// Appends a header, even if there is one of this name.
     pub fn add(&mut self, name: &str, value: &str) {
-        self.headers.push((name.as_bytes().to_vec(), value.as_bytes().to_vec()));
+        self.headers
+            .push((name.as_bytes().to_vec(), value.as_bytes().to_vec()));
     }
 
     /// Replaces all headers of this name.
@@ -33,12 +34,15 @@ impl Request {
 
     /// Also removes headers that an application could mistake for this one.
     pub fn remove(&mut self, name: &str) {
-        self.headers.retain(|(known, _)| !reads_as(known, name.as_bytes()));
+        self.headers
+            .retain(|(known, _)| !reads_as(known, name.as_bytes()));
     }
 
     /// Whether there is a header of this name, in any case.
     pub fn has(&self, name: &str) -> bool {
-        self.headers.iter().any(|(known, _)| known.eq_ignore_ascii_case(name.as_bytes()))
+        self.headers
+            .iter()
+            .any(|(known, _)| known.eq_ignore_ascii_case(name.as_bytes()))
     }
 
     /// Removes the headers named in `replaced`, sets `headers`, adds those of `defaults` that are missing, and sets the
@@ -69,7 +73,10 @@ impl Request {
 
     /// The request line and all headers, including `Host` and `Content-Length`.
     pub fn head(&self, authority: &str) -> Vec<u8> {
-        let start = format!("{} {} HTTP/1.1\r\nHost: {authority}\r\n", self.method, self.target);
+        let start = format!(
+            "{} {} HTTP/1.1\r\nHost: {authority}\r\n",
+            self.method, self.target
+        );
         let mut head = start.into_bytes();
         for (name, value) in &self.headers {
             head.extend_from_slice(name);
@@ -89,14 +96,21 @@ impl Request {
     pub fn check(&self) -> Result<()> {
         let token = |text: &[u8]| {
             !text.is_empty()
-                && text.iter().all(|b| b.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(b))
+                && text
+                    .iter()
+                    .all(|b| b.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(b))
         };
         let control = |byte: &u8| byte.is_ascii_control() && *byte != b'\t';
         if !token(self.method.as_bytes()) {
-            return Err(Error::other(format!("{:?} is not an HTTP method", self.method)));
+            return Err(Error::other(format!(
+                "{:?} is not an HTTP method",
+                self.method
+            )));
         }
         if self.target.is_empty() || !self.target.bytes().all(|byte| byte.is_ascii_graphic()) {
-            return Err(Error::other("the path or query has characters that HTTP does not allow"));
+            return Err(Error::other(
+                "the path or query has characters that HTTP does not allow",
+            ));
         }
         for (name, value) in &self.headers {
             if !token(name) || value.iter().any(control) {
@@ -126,7 +140,10 @@ fn target_with(url: &Url, set: &[(String, String)]) -> String {
         .map(|(name, value)| (name.into_owned(), value.into_owned()))
         .collect();
     let mut changed = url.clone();
-    changed.query_pairs_mut().clear().extend_pairs(kept.iter().chain(set));
+    changed
+        .query_pairs_mut()
+        .clear()
+        .extend_pairs(kept.iter().chain(set));
     request_target(&changed)
 }
 
@@ -138,7 +155,10 @@ mod tests {
         Request {
             method: "POST".to_owned(),
             target: "/hook?x=1".to_owned(),
-            headers: headers.iter().map(|(name, value)| (name.to_vec(), value.to_vec())).collect(),
+            headers: headers
+                .iter()
+                .map(|(name, value)| (name.to_vec(), value.to_vec()))
+                .collect(),
             body: Bytes::from_static(b"{}"),
         }
     }
@@ -157,10 +177,17 @@ mod tests {
 
     #[test]
     fn set_replaces_every_header_that_looks_the_same() {
-        let mut request =
-            request(&[(b"Webhook_Id", b"forged"), (b"webhook-id", b"old"), (b"Webhook-Ids", b"kept")]);
+        let mut request = request(&[
+            (b"Webhook_Id", b"forged"),
+            (b"webhook-id", b"old"),
+            (b"Webhook-Ids", b"kept"),
+        ]);
         request.set("Webhook-Id", "new");
-        let names: Vec<_> = request.headers.iter().map(|(name, _)| name.as_slice()).collect();
+        let names: Vec<_> = request
+            .headers
+            .iter()
+            .map(|(name, _)| name.as_slice())
+            .collect();
         assert_eq!(names, [&b"Webhook-Ids"[..], b"Webhook-Id"]);
     }
 
@@ -175,6 +202,13 @@ mod tests {
         ] {
             assert!(request(&[(name, value)]).check().is_err());
         }
-        assert!(Request { method: "GET / HTTP/1.1\r\n".to_owned(), ..request(&[]) }.check().is_err());
+        assert!(
+            Request {
+                method: "GET / HTTP/1.1\r\n".to_owned(),
+                ..request(&[])
+            }
+            .check()
+            .is_err()
+        );
     }
 }

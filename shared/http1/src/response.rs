@@ -43,20 +43,34 @@ enum Framing {
 impl Head {
     /// The header's first value.
     pub fn header(&self, name: &str) -> Option<&str> {
-        let (_, value) = self.headers.iter().find(|(known, _)| known.eq_ignore_ascii_case(name))?;
+        let (_, value) = self
+            .headers
+            .iter()
+            .find(|(known, _)| known.eq_ignore_ascii_case(name))?;
         Some(value)
     }
 
     /// The members of a comma-separated header in lower case, collected from all its lines.
     fn list(&self, name: &str) -> Vec<String> {
-        let lines = self.headers.iter().filter(|(known, _)| known.eq_ignore_ascii_case(name));
+        let lines = self
+            .headers
+            .iter()
+            .filter(|(known, _)| known.eq_ignore_ascii_case(name));
         let members = lines.flat_map(|(_, value)| value.split(','));
-        members.map(|member| member.trim().to_ascii_lowercase()).filter(|member| !member.is_empty()).collect()
+        members
+            .map(|member| member.trim().to_ascii_lowercase())
+            .filter(|member| !member.is_empty())
+            .collect()
     }
 
     /// For a response whose head is unreadable after the status line.
     fn from_status(status: u16) -> Self {
-        Self { status, headers: Vec::new(), framing: Framing::Nothing, closes: true }
+        Self {
+            status,
+            headers: Vec::new(),
+            framing: Framing::Nothing,
+            closes: true,
+        }
     }
 }
 
@@ -84,7 +98,11 @@ where
     let (received, sent) = {
         let (mut reading, mut writing) = tokio::io::split(&mut stream);
         let mut sending = pin!(write(&mut writing, head, body));
-        let mut receiving = pin!(final_head(&mut reading, &mut buffer, head.starts_with(b"HEAD ")));
+        let mut receiving = pin!(final_head(
+            &mut reading,
+            &mut buffer,
+            head.starts_with(b"HEAD ")
+        ));
         tokio::select! {
             biased;
             sent = &mut sending => (receiving.await, Some(sent)),
@@ -92,7 +110,12 @@ where
         }
     };
     match (received, sent) {
-        (Ok(head), sent) => Ok(Response { head, stream, buffer, sent: matches!(sent, Some(Ok(()))) }),
+        (Ok(head), sent) => Ok(Response {
+            head,
+            stream,
+            buffer,
+            sent: matches!(sent, Some(Ok(()))),
+        }),
         (Err(_), Some(Err(error))) | (Err(error), _) => Err(error),
     }
 }
@@ -165,20 +188,31 @@ fn is_interim(status: u16) -> bool {
 
 fn parse_head(response: &httparse::Response<'_, '_>) -> Head {
     let text = |value: &[u8]| String::from_utf8_lossy(value).trim().to_owned();
-    let pairs = response.headers.iter().map(|header| (header.name.to_owned(), text(header.value)));
+    let pairs = response
+        .headers
+        .iter()
+        .map(|header| (header.name.to_owned(), text(header.value)));
     let status = response.code.unwrap_or(0);
-    let mut head = Head { status, headers: pairs.collect(), framing: Framing::Close, closes: false };
+    let mut head = Head {
+        status,
+        headers: pairs.collect(),
+        framing: Framing::Close,
+        closes: false,
+    };
     let codings = head.list("transfer-encoding");
     let lengths = head.list("content-length");
     let connection = head.list("connection");
-    let length = lengths.first().filter(|first| lengths.iter().all(|other| other == *first));
+    let length = lengths
+        .first()
+        .filter(|first| lengths.iter().all(|other| other == *first));
     let length = length.and_then(|text| number(text, 10));
     // RFC 9112, section 6.3. If the end of the body is ambiguous, the connection is not reused.
     let (framing, clear) = match (status, codings.as_slice(), lengths.is_empty(), length) {
         (100..200, ..) => (Framing::Nothing, status != 101),
-        (204 | 304, codings, none, length) => {
-            (Framing::Nothing, codings.is_empty() && (none || length == Some(0)))
-        }
+        (204 | 304, codings, none, length) => (
+            Framing::Nothing,
+            codings.is_empty() && (none || length == Some(0)),
+        ),
         (_, [], true, _) => (Framing::Close, false),
         (_, [], false, Some(length)) => (Framing::Length(length), true),
         (_, [], false, None) => (Framing::Close, false),
@@ -195,7 +229,9 @@ fn parse_head(response: &httparse::Response<'_, '_>) -> Head {
 /// Accepts only digits: `from_str_radix` would also take a sign.
 fn number(text: &str, radix: u32) -> Option<u64> {
     let plain = !text.is_empty() && text.chars().all(|character| character.is_digit(radix));
-    plain.then(|| u64::from_str_radix(text, radix).ok()).flatten()
+    plain
+        .then(|| u64::from_str_radix(text, radix).ok())
+        .flatten()
 }
 
 impl<S: AsyncRead + Unpin> Response<S> {
@@ -204,8 +240,19 @@ impl<S: AsyncRead + Unpin> Response<S> {
     ///
     /// # Errors
     /// When the body is malformed or the connection fails.
-    pub async fn read_body(&mut self, limit: usize, kept: &mut Vec<u8>, keep: usize) -> Result<bool> {
-        let mut body = Body { stream: &mut self.stream, buffer: &mut self.buffer, kept, keep, left: limit };
+    pub async fn read_body(
+        &mut self,
+        limit: usize,
+        kept: &mut Vec<u8>,
+        keep: usize,
+    ) -> Result<bool> {
+        let mut body = Body {
+            stream: &mut self.stream,
+            buffer: &mut self.buffer,
+            kept,
+            keep,
+            left: limit,
+        };
         match self.head.framing {
             Framing::Nothing => Ok(true),
             Framing::Length(length) => body.consume(length).await,
@@ -264,7 +311,9 @@ impl<S: AsyncRead + Unpin> Body<'_, S> {
         loop {
             let size = self.line().await?;
             let digits = size.split(|byte| *byte == b';').next().unwrap_or_default();
-            let size = std::str::from_utf8(digits).ok().and_then(|text| number(text.trim(), 16));
+            let size = std::str::from_utf8(digits)
+                .ok()
+                .and_then(|text| number(text.trim(), 16));
             let size = size.ok_or_else(|| invalid("the response has an invalid chunk"))?;
             if size == 0 {
                 while !self.line().await?.is_empty() {}
@@ -322,7 +371,11 @@ mod tests {
         let mut receiving = send(here, b"POST / HTTP/1.1\r\n\r\n", b"").await?;
         let mut kept = Vec::new();
         let whole = receiving.read_body(limit, &mut kept, 8).await?;
-        Ok((receiving.head.status, kept, receiving.into_reusable(whole).is_some()))
+        Ok((
+            receiving.head.status,
+            kept,
+            receiving.into_reusable(whole).is_some(),
+        ))
     }
 
     #[tokio::test]
@@ -338,9 +391,16 @@ mod tests {
         ];
         for (bytes, status, beginning, reusable) in cases {
             let got = exchange(bytes, 20, true).await.expect("a response");
-            assert_eq!(got, (status, beginning.to_vec(), reusable), "{}", String::from_utf8_lossy(bytes));
+            assert_eq!(
+                got,
+                (status, beginning.to_vec(), reusable),
+                "{}",
+                String::from_utf8_lossy(bytes)
+            );
         }
-        let old = exchange(b"HTTP/1.0 200 OK\r\n\r\nto the end", 99, false).await.expect("a response");
+        let old = exchange(b"HTTP/1.0 200 OK\r\n\r\nto the end", 99, false)
+            .await
+            .expect("a response");
         assert_eq!(old, (200, b"to the e".to_vec(), false));
     }
 
@@ -353,20 +413,35 @@ mod tests {
             b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nx\r\n",
             b"SSH-2.0-x\r\n",
         ] {
-            assert!(exchange(bytes, 99, false).await.is_err(), "{}", String::from_utf8_lossy(bytes));
+            assert!(
+                exchange(bytes, 99, false).await.is_err(),
+                "{}",
+                String::from_utf8_lossy(bytes)
+            );
         }
     }
 
     #[tokio::test]
     async fn status_is_final_even_if_the_headers_are_broken() {
-        let many = [&b"HTTP/1.1 200 OK\r\n"[..], &b"X: y\r\n".repeat(MAX_HEADERS + 1), b"\r\n"].concat();
+        let many = [
+            &b"HTTP/1.1 200 OK\r\n"[..],
+            &b"X: y\r\n".repeat(MAX_HEADERS + 1),
+            b"\r\n",
+        ]
+        .concat();
         let endless = [&b"HTTP/1.1 200 OK\r\nX: "[..], &[b'y'; MAX_HEAD_BYTES]].concat();
         let odd = b"HTTP/1.1 200 OK\r\nX y z\r\n\r\n".to_vec();
         for bytes in [many, endless, odd] {
-            assert_eq!(exchange(&bytes, 99, true).await.expect("a status"), (200, Vec::new(), false));
+            assert_eq!(
+                exchange(&bytes, 99, true).await.expect("a status"),
+                (200, Vec::new(), false)
+            );
         }
         let folded = b"HTTP/1.1 200 OK\r\nX: a\r\n b\r\nContent-Length: 0\r\n\r\n";
-        assert_eq!(exchange(folded, 99, true).await.expect("a response"), (200, Vec::new(), true));
+        assert_eq!(
+            exchange(folded, 99, true).await.expect("a response"),
+            (200, Vec::new(), true)
+        );
         let low = b"HTTP/1.1 099 Odd\r\nContent-Length: 0\r\n\r\n";
         assert_eq!(exchange(low, 99, true).await.expect("a response").0, 99);
     }
@@ -389,15 +464,25 @@ mod tests {
         let chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n";
         let both = format!("{chunked}Content-Length: 500\r\n\r\n2\r\nok\r\n0\r\n\r\n");
         assert_eq!(
-            exchange(both.as_bytes(), 99, true).await.expect("a response"),
+            exchange(both.as_bytes(), 99, true)
+                .await
+                .expect("a response"),
             (200, b"ok".to_vec(), false)
         );
         for body in ["+2\r\nok\r\n0\r\n\r\n", "2\r\nokGARBAGE\r\n0\r\n\r\n"] {
-            assert!(exchange(format!("{chunked}\r\n{body}").as_bytes(), 99, true).await.is_err(), "{body}");
+            assert!(
+                exchange(format!("{chunked}\r\n{body}").as_bytes(), 99, true)
+                    .await
+                    .is_err(),
+                "{body}"
+            );
         }
         let twice = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 2\r\n\r\nok";
         assert!(
-            exchange(twice.as_bytes(), 99, true).await.expect("a response").2,
+            exchange(twice.as_bytes(), 99, true)
+                .await
+                .expect("a response")
+                .2,
             "equal repeated lengths are not ambiguous"
         );
     }
@@ -405,9 +490,19 @@ mod tests {
     #[tokio::test]
     async fn response_to_head_has_no_body_despite_its_length() {
         let (here, mut there) = duplex(1 << 10);
-        there.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n").await.expect("room");
-        let mut receiving = send(here, b"HEAD / HTTP/1.1\r\n\r\n", b"").await.expect("a response");
-        assert!(receiving.read_body(99, &mut Vec::new(), 9).await.expect("no body"));
+        there
+            .write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n")
+            .await
+            .expect("room");
+        let mut receiving = send(here, b"HEAD / HTTP/1.1\r\n\r\n", b"")
+            .await
+            .expect("a response");
+        assert!(
+            receiving
+                .read_body(99, &mut Vec::new(), 9)
+                .await
+                .expect("no body")
+        );
         assert!(receiving.into_reusable(true).is_some());
     }
 
@@ -416,12 +511,19 @@ mod tests {
         // The buffer is too small for the head, so that sending blocks.
         let (here, mut there) = duplex(8);
         let receiving = tokio::spawn(async move {
-            there.write_all(b"HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\n\r\n").await.expect("read");
+            there
+                .write_all(b"HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\n\r\n")
+                .await
+                .expect("read");
             there
         });
-        let mut response =
-            send(here, b"POST / HTTP/1.1\r\n\r\n", &[b'x'; 1 << 20]).await.expect("a response");
-        let whole = response.read_body(99, &mut Vec::new(), 9).await.expect("no body");
+        let mut response = send(here, b"POST / HTTP/1.1\r\n\r\n", &[b'x'; 1 << 20])
+            .await
+            .expect("a response");
+        let whole = response
+            .read_body(99, &mut Vec::new(), 9)
+            .await
+            .expect("no body");
         assert_eq!(response.head.status, 413);
         assert!(response.into_reusable(whole).is_none());
         drop(receiving.await);

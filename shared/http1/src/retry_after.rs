@@ -14,7 +14,9 @@ pub fn value<'a>(status: u16, header: impl Fn(&str) -> Option<&'a str>) -> Optio
 /// Parses seconds, with or without decimals. The caller must limit the result.
 pub fn seconds(value: &str) -> Option<Duration> {
     let value = value.trim();
-    let is_decimal = value.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
+    let is_decimal = value
+        .bytes()
+        .all(|byte| byte.is_ascii_digit() || byte == b'.');
     let seconds = value.parse().ok().filter(|_| is_decimal)?;
     Some(Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX))
 }

@@ -23,7 +23,11 @@ pub type Stream = Box<dyn Io>;
 /// # Errors
 /// When the TLS library cannot be initialized.
 pub fn tls() -> Result<TlsConnector, rustls::Error> {
-    Ok(connector(builder()?.with_root_certificates(machine_roots()).with_no_client_auth()))
+    Ok(connector(
+        builder()?
+            .with_root_certificates(machine_roots())
+            .with_no_client_auth(),
+    ))
 }
 
 /// Read once, because every client with its own certificate needs them again.
@@ -53,9 +57,17 @@ pub(crate) fn connector(mut config: ClientConfig) -> TlsConnector {
 ///
 /// # Errors
 /// When the handshake fails, or when `host` is not a valid server name. The message is a sentence for users.
-pub async fn secure(tls: &TlsConnector, host: &str, stream: impl Io + 'static) -> std::io::Result<Stream> {
+pub async fn secure(
+    tls: &TlsConnector,
+    host: &str,
+    stream: impl Io + 'static,
+) -> std::io::Result<Stream> {
     let name = ServerName::try_from(host.to_owned()).map_err(std::io::Error::other)?;
-    Ok(Box::new(Watched::new(tls.connect(name, stream).await.map_err(|error| explain(error, host))?)))
+    Ok(Box::new(Watched::new(
+        tls.connect(name, stream)
+            .await
+            .map_err(|error| explain(error, host))?,
+    )))
 }
 
 /// Returns an idle connection if it can still be used: the server has neither closed it nor sent unexpected data.
@@ -63,6 +75,8 @@ pub async fn secure(tls: &TlsConnector, host: &str, stream: impl Io + 'static) -
 pub async fn still_open(mut stream: Stream) -> Option<Stream> {
     // Lets the runtime learn about a close that has already arrived.
     tokio::task::yield_now().await;
-    let silent = pin!(stream.read_u8()).poll(&mut Context::from_waker(Waker::noop())).is_pending();
+    let silent = pin!(stream.read_u8())
+        .poll(&mut Context::from_waker(Waker::noop()))
+        .is_pending();
     silent.then_some(stream)
 }

@@ -37,15 +37,22 @@ pub fn is_untrusted(error: &io::Error) -> bool {
 
 /// Whether a handshake failed because this side rejected the server's certificate, for any reason.
 pub fn is_certificate_rejected(error: &io::Error) -> bool {
-    is_untrusted(error) || error.get_ref().is_some_and(|inner| inner.is::<BadCertificate>())
+    is_untrusted(error)
+        || error
+            .get_ref()
+            .is_some_and(|inner| inner.is::<BadCertificate>())
 }
 
 /// An error and its causes, outermost first.
-fn causes<'a>(error: &'a (dyn StdError + 'static)) -> impl Iterator<Item = &'a (dyn StdError + 'static)> {
+fn causes<'a>(
+    error: &'a (dyn StdError + 'static),
+) -> impl Iterator<Item = &'a (dyn StdError + 'static)> {
     // `source` skips what an I/O error wraps.
-    std::iter::successors(Some(error), |&error| match error.downcast_ref().and_then(io::Error::get_ref) {
-        Some(inner) => Some(inner as &(dyn StdError + 'static)),
-        None => error.source(),
+    std::iter::successors(Some(error), |&error| {
+        match error.downcast_ref().and_then(io::Error::get_ref) {
+            Some(inner) => Some(inner as &(dyn StdError + 'static)),
+            None => error.source(),
+        }
     })
 }
 
@@ -58,7 +65,9 @@ pub fn rustls_error<'a>(error: &'a (dyn StdError + 'static)) -> Option<&'a Error
 pub fn root_cause(error: &(dyn StdError + 'static), url: Option<&Url>) -> String {
     match rustls_error(error) {
         Some(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
-            format!("{Untrusted}; if it is your own authority, set SSL_CERT_FILE to its certificate")
+            format!(
+                "{Untrusted}; if it is your own authority, set SSL_CERT_FILE to its certificate"
+            )
         }
         Some(error) => tls_problem(error, url.and_then(Url::host_str).unwrap_or("this host")),
         None => causes(error).last().unwrap_or(error).to_string(),
@@ -88,10 +97,14 @@ pub fn client_certificate_problem(error: &io::Error) -> Option<&'static str> {
 
 fn client_certificate_alert(error: &Error) -> Option<&'static str> {
     use AlertDescription as Alert;
-    let Error::AlertReceived(alert) = error else { return None };
+    let Error::AlertReceived(alert) = error else {
+        return None;
+    };
     match alert {
         Alert::CertificateRequired => Some("the server requires a client certificate"),
-        Alert::CertificateExpired => Some("the server rejected the client certificate as expired; renew it"),
+        Alert::CertificateExpired => {
+            Some("the server rejected the client certificate as expired; renew it")
+        }
         Alert::BadCertificate
         | Alert::CertificateRevoked
         | Alert::CertificateUnknown
@@ -105,7 +118,9 @@ fn client_certificate_alert(error: &Error) -> Option<&'static str> {
 
 pub(crate) fn explain(error: io::Error, host: &str) -> io::Error {
     match rustls_error(&error) {
-        Some(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => io::Error::other(Untrusted),
+        Some(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
+            io::Error::other(Untrusted)
+        }
         Some(cause @ Error::InvalidCertificate(_)) => {
             io::Error::other(BadCertificate(tls_problem(cause, host)))
         }
@@ -148,13 +163,14 @@ pub fn tls_problem(error: &Error, host: &str) -> String {
 
 fn describe_certificate_error(cause: &CertificateError, host: &str) -> String {
     use CertificateError::{
-        BadSignature, Expired, ExpiredContext, NotValidForName, NotValidForNameContext, NotValidYet,
-        NotValidYetContext, UnsupportedSignatureAlgorithmContext,
+        BadSignature, Expired, ExpiredContext, NotValidForName, NotValidForNameContext,
+        NotValidYet, NotValidYetContext, UnsupportedSignatureAlgorithmContext,
         UnsupportedSignatureAlgorithmForPublicKeyContext,
     };
     let reissue = "reissue it by adding `-extfile <(echo subjectAltName=DNS:HOST)` to `openssl x509 -req`, or \
                    `-addext subjectAltName=DNS:HOST` to `openssl req -x509`";
-    let supported = format!("reissue it with SHA-256 or SHA-384, from an authority with {SUPPORTED_KEYS}");
+    let supported =
+        format!("reissue it with SHA-256 or SHA-384, from an authority with {SUPPORTED_KEYS}");
     let what = match cause {
         Expired | ExpiredContext { .. } => "has expired; renew it".to_owned(),
         NotValidYet | NotValidYetContext { .. } => "is not valid yet; check the clock of this machine".to_owned(),

@@ -62,21 +62,36 @@ impl Draft {
     pub fn new(event: &Event<'_>, plan: &Plan) -> Result<Self, UnsafePath> {
         let url = match (plan.preserve_path, plan.forward_credentials) {
             (false, _) => plan.url.clone(),
-            (true, true) => SubPath::of(&String::from_utf8_lossy(event.target)).append_to(&plan.url)?,
-            (true, false) => SubPath::of(&event.locations.target(event.target)).append_to(&plan.url)?,
+            (true, true) => {
+                SubPath::of(&String::from_utf8_lossy(event.target)).append_to(&plan.url)?
+            }
+            (true, false) => {
+                SubPath::of(&event.locations.target(event.target)).append_to(&plan.url)?
+            }
         };
         let request = Request {
-            method: if plan.preserve_method { event.method } else { "POST" }.to_owned(),
+            method: if plan.preserve_method {
+                event.method
+            } else {
+                "POST"
+            }
+            .to_owned(),
             target: request_target(&url),
             headers: stored_headers(event, plan),
             body: event.body.clone(),
         };
-        Ok(Self { url, request, keeps_signature: true })
+        Ok(Self {
+            url,
+            request,
+            keeps_signature: true,
+        })
     }
 
     /// Removes the headers that scripts cannot see, so that the draft can be shown to a person.
     pub fn without_hidden_headers(mut self, event: &Event<'_>) -> Self {
-        let is_hidden = event.locations.hidden_from_scripts(event.target, event.headers);
+        let is_hidden = event
+            .locations
+            .hidden_from_scripts(event.target, event.headers);
         self.request.headers.retain(|(name, _)| !is_hidden(name));
         self
     }
@@ -95,24 +110,51 @@ impl Draft {
             masked_target: &locations.target(event.target),
             is_credential: &locations.hidden_from_scripts(event.target, event.headers),
         };
-        let Run { result, logs, duration } =
-            script.runner.run(script.key, script.text, input, script.wait).await;
+        let Run {
+            result,
+            logs,
+            duration,
+        } = script
+            .runner
+            .run(script.key, script.text, input, script.wait)
+            .await;
         let result = result.map(|outcome| {
-            let Outcome::Send(transformed) = outcome else { return Outcome::Cancel };
-            let Transformed { mut request, url, changed } = *transformed;
+            let Outcome::Send(transformed) = outcome else {
+                return Outcome::Cancel;
+            };
+            let Transformed {
+                mut request,
+                url,
+                changed,
+            } = *transformed;
             let has_new_content = changed.body || changed.method;
-            let is_broken =
-                locations.remove_broken_signature(&mut request.headers, has_new_content, &changed.headers);
-            Outcome::Send(Box::new(Self { url, request, keeps_signature: !is_broken }))
+            let is_broken = locations.remove_broken_signature(
+                &mut request.headers,
+                has_new_content,
+                &changed.headers,
+            );
+            Outcome::Send(Box::new(Self {
+                url,
+                request,
+                keeps_signature: !is_broken,
+            }))
         });
-        Run { result, logs, duration }
+        Run {
+            result,
+            logs,
+            duration,
+        }
     }
 
     /// Copies a renewed signature, which covers the stored event, to the request. `old` and `new` are the event's
     /// headers before and after the renewal.
     pub fn copy_signature(&mut self, old: &[Header], new: &[Header]) {
         for (old, new) in old.iter().zip(new).filter(|(old, new)| old != new) {
-            let same = self.request.headers.iter_mut().filter(|header| *header == old);
+            let same = self
+                .request
+                .headers
+                .iter_mut()
+                .filter(|header| *header == old);
             same.for_each(|header| header.clone_from(new));
         }
     }
@@ -130,7 +172,9 @@ impl Draft {
         label: Label<'_>,
         now: OffsetDateTime,
     ) -> Result<(Url, Request), FinishError> {
-        let Self { url, mut request, .. } = self;
+        let Self {
+            url, mut request, ..
+        } = self;
         for (name, value) in &plan.headers {
             request.set(name, value.expose_secret());
         }
@@ -138,13 +182,18 @@ impl Draft {
             request.set("Authorization", &format!("Bearer {token}"));
         }
         if let Some(signing) = &plan.signing {
-            let id = if matches!(signing, Signing::Source(_)) { event.provider_id } else { event.id };
+            let id = if matches!(signing, Signing::Source(_)) {
+                event.provider_id
+            } else {
+                event.id
+            };
             signing.sign(&mut request, &url, id, event.event_type, now)?;
         }
         set_label(&mut request, event, label);
         describe_event(&mut request, event);
         if !plan.secrets.is_empty() {
-            let value = hooks_signature(&plan.secrets, now.unix_timestamp(), event.id, &request.body);
+            let value =
+                hooks_signature(&plan.secrets, now.unix_timestamp(), event.id, &request.body);
             request.set("X-Hooks-Signature", &value);
         }
         request.check().map_err(FinishError::Invalid)?;
@@ -160,19 +209,27 @@ fn stored_headers(event: &Event<'_>, plan: &Plan) -> Vec<Header> {
         false => locations.without_copies(event.target, event.headers),
     };
     let is_credential = |name: &[u8]| {
-        CREDENTIAL_HEADERS.iter().any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
+        CREDENTIAL_HEADERS
+            .iter()
+            .any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
             || locations.is_credential_header(name)
     };
     // The receiver needs the headers of the scheme for its own check.
     let is_of_scheme = |name: &[u8]| {
-        locations.scheme_headers.iter().any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
+        locations
+            .scheme_headers
+            .iter()
+            .any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
     };
     let is_sent = |name: &[u8]| {
         (plan.forward_credentials || !is_credential(name))
             && (is_of_scheme(name) || !is_override_header(name))
             && (plan.keep_proxy_headers || !locations.is_added_by_proxy(name, event.headers))
     };
-    forwarded_headers(&headers).filter(|(name, _)| is_sent(name)).cloned().collect()
+    forwarded_headers(&headers)
+        .filter(|(name, _)| is_sent(name))
+        .cloned()
+        .collect()
 }
 
 fn set_label(request: &mut Request, event: &Event<'_>, label: Label<'_>) {
@@ -182,11 +239,17 @@ fn set_label(request: &mut Request, event: &Event<'_>, label: Label<'_>) {
     if !matches!(label, Label::Test) {
         request.set("X-Hooks-Sequence", &event.sequence.to_string());
     }
-    if let Label::Attempt { delivery, number, .. } = label {
+    if let Label::Attempt {
+        delivery, number, ..
+    } = label
+    {
         request.set("X-Hooks-Push-Id", delivery);
         request.set("X-Hooks-Attempt", &number.to_string());
     }
-    if matches!(label, Label::Attempt { replay: true, .. } | Label::Forward { replay: true }) {
+    if matches!(
+        label,
+        Label::Attempt { replay: true, .. } | Label::Forward { replay: true }
+    ) {
         request.set("X-Hooks-Replay", "1");
     }
     request.set(HOPS, &hops(event.headers).saturating_add(1).to_string());
@@ -202,8 +265,13 @@ fn describe_event(request: &mut Request, event: &Event<'_>) {
         request.set("X-Hooks-Event-Type", event_type);
     }
     let target = event.locations.target(event.target);
-    let path = target.split_once('?').map_or(target.as_str(), |(path, _)| path);
-    let SubPath { path: sub_path, query } = SubPath::of(&target);
+    let path = target
+        .split_once('?')
+        .map_or(target.as_str(), |(path, _)| path);
+    let SubPath {
+        path: sub_path,
+        query,
+    } = SubPath::of(&target);
     if !query.is_empty() {
         request.set("X-Hooks-Original-Path", &format!("{path}?{query}"));
     } else if !sub_path.is_empty() {
@@ -233,7 +301,10 @@ mod tests {
     }
 
     fn built(plan: &Plan, headers: &[(&str, &str)]) -> Result<Request, FinishError> {
-        let headers: Vec<Header> = headers.iter().map(|&(name, value)| (name.into(), value.into())).collect();
+        let headers: Vec<Header> = headers
+            .iter()
+            .map(|&(name, value)| (name.into(), value.into()))
+            .collect();
         let event = Event {
             source: "render",
             sequence: 7,
@@ -246,14 +317,25 @@ mod tests {
             body: &"{}".into(),
             locations: &Locations::default(),
         };
-        let label = Label::Attempt { delivery: "dlv_1", number: 2, replay: false };
+        let label = Label::Attempt {
+            delivery: "dlv_1",
+            number: 2,
+            replay: false,
+        };
         let draft = Draft::new(&event, plan).expect("a safe path");
-        draft.finish(&event, plan, None, label, NOW).map(|(_, request)| request)
+        draft
+            .finish(&event, plan, None, label, NOW)
+            .map(|(_, request)| request)
     }
 
     fn text<'a>(request: &'a Request, name: &str) -> Vec<&'a str> {
-        let named = request.headers.iter().filter(|(known, _)| known.eq_ignore_ascii_case(name.as_bytes()));
-        named.map(|(_, value)| std::str::from_utf8(value).expect("text")).collect()
+        let named = request
+            .headers
+            .iter()
+            .filter(|(known, _)| known.eq_ignore_ascii_case(name.as_bytes()));
+        named
+            .map(|(_, value)| std::str::from_utf8(value).expect("text"))
+            .collect()
     }
 
     #[test]
@@ -274,9 +356,14 @@ mod tests {
             ("Content-Type", "application/json"),
         ];
         let request = built(&plan(), &headers).expect("sendable");
-        for gone in
-            ["host", "connection", "x-hop", "content-length", "accept-encoding", "proxy-authorization"]
-        {
+        for gone in [
+            "host",
+            "connection",
+            "x-hop",
+            "content-length",
+            "accept-encoding",
+            "proxy-authorization",
+        ] {
             assert!(!request.has(gone), "{gone}");
         }
         assert!(text(&request, "cookie").is_empty() && text(&request, "authorization").is_empty());
@@ -284,11 +371,27 @@ mod tests {
         assert_eq!(text(&request, "x-hooks-event-id"), ["evt_1"]);
         assert_eq!(text(&request, "webhook-id"), ["msg_1"]);
         assert_eq!(request.method, "POST");
-        let sent: Vec<_> = request.headers.iter().take(4).map(|(name, _)| &name[..]).collect();
-        assert_eq!(sent, [&b"X-Twice"[..], b"x-twice", b"Webhook-Id", b"Content-Type"], "original spelling");
-        let plan = Plan { forward_credentials: true, preserve_method: true, ..plan() };
+        let sent: Vec<_> = request
+            .headers
+            .iter()
+            .take(4)
+            .map(|(name, _)| &name[..])
+            .collect();
+        assert_eq!(
+            sent,
+            [&b"X-Twice"[..], b"x-twice", b"Webhook-Id", b"Content-Type"],
+            "original spelling"
+        );
+        let plan = Plan {
+            forward_credentials: true,
+            preserve_method: true,
+            ..plan()
+        };
         let request = built(&plan, &headers).expect("sendable");
-        assert_eq!((text(&request, "cookie"), request.method.as_str()), (vec!["c"], "PUT"));
+        assert_eq!(
+            (text(&request, "cookie"), request.method.as_str()),
+            (vec!["c"], "PUT")
+        );
     }
 
     #[test]
@@ -310,38 +413,67 @@ mod tests {
 
     #[test]
     fn standard_webhooks_signature_replaces_that_of_the_provider() {
-        let secrets = ["whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw", "whsec_b2xkLXNlY3JldC1vbGQtc2VjcmV0"]
-            .map(Secret::from);
+        let secrets = [
+            "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
+            "whsec_b2xkLXNlY3JldC1vbGQtc2VjcmV0",
+        ]
+        .map(Secret::from);
         let signing = Signing::preset("standard_webhooks", &secrets).expect("valid secrets");
-        let plan = Plan { signing: Some(signing), ..plan() };
-        let headers =
-            [("webhook-id", "msg_1"), ("Svix-Signature", "v1,old"), ("webhook-signature", "v1,old")];
+        let plan = Plan {
+            signing: Some(signing),
+            ..plan()
+        };
+        let headers = [
+            ("webhook-id", "msg_1"),
+            ("Svix-Signature", "v1,old"),
+            ("webhook-signature", "v1,old"),
+        ];
         let request = built(&plan, &headers).expect("sendable");
         assert_eq!(text(&request, "webhook-id"), ["evt_1"]);
         assert_eq!(text(&request, "webhook-timestamp"), ["1778335200"]);
         let signatures = text(&request, "webhook-signature");
-        assert_eq!((signatures.len(), signatures[0].matches("v1,").count()), (1, 2), "both secrets sign");
-        assert!(text(&request, "svix-signature").is_empty() && text(&request, "x-gitlab-event").is_empty());
+        assert_eq!(
+            (signatures.len(), signatures[0].matches("v1,").count()),
+            (1, 2),
+            "both secrets sign"
+        );
+        assert!(
+            text(&request, "svix-signature").is_empty()
+                && text(&request, "x-gitlab-event").is_empty()
+        );
     }
 
     #[test]
     fn signature_with_the_secret_of_the_source_keeps_the_id_of_the_provider() {
         let secret = Secret::from("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw");
         let signer = hooks_verify::Signer::new(&"svix".into(), &secret).expect("a valid secret");
-        let plan = Plan { signing: Some(Signing::Source(signer)), ..plan() };
-        assert_eq!(text(&built(&plan, &[]).expect("sendable"), "svix-id"), ["msg_1"]);
+        let plan = Plan {
+            signing: Some(Signing::Source(signer)),
+            ..plan()
+        };
+        assert_eq!(
+            text(&built(&plan, &[]).expect("sendable"), "svix-id"),
+            ["msg_1"]
+        );
     }
 
     #[test]
     fn preset_signature_passes_the_verifier_of_that_preset() {
         use hooks_verify::{Settings, Verdict, Verifier};
         let secret = Secret::from("a-secret-of-some-length");
-        let signing =
-            Signing::preset("github", std::slice::from_ref(&secret)).expect("a preset that can sign");
-        let plan = Plan { signing: Some(signing), ..plan() };
+        let signing = Signing::preset("github", std::slice::from_ref(&secret))
+            .expect("a preset that can sign");
+        let plan = Plan {
+            signing: Some(signing),
+            ..plan()
+        };
         let request = built(&plan, &[("X-Hub-Signature-256", "sha256=old")]).expect("sendable");
         assert_eq!(text(&request, "x-hub-signature-256").len(), 1);
-        let settings = Settings { verifier: "github".into(), secrets: vec![secret], ..Settings::default() };
+        let settings = Settings {
+            verifier: "github".into(),
+            secrets: vec![secret],
+            ..Settings::default()
+        };
         let verifier = Verifier::compile(&settings).expect("compiles").verifier;
         let headers = &request.headers;
         let request = hooks_verify::Request {
@@ -351,14 +483,22 @@ mod tests {
             body: &request.body,
             remote_addr: None,
         };
-        assert!(matches!(verifier.verify(&request, NOW), Verdict::Ok(_)), "{headers:?}");
+        assert!(
+            matches!(verifier.verify(&request, NOW), Verdict::Ok(_)),
+            "{headers:?}"
+        );
         assert!(Signing::preset("morse", &[Secret::from("x")]).is_err());
     }
 
     #[test]
     fn error_about_invalid_header_does_not_contain_its_value() {
-        let error = built(&plan(), &[("X-Odd", "hunter2\u{1}")]).expect_err("unencodable").to_string();
-        assert!(error.contains("X-Odd") && !error.contains("hunter2"), "{error}");
+        let error = built(&plan(), &[("X-Odd", "hunter2\u{1}")])
+            .expect_err("unencodable")
+            .to_string();
+        assert!(
+            error.contains("X-Odd") && !error.contains("hunter2"),
+            "{error}"
+        );
         assert!(built(&plan(), &[("bad name", "x")]).is_err());
     }
 }

@@ -47,7 +47,13 @@ const METHOD_PARAMETERS: [&str; 2] = ["-method", "-httpmethod"];
 /// from `_`. Some treat every character that is not a letter or a digit that way.
 fn canonical(name: &[u8]) -> String {
     name.iter()
-        .map(|byte| if byte.is_ascii_alphanumeric() { char::from(byte.to_ascii_lowercase()) } else { '-' })
+        .map(|byte| {
+            if byte.is_ascii_alphanumeric() {
+                char::from(byte.to_ascii_lowercase())
+            } else {
+                '-'
+            }
+        })
         .collect()
 }
 
@@ -57,14 +63,25 @@ pub fn is_override_header(name: &[u8]) -> bool {
     // No proxy writes `X_Forwarded_Host`, and none removes it.
     let imitates_proxy =
         canonical.starts_with("x-forwarded-") && !name.eq_ignore_ascii_case(canonical.as_bytes());
-    imitates_proxy || METHOD_HEADERS.iter().chain(&URL_HEADERS).any(|known| *known == canonical)
+    imitates_proxy
+        || METHOD_HEADERS
+            .iter()
+            .chain(&URL_HEADERS)
+            .any(|known| *known == canonical)
 }
 
 /// Whether a query parameter with this decoded name can override the method.
 pub fn is_override_parameter(name: &str) -> bool {
     // PHP ignores leading spaces and all that follows a NUL. PHP and Rack let `a[]` replace `a`, and Rack
     // reads `[a]` as `a`.
-    let name = name.trim_start_matches([' ', '[', ']']).split(['\0', '[', ']']).next().unwrap_or_default();
+    let name = name
+        .trim_start_matches([' ', '[', ']'])
+        .split(['\0', '[', ']'])
+        .next()
+        .unwrap_or_default();
     let canonical = canonical(name.as_bytes());
-    METHOD_PARAMETERS.iter().chain(&METHOD_HEADERS).any(|known| *known == canonical)
+    METHOD_PARAMETERS
+        .iter()
+        .chain(&METHOD_HEADERS)
+        .any(|known| *known == canonical)
 }

@@ -9,8 +9,14 @@ use time::OffsetDateTime;
 use url::Url;
 
 /// The provider's headers that a new Standard Webhooks signature replaces. Svix's libraries prefer the last three.
-const STANDARD: [&str; 6] =
-    ["webhook-id", "webhook-timestamp", "webhook-signature", "svix-id", "svix-timestamp", "svix-signature"];
+const STANDARD: [&str; 6] = [
+    "webhook-id",
+    "webhook-timestamp",
+    "webhook-signature",
+    "svix-id",
+    "svix-timestamp",
+    "svix-signature",
+];
 
 /// A signature in a provider's format.
 #[derive(Debug)]
@@ -30,7 +36,11 @@ impl Signing {
     /// When there is no such preset, or it cannot sign with these secrets. Errors contain no secret.
     pub fn preset(name: &str, secrets: &[Secret]) -> Result<Self, Vec<SettingsError>> {
         let signer = Signer::rotating(&Value::from(name), secrets)?;
-        Ok(if name == "standard_webhooks" { Self::StandardWebhooks(signer) } else { Self::Preset(signer) })
+        Ok(if name == "standard_webhooks" {
+            Self::StandardWebhooks(signer)
+        } else {
+            Self::Preset(signer)
+        })
     }
 
     /// Replaces the signature of a request to `url`.
@@ -53,8 +63,14 @@ impl Signing {
             }
             Self::Preset(signer) | Self::Source(signer) => (signer, event_type),
         };
-        let message =
-            Message { method: &request.method, url: url.as_str(), body: &request.body, id, event_type, now };
+        let message = Message {
+            method: &request.method,
+            url: url.as_str(),
+            body: &request.body,
+            id,
+            event_type,
+            now,
+        };
         let signed = signer.sign(&message)?;
         apply_signature(request, url, signed);
         Ok(())
@@ -63,7 +79,13 @@ impl Signing {
 
 /// Makes the changes that a signer has returned for a request to `url`.
 pub fn apply_signature(request: &mut Request, url: &Url, signed: Signed) {
-    let Signed { headers, defaults, query, body, replaces } = signed;
+    let Signed {
+        headers,
+        defaults,
+        query,
+        body,
+        replaces,
+    } = signed;
     request.rewrite(url, &replaces, &headers, &defaults, &query);
     if let Some(body) = body {
         request.body = body.into();
@@ -85,7 +107,9 @@ pub fn hooks_signature(secrets: &[Secret], unix: i64, event_id: &str, body: &[u8
 
 fn hmac(key: &[u8], parts: &[&[u8]]) -> Vec<u8> {
     // This cannot fail, because HMAC accepts keys of every length.
-    let Ok(mut mac) = Hmac::<Sha256>::new_from_slice(key) else { return Vec::new() };
+    let Ok(mut mac) = Hmac::<Sha256>::new_from_slice(key) else {
+        return Vec::new();
+    };
     for part in parts {
         mac.update(part);
     }
@@ -100,22 +124,33 @@ mod tests {
 
     #[test]
     fn v1_signature_has_the_expected_value() {
-        let value = hooks_signature(&[Secret::from("s3cret-example")], 1_778_335_200, "evt_x", BODY);
+        let value = hooks_signature(
+            &[Secret::from("s3cret-example")],
+            1_778_335_200,
+            "evt_x",
+            BODY,
+        );
         let v1 = "v1=a5a9f490d6c7591d862f9911e7be4b5e95e03e0a4cff95544e3279d0bfe31d3e";
-        assert!(value.starts_with(&format!("t=1778335200,{v1},v2=")), "{value}");
+        assert!(
+            value.starts_with(&format!("t=1778335200,{v1},v2=")),
+            "{value}"
+        );
     }
 
     #[test]
     fn both_secrets_sign_during_a_rotation() {
         let secrets = [Secret::from("new"), Secret::from("old")];
         let value = hooks_signature(&secrets, 1, "evt_x", BODY);
-        assert_eq!((value.matches("v1=").count(), value.matches("v2=").count()), (2, 2));
+        assert_eq!(
+            (value.matches("v1=").count(), value.matches("v2=").count()),
+            (2, 2)
+        );
     }
 
     #[test]
     fn standard_webhooks_rejects_a_secret_that_is_not_base64() {
-        let error =
-            Signing::preset("standard_webhooks", &[Secret::from("just-any-text-here")]).expect_err("a text");
+        let error = Signing::preset("standard_webhooks", &[Secret::from("just-any-text-here")])
+            .expect_err("a text");
         assert!(error[0].message.contains("is not base64"), "{error:?}");
     }
 }

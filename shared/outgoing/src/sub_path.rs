@@ -39,11 +39,17 @@ impl SubPath {
         let target = target.split_once('#').map_or(target, |(before, _)| before);
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         // A target can also be a whole URL (RFC 9112, section 3.2.2).
-        let path = path.split_once("://").filter(|_| !path.starts_with('/')).map_or(path, |(_, rest)| rest);
+        let path = path
+            .split_once("://")
+            .filter(|_| !path.starts_with('/'))
+            .map_or(path, |(_, rest)| rest);
         // The first two segments are `ingest` and the source.
         let rest = path.splitn(4, '/').nth(3).filter(|rest| !rest.is_empty());
         let kept: Vec<&str> = pairs(query).filter(|pair| !is_masked(pair)).collect();
-        Self { path: rest.map(|rest| format!("/{rest}")).unwrap_or_default(), query: kept.join("&") }
+        Self {
+            path: rest.map(|rest| format!("/{rest}")).unwrap_or_default(),
+            query: kept.join("&"),
+        }
     }
 
     /// Returns `url` with this path and query appended. The parameters of `url` win, and those that override the method
@@ -56,14 +62,25 @@ impl SubPath {
         let mut joined = url.clone();
         let rest = self.path.strip_prefix('/').unwrap_or(&self.path);
         if !rest.is_empty() {
-            joined.set_path(&format!("{}/{rest}", url.path().strip_suffix('/').unwrap_or(url.path())));
+            joined.set_path(&format!(
+                "{}/{rest}",
+                url.path().strip_suffix('/').unwrap_or(url.path())
+            ));
         }
         let own = url.query().unwrap_or_default();
         // The URL parser would drop these characters, which could change a name after it was compared.
-        let query = self.query.replace('\t', "%09").replace('\n', "%0A").replace('\r', "%0D");
+        let query = self
+            .query
+            .replace('\t', "%09")
+            .replace('\n', "%0A")
+            .replace('\r', "%0D");
         let is_new = |pair: &&str| !pairs(own).any(|known| overrides(&name(pair), &name(known)));
         // Some servers also separate parameters with `;`.
-        let keeps_method = |pair: &&str| !pair.split(';').any(|part| is_override_parameter(&name(part)));
+        let keeps_method = |pair: &&str| {
+            !pair
+                .split(';')
+                .any(|part| is_override_parameter(&name(part)))
+        };
         let added: Vec<&str> = pairs(&query).filter(is_new).filter(keeps_method).collect();
         if !added.is_empty() {
             joined.set_query(Some(&pairs(own).chain(added).collect::<Vec<_>>().join("&")));
@@ -80,7 +97,10 @@ fn check(path: &str) -> Result<(), UnsafePath> {
         Err(UnsafePath::Percent)
     } else if decoded.iter().any(u8::is_ascii_control) {
         Err(UnsafePath::Control)
-    } else if decoded.split(|byte| *byte == b'/').any(|segment| segment.starts_with(b"..")) {
+    } else if decoded
+        .split(|byte| *byte == b'/')
+        .any(|segment| segment.starts_with(b".."))
+    {
         Err(UnsafePath::Parent)
     } else {
         Ok(())
@@ -89,7 +109,8 @@ fn check(path: &str) -> Result<(), UnsafePath> {
 
 /// Whether the value of a parameter is the mask.
 pub fn is_masked(pair: &str) -> bool {
-    pair.strip_suffix(MASK).is_some_and(|rest| rest.ends_with('='))
+    pair.strip_suffix(MASK)
+        .is_some_and(|rest| rest.ends_with('='))
 }
 
 /// The parameters of a query, still encoded.
@@ -99,12 +120,16 @@ pub fn pairs(query: &str) -> impl Iterator<Item = &str> {
 
 /// The decoded name of a parameter. In lower case, because ASP.NET ignores case.
 fn name(pair: &str) -> String {
-    form_urlencoded::parse(pair.as_bytes()).next().map(|(name, _)| name.to_lowercase()).unwrap_or_default()
+    form_urlencoded::parse(pair.as_bytes())
+        .next()
+        .map(|(name, _)| name.to_lowercase())
+        .unwrap_or_default()
 }
 
 /// PHP and Rack also let `a[]` replace `a`.
 fn overrides(name: &str, known: &str) -> bool {
-    name.strip_prefix(known).is_some_and(|rest| rest.is_empty() || rest.starts_with('['))
+    name.strip_prefix(known)
+        .is_some_and(|rest| rest.is_empty() || rest.starts_with('['))
 }
 
 #[cfg(test)]
@@ -113,7 +138,9 @@ mod tests {
 
     fn joined(base: &str, target: &str) -> Result<String, UnsafePath> {
         let url = Url::parse(&format!("https://shop.example{base}")).expect("a URL");
-        SubPath::of(target).append_to(&url).map(|url| hooks_http1::request_target(&url))
+        SubPath::of(target)
+            .append_to(&url)
+            .map(|url| hooks_http1::request_target(&url))
     }
 
     #[test]
@@ -121,18 +148,34 @@ mod tests {
         for (base, target, expected) in [
             ("/in", "/ingest/shop/eu?x=1", "/in/eu?x=1"),
             ("/in/", "/ingest/shop/eu/", "/in/eu/"),
-            ("", "/ingest/shop/a%2fb/%C3%a9?q=a+b%20c&flag", "/a%2fb/%C3%a9?q=a+b%20c&flag"),
+            (
+                "",
+                "/ingest/shop/a%2fb/%C3%a9?q=a+b%20c&flag",
+                "/a%2fb/%C3%a9?q=a+b%20c&flag",
+            ),
             ("/in", "/ingest/shop/", "/in"),
             ("/in", "http://relay/ingest/shop/eu?x=1#top", "/in/eu?x=1"),
             ("/in?a=1", "/publish/shop", "/in?a=1"),
-            ("/in", "/ingest/shop/a..b?token=***&x=../y", "/in/a..b?x=../y"),
-            ("/in", "/ingest/shop?_method=PUT&%5FMethod=PUT&+.method=PUT&_method[]=PUT&a;_method=PUT", "/in"),
+            (
+                "/in",
+                "/ingest/shop/a..b?token=***&x=../y",
+                "/in/a..b?x=../y",
+            ),
+            (
+                "/in",
+                "/ingest/shop?_method=PUT&%5FMethod=PUT&+.method=PUT&_method[]=PUT&a;_method=PUT",
+                "/in",
+            ),
             (
                 "/in?_method=PUT",
                 "/ingest/shop?method=a&pay_method=b",
                 "/in?_method=PUT&method=a&pay_method=b",
             ),
-            ("/in?id=1", "/ingest/shop?id=2&%69d=3&ID=4&id[]=5&ids=6&ids=7", "/in?id=1&ids=6&ids=7"),
+            (
+                "/in?id=1",
+                "/ingest/shop?id=2&%69d=3&ID=4&id[]=5&ids=6&ids=7",
+                "/in?id=1&ids=6&ids=7",
+            ),
         ] {
             assert_eq!(joined(base, target).as_deref(), Ok(expected));
         }
@@ -152,7 +195,11 @@ mod tests {
             ("a%5c..", UnsafePath::Backslash),
             (".\t./admin", UnsafePath::Control),
         ] {
-            assert_eq!(joined("/in", &format!("/ingest/shop/{path}")), Err(expected), "{path}");
+            assert_eq!(
+                joined("/in", &format!("/ingest/shop/{path}")),
+                Err(expected),
+                "{path}"
+            );
         }
     }
 }

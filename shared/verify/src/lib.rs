@@ -28,12 +28,15 @@ pub use config::responses::Ack;
 pub use config::settings::Settings;
 pub use error::{CertificateError, RecordError, SettingsError, SignError};
 pub use keys::certificate::Certificate;
-pub use keys::store::{Fetch, FetchError, FetchRequest, Fetched, KeyRequest, KeyStore, PlaidAccount};
+pub use keys::store::{
+    Fetch, FetchError, FetchRequest, Fetched, KeyRequest, KeyStore, PlaidAccount,
+};
 pub use mask::credentials::{credentials, is_sensitive_header, is_sensitive_parameter};
 pub use mask::locations::{CredentialFields, Locations};
 pub use message::{Message, Signed};
 pub use presets::{
-    ExtraKey, OrderingSetup, Preset, SecretOrigin, SecretSetup, Setup, preset, presets, unknown_preset,
+    ExtraKey, OrderingSetup, Preset, SecretOrigin, SecretSetup, Setup, preset, presets,
+    unknown_preset,
 };
 pub use renewal::Renewer;
 pub use request::Request;

@@ -41,22 +41,31 @@ pub struct Signed {
 
 impl Signed {
     pub(super) fn set_header(&mut self, name: &str, value: impl Into<String>) {
-        self.headers.retain(|(have, _)| !have.eq_ignore_ascii_case(name));
-        self.defaults.retain(|(have, _)| !have.eq_ignore_ascii_case(name));
+        self.headers
+            .retain(|(have, _)| !have.eq_ignore_ascii_case(name));
+        self.defaults
+            .retain(|(have, _)| !have.eq_ignore_ascii_case(name));
         self.headers.push((name.to_owned(), value.into()));
         self.replace(name);
     }
 
     /// Marks an earlier header of this name for removal.
     pub(super) fn replace(&mut self, name: &str) {
-        if !self.replaces.iter().any(|have| have.eq_ignore_ascii_case(name)) {
+        if !self
+            .replaces
+            .iter()
+            .any(|have| have.eq_ignore_ascii_case(name))
+        {
             self.replaces.push(name.to_owned());
         }
     }
 
     pub(super) fn add_default(&mut self, selectors: &[Selector], value: &str) {
         self.defaults.extend(
-            selectors.iter().find_map(Selector::header).map(|name| (name.to_owned(), value.to_owned())),
+            selectors
+                .iter()
+                .find_map(Selector::header)
+                .map(|name| (name.to_owned(), value.to_owned())),
         );
     }
 
@@ -91,7 +100,9 @@ impl Signed {
                 self.set_form(&pairs);
             }
             Selector::Claim(_) => {
-                return Err(SignError::UnsupportedScheme("a claim cannot be set by itself"));
+                return Err(SignError::UnsupportedScheme(
+                    "a claim cannot be set by itself",
+                ));
             }
         }
         Ok(())
@@ -105,19 +116,25 @@ impl Signed {
         value: &str,
         message: &Message<'_>,
     ) -> Result<(), SignError> {
-        let mut targets: Vec<&Selector> =
-            selectors.iter().filter(|selector| matches!(selector, Selector::Header(_))).collect();
+        let mut targets: Vec<&Selector> = selectors
+            .iter()
+            .filter(|selector| matches!(selector, Selector::Header(_)))
+            .collect();
         if targets.is_empty() {
             targets.extend(selectors.first());
         }
-        targets.into_iter().try_for_each(|selector| self.put(selector, value, message))
+        targets
+            .into_iter()
+            .try_for_each(|selector| self.put(selector, value, message))
     }
 
     /// Replaces the body by a form. Its fields are only read from a body with this content type.
     pub(super) fn set_form(&mut self, pairs: &[form::Pair]) {
         let encode = |bytes: &[u8]| percent_encode(bytes, NON_ALPHANUMERIC).to_string();
-        let pieces: Vec<String> =
-            pairs.iter().map(|(name, value)| format!("{}={}", encode(name), encode(value))).collect();
+        let pieces: Vec<String> = pairs
+            .iter()
+            .map(|(name, value)| format!("{}={}", encode(name), encode(value)))
+            .collect();
         self.body = Some(pieces.join("&").into_bytes());
         self.set_header("content-type", "application/x-www-form-urlencoded");
     }

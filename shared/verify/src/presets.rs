@@ -20,8 +20,9 @@ struct Entry {
 }
 
 static ENTRIES: LazyLock<BTreeMap<String, Entry>> = LazyLock::new(|| {
-    serde_json::from_str(include_str!("presets.json"))
-        .unwrap_or_else(|error| unreachable!("presets.json is part of the build and tested: {error}"))
+    serde_json::from_str(include_str!("presets.json")).unwrap_or_else(|error| {
+        unreachable!("presets.json is part of the build and tested: {error}")
+    })
 });
 
 /// The scheme of one provider.
@@ -69,15 +70,19 @@ pub fn preset(name: &str) -> Option<Preset> {
         duplicates_reference: entry.duplicates_reference.as_deref(),
         more_methods: &target.more_methods,
         verifier: target.verify.as_ref()?,
-        setup: if is_synonym { target.setup.as_ref() } else { entry.setup.as_ref() },
+        setup: if is_synonym {
+            target.setup.as_ref()
+        } else {
+            entry.setup.as_ref()
+        },
         summary: entry.summary.as_ref().or(target.summary.as_ref()),
     })
 }
 
 /// Says that there is no preset of this name, and what to write instead.
 pub fn unknown_preset(name: &str) -> String {
-    let advice =
-        advice(name).unwrap_or_else(|| format!("see {REFERENCE} for all presets and for custom schemes"));
+    let advice = advice(name)
+        .unwrap_or_else(|| format!("see {REFERENCE} for all presets and for custom schemes"));
     format!("there is no preset `{name}`; {advice}")
 }
 
@@ -104,7 +109,11 @@ pub(crate) fn advice(name: &str) -> Option<String> {
 fn nearest(written: &str) -> Option<&'static str> {
     let has_word = |preset: &Preset| {
         preset.name.ends_with(&format!("_{written}"))
-            || preset.title.to_lowercase().split([' ', ',', '(', ')']).any(|word| word == written)
+            || preset
+                .title
+                .to_lowercase()
+                .split([' ', ',', '(', ')'])
+                .any(|word| word == written)
     };
     let most_similar = || {
         let alike = presets().map(|known| (strsim::jaro_winkler(written, known.name), known));
@@ -114,7 +123,10 @@ fn nearest(written: &str) -> Option<&'static str> {
             .map(|(_, known)| known)
     };
     let by_word = || presets().find(has_word).filter(|_| !written.is_empty());
-    preset(written).or_else(by_word).or_else(most_similar).map(|preset| preset.name)
+    preset(written)
+        .or_else(by_word)
+        .or_else(most_similar)
+        .map(|preset| preset.name)
 }
 
 /// What a user must do at a provider. Facts that could not be confirmed are left out.
@@ -230,22 +242,33 @@ mod tests {
                 "{written}"
             );
         }
-        assert!(unknown_preset("xyz").starts_with(&format!("there is no preset `xyz`; see {REFERENCE}")));
+        assert!(
+            unknown_preset("xyz")
+                .starts_with(&format!("there is no preset `xyz`; see {REFERENCE}"))
+        );
     }
 
     #[test]
     fn common_guess_compiles_or_names_the_nearest_way() {
         let compile = |verifier: Value| {
-            let settings =
-                Settings { verifier, secrets: vec!["0123456789abcdef".into()], ..Settings::default() };
-            Verifier::compile(&settings).map(drop).map_err(|errors| errors[0].to_string())
+            let settings = Settings {
+                verifier,
+                secrets: vec!["0123456789abcdef".into()],
+                ..Settings::default()
+            };
+            Verifier::compile(&settings)
+                .map(drop)
+                .map_err(|errors| errors[0].to_string())
         };
         for name in ["bearer", "grafana", "alertmanager", "whatsapp"] {
             assert_eq!(compile(json!(name)), Ok(()), "{name}");
         }
         for (verifier, way) in [
             (json!("none"), "`{type: token, from: 'query:key'}`"),
-            (json!({"type": "none"}), "`{type: token, from: 'query:key'}`"),
+            (
+                json!({"type": "none"}),
+                "`{type: token, from: 'query:key'}`",
+            ),
             (json!("hmac"), "`{type: hmac, "),
             (json!({"type": "bearer"}), "the preset `bearer`"),
         ] {

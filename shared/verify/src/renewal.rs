@@ -40,18 +40,33 @@ impl Renewer {
         let mut open_texts: Vec<String> = Vec::new();
         for table in plan::tables(&settings.verifier) {
             let compiled = Scheme::compile(table.fields(&report), settings);
-            open_texts.extend(compiled.iter().flat_map(|scheme| &scheme.open_texts.0).map(Regex::to_string));
-            let Some(Ok(renewable)) = compiled.and_then(|scheme| scheme.renewal) else { continue };
+            open_texts.extend(
+                compiled
+                    .iter()
+                    .flat_map(|scheme| &scheme.open_texts.0)
+                    .map(Regex::to_string),
+            );
+            let Some(Ok(renewable)) = compiled.and_then(|scheme| scheme.renewal) else {
+                continue;
+            };
             let secrets = schemes::secrets(&table.fields(&report), settings);
             // Alternatives that differ only in their secrets are one scheme.
-            match tables.iter_mut().find(|(known, ..)| known.id == renewable.id) {
+            match tables
+                .iter_mut()
+                .find(|(known, ..)| known.id == renewable.id)
+            {
                 Some((.., known)) => known.extend(secrets),
                 None => tables.push((renewable, table, secrets)),
             }
         }
         let with_secrets = |(_, mut table, secrets): (Renewable, Table, Vec<Secret>)| {
-            table.map.retain(|key, _| !matches!(key.as_str(), "secret" | "challenge" | "verify_token"));
-            table.map.insert("secrets".into(), secrets.iter().map(Secret::expose_secret).collect());
+            table
+                .map
+                .retain(|key, _| !matches!(key.as_str(), "secret" | "challenge" | "verify_token"));
+            table.map.insert(
+                "secrets".into(),
+                secrets.iter().map(Secret::expose_secret).collect(),
+            );
             Value::Object(table.map)
         };
         let tables: Vec<Value> = tables.into_iter().map(with_secrets).collect();
@@ -65,16 +80,22 @@ impl Renewer {
         let settings: Settings = serde_json::from_str(exported.expose_secret()).unwrap_or_default();
         let report = Report::default();
         let tables = plan::tables(&settings.verifier);
-        let Exported { open_texts } = serde_json::from_str(exported.expose_secret()).unwrap_or_default();
-        let open_texts: Option<Vec<Regex>> =
-            open_texts.iter().map(|pattern| Regex::new(pattern).ok()).collect();
+        let Exported { open_texts } =
+            serde_json::from_str(exported.expose_secret()).unwrap_or_default();
+        let open_texts: Option<Vec<Regex>> = open_texts
+            .iter()
+            .map(|pattern| Regex::new(pattern).ok())
+            .collect();
         let compile = |table: &Table| {
             let mut scheme = Scheme::compile(table.fields(&report), &settings)?;
             scheme.open_texts = OpenTexts(open_texts.clone()?);
             Some(scheme)
         };
         let schemes = tables.iter().filter_map(compile).collect();
-        Self { schemes, public_url_is_editable: settings.public_url_is_editable }
+        Self {
+            schemes,
+            public_url_is_editable: settings.public_url_is_editable,
+        }
     }
 
     /// Signs a request again at `now`, with the secrets that made the old signature or, if none is left, with the first
@@ -83,10 +104,11 @@ impl Renewer {
     /// The caller must know that the request has passed the scheme `id`. Returns `None` if there is no such scheme, or
     /// if a handshake of the source would have made the old signature for anybody.
     pub fn renew(&self, id: i64, request: &Request<'_>, now: OffsetDateTime) -> Option<Renewed> {
-        let scheme = self
-            .schemes
-            .iter()
-            .find(|scheme| scheme.renewable().is_some_and(|renewable| renewable.id == id))?;
+        let scheme = self.schemes.iter().find(|scheme| {
+            scheme
+                .renewable()
+                .is_some_and(|renewable| renewable.id == id)
+        })?;
         let view = View::new(*request);
         if scheme.signs_open_text(&view) {
             return None;
@@ -101,13 +123,18 @@ impl Renewer {
     pub fn sign(&self, message: &Message<'_>) -> Result<Signed, SignError> {
         let scheme = self.schemes.first().ok_or(SignError::NoScheme)?;
         if self.public_url_is_editable && matches!(scheme.check.renewable(), Ok(SignsUrl(true))) {
-            return Err(SignError::UnsupportedScheme("it signs a URL that can be edited without the secret"));
+            return Err(SignError::UnsupportedScheme(
+                "it signs a URL that can be edited without the secret",
+            ));
         }
         let url = if scheme.address.is_known() {
             scheme.address.url(message.url)
         } else {
             "https://localhost".into()
         };
-        scheme.sign(&Message { url: &url, ..*message })
+        scheme.sign(&Message {
+            url: &url,
+            ..*message
+        })
     }
 }

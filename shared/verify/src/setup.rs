@@ -16,28 +16,39 @@ impl Preset {
         let lines = |level: Level, indent: &str| -> String {
             let own = keys.iter().filter(|key| key.level == level);
             // JSON is valid YAML, and it quotes every string.
-            own.map(|key| format!("\n{indent}{}: {}", key.name, key.example)).collect()
+            own.map(|key| format!("\n{indent}{}: {}", key.name, key.example))
+                .collect()
         };
         let verifier = match lines(Level::Verifier, "      ").as_str() {
             "" => format!(" {}", self.name),
             more => format!("\n      preset: {}{more}", self.name),
         };
-        let secret = secret_file.map(|file| format!("\n    secret_file: {file}")).unwrap_or_default();
-        format!("  {name}:\n    verifier:{verifier}{secret}{}", lines(Level::Source, "    "))
+        let secret = secret_file
+            .map(|file| format!("\n    secret_file: {file}"))
+            .unwrap_or_default();
+        format!(
+            "  {name}:\n    verifier:{verifier}{secret}{}",
+            lines(Level::Source, "    ")
+        )
     }
 
     /// The options of `hooksctl sources add` for this preset, without the secret. Extra keys have example values.
     pub fn source_options(&self) -> Vec<String> {
         let keys = |level: Level| {
-            self.setup.iter().flat_map(|setup| &setup.keys).filter(move |key| key.level == level)
+            self.setup
+                .iter()
+                .flat_map(|setup| &setup.keys)
+                .filter(move |key| key.level == level)
         };
-        let more: String =
-            keys(Level::Verifier).map(|key| format!(", {}: {}", key.name, key.example)).collect();
+        let more: String = keys(Level::Verifier)
+            .map(|key| format!(", {}: {}", key.name, key.example))
+            .collect();
         let verifier = match more.as_str() {
             "" => format!("--verifier {}", self.name),
             more => format!("--verifier '{{preset: {}{more}}}'", self.name),
         };
-        let own = keys(Level::Source).map(|key| format!("--{} {}", key.name.replace('_', "-"), key.example));
+        let own = keys(Level::Source)
+            .map(|key| format!("--{} {}", key.name.replace('_', "-"), key.example));
         std::iter::once(verifier).chain(own).collect()
     }
 }
@@ -49,12 +60,18 @@ impl Preset {
         &self,
         entered: impl Fn(&str) -> Option<&'a str>,
     ) -> serde_json::Map<String, Value> {
-        let mut settings = serde_json::Map::from_iter([("verifier".to_owned(), Value::from(self.name))]);
+        let mut settings =
+            serde_json::Map::from_iter([("verifier".to_owned(), Value::from(self.name))]);
         let mut verifier = serde_json::json!({"preset": self.name});
         for key in self.setup.map_or(&[][..], |setup| &setup.keys) {
-            let Some(text) = entered(&key.name) else { continue };
+            let Some(text) = entered(&key.name) else {
+                continue;
+            };
             let value = match key.is_list() {
-                true => text.split([',', ' ']).filter(|item| !item.is_empty()).collect(),
+                true => text
+                    .split([',', ' '])
+                    .filter(|item| !item.is_empty())
+                    .collect(),
                 false => Value::from(text.trim()),
             };
             match key.level {
@@ -79,18 +96,25 @@ impl ExtraKey {
 impl Setup {
     /// The key of the verifier whose value can be set as the secret, for a provider that has no secret.
     pub fn key_in_place_of_secret(&self) -> Option<&ExtraKey> {
-        self.keys.iter().find(|key| self.secret.is_none() && key.level == Level::Verifier)
+        self.keys
+            .iter()
+            .find(|key| self.secret.is_none() && key.level == Level::Verifier)
     }
 
     /// Explains why this is probably not the secret. Quotes only the well-known prefix.
     fn mistake(&self, secret: &Secret) -> Option<String> {
         let secret = secret.expose_secret().trim_start();
         let (what, prefix) = self.wrong_secrets.iter().find_map(|wrong| {
-            let prefix = wrong.prefixes.iter().find(|prefix| secret.starts_with(*prefix))?;
+            let prefix = wrong
+                .prefixes
+                .iter()
+                .find(|prefix| secret.starts_with(*prefix))?;
             Some((&wrong.what, prefix))
         })?;
         let advice = &self.secret.as_ref()?.text;
-        Some(format!("looks like {what} (`{prefix}…`), not the webhook's secret. {advice}"))
+        Some(format!(
+            "looks like {what} (`{prefix}…`), not the webhook's secret. {advice}"
+        ))
     }
 }
 
@@ -100,11 +124,19 @@ pub fn mistaken_secrets(settings: &Settings) -> Vec<SettingsError> {
     let report = Report::default();
     let mut found = Vec::new();
     for table in plan::tables(&settings.verifier) {
-        let Some(setup) = table.preset.and_then(preset).and_then(|preset| preset.setup) else { continue };
+        let Some(setup) = table
+            .preset
+            .and_then(preset)
+            .and_then(|preset| preset.setup)
+        else {
+            continue;
+        };
         let secrets = schemes::secrets(&table.fields(&report), settings);
         for (number, secret) in secrets.iter().enumerate() {
             let key = schemes::check::secret_key(number, secrets.len());
-            let mistake = setup.mistake(secret).map(|message| SettingsError::new(key, message));
+            let mistake = setup
+                .mistake(secret)
+                .map(|message| SettingsError::new(key, message));
             found.extend(mistake.filter(|mistake| !found.contains(mistake)));
         }
     }
@@ -129,7 +161,11 @@ mod tests {
         };
         match Verifier::compile(&settings) {
             Ok(compiled) => compiled.warnings.join("\n"),
-            Err(errors) => errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"),
+            Err(errors) => errors
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+                .join("\n"),
         }
     }
 
@@ -139,7 +175,10 @@ mod tests {
             for wrong in &setup.wrong_secrets {
                 for prefix in &wrong.prefixes {
                     let text = findings(json!(name), &[&format!("{prefix}{PRIVATE}")]);
-                    assert!(text.contains(&format!("looks like {}", wrong.what)), "{name}: {text}");
+                    assert!(
+                        text.contains(&format!("looks like {}", wrong.what)),
+                        "{name}: {text}"
+                    );
                     assert!(!text.contains(PRIVATE), "{name}: {text}");
                 }
             }
@@ -151,14 +190,26 @@ mod tests {
         let (key, right) = (format!("sk_test_{PRIVATE}"), format!("whsec_{PRIVATE}"));
         assert_eq!(findings(json!("stripe"), &[&right]), "");
         let several = findings(json!("stripe"), &[&right, &format!(" {key}")]);
-        assert!(several.starts_with("secrets[1] looks like an API key (`sk_test_…`)"), "{several}");
+        assert!(
+            several.starts_with("secrets[1] looks like an API key (`sk_test_…`)"),
+            "{several}"
+        );
         assert!(several.contains("`whsec_`"), "{several}");
-        let inside = findings(json!(["github", {"preset": "stripe", "secret": key}]), &[&right]);
-        assert!(inside.starts_with("secret looks like an API key"), "{inside}");
+        let inside = findings(
+            json!(["github", {"preset": "stripe", "secret": key}]),
+            &[&right],
+        );
+        assert!(
+            inside.starts_with("secret looks like an API key"),
+            "{inside}"
+        );
     }
 
     #[test]
     fn prefix_of_another_provider_causes_no_warning() {
-        assert_eq!(findings(json!("github"), &[&format!("sk_test_{PRIVATE}")]), "");
+        assert_eq!(
+            findings(json!("github"), &[&format!("sk_test_{PRIVATE}")]),
+            ""
+        );
     }
 }

@@ -48,7 +48,11 @@ impl Signer {
     /// # Errors
     /// As [`Self::new`].
     pub fn rotating(verifier: &Value, secrets: &[Secret]) -> Result<Self, Vec<SettingsError>> {
-        let unused = if carries_several(verifier) { 0 } else { secrets.len().saturating_sub(1) };
+        let unused = if carries_several(verifier) {
+            0
+        } else {
+            secrets.len().saturating_sub(1)
+        };
         Self::from_settings(&Settings {
             verifier: verifier.clone(),
             secrets: secrets[unused..].to_vec(),
@@ -70,7 +74,10 @@ impl Signer {
             report.error("secrets", "at least one is needed to sign requests");
             None
         } else if !has_shared_secret(&table) {
-            fields.error("type", "can only be signed by the provider, who has the private key");
+            fields.error(
+                "type",
+                "can only be signed by the provider, who has the private key",
+            );
             None
         } else {
             Scheme::compile(fields, settings)
@@ -91,7 +98,11 @@ impl Signer {
 /// The table to sign with. Of several alternatives, prefers one without `only_if`, which applies to every request.
 fn chosen(verifier: &Value) -> Result<Table, SettingsError> {
     let plan = plan::resolve(verifier)?;
-    let table = plan.leaves().into_iter().min_by_key(|table| table.map.contains_key("only_if")).cloned();
+    let table = plan
+        .leaves()
+        .into_iter()
+        .min_by_key(|table| table.map.contains_key("only_if"))
+        .cloned();
     table.ok_or_else(|| SettingsError::new("verifier", "is empty"))
 }
 
@@ -99,7 +110,10 @@ fn has_shared_secret(table: &Table) -> bool {
     let text = |key: &str| table.map.get(key).and_then(Value::as_str);
     match text("type") {
         Some("jws") => text("algorithm") == Some("HS256"),
-        kind => !matches!(kind, Some("ed25519" | "ecdsa_p256_sha256" | "ip" | "paypal" | "publish" | "sns")),
+        kind => !matches!(
+            kind,
+            Some("ed25519" | "ecdsa_p256_sha256" | "ip" | "paypal" | "publish" | "sns")
+        ),
     }
 }
 
@@ -110,8 +124,12 @@ pub fn can_sign(verifier: &Value) -> bool {
 
 /// Whether a [`Signer`] for this verifier puts the secret itself into a request, instead of a signature.
 pub fn sends_secret(verifier: &Value) -> bool {
-    chosen(verifier)
-        .is_ok_and(|table| matches!(table.map.get("type").and_then(Value::as_str), Some("token" | "basic")))
+    chosen(verifier).is_ok_and(|table| {
+        matches!(
+            table.map.get("type").and_then(Value::as_str),
+            Some("token" | "basic")
+        )
+    })
 }
 
 /// Whether a request can have signatures from several secrets in this scheme.

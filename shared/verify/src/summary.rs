@@ -9,8 +9,8 @@ const MAX_CHARACTERS: usize = 80;
 
 /// The currencies of ISO 4217 that do not have two decimals.
 const NO_DECIMALS: [&str; 17] = [
-    "BIF", "CLP", "DJF", "GNF", "ISK", "JPY", "KMF", "KRW", "PYG", "RWF", "UGX", "UYI", "VND", "VUV", "XAF",
-    "XOF", "XPF",
+    "BIF", "CLP", "DJF", "GNF", "ISK", "JPY", "KMF", "KRW", "PYG", "RWF", "UGX", "UYI", "VND",
+    "VUV", "XAF", "XOF", "XPF",
 ];
 const THREE_DECIMALS: [&str; 7] = ["BHD", "IQD", "JOD", "KWD", "LYD", "OMR", "TND"];
 
@@ -48,9 +48,13 @@ pub struct EventSummary {
 impl SummaryFields {
     /// Summarizes a body. Leaves out what the body does not have.
     pub fn read(&self, body: &Value) -> EventSummary {
-        let first = |alternatives: &Vec<Fact>| alternatives.iter().find_map(|fact| self.fact(fact, body));
+        let first =
+            |alternatives: &Vec<Fact>| alternatives.iter().find_map(|fact| self.fact(fact, body));
         EventSummary {
-            action: self.action.as_ref().and_then(|pointer| text_at(body, pointer)),
+            action: self
+                .action
+                .as_ref()
+                .and_then(|pointer| text_at(body, pointer)),
             facts: self.facts.iter().filter_map(first).collect(),
         }
     }
@@ -60,7 +64,10 @@ impl SummaryFields {
             Fact::Text(template) => fill(template, body),
             Fact::Money { amount, currency } => {
                 let currency = text_at(body, currency)?.to_ascii_uppercase();
-                let amount = decimal(text_at(body, amount)?.parse().ok()?, self.decimals_of(&currency));
+                let amount = decimal(
+                    text_at(body, amount)?.parse().ok()?,
+                    self.decimals_of(&currency),
+                );
                 Some(format!("{amount} {currency}"))
             }
         }
@@ -91,10 +98,12 @@ fn fill(template: &str, body: &Value) -> Option<String> {
 fn text_at(body: &Value, pointer: &str) -> Option<String> {
     match body.pointer(pointer)? {
         Value::Number(number) => Some(number.to_string()),
-        Value::String(text) if !text.is_empty() => Some(match text.char_indices().nth(MAX_CHARACTERS) {
-            Some((end, _)) => format!("{}…", &text[..end]),
-            None => text.clone(),
-        }),
+        Value::String(text) if !text.is_empty() => {
+            Some(match text.char_indices().nth(MAX_CHARACTERS) {
+                Some((end, _)) => format!("{}…", &text[..end]),
+                None => text.clone(),
+            })
+        }
         _ => None,
     }
 }
@@ -117,7 +126,10 @@ mod tests {
     use serde_json::json;
 
     fn read(name: &str, body: &Value) -> EventSummary {
-        preset(name).and_then(|preset| preset.summary).expect("a summary").read(body)
+        preset(name)
+            .and_then(|preset| preset.summary)
+            .expect("a summary")
+            .read(body)
     }
 
     #[test]
@@ -128,9 +140,15 @@ mod tests {
         let summary = read("github", &body);
         assert_eq!(
             summary,
-            EventSummary { action: Some("opened".into()), facts: vec!["acme/shop #12".into()] }
+            EventSummary {
+                action: Some("opened".into()),
+                facts: vec!["acme/shop #12".into()]
+            }
         );
-        assert_eq!(read("github", &json!([{"action": {}}])), EventSummary::default());
+        assert_eq!(
+            read("github", &json!([{"action": {}}])),
+            EventSummary::default()
+        );
     }
 
     #[test]
@@ -144,8 +162,12 @@ mod tests {
             (500, "isk", "5.00 ISK"),
             (i64::MIN, "krw", "-9223372036854775808 KRW"),
         ] {
-            let object = json!({"customer": "cus_123", "amount_paid": amount, "currency": currency});
-            assert_eq!(read("stripe", &json!({"data": {"object": object}})).facts, ["cus_123", shown]);
+            let object =
+                json!({"customer": "cus_123", "amount_paid": amount, "currency": currency});
+            assert_eq!(
+                read("stripe", &json!({"data": {"object": object}})).facts,
+                ["cus_123", shown]
+            );
         }
     }
 
@@ -165,12 +187,25 @@ mod tests {
     #[test]
     fn no_preset_shows_a_credential() {
         for preset in presets() {
-            let Some(fields) = preset.summary else { continue };
+            let Some(fields) = preset.summary else {
+                continue;
+            };
             let hidden = credentials(&json!(preset.name));
-            for pointer in fields.facts.iter().flatten().flat_map(pointers).chain(fields.action.as_deref()) {
+            for pointer in fields
+                .facts
+                .iter()
+                .flatten()
+                .flat_map(pointers)
+                .chain(fields.action.as_deref())
+            {
                 let name = pointer.rsplit('/').next();
-                let is_own = hidden.iter().any(|place| place.rsplit(['/', ':']).next() == name);
-                assert!(pointer.starts_with('/') && !is_sensitive_field(pointer) && !is_own, "{pointer}");
+                let is_own = hidden
+                    .iter()
+                    .any(|place| place.rsplit(['/', ':']).next() == name);
+                assert!(
+                    pointer.starts_with('/') && !is_sensitive_field(pointer) && !is_own,
+                    "{pointer}"
+                );
             }
         }
     }

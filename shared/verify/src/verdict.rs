@@ -80,7 +80,10 @@ impl DuplicatePolicy {
 
     /// The value for `duplicates` in the configuration.
     pub fn as_str(self) -> &'static str {
-        Self::NAMES.iter().find(|(_, reason)| *reason == self).map_or("", |(name, _)| name)
+        Self::NAMES
+            .iter()
+            .find(|(_, reason)| *reason == self)
+            .map_or("", |(name, _)| name)
     }
 }
 
@@ -151,11 +154,18 @@ pub struct Rejection {
 
 impl Rejection {
     pub(super) fn new(reason: Reason, detail: impl Into<String>) -> Self {
-        Self { reason, detail: detail.into(), handshake: None }
+        Self {
+            reason,
+            detail: detail.into(),
+            handshake: None,
+        }
     }
 
     pub(super) fn with_handshake(self, kind: &'static str) -> Self {
-        Self { handshake: Some(kind), ..self }
+        Self {
+            handshake: Some(kind),
+            ..self
+        }
     }
 
     pub(super) fn missing(what: impl fmt::Display) -> Self {
@@ -168,7 +178,11 @@ impl Rejection {
 
     /// Rejects a request whose signature is wrong.
     pub(super) fn check(is_right: bool, detail: impl Into<String>) -> Result<(), Self> {
-        if is_right { Ok(()) } else { Err(Self::bad_signature(detail)) }
+        if is_right {
+            Ok(())
+        } else {
+            Err(Self::bad_signature(detail))
+        }
     }
 
     pub(super) fn bad_signature(detail: impl Into<String>) -> Self {
@@ -218,7 +232,9 @@ const MAX_TEXT_BYTES: usize = 255;
 /// compared.
 pub(super) fn id_text(bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
-        Ok(text) if text.len() <= MAX_TEXT_BYTES && !text.chars().any(char::is_control) => text.to_owned(),
+        Ok(text) if text.len() <= MAX_TEXT_BYTES && !text.chars().any(char::is_control) => {
+            text.to_owned()
+        }
         _ => format!("sha256:{}", hex::encode(Sha256::digest(bytes))),
     }
 }

@@ -50,16 +50,29 @@ impl Verifier {
         let preset = tables.iter().find_map(|table| table.preset);
         // The source's own `ack` and `reject` override those in the tables.
         let own = |key: &str, value| Fields::from_value(key, value, &report);
-        let with =
-            |key: &str| tables.iter().find(|table| table.map.contains_key(key)).map(|t| t.fields(&report));
+        let with = |key: &str| {
+            tables
+                .iter()
+                .find(|table| table.map.contains_key(key))
+                .map(|t| t.fields(&report))
+        };
         let acks = with("ack").and_then(|table| table.table("ack")).into_iter();
         let acks = acks.chain(settings.ack.as_ref().and_then(|value| own("ack", value)));
         let ack = acks.fold(Ack::default_for(preset.is_some()), Ack::read);
-        let rejection = settings.reject.as_ref().and_then(|value| own("reject", value));
+        let rejection = settings
+            .reject
+            .as_ref()
+            .and_then(|value| own("reject", value));
         let rejection = rejection.or_else(|| with("reject")?.table("reject"));
-        let reject_status = rejection.map_or(responses::DEFAULT_REJECT_STATUS, responses::reject_status);
-        let body_size_limit = with("body_size_limit")
-            .and_then(|table| table.typed("body_size_limit", "must be a size such as 1MiB", responses::size));
+        let reject_status =
+            rejection.map_or(responses::DEFAULT_REJECT_STATUS, responses::reject_status);
+        let body_size_limit = with("body_size_limit").and_then(|table| {
+            table.typed(
+                "body_size_limit",
+                "must be a size such as 1MiB",
+                responses::size,
+            )
+        });
         let schemes = plan.convert(&|table| Scheme::compile(table.fields(&report), settings));
         let needs_secret = report.needs_secret.get();
         let (errors, mut warnings) = report.into_parts();
@@ -67,18 +80,49 @@ impl Verifier {
         let Some(mut schemes) = schemes.filter(|_| errors.is_empty()) else {
             // "Looks like an API key" helps more than "is not base64".
             let explained = |error: SettingsError| {
-                mistakes.iter().find(|mistake| mistake.key == error.key).cloned().unwrap_or(error)
+                mistakes
+                    .iter()
+                    .find(|mistake| mistake.key == error.key)
+                    .cloned()
+                    .unwrap_or(error)
             };
             return Err(errors.into_iter().map(explained).collect());
         };
-        let open_texts = OpenTexts::union(schemes.leaves().into_iter().map(|scheme| &scheme.open_texts));
-        schemes.leaves_mut().into_iter().for_each(|scheme| scheme.open_texts = open_texts.clone());
-        warnings.extend(mistakes.iter().map(|mistake| format!("{} {}", mistake.key, mistake.message)));
+        let open_texts = OpenTexts::union(
+            schemes
+                .leaves()
+                .into_iter()
+                .map(|scheme| &scheme.open_texts),
+        );
+        schemes
+            .leaves_mut()
+            .into_iter()
+            .for_each(|scheme| scheme.open_texts = open_texts.clone());
+        warnings.extend(
+            mistakes
+                .iter()
+                .map(|mistake| format!("{} {}", mistake.key, mistake.message)),
+        );
         for (scheme, summary) in schemes.leaves().into_iter().zip(schemes.summary()) {
-            let exposed = scheme.check.coverage().exposed.filter(|_| !summary.body_protected);
-            warnings.extend(exposed.map(str::to_owned).filter(|warning| !warnings.contains(warning)));
+            let exposed = scheme
+                .check
+                .coverage()
+                .exposed
+                .filter(|_| !summary.body_protected);
+            warnings.extend(
+                exposed
+                    .map(str::to_owned)
+                    .filter(|warning| !warnings.contains(warning)),
+            );
         }
-        let verifier = Self { schemes, ack, reject_status, body_size_limit, preset, needs_secret };
+        let verifier = Self {
+            schemes,
+            ack,
+            reject_status,
+            body_size_limit,
+            preset,
+            needs_secret,
+        };
         Ok(Compiled { verifier, warnings })
     }
 
@@ -101,25 +145,37 @@ impl Verifier {
     /// The key that must be fetched (see [`super::KeyStore::fill`]) before this request can be verified.
     pub fn required_key(&self, request: &Request<'_>) -> Option<KeyRequest> {
         let view = View::new(*request);
-        self.schemes.leaves().into_iter().find_map(|scheme| scheme.check.required_key(&view))
+        self.schemes
+            .leaves()
+            .into_iter()
+            .find_map(|scheme| scheme.check.required_key(&view))
     }
 
     /// Whether a scheme reads the event's type from the body.
     pub fn has_type_in_body(&self) -> bool {
-        self.schemes.leaves().into_iter().any(Scheme::has_type_in_body)
+        self.schemes
+            .leaves()
+            .into_iter()
+            .any(Scheme::has_type_in_body)
     }
 
     /// The type of a request that was verified before. For a body that had to be decompressed first.
     pub fn event_type(&self, request: &Request<'_>) -> Option<String> {
         let view = View::new(*request);
         let schemes = self.schemes.leaves().into_iter();
-        schemes.filter(|scheme| scheme.applies(&view) == Ok(true)).find_map(|scheme| scheme.event_type(&view))
+        schemes
+            .filter(|scheme| scheme.applies(&view) == Ok(true))
+            .find_map(|scheme| scheme.event_type(&view))
     }
 
     /// The values of `WWW-Authenticate` for a 401. Some senders reveal their password only after they have seen one.
     pub fn www_authenticate(&self) -> Vec<&'static str> {
-        let mut all: Vec<_> =
-            self.schemes.leaves().iter().filter_map(|scheme| scheme.check.www_authenticate()).collect();
+        let mut all: Vec<_> = self
+            .schemes
+            .leaves()
+            .iter()
+            .filter_map(|scheme| scheme.check.www_authenticate())
+            .collect();
         all.sort_unstable();
         all.dedup();
         all
@@ -127,7 +183,11 @@ impl Verifier {
 
     /// For each alternative that signs a time, whether the relay can renew its signatures.
     pub fn renewals(&self) -> Vec<Result<Renewable, NotRenewable>> {
-        self.schemes.leaves().into_iter().filter_map(|scheme| scheme.renewal).collect()
+        self.schemes
+            .leaves()
+            .into_iter()
+            .filter_map(|scheme| scheme.renewal)
+            .collect()
     }
 
     /// The response to a stored event.
@@ -171,8 +231,14 @@ impl Verifier {
     /// For each alternative, the maximum age and the maximum time in the future, in seconds.
     pub(super) fn limits(&self) -> Vec<(Option<i64>, Option<i64>)> {
         let seconds = |limit: Option<time::Duration>| limit.map(time::Duration::whole_seconds);
-        let limits = self.schemes.leaves().into_iter().map(|scheme| scheme.limits);
-        limits.map(|limits| (seconds(limits.max_age), seconds(limits.max_future))).collect()
+        let limits = self
+            .schemes
+            .leaves()
+            .into_iter()
+            .map(|scheme| scheme.limits);
+        limits
+            .map(|limits| (seconds(limits.max_age), seconds(limits.max_future)))
+            .collect()
     }
 }
 
@@ -184,7 +250,10 @@ impl Tree<Scheme> {
             Self::All(parts) | Self::Any(parts) => parts.iter().map(Self::summary).collect(),
         };
         let any_covers = |what: fn(&Summary) -> bool| {
-            matches!(self, Self::All(_)) && parts.iter().any(|alternatives| alternatives.iter().all(what))
+            matches!(self, Self::All(_))
+                && parts
+                    .iter()
+                    .any(|alternatives| alternatives.iter().all(what))
         };
         let body = any_covers(|alternative| alternative.body_protected);
         let time = any_covers(|alternative| alternative.time_protected);
@@ -201,12 +270,18 @@ impl Tree<Scheme> {
     fn rule(&self) -> Option<String> {
         let (own, parts) = match self {
             Self::FirstOf(schemes) if schemes.len() > 1 => (
-                format!("the first of {} that the request is meant for decides", schemes.len()),
+                format!(
+                    "the first of {} that the request is meant for decides",
+                    schemes.len()
+                ),
                 [].as_slice(),
             ),
             Self::FirstOf(_) => return None,
             Self::All(parts) => (format!("all {} must hold", parts.len()), parts.as_slice()),
-            Self::Any(parts) => (format!("any one of {} is enough", parts.len()), parts.as_slice()),
+            Self::Any(parts) => (
+                format!("any one of {} is enough", parts.len()),
+                parts.as_slice(),
+            ),
         };
         let inner = parts
             .iter()
@@ -217,7 +292,9 @@ impl Tree<Scheme> {
 
     fn verify(&self, view: &View<'_>, now: OffsetDateTime) -> Verdict {
         match self {
-            Self::FirstOf(schemes) => first_applicable(schemes, view, now).unwrap_or_else(Verdict::Rejected),
+            Self::FirstOf(schemes) => {
+                first_applicable(schemes, view, now).unwrap_or_else(Verdict::Rejected)
+            }
             Self::All(parts) => all(parts, view, now),
             Self::Any(parts) => any(parts, view, now),
         }
@@ -225,7 +302,11 @@ impl Tree<Scheme> {
 }
 
 /// The first alternative that applies to the request and finds its signature decides.
-fn first_applicable(schemes: &[Scheme], view: &View<'_>, now: OffsetDateTime) -> Result<Verdict, Rejection> {
+fn first_applicable(
+    schemes: &[Scheme],
+    view: &View<'_>,
+    now: OffsetDateTime,
+) -> Result<Verdict, Rejection> {
     let mut missing: Vec<String> = Vec::new();
     for scheme in schemes {
         if !scheme.applies(view)? {
@@ -288,14 +369,22 @@ fn any(parts: &[Tree<Scheme>], view: &View<'_>, now: OffsetDateTime) -> Verdict 
             response => return response,
         }
     }
-    Verdict::Rejected(rejected.unwrap_or_else(|| Rejection::new(Reason::ConfigError, "nothing is checked")))
+    Verdict::Rejected(
+        rejected.unwrap_or_else(|| Rejection::new(Reason::ConfigError, "nothing is checked")),
+    )
 }
 
 /// The HTTP methods that carry the events of a source that lists none itself.
 pub fn default_methods(verifier: &Value) -> Vec<String> {
-    let presets = plan::tables(verifier).into_iter().filter_map(|table| preset(table.preset?));
+    let presets = plan::tables(verifier)
+        .into_iter()
+        .filter_map(|table| preset(table.preset?));
     let more: BTreeSet<&String> = presets.flat_map(|preset| preset.more_methods).collect();
-    ["POST", "PUT"].map(str::to_owned).into_iter().chain(more.into_iter().cloned()).collect()
+    ["POST", "PUT"]
+        .map(str::to_owned)
+        .into_iter()
+        .chain(more.into_iter().cloned())
+        .collect()
 }
 
 /// From what age a handler would reject a source's events. `None` means no limit. It is the age that verification
@@ -315,16 +404,26 @@ pub fn stale_after(settings: &Settings) -> Result<Option<Duration>, SettingsErro
 
 /// The [`stale_after`] of a plan. The outer `None` means that it reads no time, the inner one that it has no
 /// limit.
-fn age_limit(plan: &Tree<Table>, settings: &Settings, report: &Report) -> Option<Option<time::Duration>> {
+fn age_limit(
+    plan: &Tree<Table>,
+    settings: &Settings,
+    report: &Report,
+) -> Option<Option<time::Duration>> {
     let part_limit = |part: &Tree<Table>| age_limit(part, settings, report);
     match plan {
         Tree::FirstOf(tables) => {
-            let timed = tables.iter().filter(|table| schemes::reads_time(&table.map));
-            let limit = |table: &Table| schemes::time_rule(&table.fields(report), settings).stale_after;
+            let timed = tables
+                .iter()
+                .filter(|table| schemes::reads_time(&table.map));
+            let limit =
+                |table: &Table| schemes::time_rule(&table.fields(report), settings).stale_after;
             timed.map(limit).reduce(looser)
         }
         Tree::Any(parts) => parts.iter().filter_map(part_limit).reduce(looser),
-        Tree::All(parts) => parts.iter().filter_map(part_limit).reduce(|a, b| a.into_iter().chain(b).min()),
+        Tree::All(parts) => parts
+            .iter()
+            .filter_map(part_limit)
+            .reduce(|a, b| a.into_iter().chain(b).min()),
     }
 }
 
@@ -336,7 +435,10 @@ fn looser(a: Option<time::Duration>, b: Option<time::Duration>) -> Option<time::
 /// followed by `path`. `None` if no URL is configured.
 pub fn public_address(settings: &Settings, path: &str) -> Option<String> {
     let tables = plan::tables(&settings.verifier);
-    let table = tables.iter().find(|table| table.map.contains_key("url")).or(tables.first())?;
+    let table = tables
+        .iter()
+        .find(|table| table.map.contains_key("url"))
+        .or(tables.first())?;
     let report = Report::default();
     let address = schemes::address(&table.fields(&report), settings);
     address.is_known().then(|| address.url(path))

@@ -34,7 +34,10 @@ impl Size {
 }
 
 pub async fn run(options: &Options) {
-    let size = Size { seconds: options.seconds, divisor: if options.rounds == 0 { 20 } else { 1 } };
+    let size = Size {
+        seconds: options.seconds,
+        divisor: if options.rounds == 0 { 20 } else { 1 },
+    };
     let (mut report, builds) = (Report::new(options), options.builds());
     let new = async |folder: &String| Relay::from_build(folder).await;
     let far = async |folder: &String| new(folder).await.at_distance(DATABASE_DELAY);
@@ -47,32 +50,55 @@ pub async fn run(options: &Options) {
     }
     for (name, burst) in receivers::BURSTS {
         report
-            .compare(name, &builds, async |build| receivers::burst(&new(build).await, burst, size).await)
+            .compare(name, &builds, async |build| {
+                receivers::burst(&new(build).await, burst, size).await
+            })
             .await;
     }
-    report.compare("during ingest", &builds, async |build| live(&new(build).await, size).await).await;
     report
-        .compare("during ingest, database 2 ms away", &builds, async |build| {
-            live(&far(build).await, size).await
+        .compare("during ingest", &builds, async |build| {
+            live(&new(build).await, size).await
         })
         .await;
-    let measure = async |build: &String| subscriptions::latency(&far(build).await, 0, false, size).await;
-    report.compare("latency, database 2 ms away", &builds, measure).await;
+    report
+        .compare(
+            "during ingest, database 2 ms away",
+            &builds,
+            async |build| live(&far(build).await, size).await,
+        )
+        .await;
+    let measure =
+        async |build: &String| subscriptions::latency(&far(build).await, 0, false, size).await;
+    report
+        .compare("latency, database 2 ms away", &builds, measure)
+        .await;
     for (others, waiting) in [(0, false), (1_000, false), (10_000, false), (10_000, true)] {
         let others = size.count(others);
-        let name =
-            format!("latency, {} {}", counted(others, "other"), if waiting { "retrying" } else { "idle" });
-        let measure =
-            async |build: &String| subscriptions::latency(&new(build).await, others, waiting, size).await;
+        let name = format!(
+            "latency, {} {}",
+            counted(others, "other"),
+            if waiting { "retrying" } else { "idle" }
+        );
+        let measure = async |build: &String| {
+            subscriptions::latency(&new(build).await, others, waiting, size).await
+        };
         report.compare(&name, &builds, measure).await;
     }
     let wide = size.count(1_000);
     let measure = async |build: &String| subscriptions::fan_out(&new(build).await, wide).await;
-    report.compare(&format!("one event to {}", counted(wide, "subscription")), &builds, measure).await;
+    report
+        .compare(
+            &format!("one event to {}", counted(wide, "subscription")),
+            &builds,
+            measure,
+        )
+        .await;
     let measure = async |build: &String| {
         ingest::with_ingest(&new(build).await, SIXTEEN_CONNECTIONS, size.seconds).await
     };
-    report.compare("ingest alone, 16 connections", &builds, measure).await;
+    report
+        .compare("ingest alone, 16 connections", &builds, measure)
+        .await;
     report.finish();
 }
 
@@ -85,7 +111,10 @@ async fn live(relay: &Relay, size: Size) -> Values {
         Duration::ZERO
     });
     relay.subscribe("sink", "s0", receiver.await, &[]).await;
-    let (ingest, worker) = (relay.start("hooks-ingest").await, relay.start("hooks-push-worker").await);
+    let (ingest, worker) = (
+        relay.start("hooks-ingest").await,
+        relay.start("hooks-push-worker").await,
+    );
     let address = [ingest.address().await];
     let load = async |time| {
         let before = received.load(Ordering::Relaxed);
@@ -96,8 +125,17 @@ async fn live(relay: &Relay, size: Size) -> Values {
     let (accepted, delivered) = load(size.seconds).await;
     tokio::join!(stop(&ingest), stop(&worker));
     vec![
-        ("accepted per second".to_owned(), accepted / size.seconds.as_secs_f64()),
-        ("delivered per second".to_owned(), delivered / size.seconds.as_secs_f64()),
-        ("waiting at the end".to_owned(), early.0 + accepted - early.1 - delivered),
+        (
+            "accepted per second".to_owned(),
+            accepted / size.seconds.as_secs_f64(),
+        ),
+        (
+            "delivered per second".to_owned(),
+            delivered / size.seconds.as_secs_f64(),
+        ),
+        (
+            "waiting at the end".to_owned(),
+            early.0 + accepted - early.1 - delivered,
+        ),
     ]
 }

@@ -41,7 +41,11 @@ fn rate_limited() -> Behaviour {
     Box::new(move || {
         tokens = f64::min(
             50.0,
-            tokens + std::mem::replace(&mut at, Instant::now()).elapsed().as_secs_f64() * 50.0,
+            tokens
+                + std::mem::replace(&mut at, Instant::now())
+                    .elapsed()
+                    .as_secs_f64()
+                    * 50.0,
         );
         if tokens < 1.0 {
             return (Duration::ZERO, 429);
@@ -63,18 +67,35 @@ pub async fn steady(relay: &Relay, behaviour: Behaviour, size: Size) -> Values {
     });
     relay.subscribe("sink", "s0", address.await, &[]).await;
     let warm_up = size.time(4.0);
-    relay.store("s0", ((warm_up + size.seconds).as_secs_f64() * 3_000.0) as usize, &load::body(1)).await;
+    relay
+        .store(
+            "s0",
+            ((warm_up + size.seconds).as_secs_f64() * 3_000.0) as usize,
+            &load::body(1),
+        )
+        .await;
     let worker = relay.start("hooks-push-worker").await;
     let responses = || std::mem::take(&mut state.lock().1);
     sleep(warm_up).await;
     responses();
     sleep(size.seconds).await;
-    let (good, bad): (Vec<_>, Vec<_>) = responses().into_iter().partition(|(_, status)| *status == 200);
+    let (good, bad): (Vec<_>, Vec<_>) = responses()
+        .into_iter()
+        .partition(|(_, status)| *status == 200);
     stop(&worker).await;
-    let times: Vec<f64> = good.iter().map(|(took, _)| took.as_secs_f64() * 1000.0).collect();
+    let times: Vec<f64> = good
+        .iter()
+        .map(|(took, _)| took.as_secs_f64() * 1000.0)
+        .collect();
     vec![
-        ("delivered per second".to_owned(), good.len() as f64 / size.seconds.as_secs_f64()),
-        ("rejected per second".to_owned(), bad.len() as f64 / size.seconds.as_secs_f64()),
+        (
+            "delivered per second".to_owned(),
+            good.len() as f64 / size.seconds.as_secs_f64(),
+        ),
+        (
+            "rejected per second".to_owned(),
+            bad.len() as f64 / size.seconds.as_secs_f64(),
+        ),
         ("response time p50, ms".to_owned(), median(&times)),
     ]
 }
@@ -90,21 +111,45 @@ pub struct Burst {
 }
 
 pub const BURSTS: [(&str, Burst); 3] = [
-    ("6,000 events, 502 for every fourth", Burst { events: 6_000, is_bad: |n| n % 4 == 0, away: 0.0 }),
-    ("1,000 events, 502 for the first 100", Burst { events: 1_000, is_bad: |n| n <= 100, away: 0.0 }),
-    ("2,000 events, receiver away for 1.5 s", Burst { events: 2_000, is_bad: |_| false, away: 1.5 }),
+    (
+        "6,000 events, 502 for every fourth",
+        Burst {
+            events: 6_000,
+            is_bad: |n| n % 4 == 0,
+            away: 0.0,
+        },
+    ),
+    (
+        "1,000 events, 502 for the first 100",
+        Burst {
+            events: 1_000,
+            is_bad: |n| n <= 100,
+            away: 0.0,
+        },
+    ),
+    (
+        "2,000 events, receiver away for 1.5 s",
+        Burst {
+            events: 2_000,
+            is_bad: |_| false,
+            away: 1.5,
+        },
+    ),
 ];
 
 /// Measures until all good events have arrived, for at most 20 seconds.
 pub async fn burst(relay: &Relay, burst: Burst, size: Size) -> Values {
     let (events, port) = (size.count(burst.events), port::free());
-    relay.subscribe("sink", "s0", SocketAddr::from(([127, 0, 0, 1], port)), &[]).await;
+    relay
+        .subscribe("sink", "s0", SocketAddr::from(([127, 0, 0, 1], port)), &[])
+        .await;
     let worker = relay.start("hooks-push-worker").await;
     let arrived = Arc::new(Mutex::new((HashSet::new(), Vec::new())));
     let shared = arrived.clone();
     let response = move |head: &str| {
-        let sequence =
-            header(head, "x-hooks-sequence").and_then(|text| text.parse().ok()).expect("a sequence");
+        let sequence = header(head, "x-hooks-sequence")
+            .and_then(|text| text.parse().ok())
+            .expect("a sequence");
         let (is_bad, (seen, times)) = ((burst.is_bad)(sequence), &mut *shared.lock());
         if !is_bad && seen.insert(sequence) {
             times.push(Instant::now());
@@ -118,17 +163,27 @@ pub async fn burst(relay: &Relay, burst: Burst, size: Size) -> Values {
         receiver::start_at(port, response).await
     };
     tokio::join!(open, relay.database.execute("notify hooks, 's0'", &[]));
-    let good = (1..=events).filter(|sequence| !(burst.is_bad)(*sequence)).count();
+    let good = (1..=events)
+        .filter(|sequence| !(burst.is_bad)(*sequence))
+        .count();
     while began.elapsed() < patience && arrived.lock().1.len() < good {
         sleep(Duration::from_millis(20)).await;
     }
     let times = arrived.lock().1.clone();
     stop(&worker).await;
-    let seconds = |index: usize| times.get(index).map_or(patience, |at| *at - began).as_secs_f64();
+    let seconds = |index: usize| {
+        times
+            .get(index)
+            .map_or(patience, |at| *at - began)
+            .as_secs_f64()
+    };
     vec![
         ("good events that arrived".to_owned(), times.len() as f64),
         ("seconds to the first".to_owned(), seconds(0)),
         ("seconds to half of them".to_owned(), seconds(good / 2)),
-        ("seconds to the last".to_owned(), seconds(good.saturating_sub(1))),
+        (
+            "seconds to the last".to_owned(),
+            seconds(good.saturating_sub(1)),
+        ),
     ]
 }

@@ -25,17 +25,36 @@ pub async fn latency(relay: &Relay, others: usize, are_waiting: bool, size: Size
     let (address, mut arrivals) = timing_receiver().await;
     relay.subscribe("sink", "s0", address, &[]).await;
     relay.store("s1", 1, b"{}").await;
-    relay.database.execute(OTHERS, &[&(others as i64), &are_waiting]).await;
-    relay.client.batch_execute("vacuum analyze").await.expect("vacuum");
-    let (ingest, worker) = ([relay.start("hooks-ingest").await], [relay.start("hooks-push-worker").await]);
+    relay
+        .database
+        .execute(OTHERS, &[&(others as i64), &are_waiting])
+        .await;
+    relay
+        .client
+        .batch_execute("vacuum analyze")
+        .await
+        .expect("vacuum");
+    let (ingest, worker) = (
+        [relay.start("hooks-ingest").await],
+        [relay.start("hooks-push-worker").await],
+    );
     one_event(&ingest[0], &mut arrivals, 1).await;
-    let meter = relay.meter(&[("ingest", &ingest), ("worker", &worker)]).await;
+    let meter = relay
+        .meter(&[("ingest", &ingest), ("worker", &worker)])
+        .await;
     let (began, mut times) = (Instant::now(), Vec::new());
     while began.elapsed() < size.seconds {
         times.push(one_event(&ingest[0], &mut arrivals, 1).await);
     }
     let mut values = percentiles(&times);
-    values.extend(meter.end(times.len() as f64).await.into_iter().skip(1).take(1));
+    values.extend(
+        meter
+            .end(times.len() as f64)
+            .await
+            .into_iter()
+            .skip(1)
+            .take(1),
+    );
     tokio::join!(stop(&ingest[0]), stop(&worker[0]));
     values
 }
@@ -50,17 +69,39 @@ pub async fn fan_out(relay: &Relay, subscriptions: usize) -> Values {
         "sources:\n  s0: {{verifier: github, secret: benchmark}}\npush:\n  subscriptions:\n{all}"
     ));
     relay.store("s0", 0, b"").await;
-    relay.operate(&["push", "apply", "--yes", file.path().to_str().expect("a path")]).await;
-    relay.client.batch_execute("vacuum analyze").await.expect("vacuum");
-    let (ingest, worker) = (relay.start("hooks-ingest").await, [relay.start("hooks-push-worker").await]);
+    relay
+        .operate(&[
+            "push",
+            "apply",
+            "--yes",
+            file.path().to_str().expect("a path"),
+        ])
+        .await;
+    relay
+        .client
+        .batch_execute("vacuum analyze")
+        .await
+        .expect("vacuum");
+    let (ingest, worker) = (
+        relay.start("hooks-ingest").await,
+        [relay.start("hooks-push-worker").await],
+    );
     let first = one_event(&ingest, &mut arrivals, subscriptions).await;
     let (meter, mut times) = (relay.meter(&[("worker", &worker)]).await, Vec::new());
     for _ in 0..7 {
         times.push(one_event(&ingest, &mut arrivals, subscriptions).await);
     }
-    let mut values =
-        vec![("first event, ms".to_owned(), first), ("later events, ms".to_owned(), median(&times))];
-    values.extend(meter.end((times.len() * subscriptions) as f64).await.into_iter().skip(1));
+    let mut values = vec![
+        ("first event, ms".to_owned(), first),
+        ("later events, ms".to_owned(), median(&times)),
+    ];
+    values.extend(
+        meter
+            .end((times.len() * subscriptions) as f64)
+            .await
+            .into_iter()
+            .skip(1),
+    );
     tokio::join!(stop(&ingest), stop(&worker[0]));
     values
 }
@@ -75,7 +116,11 @@ async fn timing_receiver() -> (SocketAddr, UnboundedReceiver<Instant>) {
 }
 
 /// Sends a webhook when the relay is at rest. Returns the milliseconds until this many requests have arrived.
-async fn one_event(ingest: &Service, arrivals: &mut UnboundedReceiver<Instant>, requests: usize) -> f64 {
+async fn one_event(
+    ingest: &Service,
+    arrivals: &mut UnboundedReceiver<Instant>,
+    requests: usize,
+) -> f64 {
     tokio::time::sleep(Duration::from_micros(30_000 + 300 * requests as u64)).await;
     let address = ingest.address().await;
     let began = Instant::now();

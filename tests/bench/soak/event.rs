@@ -28,7 +28,11 @@ impl Event {
     }
 
     pub fn source(self) -> &'static str {
-        if self.0.is_multiple_of(10) { BILLING } else { SHOP }
+        if self.0.is_multiple_of(10) {
+            BILLING
+        } else {
+            SHOP
+        }
     }
 
     pub fn is_refund(self) -> bool {
@@ -52,7 +56,11 @@ impl Event {
     /// JSON of 5 to 15 KB, 10 KB on average. The spaces would not survive parsing and writing it again.
     pub fn body(self) -> Vec<u8> {
         static ITEMS: LazyLock<Vec<String>> = LazyLock::new(|| (0..LISTS).map(items).collect());
-        let kind = if self.is_refund() { "order.refunded" } else { "order.paid" };
+        let kind = if self.is_refund() {
+            "order.refunded"
+        } else {
+            "order.paid"
+        };
         let (number, amount, items) = (self.0, self.amount(), &ITEMS[(self.0 % LISTS) as usize]);
         let customer = self.customer();
         format!(r#"{{"type": "{kind}",  "number": {number}, "customer": {customer}, "amount": {amount}, "items": {items}}}"#)

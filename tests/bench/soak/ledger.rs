@@ -73,7 +73,13 @@ impl Run {
 
     /// How many events got a 503 and were not sent again.
     pub fn held(&self) -> usize {
-        self.accepted.arrivals.lock().first.iter().filter(|(_, sequence)| *sequence == HELD).count()
+        self.accepted
+            .arrivals
+            .lock()
+            .first
+            .iter()
+            .filter(|(_, sequence)| *sequence == HELD)
+            .count()
     }
 
     pub fn failures(&self) -> Vec<String> {
@@ -101,7 +107,9 @@ impl Promise {
                 Self::InOrder | Self::InOrderOnce => None,
                 Self::InOrderPerCustomer => Some(event.customer()),
             };
-            previous.insert(key, sequence).is_some_and(|previous| previous >= sequence)
+            previous
+                .insert(key, sequence)
+                .is_some_and(|previous| previous >= sequence)
         };
         arrivals.iter().copied().filter(is_overtaken).collect()
     }
@@ -176,20 +184,38 @@ impl Ledger {
 
     /// How many accepted events the consumer still lacks, if it got no others.
     pub fn behind(&self, run: &Run) -> usize {
-        let expected = run.accepted.arrivals.lock().first.iter().filter(|one| (self.wants)(one.0)).count();
+        let expected = run
+            .accepted
+            .arrivals
+            .lock()
+            .first
+            .iter()
+            .filter(|one| (self.wants)(one.0))
+            .count();
         expected.saturating_sub(self.count())
     }
 
     /// Fails the run unless the consumer got what it was promised. Returns the counts.
     pub fn judge(&self, run: &Run) -> Value {
         let first = self.arrivals.lock().first.clone();
-        let (expected, got) = (HashSet::from_iter(self.expected(run)), HashSet::from_iter(first.clone()));
+        let (expected, got) = (
+            HashSet::from_iter(self.expected(run)),
+            HashSet::from_iter(first.clone()),
+        );
         let (lost, unexpected) = (difference(&expected, &got), difference(&got, &expected));
         let disordered = self.promise.overtaken(&first);
-        for (what, events) in [("lost", &lost), ("unexpected", &unexpected), ("out of order", &disordered)] {
+        for (what, events) in [
+            ("lost", &lost),
+            ("unexpected", &unexpected),
+            ("out of order", &disordered),
+        ] {
             if let Some((event, sequence)) = events.first() {
                 let example = format!("{} ({}/{sequence})", event.id(), event.source());
-                run.fail(format!("{}: {} events {what}, first {example}", self.name, events.len()));
+                run.fail(format!(
+                    "{}: {} events {what}, first {example}",
+                    self.name,
+                    events.len()
+                ));
             }
         }
         let duplicates = self.duplicates.load(Ordering::Relaxed);
@@ -197,7 +223,10 @@ impl Ledger {
             run.fail(format!("{}: {duplicates} events arrived twice", self.name));
         }
         let (name, events) = (&self.name, first.len());
-        println!("  {name:<28}{events:>9} events{:>7} lost{duplicates:>7} duplicates", lost.len());
+        println!(
+            "  {name:<28}{events:>9} events{:>7} lost{duplicates:>7} duplicates",
+            lost.len()
+        );
         json!({
             "name": name, "events": events, "lost": lost.len(), "unexpected": unexpected.len(),
             "out_of_order": disordered.len(), "duplicates": duplicates,

@@ -19,11 +19,23 @@ const SILENCE: Duration = Duration::from_millis(37_500);
 const RECONNECT_PAUSE: Duration = Duration::from_millis(200);
 
 /// Starts the listeners in `tasks`, and returns their ledgers.
-pub fn start(run: &Arc<Run>, address: SocketAddr, token: &str, tasks: &mut JoinSet<()>) -> Vec<Arc<Ledger>> {
+pub fn start(
+    run: &Arc<Run>,
+    address: SocketAddr,
+    token: &str,
+    tasks: &mut JoinSet<()>,
+) -> Vec<Arc<Ledger>> {
     let mut listen = |name, target, wants, (stay, pause)| {
         let ledger = Arc::new(Ledger::new(name, Promise::InOrderOnce, wants));
         let (run, bearer) = (run.clone(), format!("Bearer {token}"));
-        let listener = Listener { run, ledger: ledger.clone(), address, target, bearer, cursor: 0 };
+        let listener = Listener {
+            run,
+            ledger: ledger.clone(),
+            address,
+            target,
+            bearer,
+            cursor: 0,
+        };
         tasks.spawn(listener.listen(stay, pause));
         ledger
     };
@@ -36,8 +48,18 @@ pub fn start(run: &Arc<Run>, address: SocketAddr, token: &str, tasks: &mut JoinS
     vec![
         listen(MEASURED, SHOP.to_owned(), shop, stays),
         listen("stream lagging", SHOP.to_owned(), shop, lags),
-        listen("stream filtered", format!("{SHOP}?where=amount%3C100"), cheap, reconnects),
-        listen("stream reconnecting", BILLING.to_owned(), |event| event.source() == BILLING, reconnects),
+        listen(
+            "stream filtered",
+            format!("{SHOP}?where=amount%3C100"),
+            cheap,
+            reconnects,
+        ),
+        listen(
+            "stream reconnecting",
+            BILLING.to_owned(),
+            |event| event.source() == BILLING,
+            reconnects,
+        ),
     ]
 }
 
@@ -69,7 +91,15 @@ impl Listener {
         let cursor = self.cursor.to_string();
         let headers = [("Authorization", &*self.bearer), ("Last-Event-ID", &cursor)];
         let mut connection = RawConnection::try_connect(self.address).await.ok()?;
-        connection.send(&request("GET", &format!("/subscribe/{}", self.target), &headers, b"")).await.ok()?;
+        connection
+            .send(&request(
+                "GET",
+                &format!("/subscribe/{}", self.target),
+                &headers,
+                b"",
+            ))
+            .await
+            .ok()?;
         let head = connection.recv_head(SILENCE).await.ok()?;
         head.start_line.contains(" 200").then_some(connection)
     }
@@ -80,7 +110,10 @@ impl Listener {
             let text = String::from_utf8_lossy(&chunk);
             if text.trim_end() != ": keepalive" && self.take(&text).is_none() {
                 let start: String = text.chars().take(200).collect();
-                self.run.fail(format!("{}: after {}, got {start:?}", self.ledger.name, self.cursor));
+                self.run.fail(format!(
+                    "{}: after {}, got {start:?}",
+                    self.ledger.name, self.cursor
+                ));
             }
         }
     }

@@ -47,7 +47,10 @@ pub async fn run(options: &Options) -> ExitCode {
         return ExitCode::FAILURE;
     }
     let plan = Plan::new(options);
-    println!("\n# soak\n\n{} events in {} min", plan.events, options.minutes);
+    println!(
+        "\n# soak\n\n{} events in {} min",
+        plan.events, options.minutes
+    );
     let soak = Soak::start(plan, options.out.clone(), Relay::start(&plan, logs).await).await;
     let mut samples = Samples::default();
     tokio::select! {
@@ -56,7 +59,10 @@ pub async fn run(options: &Options) -> ExitCode {
     }
     let results = soak.judge(&samples).await;
     soak.save(&samples, results);
-    println!("\nwritten: {0}.json, {0}.svg, {0}-logs", options.out.join("soak").display());
+    println!(
+        "\nwritten: {0}.json, {0}.svg, {0}-logs",
+        options.out.join("soak").display()
+    );
     soak.conclude()
 }
 
@@ -74,11 +80,29 @@ impl Soak {
     async fn start(plan: Plan, out: PathBuf, relay: Relay) -> Self {
         let run = Arc::new(Run::new(plan));
         let subscriptions = subscriptions::create(&run, &relay).await;
-        let token = relay.hooksctl(&["tokens", "add", "--scope", SHOP, "--scope", BILLING]).await;
+        let token = relay
+            .hooksctl(&["tokens", "add", "--scope", SHOP, "--scope", BILLING])
+            .await;
         let mut tasks = JoinSet::new();
-        let mut ledgers = listeners::start(&run, relay.address(Program::Subscribe), token.trim(), &mut tasks);
-        ledgers.extend(subscriptions.iter().map(|subscription| subscription.ledger.clone()));
-        Self { run, relay, subscriptions, ledgers, out, _listeners: tasks }
+        let mut ledgers = listeners::start(
+            &run,
+            relay.address(Program::Subscribe),
+            token.trim(),
+            &mut tasks,
+        );
+        ledgers.extend(
+            subscriptions
+                .iter()
+                .map(|subscription| subscription.ledger.clone()),
+        );
+        Self {
+            run,
+            relay,
+            subscriptions,
+            ledgers,
+            out,
+            _listeners: tasks,
+        }
     }
 
     /// Takes all steps while the provider sends its events.
@@ -98,8 +122,14 @@ impl Soak {
             }
         }
         let left = plan.duration.saturating_sub(run.elapsed());
-        if timeout(left + PATIENCE, provider.finish(plan.events)).await.is_err() {
-            run.fail(format!("ingest accepted only {} events", run.accepted.count()));
+        if timeout(left + PATIENCE, provider.finish(plan.events))
+            .await
+            .is_err()
+        {
+            run.fail(format!(
+                "ingest accepted only {} events",
+                run.accepted.count()
+            ));
         }
     }
 
@@ -109,11 +139,16 @@ impl Soak {
         run.is_database_down.store(true, Ordering::Relaxed);
         sleep(length).await;
         if !wait_for(async || run.held() > 0).await {
-            run.fail(format!("no event of {BILLING} got a 503 while the database was down"));
+            run.fail(format!(
+                "no event of {BILLING} got a 503 while the database was down"
+            ));
         }
         primary.start_again().await;
         run.is_database_down.store(false, Ordering::Relaxed);
-        run.say(&format!("database back; {} events got a 503 and were not retried", run.held()));
+        run.say(&format!(
+            "database back; {} events got a 503 and were not retried",
+            run.held()
+        ));
     }
 
     async fn rotate(&self) {
@@ -121,23 +156,33 @@ impl Soak {
         let file = self.relay.file("secret", &secret(rotations));
         let overlap = format!("{}s", self.run.plan.unit.max(MIN_OVERLAP).as_secs());
         let options = ["--secret-file", &file, "--overlap", &overlap];
-        self.relay.hooksctl(&[&["sources", "set-secret", SHOP], &options[..]].concat()).await;
+        self.relay
+            .hooksctl(&[&["sources", "set-secret", SHOP], &options[..]].concat())
+            .await;
         self.run.rotations_done.store(rotations, Ordering::SeqCst);
         for subscription in &self.subscriptions {
-            self.relay.hooksctl(&[&["push", "set-secret", subscription.name()], &options[..]].concat()).await;
+            self.relay
+                .hooksctl(&[&["push", "set-secret", subscription.name()], &options[..]].concat())
+                .await;
         }
     }
 
     /// Takes samples until it is cancelled. It saves them with each progress line, in case the run is interrupted.
     async fn observe(&self, samples: &mut Samples) {
         let ledgers: Vec<&Ledger> = self.ledgers.iter().map(Arc::as_ref).collect();
-        let measured = [&*self.run.accepted.name, listeners::MEASURED, subscriptions::MEASURED];
+        let measured = [
+            &*self.run.accepted.name,
+            listeners::MEASURED,
+            subscriptions::MEASURED,
+        ];
         let mut ticks = interval(Duration::from_secs(2).max(self.run.plan.unit / SAMPLES_PER_UNIT));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         loop {
             for _ in 0..SAMPLES_PER_PROGRESS_LINE {
                 ticks.tick().await;
-                samples.take(&self.run, &self.relay, &ledgers, &measured).await;
+                samples
+                    .take(&self.run, &self.relay, &ledgers, &measured)
+                    .await;
             }
             self.run.say(&format!(
                 "{} accepted, {} stored, {} not yet received, push takes {} ms, {} MiB of memory, {} failures",
@@ -161,13 +206,23 @@ impl Soak {
         run.say("waiting for retention");
         let deleted = retention::judge(run, &self.relay).await;
         let (accepted, rejected) = (run.accepted.count(), run.rejected.load(Ordering::Relaxed));
-        run.say(&format!("{accepted} events accepted, {deleted} deleted, {rejected} requests rejected\n"));
+        run.say(&format!(
+            "{accepted} events accepted, {deleted} deleted, {rejected} requests rejected\n"
+        ));
         // In a short run, a busy machine can delay a new secret, or the provider's switch to it.
         if rejected > 0 && run.plan.is_full() {
-            run.fail(format!("ingest rejected {rejected} requests with a valid signature"));
+            run.fail(format!(
+                "ingest rejected {rejected} requests with a valid signature"
+            ));
         }
-        self.subscriptions.iter().for_each(|subscription| subscription.judge_rotation(run));
-        let consumers: Vec<Value> = self.ledgers.iter().map(|ledger| ledger.judge(run)).collect();
+        self.subscriptions
+            .iter()
+            .for_each(|subscription| subscription.judge_rotation(run));
+        let consumers: Vec<Value> = self
+            .ledgers
+            .iter()
+            .map(|ledger| ledger.judge(run))
+            .collect();
         let growth = samples.judge(run);
         json!({
             "passed": run.failures().is_empty(), "accepted": accepted, "deleted": deleted, "rejected": rejected,
@@ -179,8 +234,9 @@ impl Soak {
     fn save(&self, samples: &Samples, results: Value) {
         let plan = &self.run.plan;
         let steps = plan.steps().into_iter();
-        let steps: Value =
-            steps.map(|(at, step)| json!({"seconds": at.as_secs_f64(), "step": step.label()})).collect();
+        let steps: Value = steps
+            .map(|(at, step)| json!({"seconds": at.as_secs_f64(), "step": step.label()}))
+            .collect();
         let all = json!({
             "scenario": "soak", "processors": std::thread::available_parallelism().map_or(0, usize::from),
             "seconds": plan.duration.as_secs(), "results": results, "failures": self.run.failures(),
@@ -194,7 +250,14 @@ impl Soak {
     fn conclude(&self) -> ExitCode {
         let failures = self.run.failures();
         if failures.is_empty() {
-            println!("passed{}", if self.run.plan.is_full() { "" } else { " (too short to judge growth)" });
+            println!(
+                "passed{}",
+                if self.run.plan.is_full() {
+                    ""
+                } else {
+                    " (too short to judge growth)"
+                }
+            );
             return ExitCode::SUCCESS;
         }
         self.relay.print_last_lines();

@@ -50,9 +50,16 @@ pub struct Plan {
 impl Plan {
     pub fn new(options: &Options) -> Self {
         let duration = MINUTE * options.minutes;
-        let events = options.events.unwrap_or(DEFAULT_RATE * duration.as_secs() as usize) as u64;
+        let events = options
+            .events
+            .unwrap_or(DEFAULT_RATE * duration.as_secs() as usize) as u64;
         let unit = MINUTE.min(duration / UNITS);
-        Self { duration, events, unit, database_outage: options.database_outage.then_some(2 * unit) }
+        Self {
+            duration,
+            events,
+            unit,
+            database_outage: options.database_outage.then_some(2 * unit),
+        }
     }
 
     /// Whether the run is long enough for the default lease, and for the relay to settle before the second half.
@@ -83,10 +90,13 @@ impl Plan {
             (4.5, Step::OutageEnds),
             (6.0, Step::Failover),
         ];
-        let outage = self.database_outage.map(|length| (6.5, Step::DatabaseOutage(length)));
+        let outage = self
+            .database_outage
+            .map(|length| (6.5, Step::DatabaseOutage(length)));
         // A rotation needs the database.
         let earliest = if outage.is_some() { 9.0 } else { 0.0 };
-        let rotations = (0..).map(|n| (f64::max(earliest, 7.5 + 5.0 * f64::from(n)), Step::Rotation));
+        let rotations =
+            (0..).map(|n| (f64::max(earliest, 7.5 + 5.0 * f64::from(n)), Step::Rotation));
         let all = early
             .into_iter()
             .chain(outage)
@@ -99,10 +109,15 @@ impl Plan {
     pub fn settings(&self) -> String {
         let (retention, unit) = (self.retention().as_secs(), self.unit.as_secs());
         let retries = format!(", {}s", (unit / 2).max(3)).repeat(98);
-        let short_lease = "lease: 15s, attempt_timeout: 5s, connect_timeout: 5s, margin: 2s, drain: 10s";
+        let short_lease =
+            "lease: 15s, attempt_timeout: 5s, connect_timeout: 5s, margin: 2s, drain: 10s";
         let lease = if self.is_full() { "" } else { short_lease };
         // Requests must get their 503 before a short outage of the database ends.
-        let deadline = if self.is_full() { "" } else { "commit_deadline: 2s" };
+        let deadline = if self.is_full() {
+            ""
+        } else {
+            "commit_deadline: 2s"
+        };
         format!(
             "retention: {retention}s\n\
              ingest: {{{deadline}}}\n\

@@ -36,7 +36,11 @@ struct Numbers {
 impl Numbers {
     /// The next event of a source. None at the end of the run.
     fn take(&self, source: &str) -> Option<Event> {
-        let next = if source == SHOP { &self.next_of_shop } else { &self.next_of_billing };
+        let next = if source == SHOP {
+            &self.next_of_shop
+        } else {
+            &self.next_of_billing
+        };
         std::iter::repeat_with(|| Event(next.fetch_add(1, Ordering::SeqCst)))
             .take_while(|event| event.0 < self.end.load(Ordering::SeqCst))
             .find(|event| event.source() == source)
@@ -45,8 +49,11 @@ impl Numbers {
 
 impl Provider {
     pub fn start(run: &Arc<Run>, ingest: SocketAddr) -> Self {
-        let numbers =
-            Arc::new(Numbers { next_of_shop: 0.into(), next_of_billing: 0.into(), end: u64::MAX.into() });
+        let numbers = Arc::new(Numbers {
+            next_of_shop: 0.into(),
+            next_of_billing: 0.into(),
+            end: u64::MAX.into(),
+        });
         let sender = |_| send_shop(run.clone(), ingest, numbers.clone());
         let mut senders: JoinSet<()> = (0..CONNECTIONS).map(sender).collect();
         senders.spawn(send_billing(run.clone(), ingest, numbers.clone()));
@@ -55,15 +62,25 @@ impl Provider {
 
     /// Returns when at least `events` events were sent, and all of them were accepted.
     pub async fn finish(self, events: u64) {
-        let Numbers { next_of_shop, next_of_billing, end } = &*self.numbers;
-        let next = next_of_shop.load(Ordering::SeqCst).max(next_of_billing.load(Ordering::SeqCst));
+        let Numbers {
+            next_of_shop,
+            next_of_billing,
+            end,
+        } = &*self.numbers;
+        let next = next_of_shop
+            .load(Ordering::SeqCst)
+            .max(next_of_billing.load(Ordering::SeqCst));
         end.store(events.max(next + LAST_EVENTS), Ordering::SeqCst);
         self.senders.join_all().await;
     }
 }
 
 async fn send_shop(run: Arc<Run>, ingest: SocketAddr, numbers: Arc<Numbers>) {
-    let mut sender = Sender { run: run.clone(), ingest, connection: None };
+    let mut sender = Sender {
+        run: run.clone(),
+        ingest,
+        connection: None,
+    };
     while let Some(event) = numbers.take(SHOP) {
         run.sleep_until(run.plan.due(event.0)).await;
         sender.send_and_record(event).await;
@@ -75,7 +92,11 @@ async fn send_billing(run: Arc<Run>, ingest: SocketAddr, numbers: Arc<Numbers>) 
     let mut requests = JoinSet::new();
     while let Some(event) = numbers.take(BILLING) {
         run.sleep_until(run.plan.due(event.0)).await;
-        let mut sender = Sender { run: run.clone(), ingest, connection: None };
+        let mut sender = Sender {
+            run: run.clone(),
+            ingest,
+            connection: None,
+        };
         requests.spawn(async move { sender.send_and_record(event).await });
         while let Some(ended) = requests.try_join_next() {
             ended.expect("a request");
@@ -104,16 +125,22 @@ impl Sender {
     async fn send(&mut self, event: Event) -> i64 {
         loop {
             if let Some(response) = self.attempt(event).await {
-                match (response.status, response.header("x-hooks-sequence").map(str::parse)) {
+                match (
+                    response.status,
+                    response.header("x-hooks-sequence").map(str::parse),
+                ) {
                     (200..=299, Some(Ok(sequence))) => return sequence,
                     (503, _)
-                        if event.source() == BILLING && self.run.is_database_down.load(Ordering::Relaxed) =>
+                        if event.source() == BILLING
+                            && self.run.is_database_down.load(Ordering::Relaxed) =>
                     {
                         return HELD;
                     }
                     (503, _) => {}
                     (401, _) => _ = self.run.rejected.fetch_add(1, Ordering::Relaxed),
-                    (status, _) => self.run.fail(format!("ingest: {status} {}", response.text().trim())),
+                    (status, _) => self
+                        .run
+                        .fail(format!("ingest: {status} {}", response.text().trim())),
                 }
             }
             self.connection = None;
@@ -123,10 +150,20 @@ impl Sender {
 
     async fn attempt(&mut self, event: Event) -> Option<RawResponse> {
         let (source, body) = (event.source(), event.body());
-        let rotations = if source == SHOP { self.run.rotations_done.load(Ordering::SeqCst) } else { 0 };
-        let mut headers = sign::standard_webhooks(&secret(rotations), &event.id(), sign::now(), &body);
+        let rotations = if source == SHOP {
+            self.run.rotations_done.load(Ordering::SeqCst)
+        } else {
+            0
+        };
+        let mut headers =
+            sign::standard_webhooks(&secret(rotations), &event.id(), sign::now(), &body);
         headers.push(("Content-Type".into(), "application/json".into()));
-        let bytes = request("POST", &format!("/ingest/{source}"), &sign::borrowed(&headers), &body);
+        let bytes = request(
+            "POST",
+            &format!("/ingest/{source}"),
+            &sign::borrowed(&headers),
+            &body,
+        );
         if self.connection.is_none() {
             self.connection = RawConnection::try_connect(self.ingest).await.ok();
         }

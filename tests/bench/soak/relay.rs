@@ -28,7 +28,12 @@ pub enum Program {
 }
 
 impl Program {
-    const ALL: [Self; 4] = [Self::Ingest, Self::Subscribe, Self::PushWorker, Self::Inspector];
+    const ALL: [Self; 4] = [
+        Self::Ingest,
+        Self::Subscribe,
+        Self::PushWorker,
+        Self::Inspector,
+    ];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -58,23 +63,45 @@ impl Relay {
     /// Starts everything and creates both sources. `logs` is an existing directory.
     pub async fn start(plan: &Plan, logs: PathBuf) -> Self {
         // PostgreSQL's defaults, which limit the WAL on the disk.
-        let options = Options::durable().with("max_wal_size", "1GB").with("checkpoint_timeout", "5min");
+        let options = Options::durable()
+            .with("max_wal_size", "1GB")
+            .with("checkpoint_timeout", "5min");
         let primary = Cluster::start(options.with("log_autovacuum_min_duration", "0")).await;
         let relay = crate::relay::Relay::on(&primary, "").await;
         let standby = synchronous_standby(&primary).await;
-        let billing = format!("{BILLING}: {{verifier: standard_webhooks, secret: \"{}\"}}", secret(0));
+        let billing = format!(
+            "{BILLING}: {{verifier: standard_webhooks, secret: \"{}\"}}",
+            secret(0)
+        );
         let config = ConfigFile::write(&format!("sources: {{{billing}}}\n{}", plan.settings()));
-        let launches =
-            Program::ALL.map(|program| (program, launch(program, &relay, &standby, &config))).into();
+        let launches = Program::ALL
+            .map(|program| (program, launch(program, &relay, &standby, &config)))
+            .into();
         let database = relay.database.name().to_owned();
         let first = Mutex::new(Some(relay));
-        let relay = Self { services: Mutex::default(), launches, first, standby, database, config, logs };
+        let relay = Self {
+            services: Mutex::default(),
+            launches,
+            first,
+            standby,
+            database,
+            config,
+            logs,
+        };
         for program in Program::ALL {
             relay.start_service(program).await;
         }
         let file = relay.file("secret", &secret(0));
         relay
-            .hooksctl(&["sources", "add", SHOP, "--verifier", "standard_webhooks", "--secret-file", &file])
+            .hooksctl(&[
+                "sources",
+                "add",
+                SHOP,
+                "--verifier",
+                "standard_webhooks",
+                "--secret-file",
+                &file,
+            ])
             .await;
         relay
     }
@@ -97,16 +124,28 @@ impl Relay {
     pub async fn hooksctl(&self, args: &[&str]) -> String {
         let inspector = format!("http://{}", self.address(Program::Inspector));
         let env = [("HOOKS_INSPECTOR", &*inspector), ("HOOKS_TOKEN", ADMIN)];
-        until(TIMEOUT, &format!("hooksctl {}", args.join(" ")), async || {
-            let output = run("hooksctl", args, &env, b"").await;
-            if output.status.success() { Ok(output.stdout) } else { Err(output.stderr) }
-        })
+        until(
+            TIMEOUT,
+            &format!("hooksctl {}", args.join(" ")),
+            async || {
+                let output = run("hooksctl", args, &env, b"").await;
+                if output.status.success() {
+                    Ok(output.stdout)
+                } else {
+                    Err(output.stderr)
+                }
+            },
+        )
         .await
     }
 
     /// Kills a service with SIGKILL, and starts it again.
     pub async fn kill(&self, program: Program) {
-        let service = self.services.lock().remove(&program).expect("a running service");
+        let service = self
+            .services
+            .lock()
+            .remove(&program)
+            .expect("a running service");
         service.signal(Signal::Kill);
         service.wait_exit(TIMEOUT).await;
         self.save(&format!("{}-killed", program.name()), &service.logs());
@@ -125,7 +164,11 @@ impl Relay {
     }
 
     pub fn primary(&self) -> Cluster {
-        self.first.lock().as_ref().map_or(&self.standby, |relay| relay.database.cluster()).clone()
+        self.first
+            .lock()
+            .as_ref()
+            .map_or(&self.standby, |relay| relay.database.cluster())
+            .clone()
     }
 
     /// Connects to the current primary as the superuser.
@@ -180,11 +223,20 @@ impl Drop for Relay {
 async fn synchronous_standby(primary: &Cluster) -> Cluster {
     let standby = primary.standby().await;
     let client = primary.superuser_client("postgres").await;
-    for sql in ["alter system set synchronous_standby_names = '*'", "select pg_reload_conf()"] {
-        client.batch_execute(sql).await.expect("synchronous replication");
+    for sql in [
+        "alter system set synchronous_standby_names = '*'",
+        "select pg_reload_conf()",
+    ] {
+        client
+            .batch_execute(sql)
+            .await
+            .expect("synchronous replication");
     }
     let sql = "select from pg_stat_replication where sync_state = 'sync'";
-    until(TIMEOUT, "the standby to be synchronous", async || client.query_one(sql, &[]).await).await;
+    until(TIMEOUT, "the standby to be synchronous", async || {
+        client.query_one(sql, &[]).await
+    })
+    .await;
     standby
 }
 
@@ -198,11 +250,22 @@ fn launch(
     let database = |role: &str| {
         let (name, url) = relay.database.env_for(role);
         let (server, database) = url.rsplit_once('/').expect("a URL with a database");
-        (name, format!("{server},{}/{database}?connect_timeout=2", standby.address()))
+        (
+            name,
+            format!(
+                "{server},{}/{database}?connect_timeout=2",
+                standby.address()
+            ),
+        )
     };
     let address = SocketAddr::from(([127, 0, 0, 1], port::free()));
     let launch = Launch::binary(&format!("hooks-{}", program.name()))
-        .args(["--listen", &address.to_string(), "--admin-listen", "127.0.0.1:0"])
+        .args([
+            "--listen",
+            &address.to_string(),
+            "--admin-listen",
+            "127.0.0.1:0",
+        ])
         .config(config.path())
         .envs([database(&program.name().replace('-', "_"))])
         .envs((program == Program::PushWorker).then(|| database("maintenance")))

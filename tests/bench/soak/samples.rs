@@ -11,7 +11,13 @@ use tokio_postgres::{Client, Error};
 
 const MIB: f64 = 1024.0 * 1024.0;
 /// Tables with rows for each event. The others are added up.
-const LARGE_TABLES: [&str; 5] = ["events", "deliveries", "attempts", "search_terms", "duplicates"];
+const LARGE_TABLES: [&str; 5] = [
+    "events",
+    "deliveries",
+    "attempts",
+    "search_terms",
+    "duplicates",
+];
 /// All tables but two, whose retention is days: the audit log, and the inspector's values per minute.
 const TABLES: &str = "select relname::text from pg_class
     where relnamespace = 'hooks_relay'::regnamespace and relkind in ('r', 'p') and not relispartition
@@ -78,45 +84,91 @@ impl Samples {
         for ledger in ledgers.iter().copied().chain([&run.accepted]) {
             let latencies = ledger.take_latencies();
             if measured.contains(&&*ledger.name) && !latencies.is_empty() {
-                values.push((Measure::MedianLatency, ledger.name.clone(), percentile(&latencies, 0.5)));
-                values.push((Measure::TailLatency, ledger.name.clone(), percentile(&latencies, 0.99)));
+                values.push((
+                    Measure::MedianLatency,
+                    ledger.name.clone(),
+                    percentile(&latencies, 0.5),
+                ));
+                values.push((
+                    Measure::TailLatency,
+                    ledger.name.clone(),
+                    percentile(&latencies, 0.99),
+                ));
             }
         }
-        values.extend(ledgers.iter().map(|one| (Measure::Backlog, one.name.clone(), one.behind(run) as f64)));
+        values.extend(
+            ledgers
+                .iter()
+                .map(|one| (Measure::Backlog, one.name.clone(), one.behind(run) as f64)),
+        );
         for (program, pid) in relay.pids() {
-            let descriptors = std::fs::read_dir(format!("/proc/{pid}/fd")).map_or(0, Iterator::count);
-            values.push((Measure::Memory, program.name().into(), private_mib(pid).sum()));
-            values.push((Measure::Descriptors, program.name().into(), descriptors as f64));
+            let descriptors =
+                std::fs::read_dir(format!("/proc/{pid}/fd")).map_or(0, Iterator::count);
+            values.push((
+                Measure::Memory,
+                program.name().into(),
+                private_mib(pid).sum(),
+            ));
+            values.push((
+                Measure::Descriptors,
+                program.name().into(),
+                descriptors as f64,
+            ));
         }
         match async { database(&relay.connect().await?).await }.await {
             Ok(more) => values.extend(more),
             Err(error) => run.say(&format!("no sample of the database: {error}")),
         }
         for (measure, subject, value) in values {
-            self.0.entry((measure, subject)).or_default().push((seconds, value));
+            self.0
+                .entry((measure, subject))
+                .or_default()
+                .push((seconds, value));
         }
     }
 
     /// The sum of the newest values of a measure, for one subject or for all.
     pub fn newest(&self, measure: Measure, subject: Option<&str>) -> f64 {
-        let series =
-            self.0.iter().filter(|(key, _)| key.0 == measure && subject.is_none_or(|one| one == key.1));
-        series.filter_map(|(_, points)| points.last()).map(|(_, value)| value).sum()
+        let series = self
+            .0
+            .iter()
+            .filter(|(key, _)| key.0 == measure && subject.is_none_or(|one| one == key.1));
+        series
+            .filter_map(|(_, points)| points.last())
+            .map(|(_, value)| value)
+            .sum()
     }
 
     /// Compares the last quarter of the run with the third. Fails a full run if something has grown.
     pub fn judge(&self, run: &Run) -> Vec<Value> {
-        println!("\n  {:<48}{:>12}{:>12}{:>12}", "", "3rd quarter", "4th quarter", "limit");
+        println!(
+            "\n  {:<48}{:>12}{:>12}{:>12}",
+            "", "3rd quarter", "4th quarter", "limit"
+        );
         let mut results = Vec::new();
         for ((measure, subject), points) in &self.0 {
-            let Some((share, amount)) = measure.tolerance() else { continue };
+            let Some((share, amount)) = measure.tolerance() else {
+                continue;
+            };
             let [earlier, later] = [2, 3].map(|quarter| level(points, run.plan.duration, quarter));
-            let (name, limit) = (format!("{}: {subject}", measure.title()), earlier * (1.0 + share) + amount);
-            println!("  {name:<48}{:>12}{:>12}{:>12}", short(earlier), short(later), short(limit));
+            let (name, limit) = (
+                format!("{}: {subject}", measure.title()),
+                earlier * (1.0 + share) + amount,
+            );
+            println!(
+                "  {name:<48}{:>12}{:>12}{:>12}",
+                short(earlier),
+                short(later),
+                short(limit)
+            );
             // False also for a quarter without samples.
             let is_steady = later <= limit;
             if !is_steady && run.plan.is_full() {
-                run.fail(format!("{name} grew from {} to {}", short(earlier), short(later)));
+                run.fail(format!(
+                    "{name} grew from {} to {}",
+                    short(earlier),
+                    short(later)
+                ));
             }
             results.push(
                 json!({"name": name, "third_quarter": earlier, "fourth_quarter": later, "limit": limit}),
@@ -136,8 +188,12 @@ impl Samples {
 /// The lower quartile of the values in a quarter of the run, counted from 0. A leak raises all values, but bursts and
 /// other load on the machine raise only some.
 fn level(points: &[Point], duration: Duration, quarter: u32) -> f64 {
-    let period = (duration * quarter / 4).as_secs_f64()..(duration * (quarter + 1) / 4).as_secs_f64();
-    let values = points.iter().filter(|(seconds, _)| period.contains(seconds)).map(|(_, value)| *value);
+    let period =
+        (duration * quarter / 4).as_secs_f64()..(duration * (quarter + 1) / 4).as_secs_f64();
+    let values = points
+        .iter()
+        .filter(|(seconds, _)| period.contains(seconds))
+        .map(|(_, value)| *value);
     percentile(&values.collect::<Vec<_>>(), 0.25)
 }
 
@@ -145,7 +201,11 @@ async fn database(client: &Client) -> Result<Values, Error> {
     let server = client.query_one(SERVER, &[]).await?;
     let mut values = vec![
         (Measure::Connections, "all services".into(), server.get(1)),
-        (Measure::Disk, "database".into(), server.get::<_, f64>(2) / MIB),
+        (
+            Measure::Disk,
+            "database".into(),
+            server.get::<_, f64>(2) / MIB,
+        ),
         (Measure::Disk, "WAL".into(), server.get::<_, f64>(3) / MIB),
     ];
     let postmaster = cpu::parent(server.get::<_, i32>(0) as u32);
@@ -155,12 +215,23 @@ async fn database(client: &Client) -> Result<Values, Error> {
     let mut rows = BTreeMap::<String, f64>::new();
     for table in client.query(TABLES, &[]).await? {
         let table: &str = table.get(0);
-        let count =
-            client.query_one(&format!("select count(*)::float8 from hooks_relay.{table}"), &[]).await?;
-        let subject = if LARGE_TABLES.contains(&table) { table } else { "other tables" };
+        let count = client
+            .query_one(
+                &format!("select count(*)::float8 from hooks_relay.{table}"),
+                &[],
+            )
+            .await?;
+        let subject = if LARGE_TABLES.contains(&table) {
+            table
+        } else {
+            "other tables"
+        };
         *rows.entry(subject.into()).or_default() += count.get::<_, f64>(0);
     }
-    values.extend(rows.into_iter().map(|(subject, count)| (Measure::Rows, subject, count)));
+    values.extend(
+        rows.into_iter()
+            .map(|(subject, count)| (Measure::Rows, subject, count)),
+    );
     Ok(values)
 }
 
@@ -168,7 +239,16 @@ async fn database(client: &Client) -> Result<Values, Error> {
 fn private_mib(pid: u32) -> impl Iterator<Item = f64> {
     let kib = |pid| {
         let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-        status.split_once("RssAnon:")?.1.split_whitespace().next()?.parse::<f64>().ok()
+        status
+            .split_once("RssAnon:")?
+            .1
+            .split_whitespace()
+            .next()?
+            .parse::<f64>()
+            .ok()
     };
-    cpu::family(pid).into_iter().filter_map(kib).map(|kib| kib / 1024.0)
+    cpu::family(pid)
+        .into_iter()
+        .filter_map(kib)
+        .map(|kib| kib / 1024.0)
 }

@@ -83,7 +83,8 @@ impl Kind {
         if self != Self::Scripted {
             return body == event.body();
         }
-        let expected = json!({"number": event.0, "cents": event.amount() * 100, "items": event.item_count()});
+        let expected =
+            json!({"number": event.0, "cents": event.amount() * 100, "items": event.item_count()});
         serde_json::from_slice::<Value>(body).is_ok_and(|body| body == expected)
     }
 }
@@ -100,7 +101,10 @@ pub struct Subscription {
 
 /// Starts the receivers and creates their subscriptions.
 pub async fn create(run: &Arc<Run>, relay: &Relay) -> Vec<Arc<Subscription>> {
-    let (script, secret_file) = (relay.file("script.js", SCRIPT), relay.file("secret", &secret(0)));
+    let (script, secret_file) = (
+        relay.file("script.js", SCRIPT),
+        relay.file("secret", &secret(0)),
+    );
     let mut all = Vec::new();
     for kind in [
         Kind::All,
@@ -112,12 +116,27 @@ pub async fn create(run: &Arc<Run>, relay: &Relay) -> Vec<Arc<Subscription>> {
         Kind::Keyed,
     ] {
         let (ledger, requests, newest_secret) = (Arc::new(kind.ledger()), 0.into(), 0.into());
-        let subscription = Arc::new(Subscription { ledger, kind, requests, newest_secret });
+        let subscription = Arc::new(Subscription {
+            ledger,
+            kind,
+            requests,
+            newest_secret,
+        });
         all.push(subscription.clone());
         let run = run.clone();
-        let address = receiver::serve(0, move |head, body| subscription.receive(&run, head, body)).await;
+        let address =
+            receiver::serve(0, move |head, body| subscription.receive(&run, head, body)).await;
         let (url, (source, options)) = (format!("http://{address}/"), kind.arguments(&script));
-        let add = ["push", "add", source, &url, "--name", kind.name(), "--secret-file", &secret_file];
+        let add = [
+            "push",
+            "add",
+            source,
+            &url,
+            "--name",
+            kind.name(),
+            "--secret-file",
+            &secret_file,
+        ];
         relay.hooksctl(&[&add[..], &options].concat()).await;
     }
     all
@@ -131,14 +150,20 @@ impl Subscription {
     /// Fails the run unless the secret of the last rotation has signed a request.
     pub fn judge_rotation(&self, run: &Run) {
         if self.newest_secret.load(Ordering::SeqCst) != run.rotations_done.load(Ordering::SeqCst) {
-            run.fail(format!("{}: the newest secret signed no request", self.ledger.name));
+            run.fail(format!(
+                "{}: the newest secret signed no request",
+                self.ledger.name
+            ));
         }
     }
 
     /// Returns the time until the response, and its status.
     fn receive(&self, run: &Run, head: &str, body: &[u8]) -> (Duration, u16) {
         let request = self.requests.fetch_add(1, Ordering::Relaxed);
-        if self.kind.rejects(request, run.is_outage.load(Ordering::Relaxed)) {
+        if self
+            .kind
+            .rejects(request, run.is_outage.load(Ordering::Relaxed))
+        {
             return (Duration::ZERO, 500);
         }
         if head.starts_with("options ") {
@@ -147,22 +172,38 @@ impl Subscription {
         if let Err(problem) = self.accept(run, head, body) {
             run.fail(format!("{}: {problem} in {head:?}", self.ledger.name));
         }
-        (if self.kind == Kind::Slow { SLOW } else { Duration::ZERO }, 200)
+        (
+            if self.kind == Kind::Slow {
+                SLOW
+            } else {
+                Duration::ZERO
+            },
+            200,
+        )
     }
 
     fn accept(&self, run: &Run, head: &str, body: &[u8]) -> Result<(), &'static str> {
-        let event = header(head, "x-hooks-delivery-id").and_then(Event::from_id).ok_or("no delivery id")?;
+        let event = header(head, "x-hooks-delivery-id")
+            .and_then(Event::from_id)
+            .ok_or("no delivery id")?;
         let sequence = header(head, "x-hooks-sequence").and_then(|text| text.parse().ok());
-        self.ledger.record(run, event, sequence.ok_or("no sequence")?);
+        self.ledger
+            .record(run, event, sequence.ok_or("no sequence")?);
         let rotations = signing_secret(run, head, body).ok_or("no valid signature")?;
         self.newest_secret.fetch_max(rotations, Ordering::SeqCst);
-        if self.kind.is_body_right(event, body) { Ok(()) } else { Err("a wrong body") }
+        if self.kind.is_body_right(event, body) {
+            Ok(())
+        } else {
+            Err("a wrong body")
+        }
     }
 }
 
 /// The newest secret that has signed the request, as its number of rotations.
 fn signing_secret(run: &Run, head: &str, body: &[u8]) -> Option<usize> {
-    let (time, signatures) = header(head, "x-hooks-signature")?.strip_prefix("t=")?.split_once(',')?;
+    let (time, signatures) = header(head, "x-hooks-signature")?
+        .strip_prefix("t=")?
+        .split_once(',')?;
     let signed = [time.as_bytes(), b".", body].concat();
     (0..=run.rotations_begun.load(Ordering::SeqCst)).rfind(|rotations| {
         let signature = hex::encode(hmac_sha256(secret(*rotations).as_bytes(), &signed));

@@ -18,7 +18,15 @@ const OUTAGE: Duration = Duration::from_secs(30);
 /// stored exactly once.
 pub async fn nothing_is_lost_when_postgres_is_killed_stopped_and_restarted() {
     let stack = Stack::new(&[]);
-    stack.up(&["ingest", "subscribe", "push-worker", "inspector", "receiver"]).await;
+    stack
+        .up(&[
+            "ingest",
+            "subscribe",
+            "push-worker",
+            "inspector",
+            "receiver",
+        ])
+        .await;
     ledger::push_to_receiver(&stack, 20).await;
     let services = service_containers(&stack).await;
     let postgres = stack.container("postgres").await;
@@ -30,27 +38,43 @@ pub async fn nothing_is_lost_when_postgres_is_killed_stopped_and_restarted() {
     running.wait_accepted(200).await;
     docker(&["stop", &postgres]).await;
     let stopped = Instant::now();
-    until(2 * OUTAGE, "the end of the outage", async || stopped.elapsed() >= OUTAGE).await;
+    until(2 * OUTAGE, "the end of the outage", async || {
+        stopped.elapsed() >= OUTAGE
+    })
+    .await;
     docker(&["start", &postgres]).await;
     running.wait_accepted(200).await;
     docker(&["restart", &postgres]).await;
     running.wait_accepted(200).await;
     let outcome = running.finish().await;
     say(&outcome);
-    let unexpected: Vec<_> =
-        outcome.responses.keys().filter(|status| ![0, 200, 202, 503].contains(*status)).collect();
-    assert!(unexpected.is_empty(), "statuses other than 2xx and 503: {unexpected:?}");
+    let unexpected: Vec<_> = outcome
+        .responses
+        .keys()
+        .filter(|status| ![0, 200, 202, 503].contains(*status))
+        .collect();
+    assert!(
+        unexpected.is_empty(),
+        "statuses other than 2xx and 503: {unexpected:?}"
+    );
     ledger::holds_every_accepted(&stack, "storm", &outcome).await;
     ledger::is_gapless(&stack).await;
-    let total: usize =
-        stack.psql("select count(*) from events where source = 'demo'").await.parse().expect("a number");
+    let total: usize = stack
+        .psql("select count(*) from events where source = 'demo'")
+        .await
+        .parse()
+        .expect("a number");
     ledger::until_delivered(&stack, total, 90 * SECOND).await;
     // Each of the three outages can leave up to 20 concurrent requests received but not recorded.
     ledger::push_balances(&stack, total, 3 * 20).await;
     for service in ["ingest", "subscribe", "push-worker"] {
         stack.until_healthy(service, 30 * SECOND).await;
     }
-    assert_eq!(service_containers(&stack).await, services, "a service was restarted");
+    assert_eq!(
+        service_containers(&stack).await,
+        services,
+        "a service was restarted"
+    );
 }
 
 /// The ids and start times of the containers. A restart changes them.
@@ -76,23 +100,30 @@ pub async fn ingest_returns_503_while_the_disk_is_full() {
     // The current WAL segment and existing pages still have space, so some events may be accepted at first.
     let running = load::Running::start(stack.ingest(), "full", 8, Duration::from_millis(5));
     let sent = AtomicU32::new(0);
-    until(120 * SECOND, "ingest to answer 503 five times in a row", async || {
-        for _ in 0..5 {
-            // Another id each time: a duplicate needs no space.
-            let number = sent.fetch_add(1, Ordering::Relaxed);
-            if send_once(stack.ingest(), &format!("none-{number}")).await != 503 {
-                return false;
+    until(
+        120 * SECOND,
+        "ingest to answer 503 five times in a row",
+        async || {
+            for _ in 0..5 {
+                // Another id each time: a duplicate needs no space.
+                let number = sent.fetch_add(1, Ordering::Relaxed);
+                if send_once(stack.ingest(), &format!("none-{number}")).await != 503 {
+                    return false;
+                }
             }
-        }
-        true
-    })
+            true
+        },
+    )
     .await;
     let full = Instant::now();
     // The cause is `unreachable` if PostgreSQL has stopped because it cannot write its WAL.
     until(60 * SECOND, "doctor to report it", async || {
         match stack.try_hooksctl(&["doctor", "--json"]).await {
             Err(said) if said.contains("ingest cannot store events") => {
-                say(said.lines().find(|line| line.contains("cannot store")).unwrap_or_default());
+                say(said
+                    .lines()
+                    .find(|line| line.contains("cannot store"))
+                    .unwrap_or_default());
                 Ok(())
             }
             other => Err(other),
@@ -102,7 +133,10 @@ pub async fn ingest_returns_503_while_the_disk_is_full() {
     docker(&["exec", &ballast, "rm", "/data/ballast", "/data/ballast2"]).await;
     let accepts = async || send_once(stack.ingest(), "probe").await / 100 == 2;
     until(120 * SECOND, "ingest to accept again", accepts).await;
-    say(format_args!("returned 503 for {:.1} s", full.elapsed().as_secs_f64()));
+    say(format_args!(
+        "returned 503 for {:.1} s",
+        full.elapsed().as_secs_f64()
+    ));
     let outcome = running.finish().await;
     let after = load::send(stack.ingest(), "after", 50, 4).await;
     say(&outcome);

@@ -20,7 +20,9 @@ const IN_FLIGHT: u32 = 50;
 /// down to one and up to four again. Every event must be delivered.
 pub async fn everything_is_delivered_while_push_workers_are_killed() {
     let stack = Stack::new(&[]);
-    stack.up(&["ingest", "push-worker", "inspector", "receiver"]).await;
+    stack
+        .up(&["ingest", "push-worker", "inspector", "receiver"])
+        .await;
     scale(&stack, 4).await;
     ledger::push_to_receiver(&stack, IN_FLIGHT).await;
     // Respond slowly, so that workers are killed during requests and each part takes a few seconds.
@@ -37,7 +39,10 @@ pub async fn everything_is_delivered_while_push_workers_are_killed() {
         outcome.add(sending.await.expect("the provider"));
     }
     ledger::until_delivered(&stack, EVENTS, 120 * SECOND).await;
-    say(format_args!("{EVENTS} delivered in {:.0} s over {KILLS} kills", began.elapsed().as_secs_f64()));
+    say(format_args!(
+        "{EVENTS} delivered in {:.0} s over {KILLS} kills",
+        began.elapsed().as_secs_f64()
+    ));
     ledger::holds_every_accepted(&stack, "many", &outcome).await;
     ledger::is_gapless(&stack).await;
     ledger::push_balances(&stack, EVENTS, KILLS * IN_FLIGHT as usize).await;
@@ -57,7 +62,11 @@ pub async fn everything_is_delivered_while_push_workers_are_killed() {
     let waited = "select coalesce(max(extract(epoch from a.started_at - d.created_at)), 0) < 6 + 3 from attempts a \
                   join deliveries d on d.id = a.delivery_id join events e using (source, sequence) \
                   where a.number = 1 and e.provider_id like 'fewer-%'";
-    assert_eq!(stack.psql(waited).await, "t", "a delivery waited longer than a lease");
+    assert_eq!(
+        stack.psql(waited).await,
+        "t",
+        "a delivery waited longer than a lease"
+    );
     ledger::push_balances(&stack, EVENTS + 600, KILLS * IN_FLIGHT as usize).await;
 }
 
@@ -65,7 +74,11 @@ async fn until_delivered_at_least(stack: &Stack, count: usize) {
     let sql = "select count(*) from deliveries where state = 'delivered'";
     until(60 * SECOND, &format!("{count} deliveries"), async || {
         let delivered: usize = stack.psql(sql).await.parse().expect("a number");
-        if delivered >= count { Ok(()) } else { Err(format!("{delivered}")) }
+        if delivered >= count {
+            Ok(())
+        } else {
+            Err(format!("{delivered}"))
+        }
     })
     .await;
 }
@@ -73,6 +86,15 @@ async fn until_delivered_at_least(stack: &Stack, count: usize) {
 async fn scale(stack: &Stack, workers: usize) {
     let scale = format!("push-worker={workers}");
     stack
-        .compose(&["up", "-d", "--no-build", "--no-recreate", "--no-deps", "--scale", &scale, "push-worker"])
+        .compose(&[
+            "up",
+            "-d",
+            "--no-build",
+            "--no-recreate",
+            "--no-deps",
+            "--scale",
+            &scale,
+            "push-worker",
+        ])
         .await;
 }

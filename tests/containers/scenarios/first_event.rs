@@ -17,7 +17,10 @@ pub async fn fresh_stack_is_healthy_and_forwards_demo_events() {
     let stack = Stack::new(&[]);
     let began = Instant::now();
     stack.up(&[]).await;
-    say(format_args!("healthy after {:.1} s", began.elapsed().as_secs_f64()));
+    say(format_args!(
+        "healthy after {:.1} s",
+        began.elapsed().as_secs_f64()
+    ));
     let token = stack.token().await;
 
     let laptop = Receiver::start().await;
@@ -26,11 +29,27 @@ pub async fn fresh_stack_is_healthy_and_forwards_demo_events() {
         .env("HOOKS_SERVER", format!("http://{}", stack.subscribe()))
         .env("HOOKS_TOKEN", token)
         .start();
-    stack.compose(&["--profile", "demo", "up", "-d", "--no-build", "--no-recreate", "demo"]).await;
+    stack
+        .compose(&[
+            "--profile",
+            "demo",
+            "up",
+            "-d",
+            "--no-build",
+            "--no-recreate",
+            "demo",
+        ])
+        .await;
     let requests = laptop.wait_for(3, Duration::from_secs(30)).await;
     for (request, sequence) in requests.iter().zip(1..) {
-        assert_eq!(request.header("x-hooks-sequence"), Some(format!("{sequence}").as_str()));
-        assert!(request.header("webhook-signature").is_some(), "the provider's headers are forwarded");
+        assert_eq!(
+            request.header("x-hooks-sequence"),
+            Some(format!("{sequence}").as_str())
+        );
+        assert!(
+            request.header("webhook-signature").is_some(),
+            "the provider's headers are forwarded"
+        );
         assert_eq!(request.json()["type"], "demo.greeting");
     }
     drop(forward);
@@ -42,8 +61,14 @@ pub async fn readme_leads_from_up_to_a_delivery_at_the_host() {
     let stack = Stack::new(&[]).set("HOOKS_CONFIG_FILE", "./deploy/hooks.yaml");
     stack.up(&["--scale", "push-worker=4"]).await;
     let welcome = until(TIMEOUT, "the first steps", async || {
-        let logs = stack.compose(&["logs", "--no-log-prefix", "--no-color", "welcome"]).await;
-        if logs.contains("forward try") { Ok(logs) } else { Err(logs) }
+        let logs = stack
+            .compose(&["logs", "--no-log-prefix", "--no-color", "welcome"])
+            .await;
+        if logs.contains("forward try") {
+            Ok(logs)
+        } else {
+            Err(logs)
+        }
     })
     .await;
     let from = |text: &str, start: &str| {
@@ -53,67 +78,141 @@ pub async fn readme_leads_from_up_to_a_delivery_at_the_host() {
             .unwrap_or_default()
             .to_owned()
     };
-    let shell =
-        async |command: &str| run("/bin/sh", &["-c", command], &[], b"").await.expect_success().stdout;
-    for link in
-        [from(&welcome, "http://localhost"), from(&stack.hooksctl(&["open"]).await, "http://localhost")]
-    {
+    let shell = async |command: &str| {
+        run("/bin/sh", &["-c", command], &[], b"")
+            .await
+            .expect_success()
+            .stdout
+    };
+    for link in [
+        from(&welcome, "http://localhost"),
+        from(&stack.hooksctl(&["open"]).await, "http://localhost"),
+    ] {
         let (page, code) = link.split_once('?').expect("a code");
         let origin = page.trim_end_matches("/enter");
         let sign_in = format!("curl -si -H 'Origin: {origin}' -d '{code}' {page}");
-        assert!(shell(&sign_in).await.to_lowercase().contains("set-cookie"), "{link}");
-        assert!(!shell(&sign_in).await.to_lowercase().contains("set-cookie"), "a link works once");
+        assert!(
+            shell(&sign_in).await.to_lowercase().contains("set-cookie"),
+            "{link}"
+        );
+        assert!(
+            !shell(&sign_in).await.to_lowercase().contains("set-cookie"),
+            "a link works once"
+        );
     }
 
     let application = Receiver::start_on(([0, 0, 0, 0], 0).into()).await;
     let port = application.address().port();
     let local = format!("http://localhost:{port}/");
-    for args in [&["push", "add", "try", &local][..], &["forward", "try", "--to", &local]] {
-        let error = stack.try_hooksctl(args).await.expect_err("localhost is the container");
+    for args in [
+        &["push", "add", "try", &local][..],
+        &["forward", "try", "--to", &local],
+    ] {
+        let error = stack
+            .try_hooksctl(args)
+            .await
+            .expect_err("localhost is the container");
         assert!(error.contains("host.docker.internal"), "{error}");
     }
-    stack.hooksctl(&["push", "add", "try", &format!("http://host.docker.internal:{port}/pushed")]).await;
+    stack
+        .hooksctl(&[
+            "push",
+            "add",
+            "try",
+            &format!("http://host.docker.internal:{port}/pushed"),
+        ])
+        .await;
     shell(&from(&welcome, "curl")).await;
-    assert_eq!(application.wait_for(1, TIMEOUT).await[0].json()["test"], true);
+    assert_eq!(
+        application.wait_for(1, TIMEOUT).await[0].json()["test"],
+        true
+    );
 
     // The second run of `forward` continues after the event that the first one has sent.
     for sequence in 1..=2 {
-        let (name, to) = (format!("hooks-it-forward-{port}-{sequence}"), format!("{port}/forwarded"));
-        let after: &[&str] = if sequence == 1 { &["--after", "0"] } else { &[] };
-        let forward =
-            ["run", "--rm", "-d", "--no-deps", "--name", &name, "hooksctl", "forward", "try", "--to", &to];
+        let (name, to) = (
+            format!("hooks-it-forward-{port}-{sequence}"),
+            format!("{port}/forwarded"),
+        );
+        let after: &[&str] = if sequence == 1 {
+            &["--after", "0"]
+        } else {
+            &[]
+        };
+        let forward = [
+            "run",
+            "--rm",
+            "-d",
+            "--no-deps",
+            "--name",
+            &name,
+            "hooksctl",
+            "forward",
+            "try",
+            "--to",
+            &to,
+        ];
         stack.compose(&[&forward, after].concat()).await;
-        until(TIMEOUT, "a forwarded event", async || application.requests_to("/forwarded").len() >= sequence)
-            .await;
+        until(TIMEOUT, "a forwarded event", async || {
+            application.requests_to("/forwarded").len() >= sequence
+        })
+        .await;
         let _ = try_docker(&["stop", &name], &[]).await;
         shell(&from(&welcome, "curl")).await;
     }
     let forwarded = application.requests_to("/forwarded");
-    let sequences: Vec<_> =
-        forwarded.iter().filter_map(|request| request.header("x-hooks-sequence")).collect();
+    let sequences: Vec<_> = forwarded
+        .iter()
+        .filter_map(|request| request.header("x-hooks-sequence"))
+        .collect();
     assert_eq!(sequences, ["1", "2"]);
 
     script_runs_in_the_image(&stack, &application).await;
 
     // The inspector encrypts the secret, and both ingest and hooksctl decrypt it.
-    stack.hooksctl(&["sources", "add", "billing", "--verifier", "stripe", "--generate-secret"]).await;
+    stack
+        .hooksctl(&[
+            "sources",
+            "add",
+            "billing",
+            "--verifier",
+            "stripe",
+            "--generate-secret",
+        ])
+        .await;
     let sent = stack.hooksctl(&["send", "billing"]).await;
     assert!(sent.contains("billing/1 accepted"), "{sent}");
-    stack.hooksctl(&["tail", "billing", "--after", "0", "--limit", "1"]).await;
+    stack
+        .hooksctl(&["tail", "billing", "--after", "0", "--limit", "1"])
+        .await;
 
-    for command in
-        ["events list try", "deliveries list", "send demo", "sources check", "tokens list", "users list"]
-    {
-        stack.hooksctl(&command.split(' ').collect::<Vec<_>>()).await;
+    for command in [
+        "events list try",
+        "deliveries list",
+        "send demo",
+        "sources check",
+        "tokens list",
+        "users list",
+    ] {
+        stack
+            .hooksctl(&command.split(' ').collect::<Vec<_>>())
+            .await;
     }
-    for command in [&["admin", "init", "--force"][..], &["users", "invites", "add"]] {
+    for command in [
+        &["admin", "init", "--force"][..],
+        &["users", "invites", "add"],
+    ] {
         let link = stack.hooksctl(command).await;
         assert!(link.contains("http://localhost:"), "{link}");
     }
     let report = stack.hooksctl(&["doctor", "--json"]).await;
     assert!(!report.contains("skipped"), "{report}");
     for (address, name) in [(stack.ingest(), "ingest"), (stack.subscribe(), "subscribe")] {
-        assert!(shell(&format!("curl -sf http://{address}/")).await.contains(name));
+        assert!(
+            shell(&format!("curl -sf http://{address}/"))
+                .await
+                .contains(name)
+        );
     }
 }
 
@@ -121,13 +220,31 @@ pub async fn readme_leads_from_up_to_a_delivery_at_the_host() {
 async fn script_runs_in_the_image(stack: &Stack, application: &Receiver) {
     let port = application.address().port();
     let url = format!("http://host.docker.internal:{port}/transformed");
-    stack.hooksctl(&["push", "add", "demo", &url, "--name", "transformed"]).await;
+    stack
+        .hooksctl(&["push", "add", "demo", &url, "--name", "transformed"])
+        .await;
     // The container of hooksctl cannot read this file.
     let script = stack.root().join("shared/docs/transformations/discord.js");
-    stack.operate(&["push", "update", "transformed", "--transform", &script.to_string_lossy()]).await;
-    stack.hooksctl(&["send", "demo", "--data", r#"{"text": "Hello"}"#]).await;
-    until(TIMEOUT, "a transformed event", async || !application.requests_to("/transformed").is_empty()).await;
-    assert_eq!(application.requests_to("/transformed")[0].json()["content"], "Hello");
+    stack
+        .operate(&[
+            "push",
+            "update",
+            "transformed",
+            "--transform",
+            &script.to_string_lossy(),
+        ])
+        .await;
+    stack
+        .hooksctl(&["send", "demo", "--data", r#"{"text": "Hello"}"#])
+        .await;
+    until(TIMEOUT, "a transformed event", async || {
+        !application.requests_to("/transformed").is_empty()
+    })
+    .await;
+    assert_eq!(
+        application.requests_to("/transformed")[0].json()["content"],
+        "Hello"
+    );
 }
 
 /// Prints what the idle stack uses, for the README. There is no limit to check.
@@ -139,12 +256,20 @@ async fn measure_idle(stack: &Stack) {
     let mut lines = Vec::new();
     for _ in 0..3 {
         let ids = stack.compose(&["ps", "-q"]).await;
-        let mut args = vec!["stats", "--no-stream", "--format", "{{.Name}} {{.CPUPerc}} {{.MemUsage}}"];
+        let mut args = vec![
+            "stats",
+            "--no-stream",
+            "--format",
+            "{{.Name}} {{.CPUPerc}} {{.MemUsage}}",
+        ];
         args.extend(ids.lines());
         lines.push(try_docker(&args, &[]).await.unwrap_or_default());
     }
     let after: f64 = stack.psql(queries).await.parse().unwrap_or_default();
-    say(format_args!("idle: {:.1} transactions/s", (after - before) / began.elapsed().as_secs_f64()));
+    say(format_args!(
+        "idle: {:.1} transactions/s",
+        (after - before) / began.elapsed().as_secs_f64()
+    ));
     for line in lines.last().into_iter().flat_map(|text| text.lines()) {
         say(format_args!("idle: {line}"));
     }
@@ -154,15 +279,33 @@ async fn measure_idle(stack: &Stack) {
 /// starts. This also checks the JSON logs.
 pub async fn production_rejects_development_secrets() {
     let stack = Stack::new(&[]).set("HOOKS_ENVIRONMENT", "production");
-    let error = stack.try_compose(&["run", "--rm", "-T", "migrate"]).await.expect_err("migrate fails");
-    for name in ["HOOKS_BOOTSTRAP_TOKEN", "HOOKS_DATABASE_URL", "HOOKS_INGEST_PASSWORD"] {
-        assert!(error.contains(name), "the error does not name {name}: {error}");
+    let error = stack
+        .try_compose(&["run", "--rm", "-T", "migrate"])
+        .await
+        .expect_err("migrate fails");
+    for name in [
+        "HOOKS_BOOTSTRAP_TOKEN",
+        "HOOKS_DATABASE_URL",
+        "HOOKS_INGEST_PASSWORD",
+    ] {
+        assert!(
+            error.contains(name),
+            "the error does not name {name}: {error}"
+        );
     }
     for service in SERVICES {
-        let result = stack.try_compose(&["run", "--rm", "-T", "--no-deps", service]).await;
+        let result = stack
+            .try_compose(&["run", "--rm", "-T", "--no-deps", service])
+            .await;
         let error = result.expect_err("a service does not start");
-        assert!(error.contains("DATABASE_URL"), "{service} does not name its database URL: {error}");
-        assert!(!error.contains("postgres://"), "{service} prints a secret: {error}");
+        assert!(
+            error.contains("DATABASE_URL"),
+            "{service} does not name its database URL: {error}"
+        );
+        assert!(
+            !error.contains("postgres://"),
+            "{service} prints a secret: {error}"
+        );
     }
     let hardened = [
         ("POSTGRES_PASSWORD", "a"),
@@ -172,27 +315,43 @@ pub async fn production_rejects_development_secrets() {
         ("HOOKS_INSPECTOR_PASSWORD", "correct-horse-4"),
         ("HOOKS_MAINTENANCE_PASSWORD", "correct-horse-5"),
         ("HOOKS_BOOTSTRAP_TOKEN", "hk_a-token-of-somebody-s-own"),
-        ("HOOKS_SECRET_KEYS", "k1:MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE="),
+        (
+            "HOOKS_SECRET_KEYS",
+            "k1:MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=",
+        ),
         ("DEMO_WEBHOOK_SECRET", "whsec_c29tZWJvZHktcy1vd24tc2VjcmV0"),
         ("GITHUB_WEBHOOK_SECRET", "somebody's own"),
         ("TRY_KEY", "a-key-of-somebody"),
     ];
-    let mut stack = Stack::new(&[]).set("HOOKS_ENVIRONMENT", "production").set("HOOKS_LOG_FORMAT", "json");
+    let mut stack = Stack::new(&[])
+        .set("HOOKS_ENVIRONMENT", "production")
+        .set("HOOKS_LOG_FORMAT", "json");
     for (name, value) in hardened {
         stack = stack.set(name, value);
     }
     stack.up(&SERVICES).await;
-    for (args, expected) in [(&["open"][..], "no sign-in links"), (&["push", "list"], "no token")] {
-        let error = stack.try_hooksctl(args).await.expect_err("only in development");
+    for (args, expected) in [
+        (&["open"][..], "no sign-in links"),
+        (&["push", "list"], "no token"),
+    ] {
+        let error = stack
+            .try_hooksctl(args)
+            .await
+            .expect_err("only in development");
         assert!(error.contains(expected), "{error}");
     }
     for service in SERVICES {
-        let logs = stack.compose(&["logs", "--no-log-prefix", "--no-color", service]).await;
+        let logs = stack
+            .compose(&["logs", "--no-log-prefix", "--no-color", service])
+            .await;
         assert!(!logs.is_empty(), "{service} logs nothing");
         // Compose prints an escape sequence before each line, even without a terminal.
-        for line in logs.lines().map(|line| line.trim_start_matches("\u{1b}[2K")) {
-            let record: Value =
-                serde_json::from_str(line).unwrap_or_else(|error| panic!("{service}: {error}: {line}"));
+        for line in logs
+            .lines()
+            .map(|line| line.trim_start_matches("\u{1b}[2K"))
+        {
+            let record: Value = serde_json::from_str(line)
+                .unwrap_or_else(|error| panic!("{service}: {error}: {line}"));
             for field in ["time", "level", "service", "message"] {
                 assert!(record[field].is_string(), "{service}: no {field} in {line}");
             }

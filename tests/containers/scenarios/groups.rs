@@ -15,9 +15,18 @@ pub async fn two_clusters_serve_one_address() {
     let group = Stack::new(&[]).set("HOOKS_CONFIG_FILE", CONFIG);
     let rest = Stack::new(&["groups"])
         .set("CADDY_PORT", &proxy.port().to_string())
-        .set("GROUP_ADDRESSES", &format!("{} {}", group.ingest(), group.subscribe()));
-    tokio::join!(group.up(&["ingest", "subscribe"]), rest.up(&["ingest", "subscribe", "caddy"]));
-    until(Duration::from_secs(20), "Caddy to listen", async || RawConnection::try_connect(proxy).await).await;
+        .set(
+            "GROUP_ADDRESSES",
+            &format!("{} {}", group.ingest(), group.subscribe()),
+        );
+    tokio::join!(
+        group.up(&["ingest", "subscribe"]),
+        rest.up(&["ingest", "subscribe", "caddy"])
+    );
+    until(Duration::from_secs(20), "Caddy to listen", async || {
+        RawConnection::try_connect(proxy).await
+    })
+    .await;
 
     let (url, config) = (format!("http://{proxy}"), group.root().join(CONFIG));
     let send_and_tail = async |stack: &Stack, source: &str, count: &str| {
@@ -30,11 +39,17 @@ pub async fn two_clusters_serve_one_address() {
             ("DEMO_WEBHOOK_SECRET", load::SECRET),
             ("GITHUB_WEBHOOK_SECRET", "development-only-github"),
         ];
-        process::run("hooksctl", &["send", source], &env, b"").await.expect_success();
+        process::run("hooksctl", &["send", source], &env, b"")
+            .await
+            .expect_success();
         let tail = ["tail", source, "--after", "0", "--limit", count];
-        process::run("hooksctl", &tail, &env, b"").await.expect_success();
+        process::run("hooksctl", &tail, &env, b"")
+            .await
+            .expect_success();
         assert_eq!(
-            stack.psql("select source, count(*) from events group by 1").await,
+            stack
+                .psql("select source, count(*) from events group by 1")
+                .await,
             format!("{source}|{count}")
         );
     };

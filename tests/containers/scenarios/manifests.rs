@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const OVERLAY: &str = "deploy/kubernetes/example";
 /// Converts YAML documents to a JSON array.
-const TO_JSON: &str = "import json, sys, yaml; json.dump(list(yaml.safe_load_all(sys.stdin)), sys.stdout)";
+const TO_JSON: &str =
+    "import json, sys, yaml; json.dump(list(yaml.safe_load_all(sys.stdin)), sys.stdout)";
 /// The services that accept requests from outside.
 const PUBLIC: [&str; 3] = ["ingest", "inspector", "subscribe"];
 
@@ -19,7 +20,18 @@ const MAINTENANCE: &str = "maintenance";
 pub async fn kubernetes_objects_are_consistent() {
     let mount = format!("{}:/repository:ro", repository().display());
     let build = format!("kustomize build {OVERLAY} | python3 -c '{TO_JSON}'");
-    let words = ["run", "--rm", "-v", &mount, "-w", "/repository", &image("pgbouncer"), "sh", "-ec", &build];
+    let words = [
+        "run",
+        "--rm",
+        "-v",
+        &mount,
+        "-w",
+        "/repository",
+        &image("pgbouncer"),
+        "sh",
+        "-ec",
+        &build,
+    ];
     let objects = Objects(serde_json::from_str(&docker(&words).await).expect("a JSON array"));
     say(format_args!("{} objects", objects.0.len()));
     for workload in objects.workloads() {
@@ -40,7 +52,9 @@ impl Objects {
 
     /// The objects that create pods.
     fn workloads(&self) -> impl Iterator<Item = &Value> {
-        self.0.iter().filter(|object| object["kind"] == "Deployment" || object["kind"] == "Job")
+        self.0
+            .iter()
+            .filter(|object| object["kind"] == "Deployment" || object["kind"] == "Job")
     }
 
     fn named(&self, kind: &'static str, name: &Value) -> &Value {
@@ -51,7 +65,9 @@ impl Objects {
 
     /// The workloads whose pods match a label selector.
     fn selected<'a>(&'a self, selector: &Value) -> Vec<&'a Value> {
-        self.workloads().filter(|workload| selects(selector, labels(workload))).collect()
+        self.workloads()
+            .filter(|workload| selects(selector, labels(workload)))
+            .collect()
     }
 }
 
@@ -60,7 +76,9 @@ fn list(value: &Value) -> impl Iterator<Item = &Value> {
 }
 
 fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_else(|| panic!("{value} is not a string"))
+    value
+        .as_str()
+        .unwrap_or_else(|| panic!("{value} is not a string"))
 }
 
 fn pod(workload: &Value) -> &Value {
@@ -98,15 +116,28 @@ fn is_restricted(workload: &Value) {
     let (name, pod) = (component(workload), pod(workload));
     let pod_security = &pod["securityContext"];
     assert_eq!(pod_security["runAsNonRoot"], true, "{name}");
-    assert_eq!(pod_security["seccompProfile"]["type"], "RuntimeDefault", "{name}");
+    assert_eq!(
+        pod_security["seccompProfile"]["type"], "RuntimeDefault",
+        "{name}"
+    );
     assert_eq!(pod["automountServiceAccountToken"], false, "{name}");
     for container in list(&pod["containers"]) {
         let context = &container["securityContext"];
         assert_eq!(context["allowPrivilegeEscalation"], false, "{name}");
         assert_eq!(context["readOnlyRootFilesystem"], true, "{name}");
-        assert_eq!(context["capabilities"], serde_json::json!({"drop": ["ALL"]}), "{name}");
-        assert!(container["resources"]["limits"]["memory"].is_string(), "{name}: no memory limit");
-        assert!(container["resources"]["requests"]["cpu"].is_string(), "{name}: no CPU request");
+        assert_eq!(
+            context["capabilities"],
+            serde_json::json!({"drop": ["ALL"]}),
+            "{name}"
+        );
+        assert!(
+            container["resources"]["limits"]["memory"].is_string(),
+            "{name}: no memory limit"
+        );
+        assert!(
+            container["resources"]["requests"]["cpu"].is_string(),
+            "{name}: no CPU request"
+        );
         assert!(
             text(&container["image"]).starts_with("registry.example.com/"),
             "{name}: the overlay does not replace the image"
@@ -119,25 +150,39 @@ fn probes_and_selectors_fit(workload: &Value) {
     if workload["kind"] != "Deployment" {
         return;
     }
-    assert!(selects(&workload["spec"]["selector"], labels(workload)), "{name}: does not select its own pods");
+    assert!(
+        selects(&workload["spec"]["selector"], labels(workload)),
+        "{name}: does not select its own pods"
+    );
     if name == MAINTENANCE {
         return;
     }
     for spread in list(&pod(workload)["topologySpreadConstraints"]) {
-        assert!(selects(&spread["labelSelector"], labels(workload)), "{name}: does not spread its own pods");
+        assert!(
+            selects(&spread["labelSelector"], labels(workload)),
+            "{name}: does not spread its own pods"
+        );
     }
     for container in list(&pod(workload)["containers"]) {
-        for (probe, path) in
-            [("startupProbe", "/healthz"), ("livenessProbe", "/healthz"), ("readinessProbe", "/readyz")]
-        {
+        for (probe, path) in [
+            ("startupProbe", "/healthz"),
+            ("livenessProbe", "/healthz"),
+            ("readinessProbe", "/readyz"),
+        ] {
             let get = &container[probe]["httpGet"];
             assert_eq!(get["path"], path, "{name} {probe}");
-            assert!(has_port(workload, &get["port"]), "{name}: {probe} uses a missing port");
+            assert!(
+                has_port(workload, &get["port"]),
+                "{name}: {probe} uses a missing port"
+            );
         }
     }
     let scraped = &workload["spec"]["template"]["metadata"]["annotations"]["prometheus.io/port"];
     let scraped: Value = text(scraped).parse::<u16>().expect("a port").into();
-    assert!(has_port(workload, &scraped), "{name}: prometheus.io/port is a missing port");
+    assert!(
+        has_port(workload, &scraped),
+        "{name}: prometheus.io/port is a missing port"
+    );
 }
 
 /// Checks that every file in an environment variable or URL is mounted in the pod, and that the volume's Secret has a
@@ -165,7 +210,11 @@ fn files_are_mounted(objects: &Objects, workload: &Value) {
                 false => value.split_once("password_file=").map(|(_, file)| file),
             };
             if let Some(file) = named {
-                assert!(files.contains(file), "{name}: {} is not among {files:?}", variable["name"]);
+                assert!(
+                    files.contains(file),
+                    "{name}: {} is not among {files:?}",
+                    variable["name"]
+                );
             }
         }
     }
@@ -181,16 +230,24 @@ fn mounted_files(
     documented: &BTreeMap<String, BTreeSet<String>>,
 ) -> Vec<String> {
     if let Some(map) = volume["configMap"]["name"].as_str() {
-        let data = objects.named("ConfigMap", &map.into())["data"].as_object().expect("data");
+        let data = objects.named("ConfigMap", &map.into())["data"]
+            .as_object()
+            .expect("data");
         return data.keys().cloned().collect();
     }
     let secret = text(&volume["secret"]["secretName"]);
-    let keys = documented.get(secret).unwrap_or_else(|| panic!("the Secret {secret} is not documented"));
+    let keys = documented
+        .get(secret)
+        .unwrap_or_else(|| panic!("the Secret {secret} is not documented"));
     if volume["secret"]["items"].is_null() {
         return keys.iter().cloned().collect();
     }
     let item = |item: &Value| {
-        assert!(keys.contains(text(&item["key"])), "{secret}: the key {} is not documented", item["key"]);
+        assert!(
+            keys.contains(text(&item["key"])),
+            "{secret}: the key {} is not documented",
+            item["key"]
+        );
         text(&item["path"]).to_owned()
     };
     list(&volume["secret"]["items"]).map(item).collect()
@@ -206,7 +263,10 @@ fn documented_secrets() -> BTreeMap<String, BTreeSet<String>> {
     while let Some(word) = words.next() {
         match word.strip_prefix("--from-file=") {
             Some(key) => {
-                _ = secrets.entry(secret.clone().expect("a name")).or_default().insert(key.to_owned())
+                _ = secrets
+                    .entry(secret.clone().expect("a name"))
+                    .or_default()
+                    .insert(key.to_owned())
             }
             None if word == "generic" => secret = words.next().map(str::to_owned),
             None => {}
@@ -219,7 +279,9 @@ fn services_ingresses_and_autoscalers_have_targets(objects: &Objects) {
     let mut reachable = BTreeSet::new();
     for service in objects.by_kind("Service") {
         let selector = serde_json::json!({"matchLabels": service["spec"]["selector"]});
-        let [target] = objects.selected(&selector)[..] else { panic!("{service}: not exactly one target") };
+        let [target] = objects.selected(&selector)[..] else {
+            panic!("{service}: not exactly one target")
+        };
         for port in list(&service["spec"]["ports"]) {
             assert!(has_port(target, &port["targetPort"]), "{service}");
         }
@@ -227,13 +289,27 @@ fn services_ingresses_and_autoscalers_have_targets(objects: &Objects) {
     }
     assert_eq!(reachable, BTreeSet::from(PUBLIC));
     for budget in objects.by_kind("PodDisruptionBudget") {
-        assert_eq!(objects.selected(&budget["spec"]["selector"]).len(), 1, "{budget}");
+        assert_eq!(
+            objects.selected(&budget["spec"]["selector"]).len(),
+            1,
+            "{budget}"
+        );
     }
-    let deployments = objects.by_kind("Deployment").filter(|one| component(one) != MAINTENANCE).count();
-    assert_eq!(objects.by_kind("PodDisruptionBudget").count(), deployments, "one budget per deployment");
+    let deployments = objects
+        .by_kind("Deployment")
+        .filter(|one| component(one) != MAINTENANCE)
+        .count();
+    assert_eq!(
+        objects.by_kind("PodDisruptionBudget").count(),
+        deployments,
+        "one budget per deployment"
+    );
     for scaler in objects.by_kind("HorizontalPodAutoscaler") {
         let target = objects.named("Deployment", &scaler["spec"]["scaleTargetRef"]["name"]);
-        assert!(target["spec"]["replicas"].is_null(), "only the autoscaler may set replicas");
+        assert!(
+            target["spec"]["replicas"].is_null(),
+            "only the autoscaler may set replicas"
+        );
     }
     let mut paths = BTreeMap::new();
     for path in objects
@@ -268,18 +344,34 @@ fn policies_allow_what_is_needed_and_no_more(objects: &Objects) {
             .map(|policy| &policy["spec"])
             .collect();
         for direction in ["Ingress", "Egress"] {
-            let decides = |policy: &&Value| list(&policy["policyTypes"]).any(|kind| kind == direction);
-            assert!(policies.iter().any(decides), "{name}: no policy restricts {direction}");
+            let decides =
+                |policy: &&Value| list(&policy["policyTypes"]).any(|kind| kind == direction);
+            assert!(
+                policies.iter().any(decides),
+                "{name}: no policy restricts {direction}"
+            );
         }
         let rules = |direction: &str, peer: &str| -> BTreeSet<String> {
             let all = policies.iter().flat_map(|policy| list(&policy[direction]));
             all.flat_map(|rule| {
-                let peers = list(&rule[peer]).map(peer_name).collect::<Vec<_>>().join("+");
-                let peers = if peers.is_empty() { "anybody".to_owned() } else { peers };
-                let ports: Vec<_> = list(&rule["ports"]).map(|port| port["port"].to_string()).collect();
+                let peers = list(&rule[peer])
+                    .map(peer_name)
+                    .collect::<Vec<_>>()
+                    .join("+");
+                let peers = if peers.is_empty() {
+                    "anybody".to_owned()
+                } else {
+                    peers
+                };
+                let ports: Vec<_> = list(&rule["ports"])
+                    .map(|port| port["port"].to_string())
+                    .collect();
                 match ports.is_empty() {
                     true => vec![format!("{peers}:any")],
-                    false => ports.iter().map(|port| format!("{peers}:{}", port.trim_matches('"'))).collect(),
+                    false => ports
+                        .iter()
+                        .map(|port| format!("{peers}:{}", port.trim_matches('"')))
+                        .collect(),
                 }
             })
             .collect()
@@ -304,7 +396,13 @@ fn peer_name(peer: &Value) -> String {
     if let Some(block) = peer.get("ipBlock") {
         assert_eq!(block["cidr"], "0.0.0.0/0");
         let except: BTreeSet<&str> = list(&block["except"]).map(text).collect();
-        for inner in ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "169.254.0.0/16", "100.64.0.0/10"] {
+        for inner in [
+            "10.0.0.0/8",
+            "172.16.0.0/12",
+            "192.168.0.0/16",
+            "169.254.0.0/16",
+            "100.64.0.0/10",
+        ] {
             assert!(except.contains(inner), "{inner} is reachable");
         }
         return "internet".to_owned();

@@ -15,7 +15,10 @@ const SECOND: Duration = Duration::from_secs(1);
 pub async fn ingest_returns_503_while_the_database_is_unreachable() {
     let stack = Stack::new(&[]);
     stack.up(&["ingest"]).await;
-    let (ingest, postgres) = (stack.container("ingest").await, stack.container("postgres").await);
+    let (ingest, postgres) = (
+        stack.container("ingest").await,
+        stack.container("postgres").await,
+    );
     let database = stack.address(&postgres).await;
     let before = load::send(stack.ingest(), "before", 20, 4).await;
 
@@ -23,17 +26,33 @@ pub async fn ingest_returns_503_while_the_database_is_unreachable() {
     for number in 0..3 {
         let started = Instant::now();
         let status = send_once(stack.ingest(), &format!("during-{number}")).await;
-        assert_eq!(status, 503, "an event that cannot be stored must not be accepted");
-        assert!(started.elapsed() < 8 * SECOND, "responded after {:?}, the limit is 4 s", started.elapsed());
+        assert_eq!(
+            status, 503,
+            "an event that cannot be stored must not be accepted"
+        );
+        assert!(
+            started.elapsed() < 8 * SECOND,
+            "responded after {:?}, the limit is 4 s",
+            started.elapsed()
+        );
     }
-    let readyz = stack.admin("ingest", 9080, "/readyz").await.expect("a response");
-    assert!(readyz.contains("database"), "/readyz does not mention the database: {readyz}");
+    let readyz = stack
+        .admin("ingest", 9080, "/readyz")
+        .await
+        .expect("a response");
+    assert!(
+        readyz.contains("database"),
+        "/readyz does not mention the database: {readyz}"
+    );
 
     link::heal(&ingest).await;
     let healed = Instant::now();
     let accepted = async || send_once(stack.ingest(), "during-0").await / 100 == 2;
     until(20 * SECOND, "ingest to accept again", accepted).await;
-    say(format_args!("accepts again {:.1} s after the network recovers", healed.elapsed().as_secs_f64()));
+    say(format_args!(
+        "accepts again {:.1} s after the network recovers",
+        healed.elapsed().as_secs_f64()
+    ));
     let after = load::send(stack.ingest(), "after", 20, 4).await;
     ledger::holds_every_accepted(&stack, "before", &before).await;
     ledger::holds_every_accepted(&stack, "after", &after).await;
@@ -46,7 +65,10 @@ pub async fn ingest_returns_503_while_the_database_is_unreachable() {
 pub async fn listeners_miss_nothing_when_subscribe_loses_the_database() {
     let stack = Stack::new(&[]);
     stack.up(&["ingest", "subscribe"]).await;
-    let (subscribe, postgres) = (stack.container("subscribe").await, stack.container("postgres").await);
+    let (subscribe, postgres) = (
+        stack.container("subscribe").await,
+        stack.container("postgres").await,
+    );
     let database = stack.address(&postgres).await;
     let token = stack.token().await;
     let mut stream = Stream::open(stack.subscribe(), "/subscribe/demo", &token).await;
@@ -55,9 +77,18 @@ pub async fn listeners_miss_nothing_when_subscribe_loses_the_database() {
 
     link::cut(&subscribe, &database).await;
     load::send(stack.ingest(), "during", 200, 8).await;
-    let unready =
-        async || stack.admin("subscribe", 9081, "/readyz").await.is_ok_and(|text| text.contains("database"));
-    until(60 * SECOND, "/readyz of subscribe to report the database", unready).await;
+    let unready = async || {
+        stack
+            .admin("subscribe", 9081, "/readyz")
+            .await
+            .is_ok_and(|text| text.contains("database"))
+    };
+    until(
+        60 * SECOND,
+        "/readyz of subscribe to report the database",
+        unready,
+    )
+    .await;
 
     link::heal(&subscribe).await;
     let healed = Instant::now();
@@ -77,7 +108,10 @@ pub async fn listeners_miss_nothing_when_subscribe_loses_the_database() {
             Next::Nothing => panic!("nothing for 30 s after event {last}"),
         }
     }
-    say(format_args!("caught up {:.1} s after the network recovers", healed.elapsed().as_secs_f64()));
+    say(format_args!(
+        "caught up {:.1} s after the network recovers",
+        healed.elapsed().as_secs_f64()
+    ));
     stack.until_healthy("subscribe", 30 * SECOND).await;
 }
 
@@ -85,7 +119,9 @@ pub async fn listeners_miss_nothing_when_subscribe_loses_the_database() {
 /// the leases expire. The first worker's results are recorded as late, and it continues without a restart.
 pub async fn another_push_worker_takes_over_after_a_network_failure() {
     let stack = Stack::new(&[]);
-    stack.up(&["ingest", "push-worker", "inspector", "receiver"]).await;
+    stack
+        .up(&["ingest", "push-worker", "inspector", "receiver"])
+        .await;
     let cut = stack.container("push-worker").await;
     let database = stack.address(&stack.container("postgres").await).await;
     ledger::push_to_receiver(&stack, 20).await;
@@ -93,14 +129,26 @@ pub async fn another_push_worker_takes_over_after_a_network_failure() {
     load::send(stack.ingest(), "cut", 120, 8).await;
     let busy = "select claimed_by from deliveries where state = 'processing' group by 1 having count(*) > 4";
     let name = until(30 * SECOND, "the worker to hold claims", async || {
-        stack.try_psql(busy).await.ok().filter(|found| !found.is_empty())
+        stack
+            .try_psql(busy)
+            .await
+            .ok()
+            .filter(|found| !found.is_empty())
     })
     .await;
     link::cut(&cut, &database).await;
 
     let disconnected = Instant::now();
     stack
-        .compose(&["up", "-d", "--no-build", "--no-recreate", "--scale", "push-worker=2", "push-worker"])
+        .compose(&[
+            "up",
+            "-d",
+            "--no-build",
+            "--no-recreate",
+            "--scale",
+            "push-worker=2",
+            "push-worker",
+        ])
         .await;
     ledger::until_delivered(&stack, 120, 120 * SECOND).await;
     say(format_args!(
@@ -127,5 +175,9 @@ pub async fn another_push_worker_takes_over_after_a_network_failure() {
     load::send(stack.ingest(), "again", 50, 4).await;
     ledger::until_delivered(&stack, 170, 60 * SECOND).await;
     ledger::push_balances(&stack, 170, 20).await;
-    assert_eq!(stack.containers("push-worker").await, [cut], "the same container, never restarted");
+    assert_eq!(
+        stack.containers("push-worker").await,
+        [cut],
+        "the same container, never restarted"
+    );
 }

@@ -16,31 +16,54 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Each shipped proxy configuration serves all paths on one host and does not buffer streams.
 pub async fn proxies_do_not_buffer_streams() {
     let [caddy, nginx] = std::array::from_fn(|_| hooks_testkit::port::free());
-    let stack =
-        Stack::new(&["proxy"]).set("CADDY_PORT", &caddy.to_string()).set("NGINX_PORT", &nginx.to_string());
+    let stack = Stack::new(&["proxy"])
+        .set("CADDY_PORT", &caddy.to_string())
+        .set("NGINX_PORT", &nginx.to_string());
     stack.up(&["ingest", "subscribe", "inspector"]).await;
-    stack.compose(&["up", "-d", "--no-build", "caddy", "nginx"]).await;
+    stack
+        .compose(&["up", "-d", "--no-build", "caddy", "nginx"])
+        .await;
     let token = stack.token().await;
     for (name, port) in [("caddy", caddy), ("nginx", nginx)] {
         let proxy: SocketAddr = (Ipv4Addr::LOCALHOST, port).into();
         let accepted = async || load::send_once(proxy, &format!("{name}-warm")).await / 100 == 2;
-        until(20 * SECOND, &format!("{name} to forward webhooks"), accepted).await;
+        until(
+            20 * SECOND,
+            &format!("{name} to forward webhooks"),
+            accepted,
+        )
+        .await;
         let mut stream = Stream::open(proxy, "/subscribe/demo?since=latest", &token).await;
         // The timeout below is longer than a proxy buffers data, so buffering shows up as a long delay.
         let mut slowest = Duration::ZERO;
         for number in 0..5 {
             let sent = Instant::now();
-            assert_eq!(load::send_once(proxy, &format!("{name}-{number}")).await, 202);
+            assert_eq!(
+                load::send_once(proxy, &format!("{name}-{number}")).await,
+                202
+            );
             stream.next_message(5 * SECOND).await;
             slowest = slowest.max(sent.elapsed());
         }
-        say(format_args!("{name}: at most {slowest:.1?} from the request to the stream"));
+        say(format_args!(
+            "{name}: at most {slowest:.1?} from the request to the stream"
+        ));
         assert!(slowest < 2 * SECOND, "{name} buffers events");
         for path in ["/metrics", "/readyz", "/healthz"] {
-            assert_eq!(http::get(proxy, path, &[("Connection", "close")]).await.status, 404, "{name} {path}");
+            assert_eq!(
+                http::get(proxy, path, &[("Connection", "close")])
+                    .await
+                    .status,
+                404,
+                "{name} {path}"
+            );
         }
         let unknown = http::get(proxy, "/subscribe/nobody", &[("Connection", "close")]).await;
-        assert_eq!((unknown.status, unknown.text().trim()), (404, "unknown source"), "{name}");
+        assert_eq!(
+            (unknown.status, unknown.text().trim()),
+            (404, "unknown source"),
+            "{name}"
+        );
     }
 }
 
@@ -62,15 +85,26 @@ pub async fn alerts_and_dashboard_use_existing_metrics() {
         "hooks_push_lagging",
     ];
     let mut shown = String::new();
-    for (service, port) in [("ingest", 9080), ("subscribe", 9081), ("inspector", 9082), ("push-worker", 9083)]
-    {
-        shown += &stack.admin(service, port, "/metrics").await.expect("metrics");
+    for (service, port) in [
+        ("ingest", 9080),
+        ("subscribe", 9081),
+        ("inspector", 9082),
+        ("push-worker", 9083),
+    ] {
+        shown += &stack
+            .admin(service, port, "/metrics")
+            .await
+            .expect("metrics");
     }
-    let known: BTreeSet<&str> =
-        shown.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()).collect();
+    let known: BTreeSet<&str> = shown
+        .lines()
+        .filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next())
+        .collect();
     let suffixes = ["_total", "_bucket", "_sum", "_count", ""];
     let is_known = |name: &str| {
-        suffixes.iter().any(|suffix| name.strip_suffix(suffix).is_some_and(|n| known.contains(n)))
+        suffixes
+            .iter()
+            .any(|suffix| name.strip_suffix(suffix).is_some_and(|n| known.contains(n)))
     };
     for file in [
         "deploy/prometheus/rules.yml",
@@ -80,9 +114,13 @@ pub async fn alerts_and_dashboard_use_existing_metrics() {
         let text = std::fs::read_to_string(stack.root().join(file)).expect(file);
         let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         // `hooks_pg_…` comes from the PostgreSQL exporter (postgres-queries.yaml). Names of alerts are not lower case.
-        let ours: BTreeSet<&str> =
-            words.filter(|word| word.starts_with("hooks_") && !word.starts_with("hooks_pg_")).collect();
-        let unknown: Vec<_> = ours.iter().filter(|word| !is_known(word) && !rare.contains(word)).collect();
+        let ours: BTreeSet<&str> = words
+            .filter(|word| word.starts_with("hooks_") && !word.starts_with("hooks_pg_"))
+            .collect();
+        let unknown: Vec<_> = ours
+            .iter()
+            .filter(|word| !is_known(word) && !rare.contains(word))
+            .collect();
         assert!(
             !ours.is_empty() && unknown.is_empty(),
             "{file} uses metrics that no service exports: {unknown:?}"
@@ -90,7 +128,11 @@ pub async fn alerts_and_dashboard_use_existing_metrics() {
     }
     let page = "shared/docs/reference/metrics.md";
     let listed = std::fs::read_to_string(stack.root().join(page)).expect(page);
-    let is_listed = |name: &str| ["", "_total"].iter().any(|end| listed.contains(&format!("`{name}{end}`")));
+    let is_listed = |name: &str| {
+        ["", "_total"]
+            .iter()
+            .any(|end| listed.contains(&format!("`{name}{end}`")))
+    };
     let missing: Vec<_> = known.iter().filter(|name| !is_listed(name)).collect();
     assert!(missing.is_empty(), "{page} does not list {missing:?}");
     say(format_args!("{} metrics", known.len()));
@@ -100,37 +142,73 @@ pub async fn alerts_and_dashboard_use_existing_metrics() {
 /// were assigned after the backup, and pending deliveries must be delivered.
 pub async fn numbers_and_deliveries_continue_after_a_restore() {
     let stack = Stack::new(&["backup"]);
-    stack.up(&["ingest", "push-worker", "inspector", "receiver"]).await;
+    stack
+        .up(&["ingest", "push-worker", "inspector", "receiver"])
+        .await;
     ledger::push_to_receiver(&stack, 20).await;
     load::send(stack.ingest(), "kept", 100, 8).await;
     ledger::until_delivered(&stack, 100, 60 * SECOND).await;
     ledger::set_receiver_response(&stack, Duration::ZERO, 503).await;
     load::send(stack.ingest(), "owed", 50, 8).await;
-    stack.until_psql(30 * SECOND, "select count(*) from deliveries", "150").await;
+    stack
+        .until_psql(30 * SECOND, "select count(*) from deliveries", "150")
+        .await;
     let postgres = stack.container("postgres").await;
     let recipe = async |container: &str, words: &[&str]| {
         let mut args = vec!["exec", "-u", "postgres", "-e", "PGUSER=hooks", container];
         args.extend(words);
         say(docker(&args).await.lines().last().unwrap_or_default());
     };
-    docker(&["exec", "-u", "root", &postgres, "chown", "postgres", "/backups"]).await;
+    docker(&[
+        "exec", "-u", "root", &postgres, "chown", "postgres", "/backups",
+    ])
+    .await;
     recipe(&postgres, &["/recipes/backup.sh", "/backups/dump"]).await;
     recipe(&postgres, &["/recipes/base-backup.sh", "/backups/base"]).await;
     load::send(stack.ingest(), "lost", 30, 8).await;
-    stack.compose(&["stop", "ingest", "push-worker", "postgres"]).await;
+    stack
+        .compose(&["stop", "ingest", "push-worker", "postgres"])
+        .await;
 
     let mut stack = stack;
     for server in ["restored", "restored-base"] {
-        stack.compose(&["--profile", "restored", "up", "-d", "--no-build", "--wait", server]).await;
+        stack
+            .compose(&[
+                "--profile",
+                "restored",
+                "up",
+                "-d",
+                "--no-build",
+                "--wait",
+                server,
+            ])
+            .await;
         stack = stack.set("DATABASE_HOST", server).database_is(server);
         if server == "restored" {
-            recipe(&stack.container(server).await, &["/recipes/restore.sh", "/backups/dump"]).await;
+            recipe(
+                &stack.container(server).await,
+                &["/recipes/restore.sh", "/backups/dump"],
+            )
+            .await;
         }
         stack.hooksctl(&["migrate"]).await;
         let output = stack.hooksctl(&["doctor", "--after-restore"]).await;
-        assert!(output.contains("numbers were raised above all that were used"), "{output}");
+        assert!(
+            output.contains("numbers were raised above all that were used"),
+            "{output}"
+        );
         ledger::set_receiver_response(&stack, Duration::ZERO, 200).await;
-        stack.compose(&["up", "-d", "--no-build", "--no-deps", "--wait", "ingest", "push-worker"]).await;
+        stack
+            .compose(&[
+                "up",
+                "-d",
+                "--no-build",
+                "--no-deps",
+                "--wait",
+                "ingest",
+                "push-worker",
+            ])
+            .await;
         let new = load::send(stack.ingest(), server, 20, 4).await;
         ledger::holds_every_accepted(&stack, server, &new).await;
         ledger::until_delivered(&stack, 170, 60 * SECOND).await;

@@ -14,7 +14,13 @@ use std::time::{Duration, Instant};
 const SECOND: Duration = Duration::from_secs(1);
 const CAUGHT_UP: &str =
     "select coalesce(bool_and(replay_lsn = pg_current_wal_lsn()), false) from pg_stat_replication";
-const SERVICES: [&str; 5] = ["ingest", "subscribe", "push-worker", "inspector", "receiver"];
+const SERVICES: [&str; 5] = [
+    "ingest",
+    "subscribe",
+    "push-worker",
+    "inspector",
+    "receiver",
+];
 
 /// With synchronous replication, the promoted standby has every accepted event, and the services reconnect to it.
 pub async fn promoted_synchronous_standby_has_every_accepted_event() {
@@ -22,9 +28,17 @@ pub async fn promoted_synchronous_standby_has_every_accepted_event() {
     stack.up(&["postgres", "standby"]).await;
     stack.up(&SERVICES).await;
     ledger::push_to_receiver(&stack, 20).await;
-    stack.psql("alter system set synchronous_standby_names = '*'").await;
+    stack
+        .psql("alter system set synchronous_standby_names = '*'")
+        .await;
     stack.psql("select pg_reload_conf()").await;
-    stack.until_psql(30 * SECOND, "select sync_state from pg_stat_replication", "sync").await;
+    stack
+        .until_psql(
+            30 * SECOND,
+            "select sync_state from pg_stat_replication",
+            "sync",
+        )
+        .await;
 
     let running = load::Running::start(stack.ingest(), "sync", 8, Duration::from_millis(20));
     running.wait_accepted(300).await;
@@ -32,16 +46,27 @@ pub async fn promoted_synchronous_standby_has_every_accepted_event() {
     promote(&stack).await;
     let promoted = Instant::now();
     let accepts = async || send_once(stack.ingest(), "sync-probe-0").await / 100 == 2;
-    until(60 * SECOND, "ingest to accept events with the promoted standby", accepts).await;
-    say(format_args!("accepts {:.1} s after the promotion", promoted.elapsed().as_secs_f64()));
+    until(
+        60 * SECOND,
+        "ingest to accept events with the promoted standby",
+        accepts,
+    )
+    .await;
+    say(format_args!(
+        "accepts {:.1} s after the promotion",
+        promoted.elapsed().as_secs_f64()
+    ));
     running.wait_accepted(300).await;
     let outcome = running.finish().await;
     say(&outcome);
 
     let stack = stack.database_is("standby");
     ledger::holds_every_accepted(&stack, "sync", &outcome).await;
-    let total: usize =
-        stack.psql("select count(*) from events where source = 'demo'").await.parse().expect("a number");
+    let total: usize = stack
+        .psql("select count(*) from events where source = 'demo'")
+        .await
+        .parse()
+        .expect("a number");
     ledger::until_delivered(&stack, total, 90 * SECOND).await;
     for service in ["ingest", "subscribe", "push-worker", "inspector"] {
         stack.until_healthy(service, 30 * SECOND).await;
@@ -54,7 +79,10 @@ pub async fn promoted_asynchronous_standby_reuses_no_sequence_number() {
     let stack = Stack::new(&["standby"]);
     stack.up(&["postgres", "standby"]).await;
     stack.up(&SERVICES).await;
-    let (primary, standby) = (stack.container("postgres").await, stack.container("standby").await);
+    let (primary, standby) = (
+        stack.container("postgres").await,
+        stack.container("standby").await,
+    );
     load::send(stack.ingest(), "kept", 20, 4).await;
     stack.until_psql(30 * SECOND, CAUGHT_UP, "t").await;
     link::cut(&standby, &stack.address(&primary).await).await;
@@ -66,23 +94,40 @@ pub async fn promoted_asynchronous_standby_reuses_no_sequence_number() {
     promote(&stack).await;
 
     let accepts = async || send_once(stack.ingest(), "after-0").await / 100 == 2;
-    until(60 * SECOND, "ingest to accept events with the promoted standby", accepts).await;
+    until(
+        60 * SECOND,
+        "ingest to accept events with the promoted standby",
+        accepts,
+    )
+    .await;
     let stack = stack.database_is("standby");
     let next = head(&stack).await;
-    assert!(next > seen, "sequence number {next} is reused: the lost primary had reached {seen}");
+    assert!(
+        next > seen,
+        "sequence number {next} is reused: the lost primary had reached {seen}"
+    );
     say(format_args!("sequence numbers continue at {next}"));
 
     // Operators need this command only if the server does not report its timeline. Here it raises the numbers again.
     let output = stack.try_hooksctl(&["doctor", "--after-failover"]).await;
     let output = output.unwrap_or_else(|error| error);
-    assert!(output.contains("numbers were raised above all that were used"), "{output}");
-    assert!(head(&stack).await >= next + 1_000_000, "doctor did not raise last_sequence");
+    assert!(
+        output.contains("numbers were raised above all that were used"),
+        "{output}"
+    );
+    assert!(
+        head(&stack).await >= next + 1_000_000,
+        "doctor did not raise last_sequence"
+    );
     load::send(stack.ingest(), "later", 5, 1).await;
     assert!(head(&stack).await > next + 1_000_000);
     let token = stack.token().await;
     let mut stream = Stream::open(stack.subscribe(), "/subscribe/demo?since=50", &token).await;
     let first = stream.next_message(30 * SECOND).await;
-    assert!(first.sequence() > seen, "a listener got a reused sequence number");
+    assert!(
+        first.sequence() > seen,
+        "a listener got a reused sequence number"
+    );
 }
 
 /// Behind a pooler, the connections of ingest outlive the primary. Only the statement that stores events can notice
@@ -92,16 +137,30 @@ pub async fn failover_behind_pgbouncer_reuses_no_sequence_number() {
     stack.up(&["postgres", "standby", "pgbouncer"]).await;
     stack.up(&["ingest"]).await;
     let second = SocketAddr::from(([127, 0, 0, 1], port::free()));
-    stack.compose(&["run", "-d", "--no-deps", "-p", &format!("{second}:8080"), "ingest"]).await;
+    stack
+        .compose(&[
+            "run",
+            "-d",
+            "--no-deps",
+            "-p",
+            &format!("{second}:8080"),
+            "ingest",
+        ])
+        .await;
     let send = async |prefix: &str| {
         let (a, b) = (format!("{prefix}-a"), format!("{prefix}-b"));
-        let (mut all, more) =
-            tokio::join!(load::send(stack.ingest(), &a, 20, 4), load::send(second, &b, 20, 4));
+        let (mut all, more) = tokio::join!(
+            load::send(stack.ingest(), &a, 20, 4),
+            load::send(second, &b, 20, 4)
+        );
         all.add(more);
         all
     };
     let kept = send("kept").await;
-    let (primary, standby) = (stack.container("postgres").await, stack.container("standby").await);
+    let (primary, standby) = (
+        stack.container("postgres").await,
+        stack.container("standby").await,
+    );
     stack.until_psql(30 * SECOND, CAUGHT_UP, "t").await;
     link::cut(&standby, &stack.address(&primary).await).await;
     send("lost").await;
@@ -109,9 +168,19 @@ pub async fn failover_behind_pgbouncer_reuses_no_sequence_number() {
     link::heal(&standby).await;
     promote(&stack).await;
     let switch = "sed -i s/host=postgres/host=standby/ /etc/pgbouncer/pgbouncer.ini && kill -HUP 1";
-    docker(&["exec", "-u", "root", &stack.container("pgbouncer").await, "sh", "-c", switch]).await;
-    let after =
-        tokio::time::timeout(90 * SECOND, send("after")).await.expect("ingest to use the new primary");
+    docker(&[
+        "exec",
+        "-u",
+        "root",
+        &stack.container("pgbouncer").await,
+        "sh",
+        "-c",
+        switch,
+    ])
+    .await;
+    let after = tokio::time::timeout(90 * SECOND, send("after"))
+        .await
+        .expect("ingest to use the new primary");
 
     let stack = stack.database_is("standby");
     ledger::holds_every_accepted(&stack, "kept", &kept).await;
@@ -148,7 +217,8 @@ async fn promote(stack: &Stack) {
 
 /// Everything works through a pooler in transaction mode. LISTEN uses a direct connection.
 pub async fn everything_works_through_pgbouncer() {
-    let stack = Stack::new(&["pgbouncer"]).set("HOOKS_CONFIG_FILE", "./tests/containers/hooks-pooled.yaml");
+    let stack =
+        Stack::new(&["pgbouncer"]).set("HOOKS_CONFIG_FILE", "./tests/containers/hooks-pooled.yaml");
     stack.up(&["pgbouncer"]).await;
     stack.up(&SERVICES).await;
     everything_works(&stack, 400).await;
@@ -167,13 +237,18 @@ pub async fn everything_works_through_pgbouncer() {
     // `hooksctl doctor` must warn about LISTEN through the pooler, and accept a direct connection.
     let doctor = async |more: &[&str]| {
         let mut args = vec!["run", "--rm", "-T", "--no-deps"];
-        let pooled = "HOOKS_DATABASE_URL=postgres://hooks:development-only-postgres@pgbouncer:6432/hooks";
+        let pooled =
+            "HOOKS_DATABASE_URL=postgres://hooks:development-only-postgres@pgbouncer:6432/hooks";
         args.extend([&["-e", pooled], more, &["hooksctl", "doctor", "--verbose"]].concat());
         stack.try_compose(&args).await.unwrap_or_else(|error| error)
     };
     let output = doctor(&[]).await;
-    assert!(output.contains("a transaction pooler in between?"), "{output}");
-    let direct = "HOOKS_LISTEN_DATABASE_URL=postgres://hooks:development-only-postgres@postgres:5432/hooks";
+    assert!(
+        output.contains("a transaction pooler in between?"),
+        "{output}"
+    );
+    let direct =
+        "HOOKS_LISTEN_DATABASE_URL=postgres://hooks:development-only-postgres@postgres:5432/hooks";
     let output = doctor(&["-e", direct]).await;
     assert!(output.contains("a notification comes back in"), "{output}");
     // No pooled connection may be stuck in an open transaction.
@@ -190,7 +265,9 @@ pub async fn sslmode_decides_how_tls_is_verified() {
     let plain = "select count(*) from pg_stat_ssl s join pg_stat_activity a using (pid) where not s.ssl and a.client_addr is not null";
     assert_eq!(stack.psql(plain).await, "0", "connections without TLS");
     let url = |host: &str, options: &str| {
-        format!("HOOKS_DATABASE_URL=postgres://hooks:development-only-postgres@{host}:5432/hooks?{options}")
+        format!(
+            "HOOKS_DATABASE_URL=postgres://hooks:development-only-postgres@{host}:5432/hooks?{options}"
+        )
     };
     let ca = "sslrootcert=/certificates/ca.crt";
     let attempts = [
@@ -198,17 +275,33 @@ pub async fn sslmode_decides_how_tls_is_verified() {
         (url("elsewhere", &format!("sslmode=verify-ca&{ca}")), true),
         (url("elsewhere", "sslmode=require"), true),
         (url("elsewhere", "sslmode=prefer"), true),
-        (url("elsewhere", &format!("sslmode=verify-full&{ca}")), false),
+        (
+            url("elsewhere", &format!("sslmode=verify-full&{ca}")),
+            false,
+        ),
         (url("postgres", "sslmode=verify-full"), false),
         (url("postgres", "sslmode=disable"), false),
     ];
     for (url, connects) in attempts {
-        let args = ["run", "--rm", "-T", "--no-deps", "-e", &url, "hooksctl", "migrate", "--check"];
+        let args = [
+            "run",
+            "--rm",
+            "-T",
+            "--no-deps",
+            "-e",
+            &url,
+            "hooksctl",
+            "migrate",
+            "--check",
+        ];
         let result = stack.try_compose(&args).await;
         let mode = url.split_once('@').map_or("", |(_, rest)| rest);
         assert_eq!(result.is_ok(), connects, "{mode}: {result:?}");
         if let Err(error) = result {
-            say(format_args!("{mode}: {}", error.lines().last().unwrap_or_default()));
+            say(format_args!(
+                "{mode}: {}",
+                error.lines().last().unwrap_or_default()
+            ));
         }
     }
 }
@@ -226,11 +319,27 @@ pub async fn passwords_rotate_by_file_without_restart() {
     let stack = Stack::new(&["password-files"]);
     stack.up(&SERVICES).await;
     everything_works(&stack, 50).await;
-    let services = stack.compose(&["ps", "-q", "ingest", "subscribe", "push-worker", "inspector"]).await;
+    let services = stack
+        .compose(&[
+            "ps",
+            "-q",
+            "ingest",
+            "subscribe",
+            "push-worker",
+            "inspector",
+        ])
+        .await;
     let running = load::Running::start(stack.ingest(), "rotated", 4, Duration::from_millis(20));
 
     let change = "for role in ingest subscribe push_worker inspector maintenance; do echo second-$role > /run/passwords/$role; done";
-    docker(&["exec", &stack.container("passwords").await, "sh", "-c", change]).await;
+    docker(&[
+        "exec",
+        &stack.container("passwords").await,
+        "sh",
+        "-c",
+        change,
+    ])
+    .await;
     stack.hooksctl(&["migrate"]).await;
     // Close every connection that used the old password.
     stack
@@ -240,33 +349,56 @@ pub async fn passwords_rotate_by_file_without_restart() {
     let outcome = running.finish().await;
     say(&outcome);
     assert!(
-        outcome.responses.keys().all(|status| [200, 202, 503].contains(status)),
+        outcome
+            .responses
+            .keys()
+            .all(|status| [200, 202, 503].contains(status)),
         "{:?}",
         outcome.responses
     );
     ledger::holds_every_accepted(&stack, "rotated", &outcome).await;
-    let total: usize =
-        stack.psql("select count(*) from events where source = 'demo'").await.parse().expect("a number");
+    let total: usize = stack
+        .psql("select count(*) from events where source = 'demo'")
+        .await
+        .parse()
+        .expect("a number");
     ledger::until_delivered(&stack, total, 60 * SECOND).await;
     for service in ["ingest", "subscribe", "push-worker", "inspector"] {
         stack.until_healthy(service, 30 * SECOND).await;
     }
     assert_eq!(
-        stack.compose(&["ps", "-q", "ingest", "subscribe", "push-worker", "inspector"]).await,
+        stack
+            .compose(&[
+                "ps",
+                "-q",
+                "ingest",
+                "subscribe",
+                "push-worker",
+                "inspector"
+            ])
+            .await,
         services
     );
     // Connect by host name, because the image needs no password on loopback.
     let old_password = "postgres://hooks_ingest:first-ingest@postgres:5432/hooks";
     let postgres = stack.container("postgres").await;
     assert!(
-        try_docker(&["exec", &postgres, "psql", old_password, "-c", "select 1"], &[]).await.is_err(),
+        try_docker(
+            &["exec", &postgres, "psql", old_password, "-c", "select 1"],
+            &[]
+        )
+        .await
+        .is_err(),
         "the old password still works"
     );
 }
 
 /// Checks that events are accepted, streamed to a listener, and pushed.
 async fn everything_works(stack: &Stack, count: usize) {
-    say(format_args!("PostgreSQL {}", stack.psql("show server_version").await));
+    say(format_args!(
+        "PostgreSQL {}",
+        stack.psql("show server_version").await
+    ));
     ledger::push_to_receiver(stack, 20).await;
     let token = stack.token().await;
     let mut stream = Stream::open(stack.subscribe(), "/subscribe/demo?since=latest", &token).await;
@@ -278,8 +410,14 @@ async fn everything_works(stack: &Stack, count: usize) {
         outcome.responses
     );
     let messages = stream.collect_until(count, 60 * SECOND).await;
-    let numbers: Vec<i64> = messages.iter().map(hooks_testkit::sse::Message::sequence).collect();
-    assert!(numbers.windows(2).all(|two| two[1] == two[0] + 1), "gaps or wrong order: {numbers:?}");
+    let numbers: Vec<i64> = messages
+        .iter()
+        .map(hooks_testkit::sse::Message::sequence)
+        .collect();
+    assert!(
+        numbers.windows(2).all(|two| two[1] == two[0] + 1),
+        "gaps or wrong order: {numbers:?}"
+    );
     ledger::until_delivered(stack, count, 60 * SECOND).await;
     ledger::holds_every_accepted(stack, "works", &outcome).await;
     ledger::push_balances(stack, count, 0).await;
@@ -300,11 +438,16 @@ async fn traces_are_forwarded(stack: &Stack, before: usize) {
     ledger::set_receiver_response(stack, Duration::ZERO, 503).await;
     for (id, parent, state) in traces {
         let headers = [("traceparent", parent), ("tracestate", state)];
-        assert_eq!(load::send_with(stack.ingest(), id, &headers).await, 202, "{id}");
+        assert_eq!(
+            load::send_with(stack.ingest(), id, &headers).await,
+            202,
+            "{id}"
+        );
     }
     let attempts = async |parent: &str| {
         let all = ledger::received(stack).await.into_iter();
-        all.filter(|span| span.traceparent == parent).collect::<Vec<_>>()
+        all.filter(|span| span.traceparent == parent)
+            .collect::<Vec<_>>()
     };
     for (id, parent, _) in traces {
         let tried = async || attempts(parent).await.len() >= 2;

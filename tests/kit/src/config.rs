@@ -13,7 +13,9 @@ pub struct ConfigFile {
 impl ConfigFile {
     /// Writes `yaml` into a fresh directory.
     pub fn write(yaml: &str) -> Self {
-        let file = Self { dir: tempfile::tempdir().expect("make a directory for hooks.yaml") };
+        let file = Self {
+            dir: tempfile::tempdir().expect("make a directory for hooks.yaml"),
+        };
         file.rewrite(yaml);
         file
     }
@@ -28,7 +30,8 @@ impl ConfigFile {
     /// Writes another file (a secret, a certificate) into the same directory and returns its path.
     pub fn add_file(&self, name: &str, contents: impl AsRef<[u8]>) -> PathBuf {
         let path = self.dir.path().join(name);
-        std::fs::write(&path, contents).unwrap_or_else(|error| panic!("write {}: {error}", path.display()));
+        std::fs::write(&path, contents)
+            .unwrap_or_else(|error| panic!("write {}: {error}", path.display()));
         path
     }
 

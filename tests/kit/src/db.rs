@@ -28,8 +28,14 @@ impl TestDb {
     pub async fn on(cluster: &Cluster) -> Self {
         let db = Self::named_on(cluster);
         let admin = cluster.superuser_client("postgres").await;
-        let create = format!("create database {} template {TEMPLATE} strategy file_copy", db.name);
-        admin.batch_execute(&create).await.unwrap_or_else(|error| panic!("{create}: {error:?}"));
+        let create = format!(
+            "create database {} template {TEMPLATE} strategy file_copy",
+            db.name
+        );
+        admin
+            .batch_execute(&create)
+            .await
+            .unwrap_or_else(|error| panic!("{create}: {error:?}"));
         copy_database_properties(&admin, &db.name).await;
         db
     }
@@ -39,18 +45,29 @@ impl TestDb {
         let db = Self::named_on(cluster);
         let admin = cluster.superuser_client("postgres").await;
         let create = format!("create database {} template template0", db.name);
-        admin.batch_execute(&create).await.unwrap_or_else(|error| panic!("{create}: {error:?}"));
+        admin
+            .batch_execute(&create)
+            .await
+            .unwrap_or_else(|error| panic!("{create}: {error:?}"));
         db
     }
 
     fn named_on(cluster: &Cluster) -> Self {
         let name = format!("test_{}", uuid::Uuid::new_v4().simple());
-        Self { cluster: cluster.clone(), name, idle: Mutex::default() }
+        Self {
+            cluster: cluster.clone(),
+            name,
+            idle: Mutex::default(),
+        }
     }
 
     /// The same database on a standby that has been promoted.
     pub fn after_failover_to(&self, standby: &Cluster) -> Self {
-        Self { cluster: standby.clone(), name: self.name.clone(), idle: Mutex::default() }
+        Self {
+            cluster: standby.clone(),
+            name: self.name.clone(),
+            idle: Mutex::default(),
+        }
     }
 
     /// The database's name.
@@ -70,13 +87,23 @@ impl TestDb {
 
     /// The connection string of the login role `hooks_<role>`. `role` is one of [`ROLES`].
     pub fn url_for(&self, role: &str) -> String {
-        assert!(ROLES.contains(&role), "no role hooks_{role}; there are {ROLES:?}");
-        format!("postgres://hooks_{role}:{ROLE_PASSWORD}@127.0.0.1:{}/{}", self.cluster.port(), self.name)
+        assert!(
+            ROLES.contains(&role),
+            "no role hooks_{role}; there are {ROLES:?}"
+        );
+        format!(
+            "postgres://hooks_{role}:{ROLE_PASSWORD}@127.0.0.1:{}/{}",
+            self.cluster.port(),
+            self.name
+        )
     }
 
     /// The name and value of `HOOKS_<ROLE>_DATABASE_URL`, which the role's service reads.
     pub fn env_for(&self, role: &str) -> (String, String) {
-        (format!("HOOKS_{}_DATABASE_URL", role.to_uppercase()), self.url_for(role))
+        (
+            format!("HOOKS_{}_DATABASE_URL", role.to_uppercase()),
+            self.url_for(role),
+        )
     }
 
     /// Connects as the superuser. A task of the current runtime drives the connection.
@@ -87,23 +114,28 @@ impl TestDb {
     /// Connects as `hooks_<role>`.
     pub async fn client_for(&self, role: &str) -> Client {
         let url = self.url_for(role);
-        pg::connect(&url).await.unwrap_or_else(|error| panic!("connect to {url}: {error:?}"))
+        pg::connect(&url)
+            .await
+            .unwrap_or_else(|error| panic!("connect to {url}: {error:?}"))
     }
 
     /// Executes one statement as the superuser and returns the number of affected rows. Concurrent calls use separate
     /// connections.
     pub async fn execute(&self, sql: &str, params: &[&(dyn ToSql + Sync)]) -> u64 {
-        self.with_idle(sql, async |client| client.execute(sql, params).await).await
+        self.with_idle(sql, async |client| client.execute(sql, params).await)
+            .await
     }
 
     /// Queries rows as the superuser. Concurrent calls use separate connections.
     pub async fn query(&self, sql: &str, params: &[&(dyn ToSql + Sync)]) -> Vec<Row> {
-        self.with_idle(sql, async |client| client.query(sql, params).await).await
+        self.with_idle(sql, async |client| client.query(sql, params).await)
+            .await
     }
 
     /// Queries exactly one row as the superuser. Concurrent calls use separate connections.
     pub async fn query_one(&self, sql: &str, params: &[&(dyn ToSql + Sync)]) -> Row {
-        self.with_idle(sql, async |client| client.query_one(sql, params).await).await
+        self.with_idle(sql, async |client| client.query_one(sql, params).await)
+            .await
     }
 
     /// Adds a column to every table and view, and panics if a statement returns it. PostgreSQL fails a prepared statement
@@ -120,22 +152,37 @@ impl TestDb {
             end loop;
         end $$";
         let client = self.client().await;
-        client.batch_execute(add_columns).await.expect("new columns");
+        client
+            .batch_execute(add_columns)
+            .await
+            .expect("new columns");
         for sql in statements {
-            let prepared = client.prepare(sql).await.unwrap_or_else(|error| panic!("{sql}: {error:?}"));
-            let is_ignored = prepared.columns().iter().all(|column| column.name() != "added_later");
+            let prepared = client
+                .prepare(sql)
+                .await
+                .unwrap_or_else(|error| panic!("{sql}: {error:?}"));
+            let is_ignored = prepared
+                .columns()
+                .iter()
+                .all(|column| column.name() != "added_later");
             assert!(is_ignored, "name the columns instead of `*`: {sql}");
         }
     }
 
-    async fn with_idle<T>(&self, sql: &str, run: impl AsyncFnOnce(&Client) -> Result<T, Error>) -> T {
+    async fn with_idle<T>(
+        &self,
+        sql: &str,
+        run: impl AsyncFnOnce(&Client) -> Result<T, Error>,
+    ) -> T {
         let idle = || self.idle.lock();
         let known = idle().pop().filter(|client| !client.is_closed());
         let client = match known {
             Some(client) => client,
             None => self.client().await,
         };
-        let result = run(&client).await.unwrap_or_else(|error| panic!("{sql}: {error:?}"));
+        let result = run(&client)
+            .await
+            .unwrap_or_else(|error| panic!("{sql}: {error:?}"));
         idle().push(client);
         result
     }
@@ -152,7 +199,10 @@ async fn copy_database_properties(admin: &Client, name: &str) {
            join pg_database t on t.oid = s.setdatabase and t.datname = '{TEMPLATE}'
            join pg_database d on d.datname = '{name}'"
     );
-    admin.batch_execute(&copy).await.unwrap_or_else(|error| panic!("copy grants to {name}: {error:?}"));
+    admin
+        .batch_execute(&copy)
+        .await
+        .unwrap_or_else(|error| panic!("copy grants to {name}: {error:?}"));
 }
 
 impl Drop for TestDb {
@@ -164,7 +214,10 @@ impl Drop for TestDb {
         // the whole cluster is removed.
         std::thread::spawn(move || {
             let _alive = cluster;
-            let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else {
+            let Ok(runtime) = tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()
+            else {
                 return;
             };
             runtime.block_on(async {

@@ -21,7 +21,10 @@ impl Default for Gate {
 impl Gate {
     /// A gate that blocks every task.
     pub fn closed() -> Self {
-        Self { passes: Arc::new(Semaphore::new(0)), waiting: Arc::default() }
+        Self {
+            passes: Arc::new(Semaphore::new(0)),
+            waiting: Arc::default(),
+        }
     }
 
     /// Lets all tasks pass, now and later.

@@ -9,7 +9,11 @@ pub fn assert_current(file: impl AsRef<Path>, text: &str) {
     if std::fs::read_to_string(file).is_ok_and(|current| current == text) {
         return;
     }
-    assert!(is_generating(), "{} is out of date: run `cargo generate`", file.display());
+    assert!(
+        is_generating(),
+        "{} is out of date: run `cargo generate`",
+        file.display()
+    );
     std::fs::write(file, text).unwrap_or_else(|error| panic!("write {}: {error}", file.display()));
 }
 
@@ -20,7 +24,9 @@ pub fn is_generating() -> bool {
 
 /// The path of a page in `shared/docs/reference`.
 pub fn reference_page(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/docs/reference").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../shared/docs/reference")
+        .join(name)
 }
 
 /// Like [`assert_current`], for one section of a reference page: the lines between
@@ -31,20 +37,36 @@ pub fn assert_section_current(page: &str, section: &str, text: &str) {
     let _writing = WRITING.lock();
     let file = reference_page(page);
     let current = std::fs::read_to_string(&file).unwrap_or_default();
-    let (start, end) = (format!("<!-- cargo generate: {section} -->"), "<!-- end -->");
-    let around =
-        current.split_once(&start).and_then(|(before, rest)| Some((before, rest.split_once(end)?.1)));
+    let (start, end) = (
+        format!("<!-- cargo generate: {section} -->"),
+        "<!-- end -->",
+    );
+    let around = current
+        .split_once(&start)
+        .and_then(|(before, rest)| Some((before, rest.split_once(end)?.1)));
     let Some((before, after)) = around else {
-        panic!("{}: add the lines `{start}` and `{end}`, then run `cargo generate`", file.display());
+        panic!(
+            "{}: add the lines `{start}` and `{end}`, then run `cargo generate`",
+            file.display()
+        );
     };
-    assert_current(&file, &format!("{before}{start}\n\n{}\n\n{end}{after}", text.trim()));
+    assert_current(
+        &file,
+        &format!("{before}{start}\n\n{}\n\n{end}{after}", text.trim()),
+    );
 }
 
 /// A Markdown table.
-pub fn table<const N: usize>(head: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
+pub fn table<const N: usize>(
+    head: [&str; N],
+    rows: impl IntoIterator<Item = [String; N]>,
+) -> String {
     let mut text = format!("| {} |\n|{}\n", head.join(" | "), "---|".repeat(N));
     for row in rows {
-        text += &format!("| {} |\n", row.map(|cell| cell.replace('|', "\\|")).join(" | "));
+        text += &format!(
+            "| {} |\n",
+            row.map(|cell| cell.replace('|', "\\|")).join(" | ")
+        );
     }
     text
 }
@@ -53,14 +75,27 @@ pub fn table<const N: usize>(head: [&str; N], rows: impl IntoIterator<Item = [St
 pub fn metrics_table(open_metrics: &str) -> String {
     let rows = open_metrics.split("# HELP ").skip(1).map(|family| {
         let mut lines = family.lines();
-        let (name, help) =
-            lines.next().and_then(|line| line.split_once(' ')).expect("a name and a help text");
-        let kind = lines.next().and_then(|line| line.rsplit(' ').next()).expect("a type");
+        let (name, help) = lines
+            .next()
+            .and_then(|line| line.split_once(' '))
+            .expect("a name and a help text");
+        let kind = lines
+            .next()
+            .and_then(|line| line.rsplit(' ').next())
+            .expect("a type");
         let sample = lines.find(|line| !line.starts_with('#')).expect("a sample");
-        let pairs = sample.split(['{', ',']).skip(1).filter_map(|pair| pair.split_once('='));
+        let pairs = sample
+            .split(['{', ','])
+            .skip(1)
+            .filter_map(|pair| pair.split_once('='));
         let labels: Vec<_> = pairs.map(|(label, _)| format!("`{label}`")).collect();
         let suffix = if kind == "counter" { "_total" } else { "" };
-        [format!("`{name}{suffix}`"), kind.to_owned(), labels.join(", "), help.to_owned()]
+        [
+            format!("`{name}{suffix}`"),
+            kind.to_owned(),
+            labels.join(", "),
+            help.to_owned(),
+        ]
     });
     table(["metric", "type", "labels", "meaning"], rows)
 }

@@ -30,7 +30,10 @@ pub use until::{Observation, until};
 fn lag() -> Option<std::time::Duration> {
     static MILLISECONDS: std::sync::LazyLock<Option<u64>> = std::sync::LazyLock::new(|| {
         let text = std::env::var("HOOKS_TEST_LAG_MS").ok()?;
-        Some(text.parse().expect("HOOKS_TEST_LAG_MS must be a number of milliseconds"))
+        Some(
+            text.parse()
+                .expect("HOOKS_TEST_LAG_MS must be a number of milliseconds"),
+        )
     });
     MILLISECONDS.map(std::time::Duration::from_millis)
 }

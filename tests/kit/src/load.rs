@@ -45,7 +45,8 @@ impl Load {
     /// Starts `clients` clients with one connection each. Each client sends to all of `feeds` in turn, and switches to
     /// the next of `addresses` after every failure.
     pub fn start(addresses: &[SocketAddr], clients: usize, feeds: &[Feed]) -> Self {
-        let (stop, accepted, failed) = <(Arc<AtomicBool>, Arc<AtomicUsize>, Arc<AtomicUsize>)>::default();
+        let (stop, accepted, failed) =
+            <(Arc<AtomicBool>, Arc<AtomicUsize>, Arc<AtomicUsize>)>::default();
         let clients = (0..clients).map(|number| {
             let client = Client {
                 number,
@@ -60,7 +61,12 @@ impl Load {
             tokio::spawn(client.run())
         });
         let clients = clients.collect();
-        Self { stop, accepted, failed, clients }
+        Self {
+            stop,
+            accepted,
+            failed,
+            clients,
+        }
     }
 
     /// How many events have been accepted.
@@ -71,17 +77,28 @@ impl Load {
     /// Waits until `more` further events have been accepted.
     pub async fn wait_accepted(&self, more: usize) {
         let goal = self.accepted() + more;
-        until(TIMEOUT, &format!("{more} more events to be accepted"), async || {
-            let now = self.accepted();
-            if now >= goal { Ok(()) } else { Err(format!("{now} of {goal}")) }
-        })
+        until(
+            TIMEOUT,
+            &format!("{more} more events to be accepted"),
+            async || {
+                let now = self.accepted();
+                if now >= goal {
+                    Ok(())
+                } else {
+                    Err(format!("{now} of {goal}"))
+                }
+            },
+        )
         .await;
     }
 
     /// Waits until `more` further requests have failed.
     pub async fn wait_failed(&self, more: usize) {
         let goal = self.failed.load(Ordering::SeqCst) + more;
-        until(TIMEOUT, "requests to fail", async || self.failed.load(Ordering::SeqCst) >= goal).await;
+        until(TIMEOUT, "requests to fail", async || {
+            self.failed.load(Ordering::SeqCst) >= goal
+        })
+        .await;
     }
 
     /// Stops the clients and returns every event that they sent.
@@ -120,8 +137,19 @@ impl Client {
     /// Sends one event until it is accepted or the load ends.
     async fn deliver(&mut self, (source, sign): Feed, id: String) -> Sent {
         let headers = sign(&id, id.as_bytes());
-        let bytes = request("POST", &format!("/ingest/{source}"), &borrowed(&headers), id.as_bytes());
-        let mut sent = Sent { client: self.number, source, id, accepted: None, unexpected: Vec::new() };
+        let bytes = request(
+            "POST",
+            &format!("/ingest/{source}"),
+            &borrowed(&headers),
+            id.as_bytes(),
+        );
+        let mut sent = Sent {
+            client: self.number,
+            source,
+            id,
+            accepted: None,
+            unexpected: Vec::new(),
+        };
         while sent.accepted.is_none() && !self.stop.load(Ordering::SeqCst) {
             match self.attempt(&bytes).await {
                 Some((200..=299, number)) => {
@@ -155,7 +183,9 @@ impl Client {
         let connection = self.connection.as_mut()?;
         connection.send(bytes).await.ok()?;
         let response = connection.recv().await.ok()?;
-        let number = response.header("x-hooks-sequence").and_then(|text| text.parse().ok());
+        let number = response
+            .header("x-hooks-sequence")
+            .and_then(|text| text.parse().ok());
         Some((response.status, number))
     }
 }
@@ -165,21 +195,35 @@ impl Client {
 /// of accepted events.
 pub async fn assert_accounts_agree(db: &TestDb, sent: &[Sent]) -> usize {
     let rows = db
-        .query("select source, provider_id, sequence from events where source <> 'hooks.system'", &[])
+        .query(
+            "select source, provider_id, sequence from events where source <> 'hooks.system'",
+            &[],
+        )
         .await;
     let mut stored: BTreeMap<(String, String), Vec<i64>> = BTreeMap::new();
     for row in &rows {
-        stored.entry((row.get(0), row.get(1))).or_default().push(row.get(2));
+        stored
+            .entry((row.get(0), row.get(1)))
+            .or_default()
+            .push(row.get(2));
     }
     let mut newest = BTreeMap::new();
     for event in sent {
-        let numbers = stored.remove(&(event.source.to_owned(), event.id.clone())).unwrap_or_default();
-        assert!(numbers.len() <= 1, "stored more than once: {event:?} as {numbers:?}");
+        let numbers = stored
+            .remove(&(event.source.to_owned(), event.id.clone()))
+            .unwrap_or_default();
+        assert!(
+            numbers.len() <= 1,
+            "stored more than once: {event:?} as {numbers:?}"
+        );
         assert_eq!(event.unexpected, Vec::<u16>::new(), "{event:?}");
         if let Some(number) = event.accepted {
             assert_eq!(numbers, [number], "{event:?}");
             let before = newest.insert((event.client, event.source), number);
-            assert!(before < Some(number), "{event:?} was sent after number {before:?}");
+            assert!(
+                before < Some(number),
+                "{event:?} was sent after number {before:?}"
+            );
         }
     }
     assert!(stored.is_empty(), "nobody sent {stored:?}");

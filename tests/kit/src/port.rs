@@ -22,7 +22,10 @@ pub fn free() -> u16 {
             return port;
         }
     }
-    panic!("no free port on 127.0.0.1 between {} and {} in 200 tries", RANGE.start, RANGE.end)
+    panic!(
+        "no free port on 127.0.0.1 between {} and {} in 200 tries",
+        RANGE.start, RANGE.end
+    )
 }
 
 /// Binds without listening. A process that another test is starting keeps a copy of the socket for a moment, and a
@@ -41,7 +44,9 @@ mod tests {
     fn port_can_be_used_at_once_while_another_thread_starts_processes() {
         let starting = std::thread::spawn(|| {
             for _ in 0..200 {
-                std::process::Command::new("true").status().expect("run true");
+                std::process::Command::new("true")
+                    .status()
+                    .expect("run true");
             }
         });
         for _ in 0..5_000 {

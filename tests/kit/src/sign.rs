@@ -16,13 +16,16 @@ pub const STANDARD_WEBHOOKS_SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLa
 
 /// The current time in seconds since 1970.
 pub fn now() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).expect("a clock after 1970");
+    let since = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .expect("a clock after 1970");
     i64::try_from(since.as_secs()).expect("a clock before the year 292277026596")
 }
 
 /// HMAC-SHA256 of `message` with `key`.
 pub fn hmac_sha256(key: &[u8], message: &[u8]) -> [u8; 32] {
-    let mut mac = <Hmac<Sha256> as KeyInit>::new_from_slice(key).expect("HMAC takes keys of any length");
+    let mut mac =
+        <Hmac<Sha256> as KeyInit>::new_from_slice(key).expect("HMAC takes keys of any length");
     mac.update(message);
     mac.finalize().into_bytes().into()
 }
@@ -39,7 +42,9 @@ pub fn svix(secret: &str, id: &str, at: i64, body: &[u8]) -> Headers {
 
 fn with_prefix(prefix: &str, secret: &str, id: &str, at: i64, body: &[u8]) -> Headers {
     let key = secret.strip_prefix("whsec_").unwrap_or(secret);
-    let key = STANDARD.decode(key).expect("the secret after whsec_ is base64");
+    let key = STANDARD
+        .decode(key)
+        .expect("the secret after whsec_ is base64");
     let signed = [format!("{id}.{at}.").as_bytes(), body].concat();
     let signature = STANDARD.encode(hmac_sha256(&key, &signed));
     vec![
@@ -78,7 +83,10 @@ pub fn slack(secret: &str, at: i64, body: &[u8]) -> Headers {
 
 /// Borrows `headers` in the form that [`crate::http::request`] takes.
 pub fn borrowed(headers: &Headers) -> Vec<(&str, &str)> {
-    headers.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
+    headers
+        .iter()
+        .map(|(name, value)| (name.as_str(), value.as_str()))
+        .collect()
 }
 
 #[cfg(test)]
@@ -87,15 +95,21 @@ mod tests {
 
     fn value(headers: &Headers, name: &str) -> String {
         let found = headers.iter().find(|(known, _)| known == name);
-        found.map(|(_, value)| value.clone()).expect("the header is there")
+        found
+            .map(|(_, value)| value.clone())
+            .expect("the header is there")
     }
 
     /// The example from the Standard Webhooks specification and its libraries.
     #[test]
     fn standard_webhooks_matches_the_specification_example() {
         let body = br#"{"test": 2432232314}"#;
-        let headers =
-            standard_webhooks(STANDARD_WEBHOOKS_SECRET, "msg_p5jXN8AQM9LWM0D4loKWxJek", 1614265330, body);
+        let headers = standard_webhooks(
+            STANDARD_WEBHOOKS_SECRET,
+            "msg_p5jXN8AQM9LWM0D4loKWxJek",
+            1614265330,
+            body,
+        );
         let expected = "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=";
         assert_eq!(value(&headers, "webhook-signature"), expected);
     }
@@ -123,6 +137,9 @@ mod tests {
     #[test]
     fn stripe_signs_time_and_body() {
         let expected = hex::encode(hmac_sha256(b"whsec_x", b"12.{}"));
-        assert_eq!(value(&stripe("whsec_x", 12, b"{}"), "Stripe-Signature"), format!("t=12,v1={expected}"));
+        assert_eq!(
+            value(&stripe("whsec_x", 12, b"{}"), "Stripe-Signature"),
+            format!("t=12,v1={expected}")
+        );
     }
 }

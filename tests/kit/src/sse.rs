@@ -35,7 +35,10 @@ impl Message {
 
     /// Parses the id as a sequence number; panics if it is not a number.
     pub fn sequence(&self) -> i64 {
-        self.id.as_deref().and_then(|id| id.parse().ok()).unwrap_or_else(|| panic!("no numeric id: {self:?}"))
+        self.id
+            .as_deref()
+            .and_then(|id| id.parse().ok())
+            .unwrap_or_else(|| panic!("no numeric id: {self:?}"))
     }
 }
 
@@ -84,8 +87,13 @@ impl Stream {
     pub async fn open(address: SocketAddr, path: &str, token: &str) -> Self {
         let bearer = format!("Bearer {token}");
         let opened = Self::connect(address, path, &[("Authorization", &bearer)]).await;
-        opened
-            .unwrap_or_else(|response| panic!("no stream at {path}: {} {}", response.status, response.text()))
+        opened.unwrap_or_else(|response| {
+            panic!(
+                "no stream at {path}: {} {}",
+                response.status,
+                response.text()
+            )
+        })
     }
 
     /// Opens the stream at `path` with `headers`. Returns the response as the error if its status is not 200.
@@ -96,14 +104,28 @@ impl Stream {
     ) -> Result<Self, RawResponse> {
         let get = request("GET", path, headers, b"");
         let mut connection = RawConnection::connect(address).await;
-        connection.send(&get).await.unwrap_or_else(|error| panic!("ask for {path}: {error}"));
-        let head =
-            connection.recv_head(HEAD_TIMEOUT).await.unwrap_or_else(|error| panic!("get {path}: {error}"));
+        connection
+            .send(&get)
+            .await
+            .unwrap_or_else(|error| panic!("ask for {path}: {error}"));
+        let head = connection
+            .recv_head(HEAD_TIMEOUT)
+            .await
+            .unwrap_or_else(|error| panic!("get {path}: {error}"));
         if head.word(1) != "200" {
             return Err(connection.recv_body(head, HEAD_TIMEOUT).await);
         }
-        assert!(head.is_chunked(), "an event stream comes in chunks, this one does not: {head:?}");
-        Ok(Self { connection, head, partial: Vec::new(), ready: VecDeque::new(), end: None })
+        assert!(
+            head.is_chunked(),
+            "an event stream comes in chunks, this one does not: {head:?}"
+        );
+        Ok(Self {
+            connection,
+            head,
+            partial: Vec::new(),
+            ready: VecDeque::new(),
+            end: None,
+        })
     }
 
     /// The head of the response.
@@ -116,7 +138,10 @@ impl Stream {
         match self.try_next(deadline).await {
             Next::Item(item) => item,
             other => {
-                panic!("waited {deadline:?} for the stream's next item, got {other:?}; {}", self.position())
+                panic!(
+                    "waited {deadline:?} for the stream's next item, got {other:?}; {}",
+                    self.position()
+                )
             }
         }
     }
@@ -132,11 +157,17 @@ impl Stream {
         let end = Instant::now() + deadline;
         let mut messages = Vec::new();
         while messages.len() < n {
-            match self.try_next(end.saturating_duration_since(Instant::now())).await {
+            match self
+                .try_next(end.saturating_duration_since(Instant::now()))
+                .await
+            {
                 Next::Item(Item::Message(message)) => messages.push(message),
                 Next::Item(Item::Comment(_)) => {}
                 other => {
-                    let ids: Vec<_> = messages.iter().map(|message| message.id.as_deref()).collect();
+                    let ids: Vec<_> = messages
+                        .iter()
+                        .map(|message| message.id.as_deref())
+                        .collect();
                     panic!(
                         "waited {deadline:?} for {n} messages, got {ids:?}, then {other:?}; {}",
                         self.position()
@@ -152,7 +183,10 @@ impl Stream {
         let end = Instant::now() + deadline;
         let mut items = Vec::new();
         loop {
-            match self.try_next(end.saturating_duration_since(Instant::now())).await {
+            match self
+                .try_next(end.saturating_duration_since(Instant::now()))
+                .await
+            {
                 Next::Item(item) => {
                     let found = matches!(&item, Item::Comment(comment) if comment.contains(text));
                     items.push(item);
@@ -160,7 +194,9 @@ impl Stream {
                         return items;
                     }
                 }
-                other => panic!("waited {deadline:?} for a comment {text:?}, got {items:?}, then {other:?}"),
+                other => panic!(
+                    "waited {deadline:?} for a comment {text:?}, got {items:?}, then {other:?}"
+                ),
             }
         }
     }
@@ -170,10 +206,15 @@ impl Stream {
         let until = Instant::now() + deadline;
         let mut items = Vec::new();
         loop {
-            match self.try_next(until.saturating_duration_since(Instant::now())).await {
+            match self
+                .try_next(until.saturating_duration_since(Instant::now()))
+                .await
+            {
                 Next::Item(item) => items.push(item),
                 Next::End(end) => return (items, end),
-                Next::Nothing => panic!("waited {deadline:?} for the end of the stream, got {items:?}"),
+                Next::Nothing => {
+                    panic!("waited {deadline:?} for the end of the stream, got {items:?}")
+                }
             }
         }
     }
@@ -211,16 +252,30 @@ impl Stream {
     }
 
     fn position(&self) -> String {
-        format!("unfinished frame: {:?}", String::from_utf8_lossy(&self.partial))
+        format!(
+            "unfinished frame: {:?}",
+            String::from_utf8_lossy(&self.partial)
+        )
     }
 }
 
 /// The length of the first complete item. A comment is one line; a message ends with an empty line. Panics at an empty
 /// line anywhere else, because some clients read it as an empty message.
 fn first_item(bytes: &[u8]) -> Option<usize> {
-    assert!(!bytes.starts_with(b"\n"), "an empty line ends no message: {:?}", String::from_utf8_lossy(bytes));
-    let end: &[u8] = if bytes.starts_with(b":") { b"\n" } else { b"\n\n" };
-    bytes.windows(end.len()).position(|part| part == end).map(|at| at + end.len())
+    assert!(
+        !bytes.starts_with(b"\n"),
+        "an empty line ends no message: {:?}",
+        String::from_utf8_lossy(bytes)
+    );
+    let end: &[u8] = if bytes.starts_with(b":") {
+        b"\n"
+    } else {
+        b"\n\n"
+    };
+    bytes
+        .windows(end.len())
+        .position(|part| part == end)
+        .map(|at| at + end.len())
 }
 
 /// Parses one item by the rules of the EventSource standard.
@@ -241,5 +296,11 @@ fn parse(raw: Vec<u8>, alone_in_chunk: bool) -> Item {
             _ => {}
         }
     }
-    Item::Message(Message { id, event, data: data.join("\n"), raw, alone_in_chunk })
+    Item::Message(Message {
+        id,
+        event,
+        data: data.join("\n"),
+        raw,
+        alone_in_chunk,
+    })
 }

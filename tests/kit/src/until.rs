@@ -60,7 +60,9 @@ where
                 Ok(value) => return value,
                 Err(instead) => last = instead,
             },
-            Err(_) => panic!("waited {deadline:?} for {what}; the last probe hung; seen before: {last}"),
+            Err(_) => {
+                panic!("waited {deadline:?} for {what}; the last probe hung; seen before: {last}")
+            }
         }
         if Instant::now() + pause >= end {
             panic!("waited {deadline:?} for {what}; last seen: {last}");
@@ -88,7 +90,10 @@ mod tests {
     #[tokio::test]
     #[should_panic(expected = "waited 20ms for a miracle; last seen: \"still 7\"")]
     async fn timeout_message_contains_the_last_result() {
-        until(Duration::from_millis(20), "a miracle", async || Err::<(), _>("still 7")).await;
+        until(Duration::from_millis(20), "a miracle", async || {
+            Err::<(), _>("still 7")
+        })
+        .await;
     }
 
     /// Compiles only if the future is `Send`.

@@ -18,26 +18,39 @@ fn header_list(data: &Value) -> Vec<(Vec<u8>, Vec<u8>)> {
     let pairs = data["header_list"].as_array().expect("a list").iter();
     let value = |value: &Value| match value {
         Value::String(text) => text.clone().into_bytes(),
-        other => STANDARD.decode(other["base64"].as_str().expect("base64")).expect("base64"),
+        other => STANDARD
+            .decode(other["base64"].as_str().expect("base64"))
+            .expect("base64"),
     };
-    pairs.map(|pair| (pair[0].as_str().expect("a name").into(), value(&pair[1]))).collect()
+    pairs
+        .map(|pair| (pair[0].as_str().expect("a name").into(), value(&pair[1])))
+        .collect()
 }
 
 fn assert_same(nasty: &Nasty, data: &Value, body: &[u8]) {
     let name = nasty.name;
     assert_eq!(data["delivery_id"], format!("nasty {name}"));
     assert_eq!(data["method"], nasty.method, "{name}");
-    assert_eq!(data["path"].as_str().map(str::as_bytes), Some(&nasty.target[..]), "{name}");
+    assert_eq!(
+        data["path"].as_str().map(str::as_bytes),
+        Some(&nasty.target[..]),
+        "{name}"
+    );
     assert!(header_list(data) == nasty.headers, "{name}: {data}");
     assert!(body == nasty.body, "{name}: body");
-    assert_eq!(data["body_sha256"], hex::encode(Sha256::digest(&nasty.body)), "{name}");
+    assert_eq!(
+        data["body_sha256"],
+        hex::encode(Sha256::digest(&nasty.body)),
+        "{name}"
+    );
 }
 
 #[tokio::test]
 async fn nasty_requests_are_unchanged_in_the_stream_and_the_fetch_routes() {
     let db = TestDb::create().await;
     make_token(&db).await;
-    db.execute("update tokens set scopes = scopes || '{credentials}'", &[]).await;
+    db.execute("update tokens set scopes = scopes || '{credentials}'", &[])
+        .await;
     let config = ConfigFile::write(SOURCES);
     let ingest = start("ingest", &config, &db.url_for("ingest")).await;
     let subscribe = start("subscribe", &config, &db.url_for("subscribe")).await;
@@ -49,8 +62,10 @@ async fn nasty_requests_are_unchanged_in_the_stream_and_the_fetch_routes() {
     let bearer = [("Authorization", authorization.as_str())];
     for nasty in &all {
         let mut connection = RawConnection::connect(ingest).await;
-        let response =
-            nasty.send(&mut connection).await.unwrap_or_else(|error| panic!("{}: {error}", nasty.name));
+        let response = nasty
+            .send(&mut connection)
+            .await
+            .unwrap_or_else(|error| panic!("{}: {error}", nasty.name));
         assert_eq!(response.status, 200, "{}: {}", nasty.name, response.text());
         let message = live.next_message(TIMEOUT).await;
         let data = message.json();
@@ -80,31 +95,62 @@ async fn nasty_requests_are_unchanged_in_the_stream_and_the_fetch_routes() {
     }
     // Read the events again, now from the database instead of the ring in memory.
     let mut again = listen(subscribe, "one", 0).await;
-    for (nasty, message) in all.iter().zip(again.collect_until(all.len(), TIMEOUT).await) {
-        let inline = message.json()["body"].as_str().and_then(|body| STANDARD.decode(body).ok());
-        assert_same(nasty, &message.json(), inline.as_deref().unwrap_or(&nasty.body));
+    for (nasty, message) in all
+        .iter()
+        .zip(again.collect_until(all.len(), TIMEOUT).await)
+    {
+        let inline = message.json()["body"]
+            .as_str()
+            .and_then(|body| STANDARD.decode(body).ok());
+        assert_same(
+            nasty,
+            &message.json(),
+            inline.as_deref().unwrap_or(&nasty.body),
+        );
     }
 }
 
 #[tokio::test]
 async fn nasty_requests_are_pushed_unchanged() {
     let receiver = Receiver::start().await;
-    let add = [&receiver.url("/hook"), "--preserve-method", "--forward-credentials"];
+    let add = [
+        &receiver.url("/hook"),
+        "--preserve-method",
+        "--forward-credentials",
+    ];
     let relay = Relay::start("", &add, &[]).await;
     let all = Nasty::all("/ingest/one", signed);
     for nasty in &all {
         let mut connection = RawConnection::connect(relay.ingest.address().await).await;
-        let response = nasty.send(&mut connection).await.unwrap_or_else(|e| panic!("{}: {e}", nasty.name));
+        let response = nasty
+            .send(&mut connection)
+            .await
+            .unwrap_or_else(|e| panic!("{}: {e}", nasty.name));
         assert_eq!(response.status, 200, "{}: {}", nasty.name, response.text());
     }
     let mut got = receiver.wait_for(all.len(), TIMEOUT).await;
     assert_eq!(got.len(), all.len());
     // Requests are pushed concurrently, so they can arrive out of order.
-    got.sort_by_key(|request| request.header("x-hooks-sequence").and_then(|text| text.parse::<u64>().ok()));
+    got.sort_by_key(|request| {
+        request
+            .header("x-hooks-sequence")
+            .and_then(|text| text.parse::<u64>().ok())
+    });
     for (nasty, request) in all.iter().zip(&mut got) {
         // The push worker adds a User-Agent if the provider sent none.
-        request.head.headers.retain(|(name, value)| name != "User-Agent" || !value.starts_with(b"hooks/"));
+        request
+            .head
+            .headers
+            .retain(|(name, value)| name != "User-Agent" || !value.starts_with(b"hooks/"));
         nasty.assert_arrived(request);
-        assert!(request.head.headers.iter().any(|(name, _)| name == "X-Hooks-Event-Id"), "{}", nasty.name);
+        assert!(
+            request
+                .head
+                .headers
+                .iter()
+                .any(|(name, _)| name == "X-Hooks-Event-Id"),
+            "{}",
+            nasty.name
+        );
     }
 }

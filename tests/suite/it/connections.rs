@@ -12,11 +12,28 @@ use hooks_testkit::until;
 async fn services_fit_into_15_connections_under_load() {
     let cluster = Cluster::start(Options::default()).await;
     let db = owned_database(&cluster).await;
-    migrate(&db, "first-password", &["--role-prefix", "small"]).await.expect_success();
-    let (relay, receiver) =
-        (Installation::start(&db, "small", "first-password").await, Receiver::start().await);
-    relay.ctl(&["push", "add", "one", &receiver.url("/all")]).await.expect_success();
-    relay.ctl(&["push", "add", "two", &receiver.url("/some"), "--where", "type=push"]).await.expect_success();
+    migrate(&db, "first-password", &["--role-prefix", "small"])
+        .await
+        .expect_success();
+    let (relay, receiver) = (
+        Installation::start(&db, "small", "first-password").await,
+        Receiver::start().await,
+    );
+    relay
+        .ctl(&["push", "add", "one", &receiver.url("/all")])
+        .await
+        .expect_success();
+    relay
+        .ctl(&[
+            "push",
+            "add",
+            "two",
+            &receiver.url("/some"),
+            "--where",
+            "type=push",
+        ])
+        .await
+        .expect_success();
     let load = Load::start(&[relay.ingest.address().await], 8, &FEEDS);
     let open = "select count(*) from pg_stat_activity where usename like 'small%'";
     for _ in 0..5 {
@@ -25,17 +42,39 @@ async fn services_fit_into_15_connections_under_load() {
             relay.ctl(&["tail", "three", "-n", "1"]),
             relay.ctl(&["deliveries", "list"]),
         );
-        [listed, tailed, delivered].into_iter().for_each(|output| drop(output.expect_success()));
+        [listed, tailed, delivered]
+            .into_iter()
+            .for_each(|output| drop(output.expect_success()));
         assert!(db.query_one(open, &[]).await.get::<_, i64>(0) <= 15);
     }
     assert_accounts_agree(&db, &load.end().await).await;
-    let stored = db.query_one("select count(*) from events where source in ('one', 'two')", &[]).await;
-    receiver.wait_for(stored.get::<_, i64>(0) as usize, TIMEOUT).await;
-    assert!(!cluster.log().contains("too many connections"), "{}", cluster.log());
+    let stored = db
+        .query_one(
+            "select count(*) from events where source in ('one', 'two')",
+            &[],
+        )
+        .await;
+    receiver
+        .wait_for(stored.get::<_, i64>(0) as usize, TIMEOUT)
+        .await;
+    assert!(
+        !cluster.log().contains("too many connections"),
+        "{}",
+        cluster.log()
+    );
 
-    db.execute(&format!("alter database {} connection limit 14", db.name()), &[]).await;
-    let report =
-        hooks_testkit::process::run("hooksctl", &["doctor"], &[("HOOKS_DATABASE_URL", &db.url())], b"").await;
+    db.execute(
+        &format!("alter database {} connection limit 14", db.name()),
+        &[],
+    )
+    .await;
+    let report = hooks_testkit::process::run(
+        "hooksctl",
+        &["doctor"],
+        &[("HOOKS_DATABASE_URL", &db.url())],
+        b"",
+    )
+    .await;
     assert!(report.stdout.contains("up to 15"), "{report:?}");
 }
 
@@ -43,16 +82,33 @@ async fn services_fit_into_15_connections_under_load() {
 async fn worker_that_cannot_claim_is_not_ready() {
     let cluster = Cluster::start(Options::default()).await;
     let db = hooks_testkit::db::TestDb::on(&cluster).await;
-    db.execute("revoke update on subscription_cursors from hooks_push_worker", &[]).await;
+    db.execute(
+        "revoke update on subscription_cursors from hooks_push_worker",
+        &[],
+    )
+    .await;
     let config = hooks_testkit::config::ConfigFile::write(crate::relay::SOURCES);
     let (name, url) = db.env_for("push_worker");
-    let launch = Launch::service("hooks-push-worker").config(config.path()).env(name, url);
+    let launch = Launch::service("hooks-push-worker")
+        .config(config.path())
+        .env(name, url);
     let worker = launch.env("HOOKS_SECRET_KEYS", crate::relay::KEYS).start();
-    until(TIMEOUT, "the worker to say why it is not ready", async || {
-        worker.logs().lines().any(|line| line.contains("not ready") && line.contains("claiming failed"))
-    })
+    until(
+        TIMEOUT,
+        "the worker to say why it is not ready",
+        async || {
+            worker
+                .logs()
+                .lines()
+                .any(|line| line.contains("not ready") && line.contains("claiming failed"))
+        },
+    )
     .await;
-    db.execute("grant update on subscription_cursors to hooks_push_worker", &[]).await;
+    db.execute(
+        "grant update on subscription_cursors to hooks_push_worker",
+        &[],
+    )
+    .await;
     worker.wait_ready(TIMEOUT).await;
     worker.signal(Signal::Term);
 }
@@ -60,31 +116,71 @@ async fn worker_that_cannot_claim_is_not_ready() {
 #[tokio::test]
 async fn second_installation_gets_its_own_roles() {
     let cluster = Cluster::start(Options::default()).await;
-    let (first, second) = (owned_database(&cluster).await, owned_database(&cluster).await);
-    migrate(&first, "first-password", &["--role-prefix", "one"]).await.expect_success();
+    let (first, second) = (
+        owned_database(&cluster).await,
+        owned_database(&cluster).await,
+    );
+    migrate(&first, "first-password", &["--role-prefix", "one"])
+        .await
+        .expect_success();
     let relay = Installation::start(&first, "one", "first-password").await;
 
     let rejected = migrate(&second, "second-password", &["--role-prefix", "one"]).await;
-    assert!(rejected.code() != 0 && rejected.stderr.contains(first.name()), "{rejected:?}");
+    assert!(
+        rejected.code() != 0 && rejected.stderr.contains(first.name()),
+        "{rejected:?}"
+    );
     assert_ne!(
-        migrate(&second, "second-password", &["--role-prefix", "one", "--take-roles"]).await.code(),
+        migrate(
+            &second,
+            "second-password",
+            &["--role-prefix", "one", "--take-roles"]
+        )
+        .await
+        .code(),
         0
     );
     second.execute("create role shop_reports login", &[]).await;
     let foreign = migrate(&second, "second-password", &["--role-prefix", "shop"]).await;
-    assert!(foreign.code() != 0 && foreign.stderr.contains("shop_reports"), "{foreign:?}");
-    assert!(second.query("select from pg_tables where schemaname = 'hooks_relay'", &[]).await.is_empty());
-    migrate(&second, "second-password", &["--role-prefix", "two"]).await.expect_success();
+    assert!(
+        foreign.code() != 0 && foreign.stderr.contains("shop_reports"),
+        "{foreign:?}"
+    );
+    assert!(
+        second
+            .query(
+                "select from pg_tables where schemaname = 'hooks_relay'",
+                &[]
+            )
+            .await
+            .is_empty()
+    );
+    migrate(&second, "second-password", &["--role-prefix", "two"])
+        .await
+        .expect_success();
     // The database remembers its prefix.
-    migrate(&second, "second-password", &[]).await.expect_success();
-    Installation::start(&second, "two", "second-password").await.expect_working().await;
+    migrate(&second, "second-password", &[])
+        .await
+        .expect_success();
+    Installation::start(&second, "two", "second-password")
+        .await
+        .expect_working()
+        .await;
     relay.expect_working().await;
     let readers = "select has_table_privilege('two_subscribe', 'events', 'select')";
     assert!(!first.query_one(readers, &[]).await.get::<_, bool>(0));
 
-    migrate(&second, "third-password", &["--role-prefix", "three"]).await.expect_success();
-    assert!(!second.query_one(readers, &[]).await.get::<_, bool>(0), "the former roles lose their rights");
-    Installation::start(&second, "three", "third-password").await.expect_working().await;
+    migrate(&second, "third-password", &["--role-prefix", "three"])
+        .await
+        .expect_success();
+    assert!(
+        !second.query_one(readers, &[]).await.get::<_, bool>(0),
+        "the former roles lose their rights"
+    );
+    Installation::start(&second, "three", "third-password")
+        .await
+        .expect_working()
+        .await;
 }
 
 #[tokio::test]
@@ -93,7 +189,13 @@ async fn single_role_migrates_beside_the_roles_of_another_installation() {
     let db = owned_database(&cluster).await;
     db.execute("alter role customer nocreaterole", &[]).await;
     for _ in 0..2 {
-        assert!(migrate(&db, "not-used", &[]).await.expect_success().stderr.contains("single role"));
+        assert!(
+            migrate(&db, "not-used", &[])
+                .await
+                .expect_success()
+                .stderr
+                .contains("single role")
+        );
     }
 }
 
@@ -103,14 +205,25 @@ async fn unsuitable_database_is_rejected_before_any_change() {
     let db = owned_database(&cluster).await;
     let name = db.name();
     let admin = cluster.superuser_client("postgres").await;
-    for (options, expected) in [("encoding 'LATIN1' owner customer", "UTF8"), ("", "owner to customer")] {
-        admin.batch_execute(&format!("drop database {name} with (force)")).await.expect("dropped");
+    for (options, expected) in [
+        ("encoding 'LATIN1' owner customer", "UTF8"),
+        ("", "owner to customer"),
+    ] {
         admin
-            .batch_execute(&format!("create database {name} template template0 {options}"))
+            .batch_execute(&format!("drop database {name} with (force)"))
+            .await
+            .expect("dropped");
+        admin
+            .batch_execute(&format!(
+                "create database {name} template template0 {options}"
+            ))
             .await
             .expect("created");
         let rejected = migrate(&db, "first-password", &["--role-prefix", "new"]).await;
-        assert!(rejected.code() != 0 && rejected.stderr.contains(expected), "{rejected:?}");
+        assert!(
+            rejected.code() != 0 && rejected.stderr.contains(expected),
+            "{rejected:?}"
+        );
         assert!(
             admin
                 .query("select from pg_roles where rolname like 'new%'", &[])

@@ -16,13 +16,27 @@ const OUTGOING: &str = "hooks-outgoing";
 const RUN_SCRIPTS: [&str; 3] = ["hooks-push-worker", "hooks-inspector", "hooksctl"];
 const KIT: &str = "hooks-testkit";
 /// Packages that contain only tests.
-const TESTS: [&str; 4] = ["hooks-suite", "hooks-bench", "hooks-fuzz", "hooks-containers"];
-const SERVICES: [&str; 5] = ["ingest", "subscribe", "push-worker", "inspector", "hooksctl"];
+const TESTS: [&str; 4] = [
+    "hooks-suite",
+    "hooks-bench",
+    "hooks-fuzz",
+    "hooks-containers",
+];
+const SERVICES: [&str; 5] = [
+    "ingest",
+    "subscribe",
+    "push-worker",
+    "inspector",
+    "hooksctl",
+];
 
 /// The forbidden dependencies between packages of the workspace, as `from -> to (kind)`.
 fn forbidden(metadata: &Value) -> Vec<String> {
     let packages = metadata["packages"].as_array().expect("packages");
-    let ours: Vec<&str> = packages.iter().filter_map(|package| package["name"].as_str()).collect();
+    let ours: Vec<&str> = packages
+        .iter()
+        .filter_map(|package| package["name"].as_str())
+        .collect();
     let mut found = Vec::new();
     for package in packages {
         let from = package["name"].as_str().expect("a name");
@@ -61,18 +75,33 @@ pub fn root() -> PathBuf {
 
 fn metadata() -> Value {
     let output = Command::new(env!("CARGO"))
-        .args(["metadata", "--format-version", "1", "--no-deps", "--offline", "--manifest-path"])
+        .args([
+            "metadata",
+            "--format-version",
+            "1",
+            "--no-deps",
+            "--offline",
+            "--manifest-path",
+        ])
         .arg(root().join("Cargo.toml"))
         .output()
         .expect("run cargo metadata");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     serde_json::from_slice(&output.stdout).expect("cargo metadata prints JSON")
 }
 
 #[test]
 fn packages_have_no_forbidden_dependencies() {
     let metadata = metadata();
-    assert!(metadata["packages"].as_array().is_some_and(|packages| packages.len() >= 7));
+    assert!(
+        metadata["packages"]
+            .as_array()
+            .is_some_and(|packages| packages.len() >= 7)
+    );
     assert_eq!(forbidden(&metadata), Vec::<String>::new());
 }
 
@@ -80,8 +109,10 @@ fn packages_have_no_forbidden_dependencies() {
 #[test]
 fn forbidden_dependencies_are_found() {
     let package = |name: &str, dependencies: &[(&str, Option<&str>)]| {
-        let dependencies: Vec<_> =
-            dependencies.iter().map(|(name, kind)| json!({"name": name, "kind": kind})).collect();
+        let dependencies: Vec<_> = dependencies
+            .iter()
+            .map(|(name, kind)| json!({"name": name, "kind": kind}))
+            .collect();
         json!({"name": name, "dependencies": dependencies})
     };
     let broken = json!({"packages": [
@@ -124,13 +155,18 @@ fn forbidden_dependencies_are_found() {
 /// The contents of all Rust files below `folder`, without their tests.
 pub fn sources(folder: &Path) -> String {
     let mut text = String::new();
-    for entry in std::fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display())) {
+    for entry in
+        std::fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()))
+    {
         let path = entry.expect("an entry").path();
         if path.is_dir() {
             text += &sources(&path);
         } else if path.extension().is_some_and(|kind| kind == "rs") && !path.ends_with("tests.rs") {
             let file = std::fs::read_to_string(&path).expect("a source file");
-            text += file.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+            text += file
+                .split("#[cfg(test)]\nmod tests {")
+                .next()
+                .unwrap_or_default();
         }
     }
     text
@@ -138,11 +174,17 @@ pub fn sources(folder: &Path) -> String {
 
 /// The names that directly follow `from::`, including those in `from::{a, b::c}`.
 fn names_after(from: &str, text: &str) -> BTreeSet<String> {
-    let word = |text: &str| text.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect::<String>();
+    let word = |text: &str| {
+        text.chars()
+            .take_while(|c| c.is_alphanumeric() || *c == '_')
+            .collect::<String>()
+    };
     let mut names = BTreeSet::new();
     for rest in text.split(&format!("{from}::")).skip(1) {
         match rest.strip_prefix('{').and_then(|rest| rest.split_once(';')) {
-            Some((group, _)) => names.extend(group.split([',', '{', '}']).map(|part| word(part.trim()))),
+            Some((group, _)) => {
+                names.extend(group.split([',', '{', '}']).map(|part| word(part.trim())))
+            }
             None => drop(names.insert(word(rest))),
         }
     }
@@ -154,19 +196,25 @@ fn names_after(from: &str, text: &str) -> BTreeSet<String> {
 fn every_core_module_is_used_by_two_services_or_the_core() {
     let core = sources(&root().join("shared/core/src"));
     let library = std::fs::read_to_string(root().join("shared/core/src/lib.rs")).expect("lib.rs");
-    let modules = library.lines().filter_map(|line| line.strip_prefix("pub mod ")?.strip_suffix(';'));
+    let modules = library
+        .lines()
+        .filter_map(|line| line.strip_prefix("pub mod ")?.strip_suffix(';'));
     let within = names_after("crate", &core);
     let used: Vec<BTreeSet<String>> = SERVICES
         .iter()
         .map(|service| {
-            names_after("hooks_core", &sources(&root().join("services").join(service).join("src")))
+            names_after(
+                "hooks_core",
+                &sources(&root().join("services").join(service).join("src")),
+            )
         })
         .collect();
     let misplaced: Vec<&str> = modules
         .filter(|module| {
             // After `pub use clock::Clock`, a use of `Clock` is a use of the module `clock`.
             let exported = names_after(module, &library);
-            let needs = |names: &BTreeSet<String>| names.contains(*module) || !names.is_disjoint(&exported);
+            let needs =
+                |names: &BTreeSet<String>| names.contains(*module) || !names.is_disjoint(&exported);
             let users = used.iter().filter(|names| needs(names)).count();
             users < 2 && !needs(&within)
         })

@@ -11,15 +11,24 @@ use hooks_testkit::receiver::Script;
 async fn start() -> Relay {
     let relay = Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
     for number in 1..=4 {
-        relay.store("door", &[], number.to_string().as_bytes()).await;
+        relay
+            .store("door", &[], number.to_string().as_bytes())
+            .await;
     }
-    relay.db.execute("select erase_events('{door,door}', '{2,3}')", &[]).await;
+    relay
+        .db
+        .execute("select erase_events('{door,door}', '{2,3}')", &[])
+        .await;
     relay
 }
 
 async fn bodies(relay: &Relay, path: &str, count: usize) -> String {
     let requests = arrivals(relay, path, count).await;
-    requests.iter().map(|request| String::from_utf8_lossy(&request.body)).collect::<Vec<_>>().join(" ")
+    requests
+        .iter()
+        .map(|request| String::from_utf8_lossy(&request.body))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 #[tokio::test]
@@ -27,15 +36,30 @@ async fn replay_rejects_one_erased_event_and_passes_over_it_in_a_range() {
     let relay = start().await;
     relay.push_add("door", "shop", &["--ordered"]).await;
     let url = relay.receiver.url("/direct");
-    for (target, path) in [(["--to", &url], "/direct"), (["--subscription", "shop"], "/shop")] {
-        let one = relay.ctl_with(&[&["replay", "door/2"], &target[..]].concat(), &[]).await;
-        assert!(one.code() == 3 && one.stderr.contains("event door/2 was erased"), "{one:?}");
-        relay.ctl(&[&["replay", "-y", "door/1..4"], &target[..]].concat()).await;
+    for (target, path) in [
+        (["--to", &url], "/direct"),
+        (["--subscription", "shop"], "/shop"),
+    ] {
+        let one = relay
+            .ctl_with(&[&["replay", "door/2"], &target[..]].concat(), &[])
+            .await;
+        assert!(
+            one.code() == 3 && one.stderr.contains("event door/2 was erased"),
+            "{one:?}"
+        );
+        relay
+            .ctl(&[&["replay", "-y", "door/1..4"], &target[..]].concat())
+            .await;
         assert_eq!(bodies(&relay, path, 2).await, "1 4");
     }
-    let verified =
-        relay.ctl_on_database(&["admin", "check-bodies", "--source", "door"]).await.expect_success();
-    assert!(verified.stdout.contains("2 bodies checked, 0 differ"), "{verified:?}");
+    let verified = relay
+        .ctl_on_database(&["admin", "check-bodies", "--source", "door"])
+        .await
+        .expect_success();
+    assert!(
+        verified.stdout.contains("2 bodies checked, 0 differ"),
+        "{verified:?}"
+    );
 }
 
 #[tokio::test]
@@ -45,9 +69,19 @@ async fn forward_continues_after_erased_events_without_a_warning() {
     let signing = ["--sign-with", "github:env:KEY"];
     for (path, options) in [("/streamed", &[][..]), ("/listed", &signing[..])] {
         let forward = Launch::binary("hooksctl")
-            .args(["forward", "door", "--after", "1", "--to", &relay.receiver.url(path)])
+            .args([
+                "forward",
+                "door",
+                "--after",
+                "1",
+                "--to",
+                &relay.receiver.url(path),
+            ])
             .args(options.iter().copied())
-            .envs([("HOOKS_TOKEN", ADMIN), ("HOOKS_SERVER", &relay.subscribe.url("").await)])
+            .envs([
+                ("HOOKS_TOKEN", ADMIN),
+                ("HOOKS_SERVER", &relay.subscribe.url("").await),
+            ])
             .env("KEY", "a-secret-of-the-target")
             .start();
         forward.wait_log("  door/4  ", TIMEOUT).await;
@@ -55,7 +89,9 @@ async fn forward_continues_after_erased_events_without_a_warning() {
         forward.wait_exit(TIMEOUT).await;
         let logs = forward.logs();
         assert!(
-            logs.contains("after door/4") && !logs.contains("left out") && !logs.contains("retention"),
+            logs.contains("after door/4")
+                && !logs.contains("left out")
+                && !logs.contains("retention"),
             "{logs}"
         );
         assert_eq!(bodies(&relay, path, 1).await, "4");
@@ -65,14 +101,34 @@ async fn forward_continues_after_erased_events_without_a_warning() {
 #[tokio::test]
 async fn forward_stops_retrying_an_event_when_it_is_erased() {
     let (relay, gate) = (start().await, Gate::closed());
-    relay.receiver.respond_in_turn("/app", [Script::status(500).after(gate.clone()), Script::status(200)]);
+    relay.receiver.respond_in_turn(
+        "/app",
+        [Script::status(500).after(gate.clone()), Script::status(200)],
+    );
     let forward = Launch::binary("hooksctl")
-        .args(["forward", "door", "--after", "0", "--max-attempts", "0", "--to", &relay.receiver.url("/app")])
-        .envs([("HOOKS_TOKEN", ADMIN), ("HOOKS_SERVER", &relay.subscribe.url("").await)])
+        .args([
+            "forward",
+            "door",
+            "--after",
+            "0",
+            "--max-attempts",
+            "0",
+            "--to",
+            &relay.receiver.url("/app"),
+        ])
+        .envs([
+            ("HOOKS_TOKEN", ADMIN),
+            ("HOOKS_SERVER", &relay.subscribe.url("").await),
+        ])
         .start();
     relay.receiver.wait_for(1, TIMEOUT).await;
-    relay.db.execute("select erase_events('{door}', '{1}')", &[]).await;
+    relay
+        .db
+        .execute("select erase_events('{door}', '{1}')", &[])
+        .await;
     gate.open();
     assert_eq!(bodies(&relay, "/app", 2).await, "1 4");
-    forward.wait_log("door/1 was erased and is left out", TIMEOUT).await;
+    forward
+        .wait_log("door/1 was erased and is left out", TIMEOUT)
+        .await;
 }

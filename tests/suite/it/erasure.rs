@@ -16,7 +16,13 @@ async fn tables_with_address(relay: &Relay) -> Vec<String> {
     let mut found = Vec::new();
     for table in relay.db.query(tables, &[]).await {
         let table: String = table.get(0);
-        let rows = relay.db.query(&format!("select (t.*)::text from hooks_relay.{table} t"), &[]).await;
+        let rows = relay
+            .db
+            .query(
+                &format!("select (t.*)::text from hooks_relay.{table} t"),
+                &[],
+            )
+            .await;
         if rows.iter().any(|row| has_address(row.get(0))) {
             found.push(table);
         }
@@ -26,15 +32,31 @@ async fn tables_with_address(relay: &Relay) -> Vec<String> {
 
 /// The pages and responses of the API that show the address.
 async fn pages_with_address(relay: &Relay) -> Vec<String> {
-    let lists =
-        ["/", "/events", "/deliveries", "/push", "/audit", "/api/events", "/api/deliveries", "/api/audit"];
+    let lists = [
+        "/",
+        "/events",
+        "/deliveries",
+        "/push",
+        "/audit",
+        "/api/events",
+        "/api/deliveries",
+        "/api/audit",
+    ];
     let mut paths = lists.map(str::to_owned).to_vec();
-    for row in relay.db.query("select source || '/' || sequence from events", &[]).await {
+    for row in relay
+        .db
+        .query("select source || '/' || sequence from events", &[])
+        .await
+    {
         let event: &str = row.get(0);
         paths.extend(["", "/body", "/compare"].map(|part| format!("/events/{event}{part}")));
         paths.push(format!("/api/events/{event}"));
     }
-    for row in relay.db.query("select id, subscription_id from deliveries", &[]).await {
+    for row in relay
+        .db
+        .query("select id, subscription_id from deliveries", &[])
+        .await
+    {
         let (id, subscription): (&str, &str) = (row.get(0), row.get(1));
         paths.extend([
             format!("/deliveries/{id}"),
@@ -63,7 +85,8 @@ async fn streamed(relay: &Relay, last: i64) -> Vec<i64> {
 }
 
 async fn erased(relay: &Relay) -> String {
-    let sql = "select coalesce(string_agg(source || '/' || sequence, ' ' order by source, sequence), '')
+    let sql =
+        "select coalesce(string_agg(source || '/' || sequence, ' ' order by source, sequence), '')
         from events where erased_at is not null";
     relay.db.query_one(sql, &[]).await.get(0)
 }
@@ -71,43 +94,100 @@ async fn erased(relay: &Relay) -> String {
 #[tokio::test]
 async fn erased_address_is_in_no_page_stream_push_table_or_log() {
     let mut scenario = Scenario::start().await;
-    assert_eq!(tables_with_address(&scenario.relay).await, ["attempts", "events"]);
+    assert_eq!(
+        tables_with_address(&scenario.relay).await,
+        ["attempts", "events"]
+    );
     let pages = pages_with_address(&scenario.relay).await;
-    assert!(pages.iter().any(|path| path == "/events/shop/1"), "{pages:?}");
-    assert!(pages.iter().any(|path| path.starts_with("/deliveries/")), "{pages:?}");
+    assert!(
+        pages.iter().any(|path| path == "/events/shop/1"),
+        "{pages:?}"
+    );
+    assert!(
+        pages.iter().any(|path| path.starts_with("/deliveries/")),
+        "{pages:?}"
+    );
     assert_eq!(streamed(&scenario.relay, 8).await, [1, 2, 3, 4, 5, 6, 7, 8]);
     scenario.relay.receiver.clear();
 
     let said = scenario.erase().await.stderr;
     let relay = &scenario.relay;
-    assert!(said.contains("in 7 events of 9. 1 body could not be read") && said.contains("shop/8"), "{said}");
-    assert!(said.contains("erased 7 events and cancelled 2 deliveries"), "{said}");
-    assert_eq!(erased(relay).await, "crm/1 shop/1 shop/2 shop/3 shop/4 shop/5 shop/6");
+    assert!(
+        said.contains("in 7 events of 9. 1 body could not be read") && said.contains("shop/8"),
+        "{said}"
+    );
+    assert!(
+        said.contains("erased 7 events and cancelled 2 deliveries"),
+        "{said}"
+    );
+    assert_eq!(
+        erased(relay).await,
+        "crm/1 shop/1 shop/2 shop/3 shop/4 shop/5 shop/6"
+    );
     let remains = "select count(*) from events
         where erased_at is not null and (body || body_sha256 || headers || target <> '' or remote_addr is not null)";
     relay.wait_for(remains, "0").await;
 
     // The ordered subscription went on with the other events, and nothing else was sent.
-    let pushed: Vec<_> = relay.receiver.requests().into_iter().map(|request| request.body).collect();
-    assert_eq!(pushed, [&br#"{"to": "babbage@example.com"}"#[..], b"\x89PNG\xff"]);
-    relay.wait_for("select count(*) from deliveries where completed_at is null", "0").await;
-    until(TIMEOUT, "streams to pass over the erased events", async || {
-        let sequences = streamed(relay, 8).await;
-        if sequences == OTHERS { Ok(()) } else { Err(sequences) }
-    })
+    let pushed: Vec<_> = relay
+        .receiver
+        .requests()
+        .into_iter()
+        .map(|request| request.body)
+        .collect();
+    assert_eq!(
+        pushed,
+        [&br#"{"to": "babbage@example.com"}"#[..], b"\x89PNG\xff"]
+    );
+    relay
+        .wait_for(
+            "select count(*) from deliveries where completed_at is null",
+            "0",
+        )
+        .await;
+    until(
+        TIMEOUT,
+        "streams to pass over the erased events",
+        async || {
+            let sequences = streamed(relay, 8).await;
+            if sequences == OTHERS {
+                Ok(())
+            } else {
+                Err(sequences)
+            }
+        },
+    )
     .await;
     let replay = json!({"listeners": true, "push": "all"});
-    assert_eq!(relay.call(ADMIN, "POST", "/api/events/shop/1/replay", replay).await.status, 410);
+    assert_eq!(
+        relay
+            .call(ADMIN, "POST", "/api/events/shop/1/replay", replay)
+            .await
+            .status,
+        410
+    );
     let next = relay.store("shop", &[], b"next").await;
-    assert_eq!(scenario.listener.next_message(TIMEOUT).await.sequence(), next);
+    assert_eq!(
+        scenario.listener.next_message(TIMEOUT).await.sequence(),
+        next
+    );
 
     assert_eq!(pages_with_address(relay).await, [""; 0]);
     assert_eq!(tables_with_address(relay).await, [""; 0]);
-    let audit = "select string_agg(actor || ' ' || affected, ', ') from audit where action = 'event.erase'";
+    let audit =
+        "select string_agg(actor || ' ' || affected, ', ') from audit where action = 'event.erase'";
     relay.wait_for(audit, "token test 7").await;
-    relay.ctl_on_database(&["admin", "check-bodies"]).await.expect_success();
+    relay
+        .ctl_on_database(&["admin", "check-bodies"])
+        .await
+        .expect_success();
     relay.stop().await;
-    for service in [&relay.ingest, &relay.subscribe, &relay.inspector, &relay.worker] {
+    for service in [
+        &relay.ingest,
+        &relay.subscribe,
+        &relay.inspector,
+        &relay.worker,
+    ] {
         assert!(!has_address(&service.logs()), "{}", service.logs());
     }
 }
@@ -115,16 +195,32 @@ async fn erased_address_is_in_no_page_stream_push_table_or_log() {
 #[tokio::test]
 async fn only_a_confirming_administrator_erases_and_only_the_selected_events() {
     let relay = Relay::start(SOURCES).await;
-    for (source, customer, order) in
-        [("shop", 1, 1), ("shop", 2, 2), ("shop", 1, 3), ("crm", 1, 4), ("crm", 3, 5)]
-    {
+    for (source, customer, order) in [
+        ("shop", 1, 1),
+        ("shop", 2, 2),
+        ("shop", 1, 3),
+        ("crm", 1, 4),
+        ("crm", 3, 5),
+    ] {
         let body = json!({"customer": customer, "order": order});
-        relay.store(source, &[("Content-Type", "application/json")], body.to_string().as_bytes()).await;
+        relay
+            .store(
+                source,
+                &[("Content-Type", "application/json")],
+                body.to_string().as_bytes(),
+            )
+            .await;
     }
     let (_, member) = relay.user("grace", "member", &["shop"]).await;
     let first = json!({"events": [{"source": "shop", "sequence": 1}]});
     for path in ["/api/erasures/plan", "/api/erasures"] {
-        assert_eq!(relay.call(&member, "POST", path, first.clone()).await.status, 403);
+        assert_eq!(
+            relay
+                .call(&member, "POST", path, first.clone())
+                .await
+                .status,
+            403
+        );
     }
     for query in [
         json!({}),
@@ -134,30 +230,77 @@ async fn only_a_confirming_administrator_erases_and_only_the_selected_events() {
         json!({"containing": ADDRESS, "sources": ["shpo"]}),
     ] {
         assert_eq!(
-            relay.call(ADMIN, "POST", "/api/erasures/plan", query.clone()).await.status,
+            relay
+                .call(ADMIN, "POST", "/api/erasures/plan", query.clone())
+                .await
+                .status,
             400,
             "{query}"
         );
     }
-    let by_filter = ["events", "erase", "--where", "body.customer=1", "--source", "shop"];
+    let by_filter = [
+        "events",
+        "erase",
+        "--where",
+        "body.customer=1",
+        "--source",
+        "shop",
+    ];
     let unconfirmed = relay.ctl_with(&by_filter, &[]).await;
-    assert!(unconfirmed.stdout.contains("shop/3") && unconfirmed.stderr.contains("--yes"), "{unconfirmed:?}");
+    assert!(
+        unconfirmed.stdout.contains("shop/3") && unconfirmed.stderr.contains("--yes"),
+        "{unconfirmed:?}"
+    );
     relay.ctl(&[&by_filter[..], &["--dry-run"]].concat()).await;
-    assert!(relay.get(ADMIN, "/events/crm/2").await.text().contains("/events/crm/2/erase"));
-    assert!(!relay.get(&member, "/events/shop/1").await.text().contains("/events/shop/1/erase"));
-    assert!(relay.get(ADMIN, "/events/crm/2/erase").await.text().contains("You cannot undo this"));
+    assert!(
+        relay
+            .get(ADMIN, "/events/crm/2")
+            .await
+            .text()
+            .contains("/events/crm/2/erase")
+    );
+    assert!(
+        !relay
+            .get(&member, "/events/shop/1")
+            .await
+            .text()
+            .contains("/events/shop/1/erase")
+    );
+    assert!(
+        relay
+            .get(ADMIN, "/events/crm/2/erase")
+            .await
+            .text()
+            .contains("You cannot undo this")
+    );
     assert_eq!(erased(&relay).await, "");
 
     relay.ctl(&[&by_filter[..], &["--yes"]].concat()).await;
     assert_eq!(erased(&relay).await, "shop/1 shop/3");
-    let said = relay.ctl(&["events", "erase", "shop/1", "shop/2", "--yes"]).await.stderr;
+    let said = relay
+        .ctl(&["events", "erase", "shop/1", "shop/2", "--yes"])
+        .await
+        .stderr;
     assert!(
-        said.contains("shop/1 is not stored, or is erased already") && said.contains("erased 1 event "),
+        said.contains("shop/1 is not stored, or is erased already")
+            && said.contains("erased 1 event "),
         "{said}"
     );
-    assert_eq!(relay.call(ADMIN, "POST", "/events/crm/2/erase", Value::Null).await.status, 303);
+    assert_eq!(
+        relay
+            .call(ADMIN, "POST", "/events/crm/2/erase", Value::Null)
+            .await
+            .status,
+        303
+    );
     assert_eq!(erased(&relay).await, "crm/2 shop/1 shop/2 shop/3");
-    assert_eq!(relay.call(ADMIN, "POST", "/api/erasures", first).await.json()["erased"], 0);
+    assert_eq!(
+        relay
+            .call(ADMIN, "POST", "/api/erasures", first)
+            .await
+            .json()["erased"],
+        0
+    );
 }
 
 #[tokio::test]
@@ -177,12 +320,35 @@ async fn scan_continues_across_requests_days_and_sources() {
         from unnest(array['gone', 'old']) source, generate_series(1, 1500) n,
             convert_to(case when n % 3 = 0 then 'other' else $1 end, 'UTF8') body";
     relay.db.execute(fill, &[&ADDRESS]).await;
-    let part = relay.call(ADMIN, "POST", "/api/erasures/plan", json!({"containing": ADDRESS})).await.json();
-    assert!(part["next"].is_string(), "one request has read {} events", part["scanned"]);
+    let part = relay
+        .call(
+            ADMIN,
+            "POST",
+            "/api/erasures/plan",
+            json!({"containing": ADDRESS}),
+        )
+        .await
+        .json();
+    assert!(
+        part["next"].is_string(),
+        "one request has read {} events",
+        part["scanned"]
+    );
 
-    let said = relay.ctl(&["events", "erase", "--containing", ADDRESS, "--yes"]).await.stderr;
-    assert!(said.contains("in 2000 events of 3000") && said.contains("erased 2000 events"), "{said}");
-    relay.wait_for("select count(*) from events where (erased_at is null) <> (sequence % 3 = 0)", "0").await;
+    let said = relay
+        .ctl(&["events", "erase", "--containing", ADDRESS, "--yes"])
+        .await
+        .stderr;
+    assert!(
+        said.contains("in 2000 events of 3000") && said.contains("erased 2000 events"),
+        "{said}"
+    );
+    relay
+        .wait_for(
+            "select count(*) from events where (erased_at is null) <> (sequence % 3 = 0)",
+            "0",
+        )
+        .await;
 }
 
 #[tokio::test]
@@ -194,23 +360,54 @@ async fn detached_partition_that_will_return_does_not_escape() {
     relay.wait_for("select count(*) from attempts", "1").await;
     relay.worker.signal(Signal::Term);
     relay.worker.wait_exit(TIMEOUT).await;
-    let partition: String =
-        relay.db.query_one("select tableoid::regclass::text from events", &[]).await.get(0);
-    relay.db.execute(&format!("alter table events detach partition {partition}"), &[]).await;
+    let partition: String = relay
+        .db
+        .query_one("select tableoid::regclass::text from events", &[])
+        .await
+        .get(0);
+    relay
+        .db
+        .execute(
+            &format!("alter table events detach partition {partition}"),
+            &[],
+        )
+        .await;
 
-    let planned = relay.ctl_with(&["events", "erase", "--containing", ADDRESS, "--yes"], &[]).await;
-    assert!(planned.stderr.contains("retry when maintenance has restored them"), "{planned:?}");
+    let planned = relay
+        .ctl_with(&["events", "erase", "--containing", ADDRESS, "--yes"], &[])
+        .await;
+    assert!(
+        planned
+            .stderr
+            .contains("retry when maintenance has restored them"),
+        "{planned:?}"
+    );
     let named = json!({"events": [{"source": "shop", "sequence": 1}]});
-    assert_eq!(relay.call(ADMIN, "POST", "/api/erasures", named).await.json()["erased"], 1);
-    relay.wait_for(&format!("select sum(length(body)) from {partition}"), "0").await;
+    assert_eq!(
+        relay
+            .call(ADMIN, "POST", "/api/erasures", named)
+            .await
+            .json()["erased"],
+        1
+    );
+    relay
+        .wait_for(&format!("select sum(length(body)) from {partition}"), "0")
+        .await;
 }
 
 #[tokio::test]
 async fn rejected_requests_with_the_text_are_counted_and_deleted() {
     let relay = Relay::start(SOURCES).await;
     let unsigned = request("POST", "/ingest/shop", &[], b"to=lovelace%40example.com");
-    assert_eq!(exchange(relay.ingest.address().await, &unsigned).await.status, 401);
-    relay.wait_for("select count(*) from rejected_requests", "1").await;
+    assert_eq!(
+        exchange(relay.ingest.address().await, &unsigned)
+            .await
+            .status,
+        401
+    );
+    relay
+        .wait_for("select count(*) from rejected_requests", "1")
+        .await;
     // Ingest stores one per second. These are more than one batch of the scan, and every other one has the address.
     let more = "insert into rejected_requests
             (source, verdict, status, certain, reasons, method, target, headers, body, body_bytes)
@@ -218,20 +415,41 @@ async fn rejected_requests_with_the_text_are_counted_and_deleted() {
             convert_to(case when n % 4 = 2 then $1 else '/' end, 'UTF8'), '', '', 0
         from generate_series(1, 80) n";
     relay.db.execute(more, &[&ADDRESS]).await;
-    for (limit, count) in [(json!({"sources": ["shop"]}), 1), (json!({"until": "2020-01-01T00:00:00Z"}), 0)] {
+    for (limit, count) in [
+        (json!({"sources": ["shop"]}), 1),
+        (json!({"until": "2020-01-01T00:00:00Z"}), 0),
+    ] {
         let mut query = limit;
         query["containing"] = ADDRESS.into();
-        let plan = relay.call(ADMIN, "POST", "/api/erasures/plan", query).await.json();
-        assert_eq!(plan["rejected_requests"].as_array().map(Vec::len), Some(count), "{plan}");
+        let plan = relay
+            .call(ADMIN, "POST", "/api/erasures/plan", query)
+            .await
+            .json();
+        assert_eq!(
+            plan["rejected_requests"].as_array().map(Vec::len),
+            Some(count),
+            "{plan}"
+        );
     }
     let erase = ["events", "erase", "--containing", ADDRESS];
-    let said = relay.ctl(&[&erase[..], &["--dry-run"]].concat()).await.stderr;
+    let said = relay
+        .ctl(&[&erase[..], &["--dry-run"]].concat())
+        .await
+        .stderr;
     assert!(said.contains("Found 41 rejected requests"), "{said}");
     assert_eq!(tables_with_address(&relay).await, ["rejected_requests"]);
 
     let said = relay.ctl(&[&erase[..], &["--yes"]].concat()).await.stderr;
     assert!(said.contains("deleted 41 rejected requests"), "{said}");
     assert_eq!(tables_with_address(&relay).await, [""; 0]);
-    relay.wait_for("select count(*) from rejected_requests", "40").await;
-    assert!(relay.get(ADMIN, "/audit").await.text().contains("deleted 41 rejected requests"));
+    relay
+        .wait_for("select count(*) from rejected_requests", "40")
+        .await;
+    assert!(
+        relay
+            .get(ADMIN, "/audit")
+            .await
+            .text()
+            .contains("deleted 41 rejected requests")
+    );
 }

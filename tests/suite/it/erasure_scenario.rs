@@ -22,12 +22,17 @@ const JSON: (&str, &str) = ("Content-Type", "application/json");
 /// Whether a text has the address in any of the forms below, except the compressed one. PostgreSQL prints bytes in hex.
 pub fn has_address(text: &str) -> bool {
     let forms = ["lovelace", "LoveLace"];
-    forms.iter().any(|form| text.contains(form) || text.contains(&hex::encode(form)))
+    forms
+        .iter()
+        .any(|form| text.contains(form) || text.contains(&hex::encode(form)))
 }
 
 fn gzip(text: &str) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), flate2::Compression::default());
-    encoder.write_all(text.as_bytes()).and_then(|()| encoder.finish()).expect("compresses")
+    encoder
+        .write_all(text.as_bytes())
+        .and_then(|()| encoder.finish())
+        .expect("compresses")
 }
 
 pub struct Scenario {
@@ -43,35 +48,75 @@ impl Scenario {
     pub async fn start() -> Self {
         let (relay, gate) = (Relay::start(SOURCES).await, Gate::closed());
         let rejection = Script::status(500).body(format!("no customer {ADDRESS}"));
-        relay.receiver.respond_in_turn("/shop", [rejection.clone(), Script::status(200)]);
-        relay.receiver.respond("/crm", rejection.after(gate.clone()));
+        relay
+            .receiver
+            .respond_in_turn("/shop", [rejection.clone(), Script::status(200)]);
+        relay
+            .receiver
+            .respond("/crm", rejection.after(gate.clone()));
         let options = ["--record-response", "1024", "--retry", "1h"];
         relay
-            .push_add("shop", "shop", &[&options[..], &["--ordered", "--on-failure", "stop"]].concat())
+            .push_add(
+                "shop",
+                "shop",
+                &[&options[..], &["--ordered", "--on-failure", "stop"]].concat(),
+            )
             .await;
         relay.push_add("crm", "crm", &options).await;
         let mut listener = relay.listen(ADMIN, "shop?since=0").await;
 
-        relay.store("shop", &[JSON], br#"{"to": "Ada <LoveLace@Example.com>"}"#).await;
-        relay.store("shop", &[JSON], br#"{"to": "lovelace\u0040example.com"}"#).await;
+        relay
+            .store("shop", &[JSON], br#"{"to": "Ada <LoveLace@Example.com>"}"#)
+            .await;
+        relay
+            .store("shop", &[JSON], br#"{"to": "lovelace\u0040example.com"}"#)
+            .await;
         let form = ("Content-Type", "application/x-www-form-urlencoded");
-        relay.store("shop", &[form], b"to=lovelace%40example.com").await;
-        relay.store("shop", &[JSON, ("Content-Encoding", "gzip")], &gzip(&format!("[\"{ADDRESS}\"]"))).await;
-        relay.store("shop", &[JSON, ("X-Customer", ADDRESS)], b"[5]").await;
-        relay.store("shop?to=lovelace%40example.com", &[JSON], b"[6]").await;
-        relay.store("shop", &[JSON], br#"{"to": "babbage@example.com"}"#).await;
+        relay
+            .store("shop", &[form], b"to=lovelace%40example.com")
+            .await;
+        relay
+            .store(
+                "shop",
+                &[JSON, ("Content-Encoding", "gzip")],
+                &gzip(&format!("[\"{ADDRESS}\"]")),
+            )
+            .await;
+        relay
+            .store("shop", &[JSON, ("X-Customer", ADDRESS)], b"[5]")
+            .await;
+        relay
+            .store("shop?to=lovelace%40example.com", &[JSON], b"[6]")
+            .await;
+        relay
+            .store("shop", &[JSON], br#"{"to": "babbage@example.com"}"#)
+            .await;
         relay.store("shop", &[], b"\x89PNG\xff").await;
-        relay.store("crm", &[JSON], format!("[\"{ADDRESS}\"]").as_bytes()).await;
+        relay
+            .store("crm", &[JSON], format!("[\"{ADDRESS}\"]").as_bytes())
+            .await;
 
         listener.collect_until(8, TIMEOUT).await;
         relay.receiver.wait_for(2, TIMEOUT).await;
-        relay.wait_for("select count(*) from attempts where response is not null", "1").await;
-        Self { relay, listener, gate }
+        relay
+            .wait_for(
+                "select count(*) from attempts where response is not null",
+                "1",
+            )
+            .await;
+        Self {
+            relay,
+            listener,
+            gate,
+        }
     }
 
     /// Erases by the address. Then lets the request in flight end, and waits until all deliveries have ended.
     pub async fn erase(&self) -> Output {
-        let output = self.relay.ctl(&["events", "erase", "--containing", ADDRESS, "--yes"]).await;
+        let output = self
+            .relay
+            .ctl(&["events", "erase", "--containing", ADDRESS, "--yes"])
+            .await;
         self.gate.open();
         let attempts = "select count(*) from attempts a join deliveries d on d.id = a.delivery_id where d.source = 'crm'";
         self.relay.wait_for(attempts, "1").await;

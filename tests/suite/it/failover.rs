@@ -20,14 +20,21 @@ async fn store(ingest: SocketAddr, id: &str) -> i64 {
     let bytes = request("POST", "/ingest/one", &borrowed(&signed(id, b"{}")), b"{}");
     until(TIMEOUT, &format!("{id} to be accepted"), async || {
         let response = exchange(ingest, &bytes).await;
-        let number = response.header("x-hooks-sequence").and_then(|text| text.parse().ok());
+        let number = response
+            .header("x-hooks-sequence")
+            .and_then(|text| text.parse().ok());
         number.ok_or(response.status)
     })
     .await
 }
 
 /// Stores events 1 to 8, of which the standby receives only the first five.
-async fn store_and_lose(ingest_at: SocketAddr, primary: &Cluster, standby: &Cluster, replication: &Proxy) {
+async fn store_and_lose(
+    ingest_at: SocketAddr,
+    primary: &Cluster,
+    standby: &Cluster,
+    replication: &Proxy,
+) {
     for n in 1..=5 {
         assert_eq!(store(ingest_at, &format!("kept-{n}")).await, n);
     }
@@ -54,8 +61,12 @@ async fn listener_that_has_seen_lost_events_is_notified_and_gets_all_new_events(
 
     store_and_lose(ingest_at, &primary, &standby, &replication).await;
     let mut open = listen(subscribe_at, "one", 0).await;
-    let seen: Vec<_> =
-        open.collect_until(8, TIMEOUT).await.iter().map(|message| message.sequence()).collect();
+    let seen: Vec<_> = open
+        .collect_until(8, TIMEOUT)
+        .await
+        .iter()
+        .map(|message| message.sequence())
+        .collect();
     assert_eq!(seen, (1..=8).collect::<Vec<_>>());
 
     primary.stop(StopMode::Immediate).await;
@@ -77,8 +88,12 @@ async fn listener_that_has_seen_lost_events_is_notified_and_gets_all_new_events(
     assert_eq!(store(ingest_at, "new").await, raised + 1);
     assert_eq!(back.next_message(TIMEOUT).await.sequence(), raised + 1);
     let mut fresh = listen(subscribe_at, "one", 3).await;
-    let seen: Vec<_> =
-        fresh.collect_until(4, TIMEOUT).await.iter().map(|message| message.sequence()).collect();
+    let seen: Vec<_> = fresh
+        .collect_until(4, TIMEOUT)
+        .await
+        .iter()
+        .map(|message| message.sequence())
+        .collect();
     assert_eq!(seen, [4, 5, raised, raised + 1]);
 }
 
@@ -98,7 +113,11 @@ async fn lost_events_are_not_read_from_a_standby_of_the_old_primary() {
     let ingest_at = ingest.address().await;
     store_and_lose(ingest_at, &primary, &standby, &replication).await;
     // The WAL of the old primary stays longer than that of the new one, so its length does not give the standby away.
-    db.execute("select pg_logical_emit_message(false, 'test', repeat('x', 20000000))", &[]).await;
+    db.execute(
+        "select pg_logical_emit_message(false, 'test', repeat('x', 20000000))",
+        &[],
+    )
+    .await;
     reads.caught_up_with(&primary, TIMEOUT).await;
     primary.stop(StopMode::Immediate).await;
     standby.promote().await;
@@ -116,8 +135,14 @@ async fn lost_events_are_not_read_from_a_standby_of_the_old_primary() {
     assert!(raised > 1_000_005, "{raised}");
     assert_eq!(store(ingest_at, "new-2").await, raised + 1);
     let mut stream = listen(subscribe.address().await, "one", 3).await;
-    let seen: Vec<_> =
-        stream.collect_until(4, TIMEOUT).await.iter().map(|message| message.sequence()).collect();
+    let seen: Vec<_> = stream
+        .collect_until(4, TIMEOUT)
+        .await
+        .iter()
+        .map(|message| message.sequence())
+        .collect();
     assert_eq!(seen, [4, 5, raised, raised + 1]);
-    subscribe.wait_log("no event of the primary's timeline", TIMEOUT).await;
+    subscribe
+        .wait_log("no event of the primary's timeline", TIMEOUT)
+        .await;
 }

@@ -24,13 +24,27 @@ pub struct Relay {
 }
 
 fn yaml(sources: &str) -> String {
-    format!("push: {{allow_destinations: [loopback]}}\nsources:\n{}", sources.replace("KEY", KEY))
+    format!(
+        "push: {{allow_destinations: [loopback]}}\nsources:\n{}",
+        sources.replace("KEY", KEY)
+    )
 }
 
-async fn launch(service: &str, db: &TestDb, config: &ConfigFile, keys: &str, route: Route<'_>) -> Service {
+async fn launch(
+    service: &str,
+    db: &TestDb,
+    config: &ConfigFile,
+    keys: &str,
+    route: Route<'_>,
+) -> Service {
     let (name, url) = db.env_for(&service.replace('-', "_"));
-    let launch = Launch::service(&format!("hooks-{service}")).config(config.path()).env(name, route(&url));
-    launch.env("HOOKS_SECRET_KEYS", keys).start_ready(TIMEOUT).await
+    let launch = Launch::service(&format!("hooks-{service}"))
+        .config(config.path())
+        .env(name, route(&url));
+    launch
+        .env("HOOKS_SECRET_KEYS", keys)
+        .start_ready(TIMEOUT)
+        .await
 }
 
 /// Turns the URL of the database into the one that a service gets.
@@ -46,14 +60,32 @@ impl Relay {
         let sql = "insert into tokens (id, name, kind, scopes, secret_hash)
             values (gen_random_uuid(), 'test', 'pat', '{admin}', sha256(convert_to($1, 'UTF8')))";
         db.execute(sql, &[&ADMIN]).await;
-        Self::on(db, ConfigFile::write(&yaml(sources)), Receiver::start().await, route).await
+        Self::on(
+            db,
+            ConfigFile::write(&yaml(sources)),
+            Receiver::start().await,
+            route,
+        )
+        .await
     }
 
     async fn on(db: TestDb, config: ConfigFile, receiver: Receiver, route: Route<'_>) -> Self {
         let start = |service| launch(service, &db, &config, KEYS, route);
-        let (ingest, subscribe, inspector, worker) =
-            tokio::join!(start("ingest"), start("subscribe"), start("inspector"), start("push-worker"));
-        Self { ingest, subscribe, inspector, worker, receiver, db, config }
+        let (ingest, subscribe, inspector, worker) = tokio::join!(
+            start("ingest"),
+            start("subscribe"),
+            start("inspector"),
+            start("push-worker")
+        );
+        Self {
+            ingest,
+            subscribe,
+            inspector,
+            worker,
+            receiver,
+            db,
+            config,
+        }
     }
 
     pub async fn stop(&self) {
@@ -79,7 +111,11 @@ impl Relay {
 
     /// Runs hooksctl as an administrator. `more` adds or replaces variables.
     pub async fn ctl_with(&self, args: &[&str], more: &[(&str, &str)]) -> Output {
-        let urls = [self.ingest.url("").await, self.subscribe.url("").await, self.inspector.url("").await];
+        let urls = [
+            self.ingest.url("").await,
+            self.subscribe.url("").await,
+            self.inspector.url("").await,
+        ];
         let config = self.config.path().display().to_string();
         let mut env = vec![("HOOKS_TOKEN", ADMIN), ("HOOKS_CONFIG", config.as_str())];
         env.extend(
@@ -97,20 +133,25 @@ impl Relay {
 
     /// Runs hooksctl with access to the database, too.
     pub async fn ctl_on_database(&self, args: &[&str]) -> Output {
-        self.ctl_with(args, &[("HOOKS_DATABASE_URL", &self.db.url())]).await
+        self.ctl_with(args, &[("HOOKS_DATABASE_URL", &self.db.url())])
+            .await
     }
 
     /// Subscribes the receiver's path `/<name>` to a source.
     pub async fn push_add(&self, source: &str, name: &str, options: &[&str]) -> Output {
         let url = self.receiver.url(&format!("/{name}"));
-        self.ctl(&[&["push", "add", source, &url, "--name", name], options].concat()).await
+        self.ctl(&[&["push", "add", source, &url, "--name", name], options].concat())
+            .await
     }
 
     /// Sends a webhook with the source's key in `X-Api-Key`. `target` begins with the source's name.
     pub async fn post(&self, target: &str, headers: &[(&str, &str)], body: &[u8]) -> RawResponse {
         let headers = [&[("X-Api-Key", KEY)], headers].concat();
-        exchange(self.ingest.address().await, &request("POST", &format!("/ingest/{target}"), &headers, body))
-            .await
+        exchange(
+            self.ingest.address().await,
+            &request("POST", &format!("/ingest/{target}"), &headers, body),
+        )
+        .await
     }
 
     /// As [`Self::post`], for a request that must be stored. Returns its sequence.
@@ -125,9 +166,20 @@ impl Relay {
     /// Calls the inspector's API.
     pub async fn call(&self, token: &str, method: &str, path: &str, body: Value) -> RawResponse {
         let authorization = format!("Bearer {token}");
-        let headers = [("Content-Type", "application/json"), ("Authorization", authorization.as_str())];
-        let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
-        exchange(self.inspector.address().await, &request(method, path, &headers, &body)).await
+        let headers = [
+            ("Content-Type", "application/json"),
+            ("Authorization", authorization.as_str()),
+        ];
+        let body = if body.is_null() {
+            Vec::new()
+        } else {
+            body.to_string().into_bytes()
+        };
+        exchange(
+            self.inspector.address().await,
+            &request(method, path, &headers, &body),
+        )
+        .await
     }
 
     pub async fn get(&self, token: &str, path: &str) -> RawResponse {
@@ -135,13 +187,24 @@ impl Relay {
     }
 
     pub async fn listen(&self, token: &str, source_and_query: &str) -> Stream {
-        Stream::open(self.subscribe.address().await, &format!("/subscribe/{source_and_query}"), token).await
+        Stream::open(
+            self.subscribe.address().await,
+            &format!("/subscribe/{source_and_query}"),
+            token,
+        )
+        .await
     }
 
     /// Creates a user. Returns their id, and a personal token with the scopes `account` and `admin`.
     pub async fn user(&self, name: &str, role: &str, sources: &[&str]) -> (String, String) {
-        let invite =
-            self.call(ADMIN, "POST", "/api/invites", json!({"role": role, "sources": sources})).await;
+        let invite = self
+            .call(
+                ADMIN,
+                "POST",
+                "/api/invites",
+                json!({"role": role, "sources": sources}),
+            )
+            .await;
         assert_eq!(self.sign_up(&invite.json()["code"], name).await, 201);
         let token = format!("hk_token_of_{name}");
         let sql = "insert into tokens (id, name, kind, scopes, secret_hash, owner_id)
@@ -152,15 +215,29 @@ impl Relay {
 
     pub async fn sign_up(&self, code: &Value, name: &str) -> u16 {
         let user = json!({"code": code, "email": format!("{name}@example.com"), "name": name, "password": "a long enough phrase"});
-        self.call(ADMIN, "POST", "/api/auth/signup", user).await.status
+        self.call(ADMIN, "POST", "/api/auth/signup", user)
+            .await
+            .status
     }
 
     /// Waits until a query returns this text.
     pub async fn wait_for(&self, sql: &str, expected: &str) {
-        until(TIMEOUT, &format!("{sql} to return {expected}"), async || {
-            let found: Option<String> = self.db.query_one(&format!("select ({sql})::text"), &[]).await.get(0);
-            if found.as_deref() == Some(expected) { Ok(()) } else { Err(found) }
-        })
+        until(
+            TIMEOUT,
+            &format!("{sql} to return {expected}"),
+            async || {
+                let found: Option<String> = self
+                    .db
+                    .query_one(&format!("select ({sql})::text"), &[])
+                    .await
+                    .get(0);
+                if found.as_deref() == Some(expected) {
+                    Ok(())
+                } else {
+                    Err(found)
+                }
+            },
+        )
         .await;
     }
 }

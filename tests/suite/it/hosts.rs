@@ -18,25 +18,40 @@ const SOURCES: &str = "  shop: {verifier: generic_api_key, secret: KEY}\n";
 fn with_hosts(url: &str, hosts: &[SocketAddr]) -> String {
     let (user, rest) = url.split_once('@').expect("a user");
     let hosts: Vec<String> = hosts.iter().map(SocketAddr::to_string).collect();
-    format!("{user}@{}/{}?connect_timeout=2", hosts.join(","), rest.split_once('/').expect("a database").1)
+    format!(
+        "{user}@{}/{}?connect_timeout=2",
+        hosts.join(","),
+        rest.split_once('/').expect("a database").1
+    )
 }
 
 /// Checks the way of one event through every program.
 async fn assert_works(relay: &Relay, body: &str) {
     let sequence = until(TIMEOUT, "ingest to accept", async || {
-        let response = relay.post("shop", &[("Idempotency-Key", body)], body.as_bytes()).await;
-        response.header("x-hooks-sequence").and_then(|text| text.parse::<i64>().ok())
+        let response = relay
+            .post("shop", &[("Idempotency-Key", body)], body.as_bytes())
+            .await;
+        response
+            .header("x-hooks-sequence")
+            .and_then(|text| text.parse::<i64>().ok())
     })
     .await;
-    let delivered =
-        format!("select count(*) from deliveries where state = 'delivered' and sequence = {sequence}");
+    let delivered = format!(
+        "select count(*) from deliveries where state = 'delivered' and sequence = {sequence}"
+    );
     relay.wait_for(&delivered, "1").await;
     let path = format!("/api/events/shop/{sequence}");
-    until(TIMEOUT, "the inspector", async || relay.get(ADMIN, &path).await.status == 200).await;
+    until(TIMEOUT, "the inspector", async || {
+        relay.get(ADMIN, &path).await.status == 200
+    })
+    .await;
     let subscribe = relay.subscribe.address().await;
     let token = [("Authorization", &*format!("Bearer {ADMIN}"))];
     let path = format!("/subscribe/shop/events/{sequence}");
-    until(TIMEOUT, "subscribe", async || get(subscribe, &path, &token).await.status == 200).await;
+    until(TIMEOUT, "subscribe", async || {
+        get(subscribe, &path, &token).await.status == 200
+    })
+    .await;
     let listening = "select count(distinct usename) from pg_stat_activity
         where datname = current_database() and application_name like '%listen'";
     relay.wait_for(listening, "3").await;
@@ -54,7 +69,11 @@ async fn programs_start_although_the_first_hosts_drop_packets_or_say_nothing() {
     relay.push_add("shop", "app", &[]).await;
     let url = route(&relay.db.url());
     let (doctor, ()) = tokio::join!(
-        async { relay.ctl_with(&["doctor"], &[("HOOKS_DATABASE_URL", &url)]).await },
+        async {
+            relay
+                .ctl_with(&["doctor"], &[("HOOKS_DATABASE_URL", &url)])
+                .await
+        },
         assert_works(&relay, "1")
     );
     doctor.expect_success();
@@ -63,7 +82,10 @@ async fn programs_start_although_the_first_hosts_drop_packets_or_say_nothing() {
 #[tokio::test]
 async fn programs_leave_a_host_that_freezes_under_traffic() {
     let db = TestDb::create().await;
-    let (a, b) = (Proxy::to(db.cluster().address()).await, Proxy::to(db.cluster().address()).await);
+    let (a, b) = (
+        Proxy::to(db.cluster().address()).await,
+        Proxy::to(db.cluster().address()).await,
+    );
     b.refuse().await;
     let relay = Relay::start_on(db, SOURCES, &|url| with_hosts(url, &[a.addr(), b.addr()])).await;
     relay.push_add("shop", "app", &[]).await;
@@ -73,7 +95,9 @@ async fn programs_leave_a_host_that_freezes_under_traffic() {
         while !is_done.get() {
             sent.set(sent.get() + 1);
             let body = format!("traffic {}", sent.get());
-            relay.post("shop", &[("Idempotency-Key", &body)], body.as_bytes()).await;
+            relay
+                .post("shop", &[("Idempotency-Key", &body)], body.as_bytes())
+                .await;
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
@@ -82,8 +106,13 @@ async fn programs_leave_a_host_that_freezes_under_traffic() {
         a.blackhole().await;
         b.pass().await;
         let frozen_at = Instant::now();
-        relay.post("shop", &[("Idempotency-Key", "after")], b"after").await;
-        println!("ingest responded {:.1?} after its host froze", frozen_at.elapsed());
+        relay
+            .post("shop", &[("Idempotency-Key", "after")], b"after")
+            .await;
+        println!(
+            "ingest responded {:.1?} after its host froze",
+            frozen_at.elapsed()
+        );
         // A real server ends its sessions, and their locks, when another one takes over.
         let end = "select pg_terminate_backend(pid) from pg_stat_activity
             where datname = current_database() and state like 'idle in transaction%'";
@@ -93,9 +122,17 @@ async fn programs_leave_a_host_that_freezes_under_traffic() {
     };
     tokio::join!(traffic, failover);
     let all = sent.get() + 2;
-    relay.wait_for("select count(*) from events where source = 'shop'", &all.to_string()).await;
+    relay
+        .wait_for(
+            "select count(*) from events where source = 'shop'",
+            &all.to_string(),
+        )
+        .await;
     stream.collect_until(all, TIMEOUT).await;
-    relay.subscribe.wait_log("lost the LISTEN connection", TIMEOUT).await;
+    relay
+        .subscribe
+        .wait_log("lost the LISTEN connection", TIMEOUT)
+        .await;
 }
 
 #[tokio::test]
@@ -103,19 +140,38 @@ async fn reads_move_to_another_standby_if_theirs_freezes() {
     let primary = Cluster::start(Options::default()).await;
     let db = TestDb::on(&primary).await;
     let standby = primary.standby().await;
-    let (a, b) = (Proxy::to(standby.address()).await, Proxy::to(standby.address()).await);
-    let (config, url) = (hooks_testkit::config::ConfigFile::write("sources: {}"), db.url_for("subscribe"));
+    let (a, b) = (
+        Proxy::to(standby.address()).await,
+        Proxy::to(standby.address()).await,
+    );
+    let (config, url) = (
+        hooks_testkit::config::ConfigFile::write("sources: {}"),
+        db.url_for("subscribe"),
+    );
     let subscribe = Launch::service("hooks-subscribe")
         .config(config.path())
         .env("HOOKS_SUBSCRIBE_DATABASE_URL", &url)
-        .env("HOOKS_SUBSCRIBE_READ_DATABASE_URL", with_hosts(&url, &[primary.address(), a.addr(), b.addr()]))
+        .env(
+            "HOOKS_SUBSCRIBE_READ_DATABASE_URL",
+            with_hosts(&url, &[primary.address(), a.addr(), b.addr()]),
+        )
         .start_ready(TIMEOUT)
         .await;
-    until(TIMEOUT, "a connection to the standby", async || a.connections() > 0).await;
+    until(TIMEOUT, "a connection to the standby", async || {
+        a.connections() > 0
+    })
+    .await;
     a.blackhole().await;
-    subscribe.wait_log("events are read from the primary", TIMEOUT).await;
-    until(TIMEOUT, "a connection to the other standby", async || b.connections() > 0).await;
-    subscribe.wait_log("events are read from the standby again", TIMEOUT).await;
+    subscribe
+        .wait_log("events are read from the primary", TIMEOUT)
+        .await;
+    until(TIMEOUT, "a connection to the other standby", async || {
+        b.connections() > 0
+    })
+    .await;
+    subscribe
+        .wait_log("events are read from the standby again", TIMEOUT)
+        .await;
 }
 
 #[tokio::test]
@@ -124,11 +180,27 @@ async fn error_names_each_host_with_its_reason() {
     let (dead, refusing) = (DeadHost::start(), Proxy::to(db.cluster().address()).await);
     refusing.refuse().await;
     let url = with_hosts(&db.url(), &[dead.addr(), refusing.addr()]);
-    let output = run("hooksctl", &["migrate"], &[("HOOKS_DATABASE_URL", &url)], b"").await;
-    let said = output.stderr.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(said.contains(&format!("{}: no response within 2 s", dead.addr())), "{said}");
+    let output = run(
+        "hooksctl",
+        &["migrate"],
+        &[("HOOKS_DATABASE_URL", &url)],
+        b"",
+    )
+    .await;
+    let said = output
+        .stderr
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ");
     assert!(
-        said.contains(&format!("{}: error connecting to server: Connection refused", refusing.addr())),
+        said.contains(&format!("{}: no response within 2 s", dead.addr())),
+        "{said}"
+    );
+    assert!(
+        said.contains(&format!(
+            "{}: error connecting to server: Connection refused",
+            refusing.addr()
+        )),
         "{said}"
     );
 }

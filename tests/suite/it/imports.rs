@@ -18,7 +18,10 @@ const LAYERS: [(&str, &str); 5] = [
         "subscribe",
         "app openapi routes merge listener watchers search hub registry frame store rules metrics error cursor",
     ),
-    ("push-worker", "app maintenance claim record attempt limits store work"),
+    (
+        "push-worker",
+        "app maintenance claim record attempt limits store work",
+    ),
     (
         "inspector",
         "app routes help overview erasure events push accounts sources audit event_log ui http state",
@@ -52,7 +55,11 @@ type Imports = BTreeSet<(Module, Module)>;
 fn read(folder: &Path, parent: &[String], code: &mut Code) {
     for entry in std::fs::read_dir(folder).expect("a folder") {
         let path = entry.expect("an entry").path();
-        let name = path.file_stem().expect("a name").to_string_lossy().into_owned();
+        let name = path
+            .file_stem()
+            .expect("a name")
+            .to_string_lossy()
+            .into_owned();
         let mut module = parent.to_vec();
         match name.as_str() {
             "mod" | "lib" | "main" => {}
@@ -62,9 +69,13 @@ fn read(folder: &Path, parent: &[String], code: &mut Code) {
             read(&path, &module, code);
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             let text = std::fs::read_to_string(&path).expect("a source file");
-            let lines = text.lines().take_while(|line| !line.ends_with("mod tests {"));
+            let lines = text
+                .lines()
+                .take_while(|line| !line.ends_with("mod tests {"));
             let lines = lines.filter(|line| !line.trim_start().starts_with("//"));
-            code.entry(module).or_default().extend(lines.flat_map(|line| [line, "\n"]));
+            code.entry(module)
+                .or_default()
+                .extend(lines.flat_map(|line| [line, "\n"]));
         }
     }
 }
@@ -73,7 +84,10 @@ fn read(folder: &Path, parent: &[String], code: &mut Code) {
 fn paths(code: &str) -> Vec<Vec<String>> {
     let (mut found, mut groups, mut path) = (Vec::new(), Vec::<Vec<String>>::new(), Vec::new());
     // Each piece is a word, which may be empty, and the character after it.
-    for piece in code.replace("::", "§").split_inclusive(|c: char| !c.is_alphanumeric() && c != '_') {
+    for piece in code
+        .replace("::", "§")
+        .split_inclusive(|c: char| !c.is_alphanumeric() && c != '_')
+    {
         let word = piece.trim_end_matches(|c: char| !c.is_alphanumeric() && c != '_');
         path.extend((!word.is_empty()).then(|| word.to_owned()));
         match &piece[word.len()..] {
@@ -105,8 +119,12 @@ fn resolve(code: &Code, from: &[String], path: &[String]) -> Module {
             _ if code.contains_key(&child) => module = child,
             _ if index == 0 => break,
             _ => {
-                let exports = code[&module].split(';').filter(|statement| is_export(statement));
-                let origin = exports.flat_map(paths).find(|path| path.last() == Some(name));
+                let exports = code[&module]
+                    .split(';')
+                    .filter(|statement| is_export(statement));
+                let origin = exports
+                    .flat_map(paths)
+                    .find(|path| path.last() == Some(name));
                 return origin.map_or(module.clone(), |origin| resolve(code, &module, &origin));
             }
         }
@@ -115,7 +133,9 @@ fn resolve(code: &Code, from: &[String], path: &[String]) -> Module {
 }
 
 fn is_export(statement: &str) -> bool {
-    statement.lines().any(|line| line.starts_with("pub") && line.contains(" use "))
+    statement
+        .lines()
+        .any(|line| line.starts_with("pub") && line.contains(" use "))
 }
 
 fn imports(code: &Code) -> Imports {
@@ -133,16 +153,23 @@ fn imports(code: &Code) -> Imports {
 
 /// The children that `text` declares with `#[cfg(test)]`.
 fn test_modules(parent: &[String], text: &str) -> Vec<Module> {
-    let lines = text.split("#[cfg(test)]\n").skip(1).filter_map(|rest| rest.lines().next());
+    let lines = text
+        .split("#[cfg(test)]\n")
+        .skip(1)
+        .filter_map(|rest| rest.lines().next());
     let names = lines.filter_map(|line| line.split_once("mod ")?.1.strip_suffix(';'));
-    names.map(|name| [parent, &[name.to_owned()][..]].concat()).collect()
+    names
+        .map(|name| [parent, &[name.to_owned()][..]].concat())
+        .collect()
 }
 
 fn code_of(folder: &Path) -> Code {
     let mut code = Code::new();
     read(&folder.join("src"), &[], &mut code);
-    let only_in_tests: Vec<Module> =
-        code.iter().flat_map(|(parent, text)| test_modules(parent, text)).collect();
+    let only_in_tests: Vec<Module> = code
+        .iter()
+        .flat_map(|(parent, text)| test_modules(parent, text))
+        .collect();
     code.retain(|module, _| !only_in_tests.iter().any(|test| module.starts_with(test)));
     code
 }
@@ -163,23 +190,45 @@ fn circle(mut imports: Imports) -> Option<String> {
         walk.push(next);
         next = &imports.iter().find(|(from, _)| from == next)?.1;
     }
-    let circle = walk.into_iter().skip_while(|module| *module != next).chain([next]);
-    Some(circle.map(|module| module.join("::")).collect::<Vec<_>>().join(" -> "))
+    let circle = walk
+        .into_iter()
+        .skip_while(|module| *module != next)
+        .chain([next]);
+    Some(
+        circle
+            .map(|module| module.join("::"))
+            .collect::<Vec<_>>()
+            .join(" -> "),
+    )
 }
 
 /// What breaks the `order` of a program's top modules.
 fn against_order(program: &str, order: &str, code: &Code) -> BTreeSet<String> {
-    let layer =
-        |module: &Module| order.split(' ').position(|name| module.first().is_some_and(|top| top == name));
-    let unlisted = code.keys().filter(|module| module.len() > 1 && layer(module).is_none());
-    let mut found: BTreeSet<_> =
-        unlisted.map(|module| format!("{program}: add {} to LAYERS", module[0])).collect();
-    let missing = order.split(' ').filter(|name| !code.contains_key(&vec![(*name).to_owned()]));
+    let layer = |module: &Module| {
+        order
+            .split(' ')
+            .position(|name| module.first().is_some_and(|top| top == name))
+    };
+    let unlisted = code
+        .keys()
+        .filter(|module| module.len() > 1 && layer(module).is_none());
+    let mut found: BTreeSet<_> = unlisted
+        .map(|module| format!("{program}: add {} to LAYERS", module[0]))
+        .collect();
+    let missing = order
+        .split(' ')
+        .filter(|name| !code.contains_key(&vec![(*name).to_owned()]));
     found.extend(missing.map(|name| format!("{program}: there is no module {name}")));
     for (from, to) in imports(code) {
-        let goes_up = layer(&from).zip(layer(&to)).is_some_and(|(from, to)| to < from);
+        let goes_up = layer(&from)
+            .zip(layer(&to))
+            .is_some_and(|(from, to)| to < from);
         if goes_up && !EXCEPTIONS.contains(&(program, &from.join("::"), &to[0])) {
-            found.insert(format!("{program}: {} imports {}", from.join("::"), to.join("::")));
+            found.insert(format!(
+                "{program}: {} imports {}",
+                from.join("::"),
+                to.join("::")
+            ));
         }
     }
     found
@@ -189,16 +238,23 @@ fn against_order(program: &str, order: &str, code: &Code) -> BTreeSet<String> {
 fn imports_follow_the_layers_and_form_no_circle() {
     let mut found = Vec::new();
     for (program, order) in LAYERS {
-        found.extend(against_order(program, order, &code_of(&root().join("services").join(program))));
+        found.extend(against_order(
+            program,
+            order,
+            &code_of(&root().join("services").join(program)),
+        ));
     }
     for parent in ["services", "shared"] {
-        for entry in
-            std::fs::read_dir(root().join(parent)).expect("a folder").map(|entry| entry.expect("an entry"))
+        for entry in std::fs::read_dir(root().join(parent))
+            .expect("a folder")
+            .map(|entry| entry.expect("an entry"))
         {
             if entry.path().join("src").is_dir() {
                 let circle = circle(imports(&code_of(&entry.path())));
-                found
-                    .extend(circle.map(|circle| format!("{}: circle {circle}", entry.file_name().display())));
+                found.extend(
+                    circle
+                        .map(|circle| format!("{}: circle {circle}", entry.file_name().display())),
+                );
             }
         }
     }
@@ -211,16 +267,29 @@ fn wrong_imports_are_found() {
     let files: [(&[&str], &str); 6] = [
         (&[], "pub use high::Thing;"),
         (&["high"], "pub use inner::{Other, Thing};"),
-        (&["high", "inner"], "use crate::{\n    low::{self, Item},\n    other,\n};"),
+        (
+            &["high", "inner"],
+            "use crate::{\n    low::{self, Item},\n    other,\n};",
+        ),
         (&["low"], "fn new() { super::other::last::run(); }"),
         (&["other"], "mod last;"),
         (&["other", "last"], "use crate::Thing;"),
     ];
     let module = |path: &[&str]| path.iter().map(ToString::to_string).collect::<Module>();
-    let code: Code = files.into_iter().map(|(path, text)| (module(path), text.to_owned())).collect();
-    assert_eq!(circle(imports(&code)).as_deref(), Some("high::inner -> low -> other::last -> high::inner"));
+    let code: Code = files
+        .into_iter()
+        .map(|(path, text)| (module(path), text.to_owned()))
+        .collect();
+    assert_eq!(
+        circle(imports(&code)).as_deref(),
+        Some("high::inner -> low -> other::last -> high::inner")
+    );
     assert_eq!(
         Vec::from_iter(against_order("app", "low high gone", &code)),
-        ["app: add other to LAYERS", "app: high::inner imports low", "app: there is no module gone"]
+        [
+            "app: add other to LAYERS",
+            "app: high::inner imports low",
+            "app: there is no module gone"
+        ]
     );
 }

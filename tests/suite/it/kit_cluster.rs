@@ -15,7 +15,10 @@ async fn count(db: &TestDb) -> i64 {
 async fn tests_share_one_cluster_with_separate_databases() {
     let (first, second) = (Cluster::shared().await, Cluster::shared().await);
     assert_eq!(first.port(), second.port());
-    let (a, b) = (TestDb::empty_on(&first).await, TestDb::empty_on(&second).await);
+    let (a, b) = (
+        TestDb::empty_on(&first).await,
+        TestDb::empty_on(&second).await,
+    );
     a.execute("create table t()", &[]).await;
     b.execute("create table t()", &[]).await;
     assert_eq!(count(&a).await, 0);
@@ -51,10 +54,20 @@ async fn promoted_standby_keeps_replayed_rows_and_accepts_writes() {
     standby.caught_up_with(&primary, TIMEOUT).await;
     primary.stop(StopMode::Immediate).await;
     let client = standby.superuser_client(db.name()).await;
-    let rejected = client.execute("insert into t values (2)", &[]).await.expect_err("a standby is read-only");
+    let rejected = client
+        .execute("insert into t values (2)", &[])
+        .await
+        .expect_err("a standby is read-only");
     assert_eq!(rejected.code().map(|code| code.code()), Some("25006"));
     standby.promote().await;
-    client.execute("insert into t values (2)", &[]).await.expect("the new primary takes writes");
-    let rows: i64 = client.query_one("select count(*) from t", &[]).await.expect("count").get(0);
+    client
+        .execute("insert into t values (2)", &[])
+        .await
+        .expect("the new primary takes writes");
+    let rows: i64 = client
+        .query_one("select count(*) from t", &[])
+        .await
+        .expect("count")
+        .get(0);
     assert_eq!(rows, 2);
 }

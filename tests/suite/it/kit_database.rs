@@ -10,12 +10,21 @@ use hooks_testkit::until;
 #[tokio::test]
 async fn every_role_can_log_in_to_a_migrated_database() {
     let db = TestDb::create().await;
-    let tables: i64 =
-        db.query_one("select count(*) from pg_class where relname = 'source_heads'", &[]).await.get(0);
+    let tables: i64 = db
+        .query_one(
+            "select count(*) from pg_class where relname = 'source_heads'",
+            &[],
+        )
+        .await
+        .get(0);
     assert_eq!(tables, 1);
     for role in ROLES {
         let client = db.client_for(role).await;
-        let user: String = client.query_one("select current_user::text", &[]).await.expect("query").get(0);
+        let user: String = client
+            .query_one("select current_user::text", &[])
+            .await
+            .expect("query")
+            .get(0);
         assert_eq!(user, format!("hooks_{role}"));
     }
 }
@@ -28,8 +37,14 @@ async fn cloned_database_has_the_owner_and_grants_of_its_template() {
     let clone = db.query_one(sql, &[&db.name()]).await;
     let template = db.query_one(sql, &[&"hooks_template"]).await;
     assert_eq!(clone.get::<_, u32>(0), template.get::<_, u32>(0));
-    assert_eq!(clone.get::<_, Option<String>>(1), template.get::<_, Option<String>>(1));
-    assert_eq!(clone.get::<_, Vec<String>>(2), template.get::<_, Vec<String>>(2));
+    assert_eq!(
+        clone.get::<_, Option<String>>(1),
+        template.get::<_, Option<String>>(1)
+    );
+    assert_eq!(
+        clone.get::<_, Vec<String>>(2),
+        template.get::<_, Vec<String>>(2)
+    );
 }
 
 #[tokio::test]
@@ -39,8 +54,16 @@ async fn dropping_a_test_db_drops_its_database_but_not_the_cluster() {
     let name = db.name().to_owned();
     drop(db);
     let admin = cluster.superuser_client("postgres").await;
-    until(Duration::from_secs(10), "the database to be dropped", async || {
-        admin.query("select 1 from pg_database where datname = $1", &[&name]).await.expect("query").is_empty()
-    })
+    until(
+        Duration::from_secs(10),
+        "the database to be dropped",
+        async || {
+            admin
+                .query("select 1 from pg_database where datname = $1", &[&name])
+                .await
+                .expect("query")
+                .is_empty()
+        },
+    )
     .await;
 }

@@ -18,8 +18,17 @@ fn shell(script: &str) -> Launch {
 #[tokio::test]
 async fn start_ready_reads_the_addresses_from_the_log_and_waits_for_readyz() {
     let admin = Receiver::start().await;
-    admin.respond_in_turn("/readyz", [Script::status(503).body("database away"), Script::status(200)]);
-    let line = format!("echo 'INFO listening address=127.0.0.1:7 admin={}' >&2; sleep 60", admin.address());
+    admin.respond_in_turn(
+        "/readyz",
+        [
+            Script::status(503).body("database away"),
+            Script::status(200),
+        ],
+    );
+    let line = format!(
+        "echo 'INFO listening address=127.0.0.1:7 admin={}' >&2; sleep 60",
+        admin.address()
+    );
     let service = shell(&line).start_ready(TIMEOUT).await;
     assert_eq!(service.url("/x").await, "http://127.0.0.1:7/x");
     assert_eq!(admin.requests_to("/readyz").len(), 2);
@@ -28,27 +37,39 @@ async fn start_ready_reads_the_addresses_from_the_log_and_waits_for_readyz() {
 
 #[tokio::test]
 async fn wait_exit_returns_the_exit_code_and_all_output_after_a_signal() {
-    let service = shell("trap 'echo bye; exit 3' TERM; echo up; while :; do sleep 0.01; done").start();
+    let service =
+        shell("trap 'echo bye; exit 3' TERM; echo up; while :; do sleep 0.01; done").start();
     assert_eq!(service.wait_log("up", TIMEOUT).await, "up");
     service.signal(Signal::Stop);
     service.signal(Signal::Cont);
     service.signal(Signal::Term);
     let status = service.wait_exit(TIMEOUT).await;
-    assert_eq!((status.code(), service.stdout().as_str()), (Some(3), "up\nbye"));
+    assert_eq!(
+        (status.code(), service.stdout().as_str()),
+        (Some(3), "up\nbye")
+    );
 }
 
 #[tokio::test]
 #[should_panic(expected = "no such line; it has ended: exit status: 1")]
 async fn waiting_for_an_ended_process_panics_at_once() {
-    shell("echo broken >&2; exit 1").start().wait_log("ready", TIMEOUT).await;
+    shell("echo broken >&2; exit 1")
+        .start()
+        .wait_log("ready", TIMEOUT)
+        .await;
 }
 
 /// Otherwise, tests could find files that `hooksctl dev` has left in the repository.
 #[tokio::test]
 async fn process_runs_in_its_own_directory() {
     let script = "[ \"$(pwd -P)\" = \"$(cd \"$HOME\" && pwd -P)\" ]";
-    run("/bin/sh", &["-c", script], &[], b"").await.expect_success();
-    assert_eq!(shell(script).start().wait_exit(TIMEOUT).await.code(), Some(0));
+    run("/bin/sh", &["-c", script], &[], b"")
+        .await
+        .expect_success();
+    assert_eq!(
+        shell(script).start().wait_exit(TIMEOUT).await.code(),
+        Some(0)
+    );
     let own = tempfile::tempdir().expect("make a folder");
     let elsewhere = shell(script).dir(own.path()).start();
     assert_eq!(elsewhere.wait_exit(TIMEOUT).await.code(), Some(1));
@@ -56,10 +77,19 @@ async fn process_runs_in_its_own_directory() {
 
 #[tokio::test]
 async fn process_does_not_inherit_other_environment_variables() {
-    let output = run("/bin/sh", &["-c", "env; cat"], &[("HOOKS_TOKEN", "given")], b"from stdin")
-        .await
-        .expect_success();
-    let names: Vec<_> = output.stdout.lines().filter(|line| line.starts_with("HOOKS_")).collect();
+    let output = run(
+        "/bin/sh",
+        &["-c", "env; cat"],
+        &[("HOOKS_TOKEN", "given")],
+        b"from stdin",
+    )
+    .await
+    .expect_success();
+    let names: Vec<_> = output
+        .stdout
+        .lines()
+        .filter(|line| line.starts_with("HOOKS_"))
+        .collect();
     assert_eq!(names, ["HOOKS_TOKEN=given"]);
     assert!(!output.stdout.contains("CARGO"), "{}", output.stdout);
     assert!(output.stdout.ends_with("from stdin"));
@@ -67,19 +97,28 @@ async fn process_does_not_inherit_other_environment_variables() {
 
 #[tokio::test]
 async fn killing_the_test_process_removes_its_processes_and_clusters() {
-    let bindir = std::env::var(BINDIR_VARIABLE).ok().map(|dir| (BINDIR_VARIABLE, dir));
-    let victim = Launch::binary(env!("CARGO_BIN_EXE_kit-victim")).envs(bindir).start();
+    let bindir = std::env::var(BINDIR_VARIABLE)
+        .ok()
+        .map(|dir| (BINDIR_VARIABLE, dir));
+    let victim = Launch::binary(env!("CARGO_BIN_EXE_kit-victim"))
+        .envs(bindir)
+        .start();
     let line = victim.wait_log("started ", TIMEOUT).await;
     let words: Vec<_> = line.split(' ').collect();
-    let [_, pid, data] = words[..] else { panic!("{line}") };
+    let [_, pid, data] = words[..] else {
+        panic!("{line}")
+    };
     let process = format!("/proc/{pid}");
-    let postmaster = std::fs::read_to_string(format!("{data}/postmaster.pid")).expect("a running server");
+    let postmaster =
+        std::fs::read_to_string(format!("{data}/postmaster.pid")).expect("a running server");
     let postmaster = format!("/proc/{}", postmaster.lines().next().expect("a pid"));
     assert!(Path::new(&process).exists() && Path::new(&postmaster).exists());
     victim.signal(Signal::Kill);
     victim.wait_exit(TIMEOUT).await;
     until(TIMEOUT, "everything it started to be gone", async || {
-        let left = [process.as_str(), &postmaster, data].into_iter().filter(|&path| is_left(path));
+        let left = [process.as_str(), &postmaster, data]
+            .into_iter()
+            .filter(|&path| is_left(path));
         let left: Vec<_> = left.map(String::from).collect();
         if left.is_empty() { Ok(()) } else { Err(left) }
     })
@@ -88,6 +127,7 @@ async fn killing_the_test_process_removes_its_processes_and_clusters() {
 
 /// A zombie counts as gone, because there may be no process that reaps it.
 fn is_left(path: &str) -> bool {
-    let zombie = std::fs::read_to_string(format!("{path}/stat")).is_ok_and(|stat| stat.contains(") Z "));
+    let zombie =
+        std::fs::read_to_string(format!("{path}/stat")).is_ok_and(|stat| stat.contains(") Z "));
     Path::new(path).exists() && !zombie
 }

@@ -22,7 +22,9 @@ async fn table() -> (TestDb, Proxy, Client) {
     let db = TestDb::empty_on(&Cluster::shared().await).await;
     db.execute("create table t(n int)", &[]).await;
     let proxy = Proxy::to_database(&db.url()).await;
-    let client = pg::connect(&proxy.url(&db.url())).await.expect("connect through the proxy");
+    let client = pg::connect(&proxy.url(&db.url()))
+        .await
+        .expect("connect through the proxy");
     (db, proxy, client)
 }
 
@@ -34,13 +36,24 @@ async fn rows(db: &TestDb) -> i64 {
 async fn commit_cut_before_the_server_receives_it_is_rolled_back() {
     let (db, proxy, client) = table().await;
     let trip = proxy.cut_when(At::commit(), Cut::Before);
-    client.batch_execute("begin; insert into t values (1)").await.expect("passes");
+    client
+        .batch_execute("begin; insert into t values (1)")
+        .await
+        .expect("passes");
     client.batch_execute("commit").await.expect_err("cut");
     assert_eq!(trip.fired(), 1);
     assert_eq!(rows(&db).await, 0);
-    let again = pg::connect(&proxy.url(&db.url())).await.expect("connect again");
-    again.batch_execute("begin; insert into t values (1)").await.expect("passes");
-    again.batch_execute("commit").await.expect("the cut happens only once");
+    let again = pg::connect(&proxy.url(&db.url()))
+        .await
+        .expect("connect again");
+    again
+        .batch_execute("begin; insert into t values (1)")
+        .await
+        .expect("passes");
+    again
+        .batch_execute("commit")
+        .await
+        .expect("the cut happens only once");
     assert_eq!(rows(&db).await, 1);
 }
 
@@ -49,7 +62,10 @@ async fn commit_cut_after_forwarding_or_response_takes_effect() {
     for cut in [Cut::AfterForwarding, Cut::AfterResponse] {
         let (db, proxy, client) = table().await;
         let trip = proxy.cut_when(At::commit(), cut);
-        client.batch_execute("begin; insert into t values (1)").await.expect("passes");
+        client
+            .batch_execute("begin; insert into t values (1)")
+            .await
+            .expect("passes");
         client.batch_execute("commit").await.expect_err("cut");
         until(TIMEOUT, "the row", async || rows(&db).await == 1).await;
         assert_eq!(trip.fired(), 1);
@@ -59,10 +75,17 @@ async fn commit_cut_after_forwarding_or_response_takes_effect() {
 
 #[tokio::test]
 async fn prepared_commit_in_a_pipeline_is_cut() {
-    for (cut, expected) in [(Cut::Before, 0), (Cut::AfterForwarding, 1), (Cut::AfterResponse, 1)] {
+    for (cut, expected) in [
+        (Cut::Before, 0),
+        (Cut::AfterForwarding, 1),
+        (Cut::AfterResponse, 1),
+    ] {
         let (db, proxy, client) = table().await;
         let begin = client.prepare("begin").await.expect("prepare");
-        let insert = client.prepare("insert into t values (1)").await.expect("prepare");
+        let insert = client
+            .prepare("insert into t values (1)")
+            .await
+            .expect("prepare");
         let commit = client.prepare("commit").await.expect("prepare");
         let trip = proxy.cut_when(At::commit(), cut);
         let (begun, _, committed) = tokio::join!(
@@ -88,9 +111,13 @@ async fn statement_is_held_until_the_gate_opens() {
     let (db, proxy, client) = table().await;
     let gate = Gate::closed();
     let trip = proxy.hold_when(At::sql_with("INSERT INTO t"), gate.clone());
-    let inserting = tokio::spawn(async move { client.execute("insert into t values (1)", &[]).await });
+    let inserting =
+        tokio::spawn(async move { client.execute("insert into t values (1)", &[]).await });
     trip.wait(TIMEOUT).await;
-    until(TIMEOUT, "the statement to wait at the gate", async || gate.waiting() == 1).await;
+    until(TIMEOUT, "the statement to wait at the gate", async || {
+        gate.waiting() == 1
+    })
+    .await;
     assert_eq!(rows(&db).await, 0);
     gate.open();
     inserting.await.expect("no panic").expect("inserted");
@@ -103,9 +130,15 @@ async fn black_hole_holds_data_back_until_pass() {
     proxy.blackhole().await;
     let question = client.simple_query("select 1");
     tokio::pin!(question);
-    assert!(timeout(SHORT_WAIT, &mut question).await.is_err(), "neither a response nor an error");
+    assert!(
+        timeout(SHORT_WAIT, &mut question).await.is_err(),
+        "neither a response nor an error"
+    );
     let mut fresh = RawConnection::connect(proxy.addr()).await;
-    assert!(!fresh.closed_within(SHORT_WAIT).await, "new connections hang");
+    assert!(
+        !fresh.closed_within(SHORT_WAIT).await,
+        "new connections hang"
+    );
     proxy.pass().await;
     question.await.expect("what was held back arrives");
 }
@@ -115,13 +148,18 @@ async fn refuse_keeps_open_connections_and_cut_resets_them() {
     let (db, proxy, client) = table().await;
     proxy.refuse().await;
     assert!(pg::connect(&proxy.url(&db.url())).await.is_err());
-    client.simple_query("select 1").await.expect("open connections continue");
+    client
+        .simple_query("select 1")
+        .await
+        .expect("open connections continue");
     assert_eq!(proxy.connections(), 1);
     proxy.cut().await;
     assert_eq!(proxy.connections(), 0);
     client.simple_query("select 1").await.expect_err("reset");
     proxy.pass().await;
-    pg::connect(&proxy.url(&db.url())).await.expect("passes again");
+    pg::connect(&proxy.url(&db.url()))
+        .await
+        .expect("passes again");
 }
 
 #[tokio::test]
@@ -130,7 +168,10 @@ async fn delays_apply_per_piece_and_byte_patterns_trigger_cuts() {
     let proxy = Proxy::to(receiver.address()).await;
     let query = async |path: &str| {
         let mut connection = RawConnection::connect(proxy.addr()).await;
-        connection.send(&request("GET", path, &[], b"")).await.expect("send");
+        connection
+            .send(&request("GET", path, &[], b""))
+            .await
+            .expect("send");
         connection.recv().await.map(|response| response.status)
     };
     proxy.delay_by(SHORT_WAIT);
@@ -144,7 +185,10 @@ async fn delays_apply_per_piece_and_byte_patterns_trigger_cuts() {
     for path in ["/bad", "/good", "/bad", "/bad", "/bad"] {
         seen.push(query(path).await.is_ok());
     }
-    assert_eq!((seen, trip.fired()), (vec![true, true, false, false, true], 2));
+    assert_eq!(
+        (seen, trip.fired()),
+        (vec![true, true, false, false, true], 2)
+    );
     proxy.cut_when(At::bytes(bad), Cut::AfterResponse);
     query("/bad").await.expect_err("the response is withheld");
     assert_eq!(receiver.requests_to("/bad").len(), 3);
@@ -155,7 +199,10 @@ async fn url_points_to_the_proxy_and_retarget_changes_the_target() {
     let (first, second) = (Receiver::start().await, Receiver::start().await);
     let proxy = Proxy::to(first.address()).await;
     let url = proxy.url("postgres://u:p%40@127.0.0.1:5432/db?sslmode=disable");
-    assert_eq!(url, format!("postgres://u:p%40@{}/db?sslmode=disable", proxy.addr()));
+    assert_eq!(
+        url,
+        format!("postgres://u:p%40@{}/db?sslmode=disable", proxy.addr())
+    );
     let nowhere = SocketAddr::from(([127, 0, 0, 1], hooks_testkit::port::free()));
     for (target, responds) in [(second.address(), true), (nowhere, false)] {
         proxy.retarget(target);

@@ -27,9 +27,22 @@ async fn requests_on_one_connection_are_recorded_byte_for_byte() {
     assert_eq!(connection.recv().await.expect("interim answer").status, 100);
     assert_eq!(connection.recv().await.expect("answer").status, 200);
     let requests = receiver.wait_for(2, TIMEOUT).await;
-    assert_eq!([&requests[0].head.raw[..], &requests[0].body].concat(), first);
-    assert_eq!((requests[0].method(), requests[0].target(), requests[0].path()), ("POST", "/a?x=%2f", "/a"));
-    assert_eq!(requests[0].head.header_all("x-a"), [b"1".as_slice(), b"\xff"]);
+    assert_eq!(
+        [&requests[0].head.raw[..], &requests[0].body].concat(),
+        first
+    );
+    assert_eq!(
+        (
+            requests[0].method(),
+            requests[0].target(),
+            requests[0].path()
+        ),
+        ("POST", "/a?x=%2f", "/a")
+    );
+    assert_eq!(
+        requests[0].head.header_all("x-a"),
+        [b"1".as_slice(), b"\xff"]
+    );
     assert_eq!(requests[1].body, b"abc");
     assert_eq!(requests[1].chunks, [b"ab".to_vec(), b"c".to_vec()]);
     assert_eq!((requests[0].connection, requests[1].connection), (1, 1));
@@ -38,8 +51,11 @@ async fn requests_on_one_connection_are_recorded_byte_for_byte() {
 #[tokio::test]
 async fn scripts_are_used_in_turn_and_the_last_repeats() {
     let receiver = Receiver::start().await;
-    let scripts =
-        [Script::status(500), Script::redirect("/b"), Script::status(201).body("x").header("A", "b")];
+    let scripts = [
+        Script::status(500),
+        Script::redirect("/b"),
+        Script::status(201).body("x").header("A", "b"),
+    ];
     receiver.respond_in_turn("/a", scripts);
     receiver.respond_elsewhere(Script::status(404));
     let mut seen = Vec::new();
@@ -47,10 +63,15 @@ async fn scripts_are_used_in_turn_and_the_last_repeats() {
         let response = exchange(receiver.address(), &request("POST", "/a", &[], b"1")).await;
         seen.push((response.status, response.text()));
     }
-    let expected =
-        [(500, ""), (302, ""), (201, "x"), (201, "x")].map(|(status, body)| (status, body.to_owned()));
+    let expected = [(500, ""), (302, ""), (201, "x"), (201, "x")]
+        .map(|(status, body)| (status, body.to_owned()));
     assert_eq!(seen, expected);
-    assert_eq!(exchange(receiver.address(), &request("GET", "/b", &[], b"")).await.status, 404);
+    assert_eq!(
+        exchange(receiver.address(), &request("GET", "/b", &[], b""))
+            .await
+            .status,
+        404
+    );
 }
 
 #[tokio::test]
@@ -61,15 +82,27 @@ async fn gate_holds_responses_back_and_disconnects_are_counted() {
     let mut stays = RawConnection::connect(receiver.address()).await;
     let mut leaves = RawConnection::connect(receiver.address()).await;
     for connection in [&mut stays, &mut leaves] {
-        connection.send(&request("POST", "/a", &[], b"x")).await.expect("send");
+        connection
+            .send(&request("POST", "/a", &[], b"x"))
+            .await
+            .expect("send");
     }
-    until(TIMEOUT, "both requests to wait at the gate", async || gate.waiting() == 2).await;
+    until(TIMEOUT, "both requests to wait at the gate", async || {
+        gate.waiting() == 2
+    })
+    .await;
     assert_eq!((receiver.in_flight(), receiver.peak_in_flight()), (2, 2));
     drop(leaves);
-    until(TIMEOUT, "the hang-up to be counted", async || receiver.hang_ups() == 1).await;
+    until(TIMEOUT, "the hang-up to be counted", async || {
+        receiver.hang_ups() == 1
+    })
+    .await;
     gate.open();
     assert_eq!(stays.recv().await.expect("answer").status, 204);
-    until(TIMEOUT, "nothing to be in flight", async || receiver.in_flight() == 0).await;
+    until(TIMEOUT, "nothing to be in flight", async || {
+        receiver.in_flight() == 0
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -78,36 +111,79 @@ async fn responses_can_be_broken_in_every_way() {
     let query = async |script: Script| {
         receiver.respond("/a", script);
         let mut connection = RawConnection::connect(receiver.address()).await;
-        connection.send(&request("POST", "/a", &[], b"x")).await.expect("send");
+        connection
+            .send(&request("POST", "/a", &[], b"x"))
+            .await
+            .expect("send");
         connection.recv().await
     };
     let kind = |error: std::io::Error| error.kind();
-    assert_eq!(query(Script::close()).await.map_err(kind).err(), Some(std::io::ErrorKind::ConnectionAborted));
-    assert_eq!(query(Script::reset()).await.map_err(kind).err(), Some(std::io::ErrorKind::ConnectionReset));
-    assert_eq!(query(Script::bytes("what\r\n\r\n")).await.expect("something").status, 0);
-    let truncated = query(Script::status(200).body("abc").truncated(10)).await.expect("a head");
-    assert_eq!((truncated.complete, truncated.text()), (false, "abc".into()));
-    let dripped =
-        query(Script::status(200).body("slow").drip(Duration::from_micros(100))).await.expect("a response");
+    assert_eq!(
+        query(Script::close()).await.map_err(kind).err(),
+        Some(std::io::ErrorKind::ConnectionAborted)
+    );
+    assert_eq!(
+        query(Script::reset()).await.map_err(kind).err(),
+        Some(std::io::ErrorKind::ConnectionReset)
+    );
+    assert_eq!(
+        query(Script::bytes("what\r\n\r\n"))
+            .await
+            .expect("something")
+            .status,
+        0
+    );
+    let truncated = query(Script::status(200).body("abc").truncated(10))
+        .await
+        .expect("a head");
+    assert_eq!(
+        (truncated.complete, truncated.text()),
+        (false, "abc".into())
+    );
+    let dripped = query(
+        Script::status(200)
+            .body("slow")
+            .drip(Duration::from_micros(100)),
+    )
+    .await
+    .expect("a response");
     assert_eq!((dripped.complete, dripped.text()), (true, "slow".into()));
-    assert_eq!(query(Script::status(413).unread()).await.expect("a response").status, 413);
+    assert_eq!(
+        query(Script::status(413).unread())
+            .await
+            .expect("a response")
+            .status,
+        413
+    );
 }
 
 #[tokio::test]
 async fn endless_response_ends_when_the_client_disconnects_and_hang_never_responds() {
     let receiver = Receiver::start().await;
-    receiver.respond("/endless", Script::endless("tick", Duration::from_millis(1)));
+    receiver.respond(
+        "/endless",
+        Script::endless("tick", Duration::from_millis(1)),
+    );
     receiver.respond("/hang", Script::hang());
     let mut reader = RawConnection::connect(receiver.address()).await;
-    reader.send(&request("GET", "/endless", &[], b"")).await.expect("send");
+    reader
+        .send(&request("GET", "/endless", &[], b""))
+        .await
+        .expect("send");
     reader.recv_head(TIMEOUT).await.expect("a head");
     for _ in 0..3 {
         assert_eq!(reader.recv_chunk().await.expect("a chunk"), b"tick");
     }
     drop(reader);
-    until(TIMEOUT, "the hang-up to be counted", async || receiver.hang_ups() == 1).await;
+    until(TIMEOUT, "the hang-up to be counted", async || {
+        receiver.hang_ups() == 1
+    })
+    .await;
     let mut waiting = RawConnection::connect(receiver.address()).await;
-    waiting.send(&request("GET", "/hang", &[], b"")).await.expect("send");
+    waiting
+        .send(&request("GET", "/hang", &[], b""))
+        .await
+        .expect("send");
     receiver.wait_for(2, TIMEOUT).await;
     assert!(!waiting.closed_within(Duration::from_millis(50)).await);
 }
@@ -120,10 +196,14 @@ async fn only_clients_that_trust_the_certificate_can_connect() {
         (Certificate::expired(&["localhost"]), false),
     ] {
         let mut trusted = rustls::RootCertStore::empty();
-        trusted.add(certificate.der()).expect("a certificate can be trusted");
+        trusted
+            .add(certificate.der())
+            .expect("a certificate can be trusted");
         let receiver = Receiver::start_tls(certificate).await;
         let connector = TlsConnector::from(Arc::new(client_config(trusted)));
-        let tcp = TcpStream::connect(receiver.address()).await.expect("connect");
+        let tcp = TcpStream::connect(receiver.address())
+            .await
+            .expect("connect");
         let name = "localhost".try_into().expect("a name");
         let Ok(mut stream) = connector.connect(name, tcp).await else {
             assert!(!connects, "could not connect to {}", receiver.url("/"));
@@ -131,7 +211,10 @@ async fn only_clients_that_trust_the_certificate_can_connect() {
             continue;
         };
         assert!(connects, "connected to {}", receiver.url("/"));
-        stream.write_all(&request("POST", "/a", &[("Connection", "close")], b"x")).await.expect("send");
+        stream
+            .write_all(&request("POST", "/a", &[("Connection", "close")], b"x"))
+            .await
+            .expect("send");
         receiver.wait_for(1, TIMEOUT).await;
         assert!(receiver.url("/a").starts_with("https://localhost:"));
     }

@@ -6,48 +6,83 @@ use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::sse::{End, Item, Next, Stream};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
-const HEAD: &str = "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n";
+const HEAD: &str =
+    "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n";
 
 fn chunked(chunks: &[&str]) -> String {
-    chunks.iter().map(|chunk| format!("{:x}\r\n{chunk}\r\n", chunk.len())).collect()
+    chunks
+        .iter()
+        .map(|chunk| format!("{:x}\r\n{chunk}\r\n", chunk.len()))
+        .collect()
 }
 
 #[tokio::test]
 async fn messages_and_comments_arrive_in_order_with_any_chunking() {
     let receiver = Receiver::start().await;
-    let frames = ["id:7\nevent:a\ndata:{\"x\":1}\n\n", ": keep", "alive\ndata:two\n", "data:lines\n\n", ""];
+    let frames = [
+        "id:7\nevent:a\ndata:{\"x\":1}\n\n",
+        ": keep",
+        "alive\ndata:two\n",
+        "data:lines\n\n",
+        "",
+    ];
     receiver.respond("/s", Script::bytes(format!("{HEAD}{}", chunked(&frames))));
     let mut stream = Stream::open(receiver.address(), "/s", "hk_token").await;
     let first = stream.next_message(TIMEOUT).await;
     assert_eq!(
-        (first.sequence(), first.event.as_deref(), first.json()["x"].as_i64()),
+        (
+            first.sequence(),
+            first.event.as_deref(),
+            first.json()["x"].as_i64()
+        ),
         (7, Some("a"), Some(1))
     );
     assert!(first.alone_in_chunk);
     assert_eq!(first.raw, frames[0].as_bytes());
-    assert_eq!(stream.next(TIMEOUT).await, Item::Comment("keepalive".into()));
+    assert_eq!(
+        stream.next(TIMEOUT).await,
+        Item::Comment("keepalive".into())
+    );
     let second = stream.next_message(TIMEOUT).await;
-    assert_eq!((second.data.as_str(), second.alone_in_chunk, second.id), ("two\nlines", false, None));
+    assert_eq!(
+        (second.data.as_str(), second.alone_in_chunk, second.id),
+        ("two\nlines", false, None)
+    );
     assert_eq!(stream.to_end(TIMEOUT).await, (vec![], End::Clean));
-    assert_eq!(receiver.requests()[0].header("authorization"), Some("Bearer hk_token"));
+    assert_eq!(
+        receiver.requests()[0].header("authorization"),
+        Some("Bearer hk_token")
+    );
 }
 
 #[tokio::test]
 async fn cut_and_silent_streams_are_distinguished() {
     let receiver = Receiver::start().await;
-    receiver.respond("/cut", Script::bytes(format!("{HEAD}{}", chunked(&[": x\n"]))));
+    receiver.respond(
+        "/cut",
+        Script::bytes(format!("{HEAD}{}", chunked(&[": x\n"]))),
+    );
     let mut stream = Stream::open(receiver.address(), "/cut", "t").await;
-    assert_eq!(stream.to_end(TIMEOUT).await, (vec![Item::Comment("x".into())], End::Cut));
+    assert_eq!(
+        stream.to_end(TIMEOUT).await,
+        (vec![Item::Comment("x".into())], End::Cut)
+    );
     receiver.respond("/silent", Script::endless(": ", Duration::from_secs(60)));
     let mut stream = Stream::open(receiver.address(), "/silent", "t").await;
-    assert_eq!(stream.try_next(Duration::from_millis(30)).await, Next::Nothing);
+    assert_eq!(
+        stream.try_next(Duration::from_millis(30)).await,
+        Next::Nothing
+    );
 }
 
 #[tokio::test]
 #[should_panic(expected = "an empty line ends no message")]
 async fn empty_line_after_a_comment_panics() {
     let receiver = Receiver::start().await;
-    receiver.respond("/s", Script::bytes(format!("{HEAD}{}", chunked(&[": x\n\n"]))));
+    receiver.respond(
+        "/s",
+        Script::bytes(format!("{HEAD}{}", chunked(&[": x\n\n"]))),
+    );
     let mut stream = Stream::open(receiver.address(), "/s", "t").await;
     stream.to_end(TIMEOUT).await;
 }
@@ -56,6 +91,11 @@ async fn empty_line_after_a_comment_panics() {
 async fn error_response_is_returned_with_its_body() {
     let receiver = Receiver::start().await;
     receiver.respond("/s", Script::status(403).body("forbidden"));
-    let response = Stream::connect(receiver.address(), "/s", &[]).await.expect_err("no stream");
-    assert_eq!((response.status, response.text()), (403, "forbidden".into()));
+    let response = Stream::connect(receiver.address(), "/s", &[])
+        .await
+        .expect_err("no stream");
+    assert_eq!(
+        (response.status, response.text()),
+        (403, "forbidden".into())
+    );
 }

@@ -10,17 +10,27 @@ use hooks_testkit::until;
 
 async fn wait_for_metrics(relay: &Relay, holds: impl Fn(&str) -> bool) {
     until(TIMEOUT, "the gauges", async || {
-        let metrics = get(relay.worker.admin().await, "/metrics", &[]).await.text();
-        if holds(&metrics) { Ok(()) } else { Err(metrics) }
+        let metrics = get(relay.worker.admin().await, "/metrics", &[])
+            .await
+            .text();
+        if holds(&metrics) {
+            Ok(())
+        } else {
+            Err(metrics)
+        }
     })
     .await;
 }
 
 #[tokio::test]
 async fn backlog_behind_the_cursor_shows_in_alerts_metrics_and_commands() {
-    let (relay, gate) =
-        (Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await, Gate::default());
-    relay.receiver.respond("/shop", Script::status(200).after(gate.clone()));
+    let (relay, gate) = (
+        Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await,
+        Gate::default(),
+    );
+    relay
+        .receiver
+        .respond("/shop", Script::status(200).after(gate.clone()));
     relay.push_add("door", "shop", &[]).await;
     for _ in 0..40 {
         relay.store("door", &[], b"{}").await;
@@ -31,23 +41,47 @@ async fn backlog_behind_the_cursor_shows_in_alerts_metrics_and_commands() {
         update events set received_at = now() - interval '6 hours';
         update deliveries set received_at = now() - interval '6 hours';
         update event_days set day = ((now() - interval '6 hours') at time zone 'UTC')::date"#;
-    relay.db.client().await.batch_execute(six_hours_later).await.expect("moved");
+    relay
+        .db
+        .client()
+        .await
+        .batch_execute(six_hours_later)
+        .await
+        .expect("moved");
 
     let text = r#"Subscription the "shop" has been lagging for 6 hours, because the receiver does not keep up. 40 events are waiting."#;
-    assert_eq!(system_events(&relay, "subscription.lagging").await[0]["text"], text);
+    assert_eq!(
+        system_events(&relay, "subscription.lagging").await[0]["text"],
+        text
+    );
     let doctor = relay.ctl_with(&["doctor"], &[]).await.stdout;
-    assert!(doctor.contains("lagging, because the receiver does not keep up: 40 pending"), "{doctor}");
+    assert!(
+        doctor.contains("lagging, because the receiver does not keep up: 40 pending"),
+        "{doctor}"
+    );
     let overview = relay.get(ADMIN, "/").await.text();
-    assert!(overview.contains("keep up. 40 deliveries are pending, the longest for 6 h."), "{overview}");
+    assert!(
+        overview.contains("keep up. 40 deliveries are pending, the longest for 6 h."),
+        "{overview}"
+    );
     let lines = [
         "hooks_push_pending_events 40",
         "hooks_push_claimable_deliveries 0",
         r#"hooks_push_lagging{subscription="the \"shop\"",limited_by="receiver"} 1"#,
     ];
-    wait_for_metrics(&relay, |metrics| lines.iter().all(|line| metrics.contains(line))).await;
+    wait_for_metrics(&relay, |metrics| {
+        lines.iter().all(|line| metrics.contains(line))
+    })
+    .await;
 
-    relay.db.execute("revoke select on incidents from hooks_push_worker", &[]).await;
+    relay
+        .db
+        .execute("revoke select on incidents from hooks_push_worker", &[])
+        .await;
     gate.open();
     system_events(&relay, "subscription.lagging subscription.caught_up").await;
-    wait_for_metrics(&relay, |metrics| !metrics.contains("\nhooks_push_pending_events")).await;
+    wait_for_metrics(&relay, |metrics| {
+        !metrics.contains("\nhooks_push_pending_events")
+    })
+    .await;
 }

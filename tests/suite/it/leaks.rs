@@ -22,29 +22,68 @@ async fn headers_of_proxies_are_left_out_or_masked() {
     )
     .await;
     relay.push_add("door", "plain", &[]).await;
-    relay.push_add("door", "kept", &["--keep-proxy-headers"]).await;
-    let headers = [&PROXIED[..], &[("Cf-Webhook-Auth", "read-by-the-scheme")]].concat();
-    relay.store(&format!("door?auth={KEY}"), &headers, b"{}").await;
-    relay.ctl(&["replay", "door/1", "--to", &relay.receiver.url("/replayed")]).await;
     relay
-        .ctl(&["replay", "door/1", "--to", &relay.receiver.url("/replayed-kept"), "--keep-proxy-headers"])
+        .push_add("door", "kept", &["--keep-proxy-headers"])
+        .await;
+    let headers = [&PROXIED[..], &[("Cf-Webhook-Auth", "read-by-the-scheme")]].concat();
+    relay
+        .store(&format!("door?auth={KEY}"), &headers, b"{}")
+        .await;
+    relay
+        .ctl(&["replay", "door/1", "--to", &relay.receiver.url("/replayed")])
+        .await;
+    relay
+        .ctl(&[
+            "replay",
+            "door/1",
+            "--to",
+            &relay.receiver.url("/replayed-kept"),
+            "--keep-proxy-headers",
+        ])
         .await;
     for request in relay.receiver.wait_for(4, TIMEOUT).await {
         let path = request.path();
         for (name, _) in PROXIED {
-            let is_sent = (path.ends_with("kept") && name != "X-Original-Uri") || name == "X-Gateway-Target";
+            let is_sent =
+                (path.ends_with("kept") && name != "X-Original-Uri") || name == "X-Gateway-Target";
             assert_eq!(request.header(name).is_some(), is_sent, "{path}: {name}");
-            assert!(!request.header(name).unwrap_or_default().contains(KEY), "{path}: {name}");
+            assert!(
+                !request.header(name).unwrap_or_default().contains(KEY),
+                "{path}: {name}"
+            );
         }
         // Push removes the source's credential, but a developer's handler needs it.
-        assert_eq!(request.header("Cf-Webhook-Auth").is_some(), path.starts_with("/replayed"), "{path}");
+        assert_eq!(
+            request.header("Cf-Webhook-Auth").is_some(),
+            path.starts_with("/replayed"),
+            "{path}"
+        );
     }
-    let message = relay.listen(ADMIN, "door?since=0").await.next_message(TIMEOUT).await.json();
+    let message = relay
+        .listen(ADMIN, "door?since=0")
+        .await
+        .next_message(TIMEOUT)
+        .await
+        .json();
     assert_eq!(message["headers"]["Cdn-Loop"], "cloudflare");
-    assert_eq!(message["headers"]["X-Original-Uri"], "/ingest/door?auth=***");
-    let shown = [message.to_string(), relay.ctl(&["events", "list", "door", "--json"]).await.stdout];
-    let shown = shown.concat().replace(&format!("\"{KEY}\""), "the header X-Api-Key");
-    assert!(!shown.contains(KEY) && !shown.contains("secret-of-the-proxy"), "{shown}");
+    assert_eq!(
+        message["headers"]["X-Original-Uri"],
+        "/ingest/door?auth=***"
+    );
+    let shown = [
+        message.to_string(),
+        relay
+            .ctl(&["events", "list", "door", "--json"])
+            .await
+            .stdout,
+    ];
+    let shown = shown
+        .concat()
+        .replace(&format!("\"{KEY}\""), "the header X-Api-Key");
+    assert!(
+        !shown.contains(KEY) && !shown.contains("secret-of-the-proxy"),
+        "{shown}"
+    );
 }
 
 #[tokio::test]
@@ -56,16 +95,26 @@ async fn removed_or_changed_source_keeps_its_credentials_and_its_retention() {
         relay.ctl(&["push", "pause", source]).await;
         relay.store(source, &[("X-Pass", KEY)], b"{}").await;
     }
-    let relay = relay.restart("  changed: {verifier: github, secret: KEY}").await;
+    let relay = relay
+        .restart("  changed: {verifier: github, secret: KEY}")
+        .await;
     for source in ["lab", "changed"] {
         relay.ctl(&["push", "resume", source]).await;
-        let event = relay.get(ADMIN, &format!("/api/events/{source}/1")).await.text();
+        let event = relay
+            .get(ADMIN, &format!("/api/events/{source}/1"))
+            .await
+            .text();
         assert!(event.contains("X-Pass") && !event.contains(KEY), "{event}");
     }
     for request in relay.receiver.wait_for(2, TIMEOUT).await {
         assert_eq!(request.header("X-Pass"), None, "{}", request.path());
     }
-    relay.wait_for("select count(*) from deliveries where state = 'delivered'", "2").await;
+    relay
+        .wait_for(
+            "select count(*) from deliveries where state = 'delivered'",
+            "2",
+        )
+        .await;
     relay.stop().await;
     let age = "select create_events_partition(current_date - 90);
         update events set received_at = current_date - 90 + time '12:00'; update event_days set day = current_date - 90";
@@ -73,13 +122,23 @@ async fn removed_or_changed_source_keeps_its_credentials_and_its_retention() {
         .db
         .client()
         .await
-        .batch_execute(&format!("set role hooks_owner; set timezone = 'UTC'; {age}"))
+        .batch_execute(&format!(
+            "set role hooks_owner; set timezone = 'UTC'; {age}"
+        ))
         .await
         .expect("aged");
-    let args = ["--maintain-once", "--config", &relay.config.path().display().to_string()];
+    let args = [
+        "--maintain-once",
+        "--config",
+        &relay.config.path().display().to_string(),
+    ];
     let env = [("HOOKS_DATABASE_URL", &*relay.db.url())];
-    hooks_testkit::process::run("hooks-push-worker", &args, &env, b"").await.expect_success();
-    relay.wait_for("select string_agg(source, ' ') from events", "lab").await;
+    hooks_testkit::process::run("hooks-push-worker", &args, &env, b"")
+        .await
+        .expect_success();
+    relay
+        .wait_for("select string_agg(source, ' ') from events", "lab")
+        .await;
 }
 
 #[tokio::test]
@@ -88,20 +147,55 @@ async fn only_administrators_see_the_path_of_a_receiver() {
     let (_, member) = relay.user("ada", "member", &["door", "hooks.system"]).await;
     relay.receiver.respond_elsewhere(Script::status(410));
     relay.push_add("door", "chat", &[]).await;
-    relay.ctl(&["push", "update", "chat", "--url", &relay.receiver.url("/services/secret-path")]).await;
+    relay
+        .ctl(&[
+            "push",
+            "update",
+            "chat",
+            "--url",
+            &relay.receiver.url("/services/secret-path"),
+        ])
+        .await;
     relay.store("door", &[], b"{}").await;
-    relay.wait_for("select count(*) from events where source = 'hooks.system'", "2").await;
-    let row = relay.db.query_one("select id, subscription_id from deliveries", &[]).await;
+    relay
+        .wait_for(
+            "select count(*) from events where source = 'hooks.system'",
+            "2",
+        )
+        .await;
+    let row = relay
+        .db
+        .query_one("select id, subscription_id from deliveries", &[])
+        .await;
     let (delivery, subscription): (String, String) = (row.get(0), row.get(1));
-    for path in [format!("/api/deliveries/{delivery}"), format!("/api/push-subscriptions/{subscription}")] {
-        assert!(relay.get(ADMIN, &path).await.text().contains("secret-path"), "{path}");
+    for path in [
+        format!("/api/deliveries/{delivery}"),
+        format!("/api/push-subscriptions/{subscription}"),
+    ] {
+        assert!(
+            relay.get(ADMIN, &path).await.text().contains("secret-path"),
+            "{path}"
+        );
         let seen = relay.get(&member, &path).await.text();
-        assert!(seen.contains(&relay.receiver.url("")) && !seen.contains("secret-path"), "{seen}");
+        assert!(
+            seen.contains(&relay.receiver.url("")) && !seen.contains("secret-path"),
+            "{seen}"
+        );
     }
     let elsewhere = "select concat((select string_agg(convert_from(body, 'UTF8'), '') from events), (select json_agg(a) from audit a))";
-    let elsewhere = relay.db.query_one(elsewhere, &[]).await.get::<_, String>(0) + &relay.worker.logs();
-    assert!(elsewhere.contains(&relay.receiver.url("")) && !elsewhere.contains("secret-path"), "{elsewhere}");
-    assert_eq!(relay.call(&member, "GET", "/api/audit", json!(null)).await.status, 403);
+    let elsewhere =
+        relay.db.query_one(elsewhere, &[]).await.get::<_, String>(0) + &relay.worker.logs();
+    assert!(
+        elsewhere.contains(&relay.receiver.url("")) && !elsewhere.contains("secret-path"),
+        "{elsewhere}"
+    );
+    assert_eq!(
+        relay
+            .call(&member, "GET", "/api/audit", json!(null))
+            .await
+            .status,
+        403
+    );
 }
 
 #[tokio::test]
@@ -111,37 +205,89 @@ async fn loopback_never_uses_a_proxy_and_errors_name_one_that_was_used() {
     proxy.respond_elsewhere(Script::status(502));
     let url = format!("http://user:proxy-password@{}", proxy.address());
     let env = [("HTTP_PROXY", url.as_str()), ("ALL_PROXY", url.as_str())];
-    relay.ctl_with(&["deliveries", "list"], &env).await.expect_success();
-    relay.ctl_with(&["events", "list", "door"], &env).await.expect_success();
+    relay
+        .ctl_with(&["deliveries", "list"], &env)
+        .await
+        .expect_success();
+    relay
+        .ctl_with(&["events", "list", "door"], &env)
+        .await
+        .expect_success();
     assert_eq!(proxy.requests().len(), 0);
-    let failed = relay.ctl_with(&["deliveries", "list", "--inspector", "http://hooks.example"], &env).await;
-    assert!(failed.stderr.contains(&proxy.address().to_string()), "{}", failed.stderr);
-    assert!(!failed.stderr.contains("proxy-password"), "{}", failed.stderr);
+    let failed = relay
+        .ctl_with(
+            &["deliveries", "list", "--inspector", "http://hooks.example"],
+            &env,
+        )
+        .await;
+    assert!(
+        failed.stderr.contains(&proxy.address().to_string()),
+        "{}",
+        failed.stderr
+    );
+    assert!(
+        !failed.stderr.contains("proxy-password"),
+        "{}",
+        failed.stderr
+    );
 }
 
 #[tokio::test]
 async fn copy_of_a_credential_header_is_masked_everywhere() {
-    let relay = Relay::start("  lab: {verifier: {type: token, from: 'header:X-Pass'}, secret: KEY}").await;
-    relay.receiver.respond("/path-secret", Script::status(404).body("Cannot POST /path-secret"));
-    relay.push_add("lab", "path-secret", &["--record-response", "200"]).await;
-    relay.store("lab", &[("X-Pass", KEY), ("X-Original-Pass", KEY)], b"{}").await;
-    assert_eq!(relay.receiver.wait_for(1, TIMEOUT).await[0].header("X-Original-Pass"), Some("***"));
+    let relay =
+        Relay::start("  lab: {verifier: {type: token, from: 'header:X-Pass'}, secret: KEY}").await;
+    relay.receiver.respond(
+        "/path-secret",
+        Script::status(404).body("Cannot POST /path-secret"),
+    );
+    relay
+        .push_add("lab", "path-secret", &["--record-response", "200"])
+        .await;
+    relay
+        .store("lab", &[("X-Pass", KEY), ("X-Original-Pass", KEY)], b"{}")
+        .await;
+    assert_eq!(
+        relay.receiver.wait_for(1, TIMEOUT).await[0].header("X-Original-Pass"),
+        Some("***")
+    );
     let (_, member) = relay.user("member", "member", &["lab"]).await;
-    assert!(!relay.get(&member, "/api/events/lab/1").await.text().contains(KEY));
-    let found = relay.get(&member, "/api/events?source=lab&q=headers.x-original-pass%5E%3Dkey").await;
+    assert!(
+        !relay
+            .get(&member, "/api/events/lab/1")
+            .await
+            .text()
+            .contains(KEY)
+    );
+    let found = relay
+        .get(
+            &member,
+            "/api/events?source=lab&q=headers.x-original-pass%5E%3Dkey",
+        )
+        .await;
     assert_eq!(found.json()["items"], json!([]));
     relay.wait_for("select count(*) from attempts", "1").await;
-    let id: String = relay.db.query_one("select id from deliveries", &[]).await.get(0);
-    let delivery = relay.get(&member, &format!("/api/deliveries/{id}")).await.text();
-    assert!(delivery.contains("Cannot POST") && !delivery.contains("POST /path-secret"), "{delivery}");
+    let id: String = relay
+        .db
+        .query_one("select id from deliveries", &[])
+        .await
+        .get(0);
+    let delivery = relay
+        .get(&member, &format!("/api/deliveries/{id}"))
+        .await
+        .text();
+    assert!(
+        delivery.contains("Cannot POST") && !delivery.contains("POST /path-secret"),
+        "{delivery}"
+    );
 }
 
 #[tokio::test]
 async fn removing_a_paused_source_does_not_release_its_events() {
     let other = "  other: {verifier: generic_api_key, secret: KEY}\n";
-    let relay =
-        Relay::start(&format!("{other}  held: {{verifier: generic_api_key, secret: KEY, paused: true}}"))
-            .await;
+    let relay = Relay::start(&format!(
+        "{other}  held: {{verifier: generic_api_key, secret: KEY, paused: true}}"
+    ))
+    .await;
     for source in ["held", "other"] {
         relay.push_add(source, source, &[]).await;
     }
@@ -149,7 +295,10 @@ async fn removing_a_paused_source_does_not_release_its_events() {
     let relay = relay.restart(other).await;
     relay.store("other", &[], b"{}").await;
     relay
-        .wait_for("select count(*) from deliveries where source = 'other' and state = 'delivered'", "1")
+        .wait_for(
+            "select count(*) from deliveries where source = 'other' and state = 'delivered'",
+            "1",
+        )
         .await;
     assert!(relay.receiver.requests_to("/held").is_empty());
 }
@@ -158,9 +307,23 @@ async fn removing_a_paused_source_does_not_release_its_events() {
 async fn replay_masks_an_encoded_echo_of_its_header() {
     let relay = Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
     relay.store("door", &[], b"{}").await;
-    relay.receiver.respond("/local", Script::status(400).body("wrong key SEKRET/a%2Bb%3Dc."));
+    relay.receiver.respond(
+        "/local",
+        Script::status(400).body("wrong key SEKRET/a%2Bb%3Dc."),
+    );
     let to = relay.receiver.url("/local");
-    let output =
-        relay.ctl_with(&["replay", "door/1", "--to", &to, "--header", "X-Key: SEKRET/a+b=c"], &[]).await;
+    let output = relay
+        .ctl_with(
+            &[
+                "replay",
+                "door/1",
+                "--to",
+                &to,
+                "--header",
+                "X-Key: SEKRET/a+b=c",
+            ],
+            &[],
+        )
+        .await;
     assert!(output.stdout.contains("wrong key ***."), "{output:?}");
 }

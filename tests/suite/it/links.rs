@@ -5,16 +5,30 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// Folders with files that are not ours, or that hold other people's payloads.
-const SKIPPED: [&str; 7] = [".git", ".hooks", ".venv", "node_modules", "target", "vectors", "venv"];
+const SKIPPED: [&str; 7] = [
+    ".git",
+    ".hooks",
+    ".venv",
+    "node_modules",
+    "target",
+    "vectors",
+    "venv",
+];
 
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().expect("the repository")
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../..")
+        .canonicalize()
+        .expect("the repository")
 }
 
 /// The text files below `folder`, with their contents.
 fn text_files(folder: &Path) -> Vec<(PathBuf, String)> {
     let mut files = Vec::new();
-    for entry in std::fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry")) {
+    for entry in std::fs::read_dir(folder)
+        .expect("a folder")
+        .map(|entry| entry.expect("an entry"))
+    {
         if !entry.file_type().expect("a type").is_dir() {
             files.extend(std::fs::read_to_string(entry.path()).map(|text| (entry.path(), text)));
         } else if !SKIPPED.iter().any(|name| entry.file_name() == *name) {
@@ -45,8 +59,14 @@ impl Document {
                     document.links.push(dest_url.into_string());
                 }
                 Event::Html(html) | Event::InlineHtml(html) => {
-                    let values = |name| html.split(name).skip(1).filter_map(|rest| rest.split('"').next());
-                    let links = [" href=\"", " src=\"", " srcset=\""].into_iter().flat_map(values);
+                    let values = |name| {
+                        html.split(name)
+                            .skip(1)
+                            .filter_map(|rest| rest.split('"').next())
+                    };
+                    let links = [" href=\"", " src=\"", " srcset=\""]
+                        .into_iter()
+                        .flat_map(values);
                     document.links.extend(links.map(str::to_owned));
                     document.anchors.extend(values(" id=\"").map(str::to_owned));
                 }
@@ -74,24 +94,36 @@ struct Documents(BTreeMap<PathBuf, Document>);
 
 impl Documents {
     fn read(root: &Path) -> Self {
-        let markdown =
-            text_files(root).into_iter().filter(|(path, _)| path.extension() == Some("md".as_ref()));
-        Self(markdown.map(|(path, text)| (path, Document::parse(&text))).collect())
+        let markdown = text_files(root)
+            .into_iter()
+            .filter(|(path, _)| path.extension() == Some("md".as_ref()));
+        Self(
+            markdown
+                .map(|(path, text)| (path, Document::parse(&text)))
+                .collect(),
+        )
     }
 
     /// The file that `link` in the file `from` leads to. `None` if the file or the anchor is missing.
     fn resolve(&self, from: &Path, link: &str) -> Option<PathBuf> {
         let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
-        let file =
-            if path.is_empty() { from.to_owned() } else { from.with_file_name(path).canonicalize().ok()? };
+        let file = if path.is_empty() {
+            from.to_owned()
+        } else {
+            from.with_file_name(path).canonicalize().ok()?
+        };
         (anchor.is_empty() || self.0.get(&file)?.anchors.contains(anchor)).then_some(file)
     }
 
     fn broken_links(&self) -> Vec<String> {
-        let links =
-            self.0.iter().flat_map(|(from, document)| document.links.iter().map(move |link| (from, link)));
+        let links = self
+            .0
+            .iter()
+            .flat_map(|(from, document)| document.links.iter().map(move |link| (from, link)));
         let broken = links.filter(|(from, link)| self.resolve(from, link).is_none());
-        broken.map(|(from, link)| format!("{}: {link}", from.display())).collect()
+        broken
+            .map(|(from, link)| format!("{}: {link}", from.display()))
+            .collect()
     }
 }
 
@@ -104,12 +136,14 @@ fn every_relative_link_and_anchor_exists() {
 #[test]
 fn missing_files_and_anchors_are_found() {
     let folder = tempfile::tempdir().expect("a folder");
-    let text =
-        "# A `b_c`: d?\n## E\n## E\n[1](#a-b_c-d) [2](a.md#e-1) [3](#e-2) [4](b.md) <img src=\"c.png\">";
+    let text = "# A `b_c`: d?\n## E\n## E\n[1](#a-b_c-d) [2](a.md#e-1) [3](#e-2) [4](b.md) <img src=\"c.png\">";
     let file = folder.path().canonicalize().expect("a path").join("a.md");
     std::fs::write(&file, text).expect("write");
     let broken = Documents::read(file.parent().expect("a folder")).broken_links();
-    assert_eq!(broken, ["#e-2", "b.md", "c.png"].map(|link| format!("{}: {link}", file.display())));
+    assert_eq!(
+        broken,
+        ["#e-2", "b.md", "c.png"].map(|link| format!("{}: {link}", file.display()))
+    );
 }
 
 #[test]
@@ -118,15 +152,24 @@ fn every_page_for_users_is_at_most_three_links_from_the_readme() {
     let mut reached = BTreeSet::from([root().join("README.md")]);
     for _ in 0..3 {
         for from in reached.clone() {
-            let links = documents.0.get(&from).into_iter().flat_map(|document| &document.links);
+            let links = documents
+                .0
+                .get(&from)
+                .into_iter()
+                .flat_map(|document| &document.links);
             reached.extend(links.filter_map(|link| documents.resolve(&from, link)));
         }
     }
     let docs = root().join("shared/docs");
-    let pages =
-        documents.0.keys().filter(|page| page.starts_with(&docs) && !page.starts_with(docs.join("adr")));
+    let pages = documents
+        .0
+        .keys()
+        .filter(|page| page.starts_with(&docs) && !page.starts_with(docs.join("adr")));
     let lost: Vec<_> = pages.filter(|page| !reached.contains(*page)).collect();
-    assert!(lost.is_empty(), "add links to shared/docs/README.md: {lost:?}");
+    assert!(
+        lost.is_empty(),
+        "add links to shared/docs/README.md: {lost:?}"
+    );
 }
 
 /// Error messages, comments and alert rules name documents by their path from the repository's root.
@@ -136,13 +179,21 @@ fn every_document_that_the_code_names_exists() {
     let documents = Documents::read(&root);
     for (file, text) in text_files(&root) {
         let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"/._-#".contains(c));
-        for word in words.map(|word| word.trim_end_matches('.')).filter(|word| word.contains(".md")) {
-            let is_path =
-                ["shared/", "services/", "deploy/", "migrations/"].iter().any(|top| word.starts_with(top));
+        for word in words
+            .map(|word| word.trim_end_matches('.'))
+            .filter(|word| word.contains(".md"))
+        {
+            let is_path = ["shared/", "services/", "deploy/", "migrations/"]
+                .iter()
+                .any(|top| word.starts_with(top));
             if is_path && documents.resolve(&root.join("README.md"), word).is_none() {
                 broken.push(format!("{}: {word}", file.display()));
             }
         }
     }
-    assert!(broken.is_empty(), "missing documents:\n{}", broken.join("\n"));
+    assert!(
+        broken.is_empty(),
+        "missing documents:\n{}",
+        broken.join("\n")
+    );
 }

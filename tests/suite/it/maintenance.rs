@@ -30,30 +30,61 @@ fn yaml(path: &str) -> Value {
 /// Whether the text names the role of maintenance, its variables, or the owner of the database.
 fn has_power(text: &str) -> bool {
     let text = text.to_lowercase();
-    ["maintenance", "administrator", "postgres_password", "hooks_database_url"]
-        .iter()
-        .any(|word| text.contains(word))
+    [
+        "maintenance",
+        "administrator",
+        "postgres_password",
+        "hooks_database_url",
+    ]
+    .iter()
+    .any(|word| text.contains(word))
 }
 
 #[test]
 fn production_compose_keeps_the_role_from_the_workers() {
-    let (base, overlay) = (yaml("docker-compose.yml"), yaml("deploy/docker-compose.production.yml"));
+    let (base, overlay) = (
+        yaml("docker-compose.yml"),
+        yaml("deploy/docker-compose.production.yml"),
+    );
     let mut variables = serde_json::Map::new();
     for file in [&base, &overlay] {
-        let mut worker = file["services"]["push-worker"].as_object().expect("the service").clone();
+        let mut worker = file["services"]["push-worker"]
+            .as_object()
+            .expect("the service")
+            .clone();
         let environment = worker.remove("environment").expect("variables");
         variables.extend(environment.as_object().expect("a mapping").clone());
-        for key in ["env_file", "secrets", "volumes_from", "extends", "pid", "user"] {
+        for key in [
+            "env_file",
+            "secrets",
+            "volumes_from",
+            "extends",
+            "pid",
+            "user",
+        ] {
             assert!(!worker.contains_key(key), "{key}");
         }
-        let [volume] = &worker["volumes"].as_array().expect("volumes")[..] else { panic!("{worker:?}") };
-        assert!(volume.as_str().is_some_and(|volume| volume.ends_with("/hooks.yaml:ro")), "{volume}");
+        let [volume] = &worker["volumes"].as_array().expect("volumes")[..] else {
+            panic!("{worker:?}")
+        };
+        assert!(
+            volume
+                .as_str()
+                .is_some_and(|volume| volume.ends_with("/hooks.yaml:ro")),
+            "{volume}"
+        );
     }
     for (name, value) in variables {
-        assert!(value == "" || !has_power(&format!("{name}={value}")), "{name}");
+        assert!(
+            value == "" || !has_power(&format!("{name}={value}")),
+            "{name}"
+        );
     }
     let job = &overlay["services"]["maintenance"];
-    assert_eq!((&job["command"], &job["user"]), (&json!(["--maintain"]), &json!("10002:10002")));
+    assert_eq!(
+        (&job["command"], &job["user"]),
+        (&json!(["--maintain"]), &json!("10002:10002"))
+    );
     assert!(
         job["environment"][URL].is_string() && job["environment"]["HOOKS_SECRET_KEYS"].is_null(),
         "{job}"
@@ -62,21 +93,31 @@ fn production_compose_keeps_the_role_from_the_workers() {
 
 #[test]
 fn kubernetes_keeps_the_role_from_the_workers() {
-    let pod =
-        |name: &str| yaml(&format!("deploy/kubernetes/base/{name}.yaml"))["spec"]["template"]["spec"].clone();
+    let pod = |name: &str| {
+        yaml(&format!("deploy/kubernetes/base/{name}.yaml"))["spec"]["template"]["spec"].clone()
+    };
     let job = pod("maintenance");
     for name in ["push-worker", "ingest", "subscribe", "inspector"] {
         let service = pod(name);
         assert!(!has_power(&service.to_string()), "{service}");
-        assert_ne!(service["securityContext"]["runAsUser"], job["securityContext"]["runAsUser"]);
+        assert_ne!(
+            service["securityContext"]["runAsUser"],
+            job["securityContext"]["runAsUser"]
+        );
         for volume in service["volumes"].as_array().expect("volumes") {
             let has_passwords = volume.to_string().contains("hooks-database-passwords");
-            assert!(!has_passwords || volume["secret"]["items"].is_array(), "{name} mounts all passwords");
+            assert!(
+                !has_passwords || volume["secret"]["items"].is_array(),
+                "{name} mounts all passwords"
+            );
         }
     }
     assert!(!pod("push-worker").to_string().contains("envFrom"));
     assert_eq!(job["containers"][0]["args"], json!(["--maintain"]));
-    assert!(job.to_string().contains(URL) && !job.to_string().contains("hooks-secret-keys"), "{job}");
+    assert!(
+        job.to_string().contains(URL) && !job.to_string().contains("hooks-secret-keys"),
+        "{job}"
+    );
     assert!(read("deploy/kubernetes/base/kustomization.yaml").contains("- maintenance.yaml"));
 }
 
@@ -88,24 +129,48 @@ fn systemd_keeps_the_role_from_the_workers() {
     assert!(unit("maintenance").contains("ExecStart=/usr/bin/hooks-push-worker --maintain\n"));
     for name in ["push-worker", "maintenance"] {
         let text = unit(name);
-        let values = |key: &str| text.lines().filter_map(|line| line.strip_prefix(key)).collect::<Vec<_>>();
-        assert_eq!(values("EnvironmentFile="), [format!("/etc/hooks/{name}.env")]);
+        let values = |key: &str| {
+            text.lines()
+                .filter_map(|line| line.strip_prefix(key))
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(
+            values("EnvironmentFile="),
+            [format!("/etc/hooks/{name}.env")]
+        );
         // Without `User=`, each unit gets a user of its own.
-        assert_eq!((values("DynamicUser="), values("User=")), (vec!["yes"], vec![]), "{name}");
+        assert_eq!(
+            (values("DynamicUser="), values("User=")),
+            (vec!["yes"], vec![]),
+            "{name}"
+        );
     }
 }
 
 /// Starts the job with nothing but the configuration and its URL.
 fn start_job(db: &TestDb, config: &ConfigFile) -> Service {
-    let launch = Launch::binary("hooks-push-worker").arg("--maintain").config(config.path());
+    let launch = Launch::binary("hooks-push-worker")
+        .arg("--maintain")
+        .config(config.path());
     launch.env(URL, db.url_for("maintenance")).start()
 }
 
 /// What `doctor` says about maintenance, as `state: detail`.
 async fn doctor(db: &TestDb) -> String {
-    let output = run("hooksctl", &["doctor", "--json"], &[("HOOKS_DATABASE_URL", &db.url())], b"").await;
-    let mut findings = output.stdout.lines().map(|line| serde_json::from_str::<Value>(line).expect(line));
-    let found = findings.find(|finding| finding["check"] == "maintenance").expect("a finding");
+    let output = run(
+        "hooksctl",
+        &["doctor", "--json"],
+        &[("HOOKS_DATABASE_URL", &db.url())],
+        b"",
+    )
+    .await;
+    let mut findings = output
+        .stdout
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).expect(line));
+    let found = findings
+        .find(|finding| finding["check"] == "maintenance")
+        .expect("a finding");
     format!("{}: {}", found["state"], found["detail"]).replace('"', "")
 }
 
@@ -115,9 +180,13 @@ async fn times(worker: &Service) -> [i64; 2] {
         let text = get(worker.admin().await, "/metrics", &[]).await.text();
         let [completed, deadline] = ["completed", "deadline"].map(|which| {
             let name = format!("hooks_push_maintenance_{which}_timestamp_seconds ");
-            text.lines().find_map(|line| line.strip_prefix(&name)?.parse::<i64>().ok())
+            text.lines()
+                .find_map(|line| line.strip_prefix(&name)?.parse::<i64>().ok())
         });
-        completed.zip(deadline).map(<[i64; 2]>::from).ok_or("no metric")
+        completed
+            .zip(deadline)
+            .map(<[i64; 2]>::from)
+            .ok_or("no metric")
     })
     .await
 }
@@ -126,8 +195,14 @@ async fn times(worker: &Service) -> [i64; 2] {
 async fn relay_works_with_the_job_and_reports_when_it_is_missing_or_late() {
     let relay = Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
     relay.db.execute(OLD_AUDIT_ROW, &[]).await;
-    relay.worker.wait_log("leaves maintenance to", TIMEOUT).await;
-    assert_eq!(get(relay.worker.admin().await, "/readyz", &[]).await.text(), "ready\n");
+    relay
+        .worker
+        .wait_log("leaves maintenance to", TIMEOUT)
+        .await;
+    assert_eq!(
+        get(relay.worker.admin().await, "/readyz", &[]).await.text(),
+        "ready\n"
+    );
     relay.push_add("door", "app", &[]).await;
     relay.store("door", &[], b"1").await;
     relay.receiver.wait_for(1, TIMEOUT).await;
@@ -136,7 +211,12 @@ async fn relay_works_with_the_job_and_reports_when_it_is_missing_or_late() {
     assert_eq!(times(&relay.worker).await, [0, 0]);
 
     let job = start_job(&relay.db, &relay.config);
-    relay.wait_for("select (late_at - completed_at)::text from last_maintenance", "03:00:00").await;
+    relay
+        .wait_for(
+            "select (late_at - completed_at)::text from last_maintenance",
+            "03:00:00",
+        )
+        .await;
     relay.wait_for(OLD_AUDIT_ROWS, "0").await;
     let found = doctor(&relay.db).await;
     assert!(found.starts_with("ok: "), "{found}");
@@ -149,22 +229,34 @@ async fn relay_works_with_the_job_and_reports_when_it_is_missing_or_late() {
     assert!(found.starts_with("warn: is late"), "{found}");
     // A new worker reads the times at once.
     let worker = relay.another("push-worker", crate::relay::KEYS).await;
-    until(TIMEOUT, "the metrics", async || times(&worker).await == [1000, 2000]).await;
+    until(TIMEOUT, "the metrics", async || {
+        times(&worker).await == [1000, 2000]
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn job_repeats_and_reads_the_file_again_without_a_reload() {
     let db = TestDb::create().await;
     let yaml = |kept: &str| {
-        format!("push: {{maintenance_every: 1s}}\ninspector: {{audit_retention: {kept}}}\n{SOURCES}")
+        format!(
+            "push: {{maintenance_every: 1s}}\ninspector: {{audit_retention: {kept}}}\n{SOURCES}"
+        )
     };
     let config = ConfigFile::write(&yaml("forever"));
     db.execute(OLD_AUDIT_ROW, &[]).await;
     let _job = start_job(&db, &config);
     let old_rows = async || db.query_one(OLD_AUDIT_ROWS, &[]).await.get::<_, i64>(0);
-    until(TIMEOUT, "the first run", async || !db.query("select from last_maintenance", &[]).await.is_empty())
-        .await;
+    until(TIMEOUT, "the first run", async || {
+        !db.query("select from last_maintenance", &[])
+            .await
+            .is_empty()
+    })
+    .await;
     assert_eq!(old_rows().await, 1);
     config.rewrite(&yaml("400d"));
-    until(TIMEOUT, "a run with the new file", async || old_rows().await == 0).await;
+    until(TIMEOUT, "a run with the new file", async || {
+        old_rows().await == 0
+    })
+    .await;
 }

@@ -28,25 +28,45 @@ impl Relay {
         let sql = "insert into tokens (id, name, kind, scopes, secret_hash)
             values (gen_random_uuid(), 'test', 'pat', '{admin}', sha256(convert_to($1, 'UTF8')))";
         db.execute(sql, &[&ADMIN]).await;
-        let config = ConfigFile::write(&format!("push: {{allow_destinations: [loopback]}}\n{settings}"));
+        let config = ConfigFile::write(&format!(
+            "push: {{allow_destinations: [loopback]}}\n{settings}"
+        ));
         let start = async |service: &str| {
             let (name, value) = db.env_for(&service.replace('-', "_"));
-            let launch = Launch::service(&format!("hooks-{service}")).config(config.path()).env(name, value);
-            launch.env("HOOKS_SECRET_KEYS", KEYS).env("HOOKS_LOG_LEVEL", "debug").start_ready(TIMEOUT).await
+            let launch = Launch::service(&format!("hooks-{service}"))
+                .config(config.path())
+                .env(name, value);
+            launch
+                .env("HOOKS_SECRET_KEYS", KEYS)
+                .env("HOOKS_LOG_LEVEL", "debug")
+                .start_ready(TIMEOUT)
+                .await
         };
         let services =
-            join_all(["inspector", "ingest", "ingest", "subscribe", "push-worker"].map(start)).await;
+            join_all(["inspector", "ingest", "ingest", "subscribe", "push-worker"].map(start))
+                .await;
         until(TIMEOUT, "all services to report a revision", async || {
-            let count: i64 = db.query_one("select count(revision) from service_instances", &[]).await.get(0);
+            let count: i64 = db
+                .query_one("select count(revision) from service_instances", &[])
+                .await
+                .get(0);
             if count == 5 { Ok(()) } else { Err(count) }
         })
         .await;
-        Self { services, db, _config: config }
+        Self {
+            services,
+            db,
+            _config: config,
+        }
     }
 
     /// Calls the API with the body as its idempotency key, so that the response is stored.
     async fn call(&self, method: &str, path: &str, body: Value) -> RawResponse {
-        let body = if body.is_null() { String::new() } else { body.to_string() };
+        let body = if body.is_null() {
+            String::new()
+        } else {
+            body.to_string()
+        };
         let authorization = format!("Bearer {ADMIN}");
         let headers = [
             ("Content-Type", "application/json"),
@@ -55,14 +75,23 @@ impl Relay {
         ];
         let request = request(method, &format!("/api/{path}"), &headers, body.as_bytes());
         let response = exchange(self.services[0].address().await, &request).await;
-        assert!(response.status < 300, "{method} {path}: {}", response.text());
+        assert!(
+            response.status < 300,
+            "{method} {path}: {}",
+            response.text()
+        );
         response
     }
 
     /// The statuses with which both ingest processes respond to a webhook in Stripe's format.
     async fn send(&self, source: &str, secret: &str) -> Vec<u16> {
         let headers = sign::stripe(secret, sign::now(), b"{}");
-        let request = request("POST", &format!("/ingest/{source}"), &sign::borrowed(&headers), b"{}");
+        let request = request(
+            "POST",
+            &format!("/ingest/{source}"),
+            &sign::borrowed(&headers),
+            b"{}",
+        );
         let send = async |ingest: &Service| exchange(ingest.address().await, &request).await.status;
         join_all(self.services[1..3].iter().map(send)).await
     }
@@ -71,8 +100,7 @@ impl Relay {
     async fn change(&self, method: &str, path: &str, body: Value) -> Value {
         let changed = self.call(method, path, body).await.json();
         if changed["applied"] != true {
-            let behind =
-                "select count(*) from service_instances i, source_revision r where i.revision < r.revision";
+            let behind = "select count(*) from service_instances i, source_revision r where i.revision < r.revision";
             until(TIMEOUT, "all services to apply the change", async || {
                 let count: i64 = self.db.query_one(behind, &[]).await.get(0);
                 if count == 0 { Ok(()) } else { Err(count) }
@@ -88,8 +116,13 @@ impl Relay {
             where relnamespace = 'hooks_relay'::regnamespace and relkind = 'r'";
         let mut dump = String::new();
         for table in self.db.query(tables, &[]).await {
-            let rows =
-                self.db.query(&format!("select t::text from {} t", table.get::<_, &str>(0)), &[]).await;
+            let rows = self
+                .db
+                .query(
+                    &format!("select t::text from {} t", table.get::<_, &str>(0)),
+                    &[],
+                )
+                .await;
             dump.extend(rows.iter().map(|row| row.get::<_, &str>(0)));
         }
         dump
@@ -98,21 +131,30 @@ impl Relay {
 
 async fn create_and_send_at_once(settings: &str) {
     let relay = Relay::start(settings).await;
-    let rounds = std::env::var("HOOKS_TEST_ROUNDS").map_or(ROUNDS, |text| text.parse().expect("a number"));
+    let rounds =
+        std::env::var("HOOKS_TEST_ROUNDS").map_or(ROUNDS, |text| text.parse().expect("a number"));
     let client = async |first: usize| {
         let mut applied = 0;
         for round in (first..rounds).step_by(CONCURRENT_ROUNDS) {
             let name = format!("round-{round}");
             let new = json!({"name": name, "verifier": "stripe", "generate_secret": true});
             let created = relay.change("POST", "sources", new).await;
-            let statuses = relay.send(&name, created["secret"].as_str().expect("a secret")).await;
+            let statuses = relay
+                .send(&name, created["secret"].as_str().expect("a secret"))
+                .await;
             assert_eq!(statuses, [200, 200], "{name}");
             applied += usize::from(created["applied"] == true);
         }
         applied
     };
-    let applied: usize = join_all((0..CONCURRENT_ROUNDS).map(client)).await.into_iter().sum();
-    assert!(applied > rounds / 2, "only {applied} of {rounds} rounds were applied in time");
+    let applied: usize = join_all((0..CONCURRENT_ROUNDS).map(client))
+        .await
+        .into_iter()
+        .sum();
+    assert!(
+        applied > rounds / 2,
+        "only {applied} of {rounds} rounds were applied in time"
+    );
 }
 
 #[tokio::test]
@@ -132,47 +174,103 @@ fn reveals(text: &str, secret: &str) -> bool {
 
 #[tokio::test]
 async fn secrets_work_but_appear_in_no_response_log_or_table() {
-    let (first, second, token) = ("whsec_the_first_secret", "whsec_the_second_secret", "the-verify-token");
+    let (first, second, token) = (
+        "whsec_the_first_secret",
+        "whsec_the_second_secret",
+        "the-verify-token",
+    );
     let relay = Relay::start("").await;
-    let plant = "insert into source_secrets (source, captured) values ('planted', convert_to($1, 'UTF8'))";
+    let plant =
+        "insert into source_secrets (source, captured) values ('planted', convert_to($1, 'UTF8'))";
     relay.db.execute(plant, &[&first]).await;
-    assert!(reveals(&relay.dump().await, first), "the search misses an unencrypted secret");
+    assert!(
+        reveals(&relay.dump().await, first),
+        "the search misses an unencrypted secret"
+    );
     relay.db.execute("delete from source_secrets", &[]).await;
 
     let new = json!({"name": "billing", "verifier": "stripe", "secret": first});
     let mut responses = vec![relay.change("POST", "sources", new).await];
     let receiver = Receiver::start().await;
-    relay.call("POST", "push-subscriptions", json!({"source": "billing", "url": receiver.url("/")})).await;
-    responses.push(relay.change("POST", "sources/billing/secret", json!({"secret": second})).await);
-    assert_eq!([relay.send("billing", first).await, relay.send("billing", second).await], [[200, 200]; 2]);
+    relay
+        .call(
+            "POST",
+            "push-subscriptions",
+            json!({"source": "billing", "url": receiver.url("/")}),
+        )
+        .await;
+    responses.push(
+        relay
+            .change("POST", "sources/billing/secret", json!({"secret": second}))
+            .await,
+    );
+    assert_eq!(
+        [
+            relay.send("billing", first).await,
+            relay.send("billing", second).await
+        ],
+        [[200, 200]; 2]
+    );
     receiver.wait_for(1, TIMEOUT).await;
     let generate = json!({"generate_secret": true, "overlap_seconds": 0});
-    let generated = relay.change("POST", "sources/billing/secret", generate.clone()).await;
-    assert_eq!(relay.call("POST", "sources/billing/secret", generate).await.json(), generated);
+    let generated = relay
+        .change("POST", "sources/billing/secret", generate.clone())
+        .await;
+    assert_eq!(
+        relay
+            .call("POST", "sources/billing/secret", generate)
+            .await
+            .json(),
+        generated
+    );
     let generated = generated["secret"].as_str().expect("a secret");
     assert_eq!(relay.send("billing", second).await, [401, 401]);
     assert_eq!(relay.send("billing", generated).await, [200, 200]);
     let new = json!({"name": "chat", "verifier": "meta", "secret": first, "verify_token": token});
     responses.push(relay.change("POST", "sources", new).await);
-    responses.push(relay.change("PATCH", "sources/chat", json!({"retention": "7d"})).await);
-    let handshake = format!("/ingest/chat?hub.mode=subscribe&hub.challenge=42&hub.verify_token={token}");
-    let echo = exchange(relay.services[1].address().await, &request("GET", &handshake, &[], b"")).await;
+    responses.push(
+        relay
+            .change("PATCH", "sources/chat", json!({"retention": "7d"}))
+            .await,
+    );
+    let handshake =
+        format!("/ingest/chat?hub.mode=subscribe&hub.challenge=42&hub.verify_token={token}");
+    let echo = exchange(
+        relay.services[1].address().await,
+        &request("GET", &handshake, &[], b""),
+    )
+    .await;
     assert_eq!(echo.text(), "42");
 
-    for path in ["sources", "sources/billing", "sources/chat", "sources/billing/rejected", "audit", "events"]
-    {
+    for path in [
+        "sources",
+        "sources/billing",
+        "sources/chat",
+        "sources/billing/rejected",
+        "audit",
+        "events",
+    ] {
         responses.push(relay.call("GET", path, Value::Null).await.json());
     }
     let logs: String = relay.services.iter().map(Service::logs).collect();
-    let places =
-        [("a response", json!(responses).to_string()), ("a log", logs), ("a table", relay.dump().await)];
+    let places = [
+        ("a response", json!(responses).to_string()),
+        ("a log", logs),
+        ("a table", relay.dump().await),
+    ];
     for (place, text) in places {
         for secret in [first, second, generated, token] {
             assert!(!reveals(&text, secret), "{place} has {secret}");
         }
     }
 
-    relay.change("PATCH", "sources/billing", json!({"verifier": {"preset": "stripe"}})).await;
+    relay
+        .change(
+            "PATCH",
+            "sources/billing",
+            json!({"verifier": {"preset": "stripe"}}),
+        )
+        .await;
     assert_eq!(relay.send("billing", generated).await, [503, 503]);
     relay.change("DELETE", "sources/billing", Value::Null).await;
     assert_eq!(relay.send("billing", generated).await, [404, 404]);

@@ -20,7 +20,10 @@ fn gzip(body: &[u8]) -> Vec<u8> {
 /// The sequences that a search finds on all its pages, oldest first.
 async fn search(relay: &Relay, query: &str) -> Vec<i64> {
     let query: String = query.bytes().map(|byte| format!("%{byte:02x}")).collect();
-    let (mut found, mut next) = (Vec::new(), Some(format!("/api/events?source=crm&q={query}")));
+    let (mut found, mut next) = (
+        Vec::new(),
+        Some(format!("/api/events?source=crm&q={query}")),
+    );
     while let Some(path) = next {
         let page = relay.get(ADMIN, &path).await.json();
         found.extend(
@@ -39,13 +42,30 @@ async fn search(relay: &Relay, query: &str) -> Vec<i64> {
 #[tokio::test]
 async fn push_stream_and_search_agree_on_batches_patterns_and_compressed_bodies() {
     let relay = Relay::start(SOURCES).await;
-    let batch = br#"[{"type": "contact.creation", "id": 1}, {"type": "contact.deletion", "id": 2}]"#;
+    let batch =
+        br#"[{"type": "contact.creation", "id": 1}, {"type": "contact.deletion", "id": 2}]"#;
     relay.store("crm", &[], batch).await;
-    relay.store("crm", &GZIP, &gzip(br#"{"type": "contact.deletion", "id": 1}"#)).await;
-    relay.store("crm", &[], br#"{"type": "deal.creation", "id": 2}"#).await;
-    relay.wait_for("select max(last_sequence) from search_terms", "3").await;
-    for (pattern, found) in [("contact.deletion", 2), ("*.creation", 2), ("deal.*,contact_deletion", 1)] {
-        let listed = relay.ctl(&["events", "list", "crm", "--type", pattern, "--json"]).await;
+    relay
+        .store(
+            "crm",
+            &GZIP,
+            &gzip(br#"{"type": "contact.deletion", "id": 1}"#),
+        )
+        .await;
+    relay
+        .store("crm", &[], br#"{"type": "deal.creation", "id": 2}"#)
+        .await;
+    relay
+        .wait_for("select max(last_sequence) from search_terms", "3")
+        .await;
+    for (pattern, found) in [
+        ("contact.deletion", 2),
+        ("*.creation", 2),
+        ("deal.*,contact_deletion", 1),
+    ] {
+        let listed = relay
+            .ctl(&["events", "list", "crm", "--type", pattern, "--json"])
+            .await;
         assert_eq!(listed.stdout.lines().count(), found, "{pattern}");
     }
     let cases: [(&str, &[i64]); 7] = [
@@ -59,25 +79,49 @@ async fn push_stream_and_search_agree_on_batches_patterns_and_compressed_bodies(
     ];
     for (number, (filter, expected)) in cases.into_iter().enumerate() {
         assert_eq!(search(&relay, filter).await, expected, "{filter}");
-        let listed = relay.ctl(&["events", "list", "crm", "--where", filter, "--json"]).await.stdout;
+        let listed = relay
+            .ctl(&["events", "list", "crm", "--where", filter, "--json"])
+            .await
+            .stdout;
         assert_eq!(listed.lines().count(), expected.len(), "{filter}: {listed}");
         let name = format!("case-{number}");
-        let added = relay.push_add("crm", &name, &["--where", filter, "--after", "0"]).await.stderr;
-        assert!(added.contains(&format!("matches {} of the 3 most recent", expected.len())), "{added}");
+        let added = relay
+            .push_add("crm", &name, &["--where", filter, "--after", "0"])
+            .await
+            .stderr;
+        assert!(
+            added.contains(&format!("matches {} of the 3 most recent", expected.len())),
+            "{added}"
+        );
         let pushed = format!(
             "select array_agg(sequence order by sequence) from deliveries d join push_subscriptions s on s.id = subscription_id
              where name = '{name}' and state = 'delivered'"
         );
         relay
-            .wait_for(&pushed, &format!("{{{}}}", json!(expected).to_string().trim_matches(['[', ']'])))
+            .wait_for(
+                &pushed,
+                &format!(
+                    "{{{}}}",
+                    json!(expected).to_string().trim_matches(['[', ']'])
+                ),
+            )
             .await;
     }
     let mut stream = relay.listen(ADMIN, "crm?since=1&where=id%3D1").await;
-    assert_eq!(stream.collect_until(2, TIMEOUT).await[1].json()["event_type"], "contact.deletion");
+    assert_eq!(
+        stream.collect_until(2, TIMEOUT).await[1].json()["event_type"],
+        "contact.deletion"
+    );
 
     relay.store("crm", &GZIP, b"\x1f\x8b broken").await;
-    let preview = relay.ctl(&["filters", "try", "crm", "--where", "id=1"]).await.stdout;
-    assert!(preview.contains("because the body cannot be read"), "{preview}");
+    let preview = relay
+        .ctl(&["filters", "try", "crm", "--where", "id=1"])
+        .await
+        .stdout;
+    assert!(
+        preview.contains("because the body cannot be read"),
+        "{preview}"
+    );
 }
 
 #[tokio::test]
@@ -87,14 +131,27 @@ async fn search_finds_events_that_are_cut_too_large_or_not_indexed() {
     wide.insert("wanted".into(), true.into());
     let deep = (0..14).fold(json!({"wanted": true}), |inner, _| json!([inner]));
     let large = json!({"text": "x".repeat(300_000), "wanted": true});
-    for body in [wide.into(), deep, large, json!({"wanted": false}), json!({"wanted": true})] {
+    for body in [
+        wide.into(),
+        deep,
+        large,
+        json!({"wanted": false}),
+        json!({"wanted": true}),
+    ] {
         relay.store("crm", &[], body.to_string().as_bytes()).await;
     }
-    relay.wait_for("select max(last_sequence) from search_terms", "5").await;
+    relay
+        .wait_for("select max(last_sequence) from search_terms", "5")
+        .await;
     // The indexer waits for this lock.
     let indexer = relay.db.client().await;
-    indexer.batch_execute("select pg_advisory_lock(7523094288207667817)").await.expect("locked");
-    relay.store("crm", &[], br#"{"type": "late", "wanted": true}"#).await;
+    indexer
+        .batch_execute("select pg_advisory_lock(7523094288207667817)")
+        .await
+        .expect("locked");
+    relay
+        .store("crm", &[], br#"{"type": "late", "wanted": true}"#)
+        .await;
     let burst = r#"insert into events select source, sequence + n, received_at, event_id || n, sha256(n::text::bytea), null, null,
             null, method, target, headers, exact, null, '{}', body_sha256 from events, generate_series(1, 5000) n where sequence = 6;
         update source_heads set last_sequence = 5006 where source = 'crm'"#;

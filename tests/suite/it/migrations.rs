@@ -28,25 +28,35 @@ impl SqlFile {
     }
 
     fn oldest_build(&self) -> Option<i32> {
-        let row =
-            format!("hooks_relay.schema_versions (version, oldest_build) values ({}, ", self.version()?);
+        let row = format!(
+            "hooks_relay.schema_versions (version, oldest_build) values ({}, ",
+            self.version()?
+        );
         self.sql.split_once(&row)?.1.split_once(')')?.0.parse().ok()
     }
 
     /// The kind and the name of everything that it creates, such as `("view", "hooks_relay.token_rights")`. A trigger's
     /// name includes its table.
     pub fn objects(&self) -> Vec<(&str, String)> {
-        let code = self.sql.lines().filter(|line| !line.trim_start().starts_with("--"));
+        let code = self
+            .sql
+            .lines()
+            .filter(|line| !line.trim_start().starts_with("--"));
         let words = code.flat_map(|line| line.split([' ', '(', '\'', ';']));
-        let is_filler = |word: &&str| ["", "or", "replace", "unique", "if", "not", "exists"].contains(word);
+        let is_filler =
+            |word: &&str| ["", "or", "replace", "unique", "if", "not", "exists"].contains(word);
         let words: Vec<&str> = words.filter(|word| !is_filler(word)).collect();
-        let objects = words.split(|word| *word == "create").skip(1).filter_map(|statement| match statement {
-            ["trigger", name, rest @ ..] => {
-                Some(("trigger", format!("{name} on {}", rest.iter().find(|word| word.contains('.'))?)))
-            }
-            [kind, name, ..] if !name.contains('%') => Some((*kind, (*name).to_owned())),
-            _ => None,
-        });
+        let objects = words
+            .split(|word| *word == "create")
+            .skip(1)
+            .filter_map(|statement| match statement {
+                ["trigger", name, rest @ ..] => Some((
+                    "trigger",
+                    format!("{name} on {}", rest.iter().find(|word| word.contains('.'))?),
+                )),
+                [kind, name, ..] if !name.contains('%') => Some((*kind, (*name).to_owned())),
+                _ => None,
+            });
         objects.collect()
     }
 }
@@ -59,10 +69,16 @@ fn version_of(path: &str) -> Option<i32> {
 pub fn all() -> Vec<SqlFile> {
     let mut files = Vec::new();
     for folder in ["", "repeatable/"] {
-        for entry in std::fs::read_dir(format!("{FOLDER}/{folder}")).expect("the folder").flatten() {
+        for entry in std::fs::read_dir(format!("{FOLDER}/{folder}"))
+            .expect("the folder")
+            .flatten()
+        {
             let path = format!("{folder}{}", entry.file_name().display());
             if path.ends_with(".sql") {
-                files.push(SqlFile { path, sql: std::fs::read_to_string(entry.path()).expect("a file") });
+                files.push(SqlFile {
+                    path,
+                    sql: std::fs::read_to_string(entry.path()).expect("a file"),
+                });
             }
         }
     }
@@ -72,28 +88,51 @@ pub fn all() -> Vec<SqlFile> {
 
 /// The release and the fingerprint of each line of `released.txt`.
 fn parse(released: &str) -> Vec<(&str, &str)> {
-    let lines = released.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
-    lines.map(|line| line.split_once(' ').expect("a release, a checksum and a file")).collect()
+    let lines = released
+        .lines()
+        .filter(|line| !line.is_empty() && !line.starts_with('#'));
+    lines
+        .map(|line| {
+            line.split_once(' ')
+                .expect("a release, a checksum and a file")
+        })
+        .collect()
 }
 
 fn path_of(fingerprint: &str) -> &str {
-    fingerprint.split_once(' ').expect("a checksum and a file").1
+    fingerprint
+        .split_once(' ')
+        .expect("a checksum and a file")
+        .1
 }
 
 /// The files that are new or have changed since the last release.
 fn unreleased<'a>(files: &'a [SqlFile], released: &str) -> Vec<&'a SqlFile> {
-    let latest: BTreeMap<_, _> = parse(released).into_iter().map(|(_, line)| (path_of(line), line)).collect();
-    files.iter().filter(|file| latest.get(file.path.as_str()) != Some(&file.fingerprint().as_str())).collect()
+    let latest: BTreeMap<_, _> = parse(released)
+        .into_iter()
+        .map(|(_, line)| (path_of(line), line))
+        .collect();
+    files
+        .iter()
+        .filter(|file| latest.get(file.path.as_str()) != Some(&file.fingerprint().as_str()))
+        .collect()
 }
 
 /// Returns the first rule that the files break.
 fn check(files: &[SqlFile], released: &str) -> Result<(), String> {
     check_migrations(files, released)?;
     // Readiness, and the check for a newer database, compare only numbers.
-    let needs_migration = |path: &str| Err(format!("{path} has changed: add a migration, even an empty one"));
+    let needs_migration = |path: &str| {
+        Err(format!(
+            "{path} has changed: add a migration, even an empty one"
+        ))
+    };
     let lines = parse(released);
     for release in lines.chunk_by(|a, b| a.0 == b.0) {
-        if release.iter().all(|(_, line)| version_of(path_of(line)).is_none()) {
+        if release
+            .iter()
+            .all(|(_, line)| version_of(path_of(line)).is_none())
+        {
             return needs_migration(path_of(release[0].1));
         }
     }
@@ -105,29 +144,49 @@ fn check(files: &[SqlFile], released: &str) -> Result<(), String> {
 }
 
 fn check_migrations(files: &[SqlFile], released: &str) -> Result<(), String> {
-    let migrations: Vec<_> = files.iter().filter(|file| file.version().is_some()).collect();
+    let migrations: Vec<_> = files
+        .iter()
+        .filter(|file| file.version().is_some())
+        .collect();
     let mut released = parse(released);
     released.retain(|(_, line)| version_of(path_of(line)).is_some());
     for (index, (release, fingerprint)) in released.iter().enumerate() {
-        if migrations.get(index).is_none_or(|migration| migration.fingerprint() != *fingerprint) {
-            return Err(format!("{fingerprint} is part of {release}: restore it, and add a new migration"));
+        if migrations
+            .get(index)
+            .is_none_or(|migration| migration.fingerprint() != *fingerprint)
+        {
+            return Err(format!(
+                "{fingerprint} is part of {release}: restore it, and add a new migration"
+            ));
         }
     }
     let mut lowest = 0;
     for (index, migration) in migrations.iter().enumerate() {
         let file = &migration.path;
-        let oldest = migration.oldest_build().ok_or(format!("{file} inserts no row into schema_versions"))?;
+        let oldest = migration
+            .oldest_build()
+            .ok_or(format!("{file} inserts no row into schema_versions"))?;
         // Services read only the newest row.
         if oldest < lowest {
-            return Err(format!("{file} lowers oldest_build; write at least {lowest}"));
+            return Err(format!(
+                "{file} lowers oldest_build; write at least {lowest}"
+            ));
         }
         lowest = oldest;
         let own_release = released.get(index).map(|(release, _)| release);
-        let previous = released.iter().take(index).rposition(|(release, _)| Some(release) != own_release);
+        let previous = released
+            .iter()
+            .take(index)
+            .rposition(|(release, _)| Some(release) != own_release);
         let Some(previous) = previous else { continue };
-        let (release, schema) = (released[previous].0, migrations[previous].version().unwrap_or(0));
+        let (release, schema) = (
+            released[previous].0,
+            migrations[previous].version().unwrap_or(0),
+        );
         if oldest > schema {
-            return Err(format!("{file} must keep {release} working: oldest_build can be at most {schema}"));
+            return Err(format!(
+                "{file} must keep {release} working: oldest_build can be at most {schema}"
+            ));
         }
     }
     Ok(())
@@ -140,14 +199,20 @@ fn released_migrations_are_unchanged_and_later_ones_keep_the_previous_release_wo
 
 /// What a release of `files` appends to `released.txt`.
 fn release_lines(release: &str, files: &[SqlFile], released: &str) -> String {
-    unreleased(files, released).iter().map(|file| format!("{release} {}\n", file.fingerprint())).collect()
+    unreleased(files, released)
+        .iter()
+        .map(|file| format!("{release} {}\n", file.fingerprint()))
+        .collect()
 }
 
 /// The changelog's first section names a version when that is about to be tagged.
 #[test]
 fn release_lists_all_its_migrations() {
     let changelog = include_str!("../../../.github/CHANGELOG.md");
-    let heading = changelog.lines().find_map(|line| line.strip_prefix("## ")).expect("a section");
+    let heading = changelog
+        .lines()
+        .find_map(|line| line.strip_prefix("## "))
+        .expect("a section");
     let release = env!("CARGO_PKG_VERSION");
     let lines = release_lines(release, &all(), RELEASED);
     assert!(
@@ -158,8 +223,13 @@ fn release_lists_all_its_migrations() {
 
 fn migrations(oldest_builds: &[i32]) -> Vec<SqlFile> {
     let migration = |(oldest, version): (&i32, i32)| {
-        let sql = format!("hooks_relay.schema_versions (version, oldest_build) values ({version}, {oldest})");
-        SqlFile { path: format!("{version}_x.sql"), sql }
+        let sql = format!(
+            "hooks_relay.schema_versions (version, oldest_build) values ({version}, {oldest})"
+        );
+        SqlFile {
+            path: format!("{version}_x.sql"),
+            sql,
+        }
     };
     oldest_builds.iter().zip(1..).map(migration).collect()
 }
@@ -168,14 +238,20 @@ fn migrations(oldest_builds: &[i32]) -> Vec<SqlFile> {
 fn released_repeatable_file_changes_only_with_a_new_migration() {
     let files = |oldest_builds: &[i32], sql: &str| {
         let mut files = migrations(oldest_builds);
-        files.push(SqlFile { path: "repeatable/log.sql".to_owned(), sql: sql.to_owned() });
+        files.push(SqlFile {
+            path: "repeatable/log.sql".to_owned(),
+            sql: sql.to_owned(),
+        });
         files
     };
     let first = release_lines("a", &files(&[1], "old"), "");
-    let missing = Err("repeatable/log.sql has changed: add a migration, even an empty one".to_owned());
-    for (files, expected) in
-        [(files(&[1], "old"), Ok(())), (files(&[1], "new"), missing), (files(&[1, 1], "new"), Ok(()))]
-    {
+    let missing =
+        Err("repeatable/log.sql has changed: add a migration, even an empty one".to_owned());
+    for (files, expected) in [
+        (files(&[1], "old"), Ok(())),
+        (files(&[1], "new"), missing),
+        (files(&[1, 1], "new"), Ok(())),
+    ] {
         assert_eq!(check(&files, &first), expected);
         let second = first.clone() + &release_lines("b", &files, &first);
         assert_eq!(check(&files, &second), expected, "after its release");
@@ -196,7 +272,11 @@ async fn every_object_is_defined_once_and_in_the_right_kind_of_file() {
                 file.path
             );
             let other = homes.insert((kind, name.clone()), &file.path);
-            assert_eq!(other, None, "{kind} {name} is defined again in {}", file.path);
+            assert_eq!(
+                other, None,
+                "{kind} {name} is defined again in {}",
+                file.path
+            );
         }
     }
     // Also shows that `objects` overlooks nothing, and that a migration has dropped what the files no longer define.
@@ -216,18 +296,30 @@ async fn every_object_is_defined_once_and_in_the_right_kind_of_file() {
 fn unsafe_migrations_are_found() {
     let released = |migrations: &[SqlFile], releases: &[&str]| -> String {
         let lines = releases.iter().zip(migrations);
-        lines.map(|(release, migration)| format!("{release} {}\n", migration.fingerprint())).collect()
+        lines
+            .map(|(release, migration)| format!("{release} {}\n", migration.fingerprint()))
+            .collect()
     };
     for (oldest_builds, releases, expected) in [
         (&[1, 2, 2, 2][..], &["a", "a"][..], None),
         (&[1, 2, 2, 3], &["a", "a", "b"], None),
-        (&[1, 2, 2, 3], &["a", "a"], Some("4_x.sql must keep a working")),
-        (&[1, 2, 2, 3], &["a", "a", "b", "b"], Some("4_x.sql must keep a working")),
+        (
+            &[1, 2, 2, 3],
+            &["a", "a"],
+            Some("4_x.sql must keep a working"),
+        ),
+        (
+            &[1, 2, 2, 3],
+            &["a", "a", "b", "b"],
+            Some("4_x.sql must keep a working"),
+        ),
         (&[1, 2, 1], &["a", "a"], Some("3_x.sql lowers")),
     ] {
         let migrations = migrations(oldest_builds);
         let error = check(&migrations, &released(&migrations, releases)).err();
-        let found = error.as_deref().map(|error| &error[..expected.map_or(error.len(), str::len)]);
+        let found = error
+            .as_deref()
+            .map(|error| &error[..expected.map_or(error.len(), str::len)]);
         assert_eq!(found, expected, "{oldest_builds:?} in {releases:?}");
     }
     let list = released(&migrations(&[1, 2]), &["a", "a"]);
@@ -240,16 +332,28 @@ fn unsafe_migrations_are_found() {
 async fn migration_that_waits_for_a_table_lets_services_use_it() {
     let db = TestDb::create().await;
     let (reader, migration) = (db.client().await, db.client().await);
-    reader.batch_execute("begin; select from audit").await.expect("a long transaction");
+    reader
+        .batch_execute("begin; select from audit")
+        .await
+        .expect("a long transaction");
     let locking = migration.batch_execute("begin; select lock_for_migration('audit')");
     let meanwhile = async {
         let waiting = "select exists (select from pg_stat_activity
             where datname = current_database() and wait_event in ('relation', 'PgSleep'))";
         let is_waiting = async || db.query_one(waiting, &[]).await.get::<_, bool>(0);
         until(Duration::from_secs(30), "the migration waits", is_waiting).await;
-        db.execute("insert into audit (actor, action, subject) values ('a', 'b', 'c')", &[]).await;
+        db.execute(
+            "insert into audit (actor, action, subject) values ('a', 'b', 'c')",
+            &[],
+        )
+        .await;
         reader.batch_execute("commit").await.expect("commit");
     };
     tokio::join!(locking, meanwhile).0.expect("the lock");
-    assert!(reader.batch_execute("begin; lock table audit in access share mode nowait").await.is_err());
+    assert!(
+        reader
+            .batch_execute("begin; lock table audit in access share mode nowait")
+            .await
+            .is_err()
+    );
 }

@@ -20,11 +20,18 @@ fn assert_has(text: &str, parts: &[&str]) {
 /// The text of a page, with a space for each tag.
 async fn page(relay: &Relay, path: &str) -> String {
     let html = relay.get(ADMIN, path).await.text();
-    html.split('<').filter_map(|part| Some(part.split_once('>')?.1)).collect::<Vec<_>>().join(" ")
+    html.split('<')
+        .filter_map(|part| Some(part.split_once('>')?.1))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 async fn subscription_path(relay: &Relay) -> String {
-    relay.db.query_one("select '/push/' || id from push_subscriptions", &[]).await.get(0)
+    relay
+        .db
+        .query_one("select '/push/' || id from push_subscriptions", &[])
+        .await
+        .get(0)
 }
 
 async fn subscription_page(relay: &Relay) -> String {
@@ -32,17 +39,32 @@ async fn subscription_page(relay: &Relay) -> String {
 }
 
 async fn output(relay: &Relay, command: &str) -> String {
-    relay.ctl_with(&command.split(' ').collect::<Vec<_>>(), &[]).await.stdout
+    relay
+        .ctl_with(&command.split(' ').collect::<Vec<_>>(), &[])
+        .await
+        .stdout
 }
 
 async fn store(relay: &Relay, events: usize) {
     for _ in 0..events {
-        relay.store("door", &[("Content-Type", "application/json")], br#"{"kind": "paid"}"#).await;
+        relay
+            .store(
+                "door",
+                &[("Content-Type", "application/json")],
+                br#"{"kind": "paid"}"#,
+            )
+            .await;
     }
 }
 
 async fn make_due(relay: &Relay) {
-    relay.db.execute("update deliveries set next_attempt_at = now() where state = 'pending'", &[]).await;
+    relay
+        .db
+        .execute(
+            "update deliveries set next_attempt_at = now() where state = 'pending'",
+            &[],
+        )
+        .await;
     relay.db.execute("notify hooks, '!push'", &[]).await;
 }
 
@@ -58,34 +80,71 @@ async fn all_rejected_requests_are_counted_and_their_source_is_rejecting() {
     for _ in 0..150 {
         assert_eq!(relay.post("repo", &[], b"{}").await.status, 401);
     }
-    relay.wait_for("select sum(total) from source_rejections", "151").await;
-    relay.wait_for("select count(*) > 0 from rejected_requests", "true").await;
-    let one_sample = "revoke insert on rejected_requests from hooks_ingest; lock table rejected_requests;
+    relay
+        .wait_for("select sum(total) from source_rejections", "151")
+        .await;
+    relay
+        .wait_for("select count(*) > 0 from rejected_requests", "true")
+        .await;
+    let one_sample =
+        "revoke insert on rejected_requests from hooks_ingest; lock table rejected_requests;
         delete from rejected_requests where id > 1";
-    relay.db.client().await.batch_execute(one_sample).await.expect("one sample is left");
+    relay
+        .db
+        .client()
+        .await
+        .batch_execute(one_sample)
+        .await
+        .expect("one sample is left");
 
     let rejecting = "Rejecting: missing header";
     assert_has(
         &page(&relay, "/").await,
-        &["150 requests rejected in the last hour (1 kept).", "151 Rejected", rejecting],
+        &[
+            "150 requests rejected in the last hour (1 kept).",
+            "151 Rejected",
+            rejecting,
+        ],
     );
-    assert_has(&page(&relay, "/sources").await, &["150 (1 kept)", "1 (0 kept)", rejecting]);
-    assert_has(&page(&relay, "/sources/repo").await, &["150 requests rejected", rejecting]);
-    let findings = ["repo: 150 rejected in the last hour (1 kept).", "door: 1 rejected", "repo is rejecting"];
+    assert_has(
+        &page(&relay, "/sources").await,
+        &["150 (1 kept)", "1 (0 kept)", rejecting],
+    );
+    assert_has(
+        &page(&relay, "/sources/repo").await,
+        &["150 requests rejected", rejecting],
+    );
+    let findings = [
+        "repo: 150 rejected in the last hour (1 kept).",
+        "door: 1 rejected",
+        "repo is rejecting",
+    ];
     assert_has(&output(&relay, "doctor").await, &findings);
-    for list in
-        [output(&relay, "sources list").await, relay.ctl_on_database(&["sources", "list"]).await.stdout]
-    {
+    for list in [
+        output(&relay, "sources list").await,
+        relay.ctl_on_database(&["sources", "list"]).await.stdout,
+    ] {
         assert_has(&list, &["door active", "repo rejecting", "missing header"]);
     }
 
-    relay.db.execute("update rejection_minutes set minute = minute - interval '2 hours'", &[]).await;
+    relay
+        .db
+        .execute(
+            "update rejection_minutes set minute = minute - interval '2 hours'",
+            &[],
+        )
+        .await;
     too_large().await;
     too_large().await;
-    relay.wait_for("select sum(total) from source_rejections", "153").await;
+    relay
+        .wait_for("select sum(total) from source_rejections", "153")
+        .await;
     assert_has(
         &output(&relay, "doctor").await,
-        &["door: 2 rejected", "door is rejecting its requests: too large"],
+        &[
+            "door: 2 rejected",
+            "door is rejecting its requests: too large",
+        ],
     );
     assert_has(&page(&relay, "/sources").await, &["3 (0 kept)"]);
     store(&relay, 1).await;
@@ -95,28 +154,58 @@ async fn all_rejected_requests_are_counted_and_their_source_is_rejecting() {
 #[tokio::test]
 async fn filter_without_matches_says_so_and_can_be_tried() {
     let relay = Relay::start(DOOR).await;
-    relay.push_add("door", "shop", &["--where", "kind=payed"]).await;
+    relay
+        .push_add("door", "shop", &["--where", "kind=payed"])
+        .await;
     for total in ["30", "60"] {
         store(&relay, 30).await;
-        relay.wait_for("select unmatched from subscription_cursors", total).await;
+        relay
+            .wait_for("select unmatched from subscription_cursors", total)
+            .await;
     }
-    let (status, command) =
-        ("■ None of the last 60 events matched", "hooksctl filters try door --where kind=payed");
-    assert_has(&subscription_page(&relay).await, &[status, "Try the filter"]);
-    assert_has(&page(&relay, "/").await, &["■ No matches", "Nothing needs attention."]);
-    assert_has(&output(&relay, "push show shop").await, &["No matches", "None of the last 60", command]);
-    assert_has(&output(&relay, "doctor").await, &["shop: none of the last 60 events matched", command]);
+    let (status, command) = (
+        "■ None of the last 60 events matched",
+        "hooksctl filters try door --where kind=payed",
+    );
+    assert_has(
+        &subscription_page(&relay).await,
+        &[status, "Try the filter"],
+    );
+    assert_has(
+        &page(&relay, "/").await,
+        &["■ No matches", "Nothing needs attention."],
+    );
+    assert_has(
+        &output(&relay, "push show shop").await,
+        &["No matches", "None of the last 60", command],
+    );
+    assert_has(
+        &output(&relay, "doctor").await,
+        &["shop: none of the last 60 events matched", command],
+    );
     let path = format!("{}/try", subscription_path(&relay).await);
     assert_has(
         &relay.call(ADMIN, "POST", &path, Value::Null).await.text(),
         &["0 of the last 60 events match."],
     );
 
-    relay.store("door", &[("Content-Type", "application/json")], br#"{"kind": "payed"}"#).await;
+    relay
+        .store(
+            "door",
+            &[("Content-Type", "application/json")],
+            br#"{"kind": "payed"}"#,
+        )
+        .await;
     store(&relay, 2).await;
-    relay.wait_for("select unmatched from subscription_cursors", "2").await;
-    relay.ctl(&["push", "update", "shop", "--where", "kind=paid"]).await;
-    relay.wait_for("select unmatched from subscription_cursors", "0").await;
+    relay
+        .wait_for("select unmatched from subscription_cursors", "2")
+        .await;
+    relay
+        .ctl(&["push", "update", "shop", "--where", "kind=paid"])
+        .await;
+    relay
+        .wait_for("select unmatched from subscription_cursors", "0")
+        .await;
 }
 
 #[tokio::test]
@@ -126,9 +215,21 @@ async fn outage_shows_the_longest_wait_and_then_that_all_was_delivered() {
     relay.push_add("door", "shop", &["--retry", "1h"]).await;
     store(&relay, 3).await;
     relay.wait_for("select count(*) from attempts", "3").await;
-    relay.db.execute("update deliveries set received_at = now() - interval '7 minutes'", &[]).await;
-    assert_has(&subscription_page(&relay).await, &["3 Pending", "7 min Longest wait 0% Success rate of 3"]);
-    assert_has(&output(&relay, "push show shop").await, &["Longest wait 7 min", "Delivered 0 of the last 3"]);
+    relay
+        .db
+        .execute(
+            "update deliveries set received_at = now() - interval '7 minutes'",
+            &[],
+        )
+        .await;
+    assert_has(
+        &subscription_page(&relay).await,
+        &["3 Pending", "7 min Longest wait 0% Success rate of 3"],
+    );
+    assert_has(
+        &output(&relay, "push show shop").await,
+        &["Longest wait 7 min", "Delivered 0 of the last 3"],
+    );
     assert_has(&page(&relay, "/").await, &[" 0% Success rate of 3"]);
 
     let restore = "update deliveries d set received_at = e.received_at from events e
@@ -136,11 +237,19 @@ async fn outage_shows_the_longest_wait_and_then_that_all_was_delivered() {
     relay.db.execute(restore, &[]).await;
     relay.receiver.respond("/shop", Script::status(200));
     make_due(&relay).await;
-    relay.wait_for("select count(*) from deliveries where state = 'delivered'", "3").await;
+    relay
+        .wait_for(
+            "select count(*) from deliveries where state = 'delivered'",
+            "3",
+        )
+        .await;
     for text in [page(&relay, "/").await, subscription_page(&relay).await] {
         assert_has(&text, &["100% Success rate of 3 recent deliveries"]);
     }
-    assert_has(&output(&relay, "push show shop").await, &["Delivered 3 of the last 3"]);
+    assert_has(
+        &output(&relay, "push show shop").await,
+        &["Delivered 3 of the last 3"],
+    );
 }
 
 #[tokio::test]
@@ -153,14 +262,25 @@ async fn failed_deliveries_are_counted_and_announced_once_an_hour() {
     let earlier = "update system_notices set announced_at = announced_at - interval '50 minutes'";
     relay.db.execute(earlier, &[]).await;
     store(&relay, 2).await;
-    relay.wait_for("select suppressed from system_notices", "2").await;
-    for text in [subscription_page(&relay).await, output(&relay, "push show shop").await] {
-        assert!(text.contains("3 deliveries failed.") && !text.contains("up to date"), "{text}");
+    relay
+        .wait_for("select suppressed from system_notices", "2")
+        .await;
+    for text in [
+        subscription_page(&relay).await,
+        output(&relay, "push show shop").await,
+    ] {
+        assert!(
+            text.contains("3 deliveries failed.") && !text.contains("up to date"),
+            "{text}"
+        );
     }
     relay.db.execute(earlier, &[]).await;
     // A worker looks for unreported failures when it starts.
     let _worker = relay.another("push-worker", crate::relay::KEYS).await;
-    assert_eq!(system_events(&relay, "delivery.failed delivery.failed").await[1]["count"], 2);
+    assert_eq!(
+        system_events(&relay, "delivery.failed delivery.failed").await[1]["count"],
+        2
+    );
 
     let expired =
         "insert into deliveries (id, subscription_id, source, sequence, received_at, state, failure,
@@ -168,8 +288,14 @@ async fn failed_deliveries_are_counted_and_announced_once_an_hour() {
         select new_delivery_id(), id, source, n, now(), 'failed', 'expired', now(), now()
         from push_subscriptions, generate_series(4, 1200) n";
     relay.db.execute(expired, &[]).await;
-    assert_has(&page(&relay, "/").await, &["shop 1,000+ deliveries failed.", "1,200 Failed"]);
-    assert_has(&output(&relay, "doctor").await, &["shop: >1000 failed, expired"]);
+    assert_has(
+        &page(&relay, "/").await,
+        &["shop 1,000+ deliveries failed.", "1,200 Failed"],
+    );
+    assert_has(
+        &output(&relay, "doctor").await,
+        &["shop: >1000 failed, expired"],
+    );
 }
 
 #[tokio::test]
@@ -178,41 +304,90 @@ async fn every_try_of_a_failing_script_is_listed_until_the_event_is_erased() {
     relay.receiver.respond("/shop", Script::status(400));
     let script = ConfigFile::write("function handler(webhook) { throw new Error('no customer'); }");
     let script = script.path().display().to_string();
-    relay.push_add("door", "shop", &["--retry", "1h,1h,1h"]).await;
+    relay
+        .push_add("door", "shop", &["--retry", "1h,1h,1h"])
+        .await;
     store(&relay, 1).await;
     relay.wait_for("select attempts from deliveries", "1").await;
-    relay.ctl(&["push", "update", "shop", "--transform", &script]).await;
+    relay
+        .ctl(&["push", "update", "shop", "--transform", &script])
+        .await;
     for total in ["1", "2"] {
         make_due(&relay).await;
-        relay.wait_for("select unsent_total from deliveries", total).await;
+        relay
+            .wait_for("select unsent_total from deliveries", total)
+            .await;
     }
-    let path: String = relay.db.query_one("select '/deliveries/' || id from deliveries", &[]).await.get(0);
-    let (shown, printed) = (page(&relay, &path).await, output(&relay, "deliveries show door/1").await);
-    assert_has(&shown, &["attempt 4 of 4", "400 Bad Request", "2–3", "Not sent", "× 2", "no customer 4 in"]);
-    assert_has(&printed, &["attempt 4 of 4", "400 Bad Request", "no customer 3 ", "no customer 4 "]);
-    assert_has(&page(&relay, "/events/door/1").await, &["shop was not sent a request:", "no customer × 2"]);
+    let path: String = relay
+        .db
+        .query_one("select '/deliveries/' || id from deliveries", &[])
+        .await
+        .get(0);
+    let (shown, printed) = (
+        page(&relay, &path).await,
+        output(&relay, "deliveries show door/1").await,
+    );
+    assert_has(
+        &shown,
+        &[
+            "attempt 4 of 4",
+            "400 Bad Request",
+            "2–3",
+            "Not sent",
+            "× 2",
+            "no customer 4 in",
+        ],
+    );
+    assert_has(
+        &printed,
+        &[
+            "attempt 4 of 4",
+            "400 Bad Request",
+            "no customer 3 ",
+            "no customer 4 ",
+        ],
+    );
+    assert_has(
+        &page(&relay, "/events/door/1").await,
+        &["shop was not sent a request:", "no customer × 2"],
+    );
 
     make_due(&relay).await;
-    relay.wait_for("select state from deliveries", "failed").await;
+    relay
+        .wait_for("select state from deliveries", "failed")
+        .await;
     assert_has(&page(&relay, &path).await, &["Failed after 4 attempts."]);
     relay.ctl(&["events", "erase", "door/1", "--yes"]).await;
-    relay.wait_for("select d::text like '%no customer%' from deliveries d", "false").await;
+    relay
+        .wait_for(
+            "select d::text like '%no customer%' from deliveries d",
+            "false",
+        )
+        .await;
 }
 
 #[tokio::test]
 async fn subscription_of_a_paused_source_is_not_sending() {
-    let relay = Relay::start("  door: {verifier: generic_api_key, secret: KEY, paused: true}").await;
+    let relay =
+        Relay::start("  door: {verifier: generic_api_key, secret: KEY, paused: true}").await;
     relay.push_add("door", "shop", &[]).await;
     store(&relay, 2).await;
     let overview = page(&relay, "/").await;
     assert_has(&overview, &["Source paused 2 pending"]);
     assert!(!overview.contains("Sending"), "{overview}");
-    for text in [subscription_page(&relay).await, output(&relay, "push show shop").await] {
+    for text in [
+        subscription_page(&relay).await,
+        output(&relay, "push show shop").await,
+    ] {
         assert!(
-            text.contains("Its source is paused. 2 deliveries are pending.") && !text.contains("Sending"),
+            text.contains("Its source is paused. 2 deliveries are pending.")
+                && !text.contains("Sending"),
             "{text}"
         );
     }
-    assert_has(&output(&relay, "doctor").await, &["shop: its source is paused, 2 pending"]);
+    assert_has(
+        &output(&relay, "doctor").await,
+        &["shop: its source is paused, 2 pending"],
+    );
     assert_has(&output(&relay, "sources list").await, &["door paused"]);
 }

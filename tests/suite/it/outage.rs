@@ -18,23 +18,41 @@ const SIX_MINUTES: &str = "interval '6 minutes'";
 async fn pay(relay: &Relay, secret: &str, id: &str, age: i64) -> String {
     let body = format!(r#"{{"id":  "{id}"}}"#);
     let headers = sign::stripe(secret, sign::now() - age, body.as_bytes());
-    relay.store("pay", &borrowed(&headers), body.as_bytes()).await;
-    headers.into_iter().find(|(name, _)| name.eq_ignore_ascii_case("stripe-signature")).expect("signed").1
+    relay
+        .store("pay", &borrowed(&headers), body.as_bytes())
+        .await;
+    headers
+        .into_iter()
+        .find(|(name, _)| name.eq_ignore_ascii_case("stripe-signature"))
+        .expect("signed")
+        .1
 }
 
 /// Whether this secret has signed the request within the last minute.
 pub fn is_fresh(request: &Request, secret: &str) -> bool {
     let signature = request.header("stripe-signature").unwrap_or_default();
-    let made_at =
-        |at| sign::stripe(secret, at, &request.body).into_iter().map(|(_, value)| value).collect::<Vec<_>>();
+    let made_at = |at| {
+        sign::stripe(secret, at, &request.body)
+            .into_iter()
+            .map(|(_, value)| value)
+            .collect::<Vec<_>>()
+    };
     let now = sign::now();
-    (now - 60..=now).flat_map(made_at).any(|made| made.split(',').all(|part| signature.contains(part)))
+    (now - 60..=now)
+        .flat_map(made_at)
+        .any(|made| made.split(',').all(|part| signature.contains(part)))
 }
 
 pub async fn arrivals(relay: &Relay, path: &str, count: usize) -> Vec<Request> {
-    until(TIMEOUT, &format!("{count} requests to {path}"), async || {
-        Some(relay.receiver.requests_to(path)).filter(|all| all.len() >= count).ok_or("fewer")
-    })
+    until(
+        TIMEOUT,
+        &format!("{count} requests to {path}"),
+        async || {
+            Some(relay.receiver.requests_to(path))
+                .filter(|all| all.len() >= count)
+                .ok_or("fewer")
+        },
+    )
     .await
 }
 
@@ -46,42 +64,85 @@ async fn stop(service: &Service) {
 /// Lets `count` events of `door` fail once for the subscription `shop`, whose retries are an hour apart.
 async fn fail(relay: &Relay, count: usize, options: &[&str]) {
     relay.receiver.respond("/shop", Script::status(500));
-    relay.push_add("door", "shop", &[&["--retry", "1h,1h,1h"], options].concat()).await;
+    relay
+        .push_add(
+            "door",
+            "shop",
+            &[&["--retry", "1h,1h,1h"], options].concat(),
+        )
+        .await;
     for _ in 0..count {
         relay.store("door", &[], b"{}").await;
     }
-    let tried = if options.contains(&"--ordered") { 1 } else { count };
-    relay.wait_for("select count(*) from attempts", &tried.to_string()).await;
-    relay.wait_for("select count(*) from subscription_cursors where last_status = 500", "1").await;
+    let tried = if options.contains(&"--ordered") {
+        1
+    } else {
+        count
+    };
+    relay
+        .wait_for("select count(*) from attempts", &tried.to_string())
+        .await;
+    relay
+        .wait_for(
+            "select count(*) from subscription_cursors where last_status = 500",
+            "1",
+        )
+        .await;
 }
 
 pub async fn system_events(relay: &Relay, expected: &str) -> Vec<Value> {
     let system_rows = "from events where source = 'hooks.system'";
     relay
-        .wait_for(&format!("select string_agg(event_type, ' ' order by sequence) {system_rows}"), expected)
+        .wait_for(
+            &format!("select string_agg(event_type, ' ' order by sequence) {system_rows}"),
+            expected,
+        )
         .await;
-    let rows = relay.db.query(&format!("select body {system_rows} order by sequence"), &[]).await;
-    rows.iter().map(|row| serde_json::from_slice(row.get(0)).expect("JSON")).collect()
+    let rows = relay
+        .db
+        .query(&format!("select body {system_rows} order by sequence"), &[])
+        .await;
+    rows.iter()
+        .map(|row| serde_json::from_slice(row.get(0)).expect("JSON"))
+        .collect()
 }
 
 #[tokio::test]
 async fn old_signature_is_renewed_with_its_own_secret_and_a_young_one_stays() {
     let relay = Relay::start(STRIPE).await;
     relay.push_add("pay", "shop", &["--ordered"]).await;
-    relay.push_add("pay", "off", &["--ordered", "--resign", "false"]).await;
+    relay
+        .push_add("pay", "off", &["--ordered", "--resign", "false"])
+        .await;
     let old = pay(&relay, "test-secret", "old", 200).await;
     let renewed = &arrivals(&relay, "/shop", 1).await[0];
-    assert!(is_fresh(renewed, "test-secret") && !is_fresh(renewed, "live-secret"), "{renewed:?}");
+    assert!(
+        is_fresh(renewed, "test-secret") && !is_fresh(renewed, "live-secret"),
+        "{renewed:?}"
+    );
     assert_eq!(renewed.body, br#"{"id":  "old"}"#[..]);
     let young = pay(&relay, "live-secret", "young", 3).await;
-    assert_eq!(arrivals(&relay, "/shop", 2).await[1].header("stripe-signature"), Some(young.as_str()));
-    assert_eq!(arrivals(&relay, "/off", 1).await[0].header("stripe-signature"), Some(old.as_str()));
-    relay.wait_for("select string_agg(signature, ' ') from attempts", "renewed").await;
-    let shown = relay.ctl(&["deliveries", "show", "pay/1", "--subscription", "shop"]).await.stdout;
+    assert_eq!(
+        arrivals(&relay, "/shop", 2).await[1].header("stripe-signature"),
+        Some(young.as_str())
+    );
+    assert_eq!(
+        arrivals(&relay, "/off", 1).await[0].header("stripe-signature"),
+        Some(old.as_str())
+    );
+    relay
+        .wait_for("select string_agg(signature, ' ') from attempts", "renewed")
+        .await;
+    let shown = relay
+        .ctl(&["deliveries", "show", "pay/1", "--subscription", "shop"])
+        .await
+        .stdout;
     assert!(shown.contains("signature renewed"), "{shown}");
 
     relay.ctl(&["push", "rm", "shop", "--yes"]).await;
-    relay.wait_for("select count(for_renewal) from source_secrets", "0").await;
+    relay
+        .wait_for("select count(for_renewal) from source_secrets", "0")
+        .await;
 }
 
 #[tokio::test]
@@ -94,7 +155,13 @@ async fn secret_of_the_source_never_signs_the_output_of_a_script() {
     ] {
         let script = format!("function handler(webhook) {{ {statement}; return webhook; }}");
         let file = folder.add_file(&format!("{name}.js"), script);
-        relay.push_add("pay", name, &["--transform", file.to_str().expect("a path")]).await;
+        relay
+            .push_add(
+                "pay",
+                name,
+                &["--transform", file.to_str().expect("a path")],
+            )
+            .await;
     }
     pay(&relay, "live-secret", "old", 200).await;
     arrivals(&relay, "/body", 1).await;
@@ -102,15 +169,37 @@ async fn secret_of_the_source_never_signs_the_output_of_a_script() {
     relay.ctl(&["push", "test", "body"]).await;
     relay.ctl(&["push", "test", "header"]).await;
     for changed in arrivals(&relay, "/body", 2).await {
-        assert_eq!((&changed.json()["id"], changed.header("stripe-signature")), (&json!("forged"), None));
+        assert_eq!(
+            (&changed.json()["id"], changed.header("stripe-signature")),
+            (&json!("forged"), None)
+        );
     }
     for kept in arrivals(&relay, "/header", 2).await {
-        assert!(is_fresh(&kept, "live-secret") && kept.header("team") == Some("a"), "{kept:?}");
+        assert!(
+            is_fresh(&kept, "live-secret") && kept.header("team") == Some("a"),
+            "{kept:?}"
+        );
     }
-    relay.wait_for("select concat(count(*), string_agg(signature, ' ')) from attempts", "2renewed").await;
-    relay.wait_for("select count(*) from deliveries where state = 'cancelled'", "1").await;
-    let shown = relay.ctl(&["deliveries", "show", "pay/1", "--subscription", "cancel"]).await.stdout;
-    assert!(shown.contains("Cancelled by the subscription's script."), "{shown}");
+    relay
+        .wait_for(
+            "select concat(count(*), string_agg(signature, ' ')) from attempts",
+            "2renewed",
+        )
+        .await;
+    relay
+        .wait_for(
+            "select count(*) from deliveries where state = 'cancelled'",
+            "1",
+        )
+        .await;
+    let shown = relay
+        .ctl(&["deliveries", "show", "pay/1", "--subscription", "cancel"])
+        .await
+        .stdout;
+    assert!(
+        shown.contains("Cancelled by the subscription's script."),
+        "{shown}"
+    );
 }
 
 #[tokio::test]
@@ -120,15 +209,34 @@ async fn events_of_another_verifier_or_source_keep_their_signature() {
     let other = "  other: {verifier: stripe, secret: other-secret}";
     let relay = relay.restart(&format!("{STRIPE}\n{other}")).await;
     relay.push_add("pay", "shop", &["--after", "0"]).await;
-    assert_eq!(arrivals(&relay, "/shop", 1).await[0].header("stripe-signature"), Some(forged.as_str()));
+    assert_eq!(
+        arrivals(&relay, "/shop", 1).await[0].header("stripe-signature"),
+        Some(forged.as_str())
+    );
     let headers = sign::stripe("other-secret", sign::now() - 200, b"{}");
     relay.store("other", &borrowed(&headers), b"{}").await;
-    let id: String = relay.db.query_one("select id from push_subscriptions", &[]).await.get(0);
+    let id: String = relay
+        .db
+        .query_one("select id from push_subscriptions", &[])
+        .await
+        .get(0);
     assert_eq!(
-        relay.call(ADMIN, "POST", "/api/events/other/1/replay", json!({"push": [id]})).await.status / 100,
+        relay
+            .call(
+                ADMIN,
+                "POST",
+                "/api/events/other/1/replay",
+                json!({"push": [id]})
+            )
+            .await
+            .status
+            / 100,
         2
     );
-    assert!(!is_fresh(&arrivals(&relay, "/shop", 2).await[1], "live-secret"));
+    assert!(!is_fresh(
+        &arrivals(&relay, "/shop", 2).await[1],
+        "live-secret"
+    ));
 }
 
 #[tokio::test]
@@ -138,18 +246,35 @@ async fn delivery_waits_a_minute_for_a_missing_secret_and_then_says_why() {
     relay.ingest = relay.another("ingest", "").await;
     relay.push_add("pay", "shop", &[]).await;
     let old = pay(&relay, "live-secret", "old", 200).await;
-    relay.wait_for("select due_reason from deliveries", "given_back").await;
+    relay
+        .wait_for("select due_reason from deliveries", "given_back")
+        .await;
     assert!(relay.receiver.requests().is_empty());
     stop(&relay.worker).await;
-    let minute_later = "update push_subscriptions set updated_at = updated_at - interval '1 minute';
+    let minute_later =
+        "update push_subscriptions set updated_at = updated_at - interval '1 minute';
         update events set received_at = received_at - interval '1 minute';
         update deliveries set received_at = received_at - interval '1 minute'";
-    relay.db.client().await.batch_execute(minute_later).await.expect("moved");
+    relay
+        .db
+        .client()
+        .await
+        .batch_execute(minute_later)
+        .await
+        .expect("moved");
     relay.worker = relay.another("push-worker", KEYS).await;
-    assert_eq!(arrivals(&relay, "/shop", 1).await[0].header("stripe-signature"), Some(old.as_str()));
-    relay.wait_for("select signature from attempts", "secret_missing").await;
+    assert_eq!(
+        arrivals(&relay, "/shop", 1).await[0].header("stripe-signature"),
+        Some(old.as_str())
+    );
+    relay
+        .wait_for("select signature from attempts", "secret_missing")
+        .await;
     let doctor = relay.ctl_with(&["doctor"], &[]).await.stdout;
-    assert!(doctor.contains("has not handed over the secret"), "{doctor}");
+    assert!(
+        doctor.contains("has not handed over the secret"),
+        "{doctor}"
+    );
 }
 
 #[tokio::test]
@@ -157,34 +282,55 @@ async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
     let relay = Relay::start(API_KEY_SOURCE).await;
     let _second = relay.another("push-worker", KEYS).await;
     fail(&relay, 3, &[]).await;
-    assert!(relay.ctl(&["doctor"]).await.stdout.contains("hooksctl push add hooks.system URL"));
+    assert!(
+        relay
+            .ctl(&["doctor"])
+            .await
+            .stdout
+            .contains("hooksctl push add hooks.system URL")
+    );
     relay.push_add("hooks.system", "chat", &[]).await;
     relay.db.execute("update deliveries set state = 'failed', failure = 'exhausted', completed_at = now() where sequence = 1", &[]).await;
     relay
         .db
         .execute(
-            &format!("update subscription_cursors set failing_since = failing_since - {SIX_MINUTES}"),
+            &format!(
+                "update subscription_cursors set failing_since = failing_since - {SIX_MINUTES}"
+            ),
             &[],
         )
         .await;
     let failing = arrivals(&relay, "/chat", 1).await[0].json();
     let text = "Subscription shop has been failing for 6 minutes: the receiver responded with status 500. 2 events are waiting.";
     assert_eq!(
-        (&failing["text"], &failing["source"], &failing["data"]["status"]),
+        (
+            &failing["text"],
+            &failing["source"],
+            &failing["data"]["status"]
+        ),
         (&json!(text), &json!("door"), &json!(500))
     );
     until(TIMEOUT, "the gauge", async || {
-        let metrics = hooks_testkit::http::get(relay.worker.admin().await, "/metrics", &[]).await.text();
+        let metrics = hooks_testkit::http::get(relay.worker.admin().await, "/metrics", &[])
+            .await
+            .text();
         metrics.contains("hooks_push_failing_seconds{subscription=\"shop\"} 3")
     })
     .await;
 
     relay.receiver.respond("/shop", Script::status(200));
     relay.ctl(&["push", "test", "shop"]).await;
-    relay.wait_for("select count(*) from subscription_cursors where failing_since is not null", "1").await;
+    relay
+        .wait_for(
+            "select count(*) from subscription_cursors where failing_since is not null",
+            "1",
+        )
+        .await;
     relay.store("door", &[], b"{}").await;
     let states = "select string_agg(concat(state, attempts, cycle_attempts), ' ' order by sequence) from deliveries where source = 'door'";
-    relay.wait_for(states, "failed11 delivered21 delivered21 delivered11").await;
+    relay
+        .wait_for(states, "failed11 delivered21 delivered21 delivered11")
+        .await;
     system_events(&relay, "subscription.failing subscription.recovered").await;
 }
 
@@ -203,10 +349,15 @@ async fn assert_no_new_outage(failure: Script) {
     fail(&relay, 1, &[]).await;
     relay
         .db
-        .execute(&format!("update subscription_cursors set failing_since = now() - {SIX_MINUTES}"), &[])
+        .execute(
+            &format!("update subscription_cursors set failing_since = now() - {SIX_MINUTES}"),
+            &[],
+        )
         .await;
     system_events(&relay, "subscription.failing").await;
-    relay.receiver.respond_in_turn("/shop", [Script::status(200), failure]);
+    relay
+        .receiver
+        .respond_in_turn("/shop", [Script::status(200), failure]);
     relay.store("door", &[], b"{}").await;
     relay
         .wait_for(
@@ -216,7 +367,9 @@ async fn assert_no_new_outage(failure: Script) {
         .await;
     // A worker that stops has written all it knows.
     stop(&relay.worker).await;
-    relay.wait_for("select count(failing_since) from subscription_cursors", "0").await;
+    relay
+        .wait_for("select count(failing_since) from subscription_cursors", "0")
+        .await;
 }
 
 #[tokio::test]
@@ -225,8 +378,15 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
     fail(&relay, 7, &[]).await;
     let cycles = "select sum(attempts) || ' ' || sum(cycle_attempts) from deliveries where state = 'pending'";
     let shown = relay.ctl(&["push", "show", "shop"]).await.stdout;
-    assert!(shown.contains("responds with 500 Internal Server Error"), "{shown}");
-    let advice = shown.lines().find_map(|line| line.split_once("hooksctl ")).expect("a command").1;
+    assert!(
+        shown.contains("responds with 500 Internal Server Error"),
+        "{shown}"
+    );
+    let advice = shown
+        .lines()
+        .find_map(|line| line.split_once("hooksctl "))
+        .expect("a command")
+        .1;
     assert!(
         relay
             .ctl(&advice.split(' ').chain(["--yes"]).collect::<Vec<_>>())
@@ -236,12 +396,31 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
     );
     relay.wait_for(cycles, "14 7").await;
     relay.ctl(&["push", "pause", "shop"]).await;
-    let paused = relay.ctl_with(&["deliveries", "retry", "--subscription", "shop"], &[]).await;
-    assert!(paused.stderr.contains("hooksctl push resume shop"), "{}", paused.stderr);
+    let paused = relay
+        .ctl_with(&["deliveries", "retry", "--subscription", "shop"], &[])
+        .await;
+    assert!(
+        paused.stderr.contains("hooksctl push resume shop"),
+        "{}",
+        paused.stderr
+    );
     relay.ctl(&["push", "resume", "shop"]).await;
     relay.wait_for(cycles, "21 7").await;
-    relay.ctl(&["push", "update", "shop", "--url", &relay.receiver.url("/moved")]).await;
-    relay.wait_for("select count(*) from deliveries where state = 'delivered'", "7").await;
+    relay
+        .ctl(&[
+            "push",
+            "update",
+            "shop",
+            "--url",
+            &relay.receiver.url("/moved"),
+        ])
+        .await;
+    relay
+        .wait_for(
+            "select count(*) from deliveries where state = 'delivered'",
+            "7",
+        )
+        .await;
 }
 
 #[tokio::test]
@@ -251,24 +430,47 @@ async fn cancelling_everything_includes_the_backlog_and_ends_the_failure() {
     let waiting = relay.ctl(&["deliveries", "show", "door/3"]).await.stdout;
     assert!(waiting.contains("hooksctl push show shop"), "{waiting}");
     relay.ctl(&["push", "pause", "shop"]).await;
-    let stderr = relay.ctl(&["deliveries", "cancel", "--subscription", "shop", "--yes"]).await.stderr;
-    assert!(stderr.contains("4 pending deliveries") && stderr.contains("cancelled 4"), "{stderr}");
-    relay.wait_for("select count(failing_since) from subscription_cursors", "0").await;
+    let stderr = relay
+        .ctl(&["deliveries", "cancel", "--subscription", "shop", "--yes"])
+        .await
+        .stderr;
+    assert!(
+        stderr.contains("4 pending deliveries") && stderr.contains("cancelled 4"),
+        "{stderr}"
+    );
+    relay
+        .wait_for("select count(failing_since) from subscription_cursors", "0")
+        .await;
     relay.ctl(&["push", "resume", "shop"]).await;
     relay.store("door", &[], b"{}").await;
-    assert_eq!(arrivals(&relay, "/shop", 2).await[1].header("x-hooks-sequence"), Some("5"));
+    assert_eq!(
+        arrivals(&relay, "/shop", 2).await[1].header("x-hooks-sequence"),
+        Some("5")
+    );
 }
 
 #[tokio::test]
 async fn test_is_one_request_outside_a_blocked_queue() {
-    let relay =
-        Relay::start(&format!("{API_KEY_SOURCE}\n{STRIPE}\n  hub: {{verifier: github, secret: KEY}}")).await;
+    let relay = Relay::start(&format!(
+        "{API_KEY_SOURCE}\n{STRIPE}\n  hub: {{verifier: github, secret: KEY}}"
+    ))
+    .await;
     fail(&relay, 2, &["--ordered"]).await;
-    let blocker: String = relay.db.query_one("select id from deliveries", &[]).await.get(0);
+    let blocker: String = relay
+        .db
+        .query_one("select id from deliveries", &[])
+        .await
+        .get(0);
     assert!(
-        relay.ctl(&["push", "show", "shop"]).await.stdout.contains(&format!("deliveries show {blocker}"))
+        relay
+            .ctl(&["push", "show", "shop"])
+            .await
+            .stdout
+            .contains(&format!("deliveries show {blocker}"))
     );
-    relay.receiver.respond("/shop", Script::status(503).body("deploying"));
+    relay
+        .receiver
+        .respond("/shop", Script::status(503).body("deploying"));
     let failed = relay.ctl_with(&["push", "test", "shop"], &[]).await;
     assert!(
         failed.code() == 1 && failed.stdout.contains("503") && failed.stdout.contains("deploying"),
@@ -277,12 +479,29 @@ async fn test_is_one_request_outside_a_blocked_queue() {
 
     relay.receiver.respond("/hub", Script::status(400));
     relay.push_add("hub", "hub", &[]).await;
-    assert!(relay.ctl(&["push", "test", "hub"]).await.stdout.contains("will reject it"));
+    assert!(
+        relay
+            .ctl(&["push", "test", "hub"])
+            .await
+            .stdout
+            .contains("will reject it")
+    );
     relay.push_add("pay", "pay", &[]).await;
-    relay.wait_for("select count(for_renewal) from source_secrets", "1").await;
-    assert!(!relay.ctl(&["push", "test", "pay"]).await.stdout.contains("will reject it"));
+    relay
+        .wait_for("select count(for_renewal) from source_secrets", "1")
+        .await;
+    assert!(
+        !relay
+            .ctl(&["push", "test", "pay"])
+            .await
+            .stdout
+            .contains("will reject it")
+    );
     let test = &relay.receiver.requests_to("/pay")[0];
-    assert!(is_fresh(test, "live-secret") && test.json()["type"] == "hooks.test", "{test:?}");
+    assert!(
+        is_fresh(test, "live-secret") && test.json()["type"] == "hooks.test",
+        "{test:?}"
+    );
     let traces = "select concat((select count(*) from deliveries), (select count(*) from events), max(last_status)) from subscription_cursors";
     relay.wait_for(traces, "12500").await;
 }
@@ -291,14 +510,29 @@ async fn test_is_one_request_outside_a_blocked_queue() {
 #[tokio::test]
 async fn inspector_cannot_choose_the_signed_id_of_a_test() {
     let secret = sign::STANDARD_WEBHOOKS_SECRET;
-    let relay = Relay::start(&format!("  plain: {{verifier: standard_webhooks, secret: {secret}}}")).await;
+    let relay = Relay::start(&format!(
+        "  plain: {{verifier: standard_webhooks, secret: {secret}}}"
+    ))
+    .await;
     relay.push_add("plain", "shop", &[]).await;
-    relay.wait_for("select count(for_renewal) from source_secrets", "1").await;
+    relay
+        .wait_for("select count(for_renewal) from source_secrets", "1")
+        .await;
     let insert = "insert into subscription_tests (id, subscription_id) select 'msg_1.1700000000.chosen', id from push_subscriptions";
-    relay.db.client_for("inspector").await.batch_execute(insert).await.expect("a test");
+    relay
+        .db
+        .client_for("inspector")
+        .await
+        .batch_execute(insert)
+        .await
+        .expect("a test");
     let test = &arrivals(&relay, "/shop", 1).await[0];
     assert!(test.header("webhook-signature").is_some(), "{test:?}");
-    assert!(test.header("webhook-id").is_some_and(|id| id.starts_with("test_")), "{test:?}");
+    assert!(
+        test.header("webhook-id")
+            .is_some_and(|id| id.starts_with("test_")),
+        "{test:?}"
+    );
 }
 
 #[tokio::test]
@@ -311,12 +545,24 @@ async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_th
         relay.db.execute(&format!("update source_heads set last_received_at = now() - 2 * {SIX_MINUTES} where source = 'door'"), &[]).await;
         relay.db.execute("delete from source_rejections", &[]).await;
         for _ in 0..3 {
-            assert_eq!(relay.post("door", &[("X-Api-Key", "another")], b"{}").await.status / 100, 4);
+            assert_eq!(
+                relay
+                    .post("door", &[("X-Api-Key", "another")], b"{}")
+                    .await
+                    .status
+                    / 100,
+                4
+            );
         }
-        relay.wait_for("select sum(requests) from source_rejections", "3").await;
+        relay
+            .wait_for("select sum(requests) from source_rejections", "3")
+            .await;
         relay
             .db
-            .execute(&format!("update source_rejections set first_at = first_at - {SIX_MINUTES}"), &[])
+            .execute(
+                &format!("update source_rejections set first_at = first_at - {SIX_MINUTES}"),
+                &[],
+            )
             .await;
     };
     reject().await;
@@ -325,21 +571,46 @@ async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_th
     system_events(&relay, "source.rejecting source.recovered").await;
     // Not again on the same day.
     reject().await;
-    relay.db.execute(&format!("update sources set expected_since = now() - {SIX_MINUTES}"), &[]).await;
-    let stalled =
-        format!("insert into outboxes values ('shop', now(), 'cannot connect', now() - {SIX_MINUTES})");
+    relay
+        .db
+        .execute(
+            &format!("update sources set expected_since = now() - {SIX_MINUTES}"),
+            &[],
+        )
+        .await;
+    let stalled = format!(
+        "insert into outboxes values ('shop', now(), 'cannot connect', now() - {SIX_MINUTES})"
+    );
     relay.db.execute(&stalled, &[]).await;
     let opened = "source.rejecting source.recovered source.silent outbox.stalled";
     system_events(&relay, opened).await;
     relay.store("beat", &[], b"{}").await;
-    relay.db.execute("update outboxes set problem = null, healthy_at = now()", &[]).await;
-    let all = system_events(&relay, &format!("{opened} source.recovered outbox.recovered")).await;
+    relay
+        .db
+        .execute(
+            "update outboxes set problem = null, healthy_at = now()",
+            &[],
+        )
+        .await;
+    let all = system_events(
+        &relay,
+        &format!("{opened} source.recovered outbox.recovered"),
+    )
+    .await;
     assert!(
-        all[0]["text"].as_str().is_some_and(|text| text.starts_with("Source door has rejected 3 requests")),
+        all[0]["text"]
+            .as_str()
+            .is_some_and(|text| text.starts_with("Source door has rejected 3 requests")),
         "{all:?}"
     );
-    assert_eq!(all[2]["text"], "Source beat has received no event for 6 minutes.");
-    assert_eq!(all[3]["text"], "Outbox shop has been stalled for 6 minutes: cannot connect.");
+    assert_eq!(
+        all[2]["text"],
+        "Source beat has received no event for 6 minutes."
+    );
+    assert_eq!(
+        all[3]["text"],
+        "Outbox shop has been stalled for 6 minutes: cannot connect."
+    );
 }
 
 #[tokio::test]
@@ -347,15 +618,35 @@ async fn receiver_learns_the_type_and_the_path_without_credentials() {
     let door = "  door: {verifier: {type: token, from: 'query:auth', event_type: 'json:/kind'}, secret: KEY}";
     let relay = Relay::start(door).await;
     relay.push_add("door", "shop", &["--ordered"]).await;
-    let forged = [("X-Hooks-Event-Type", "forged"), ("X-Hooks-Original-Path", "/forged")];
-    relay.store(&format!("door/eu?a=%2F&auth={KEY}&token=t"), &forged, br#"{"kind": "order.placed"}"#).await;
-    relay.store(&format!("door?auth={KEY}"), &forged, b"{}").await;
+    let forged = [
+        ("X-Hooks-Event-Type", "forged"),
+        ("X-Hooks-Original-Path", "/forged"),
+    ];
+    relay
+        .store(
+            &format!("door/eu?a=%2F&auth={KEY}&token=t"),
+            &forged,
+            br#"{"kind": "order.placed"}"#,
+        )
+        .await;
+    relay
+        .store(&format!("door?auth={KEY}"), &forged, b"{}")
+        .await;
     for event in ["door/1", "door/2"] {
-        relay.ctl(&["replay", event, "--to", &relay.receiver.url("/replayed")]).await;
+        relay
+            .ctl(&["replay", event, "--to", &relay.receiver.url("/replayed")])
+            .await;
     }
     for path in ["/shop", "/replayed"] {
         let requests = arrivals(&relay, path, 2).await;
         let seen = [0, 1].map(|n| forged.map(|(name, _)| requests[n].header(name)));
-        assert_eq!(seen, [[Some("order.placed"), Some("/ingest/door/eu?a=%2F")], [None, None]], "{path}");
+        assert_eq!(
+            seen,
+            [
+                [Some("order.placed"), Some("/ingest/door/eu?a=%2F")],
+                [None, None]
+            ],
+            "{path}"
+        );
     }
 }

@@ -18,9 +18,20 @@ const PASSWORD: &str = "password of a person";
 /// Sends a JSON request to the inspector as an administrator.
 async fn call(relay: &Relay, method: &str, path: &str, body: &Value) -> RawResponse {
     let authorization = format!("Bearer {ADMIN}");
-    let headers = [("Content-Type", "application/json"), ("Authorization", authorization.as_str())];
-    let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
-    exchange(relay.inspector.address().await, &request(method, path, &headers, &body)).await
+    let headers = [
+        ("Content-Type", "application/json"),
+        ("Authorization", authorization.as_str()),
+    ];
+    let body = if body.is_null() {
+        Vec::new()
+    } else {
+        body.to_string().into_bytes()
+    };
+    exchange(
+        relay.inspector.address().await,
+        &request(method, path, &headers, &body),
+    )
+    .await
 }
 
 /// Makes every service handle private data. Returns the logs of all services and of `hooksctl migrate`.
@@ -30,8 +41,13 @@ async fn log_of_everything(level: &str) -> String {
     let relay = Relay::start("", &[&receiver.url("/hook")], &[log_level]).await;
     make_token(&relay.db).await;
     let (name, url) = relay.db.env_for("subscribe");
-    let subscribe = Launch::service("hooks-subscribe").config(relay.config.path()).env(name, url);
-    let subscribe = subscribe.env(log_level.0, log_level.1).start_ready(TIMEOUT).await;
+    let subscribe = Launch::service("hooks-subscribe")
+        .config(relay.config.path())
+        .env(name, url);
+    let subscribe = subscribe
+        .env(log_level.0, log_level.1)
+        .start_ready(TIMEOUT)
+        .await;
     let mut stream = listen(subscribe.address().await, "one", 0).await;
 
     let ingest = relay.ingest.address().await;
@@ -44,18 +60,36 @@ async fn log_of_everything(level: &str) -> String {
     receiver.wait_for(1, TIMEOUT).await;
     stream.next_message(TIMEOUT).await;
 
-    assert_eq!(call(&relay, "GET", "/api/events/one/1/body", &Value::Null).await.body, BODY);
-    let invite = call(&relay, "POST", "/api/invites", &json!({"role": "admin"})).await.json();
-    let user =
-        json!({"code": invite["code"], "email": "ada@example.com", "name": "Ada", "password": PASSWORD});
-    assert_eq!(call(&relay, "POST", "/api/auth/signup", &user).await.status, 201);
+    assert_eq!(
+        call(&relay, "GET", "/api/events/one/1/body", &Value::Null)
+            .await
+            .body,
+        BODY
+    );
+    let invite = call(&relay, "POST", "/api/invites", &json!({"role": "admin"}))
+        .await
+        .json();
+    let user = json!({"code": invite["code"], "email": "ada@example.com", "name": "Ada", "password": PASSWORD});
+    assert_eq!(
+        call(&relay, "POST", "/api/auth/signup", &user).await.status,
+        201
+    );
     let user = json!({"email": "ada@example.com", "password": PASSWORD});
-    assert_eq!(call(&relay, "POST", "/api/auth/login", &user).await.status, 200);
+    assert_eq!(
+        call(&relay, "POST", "/api/auth/login", &user).await.status,
+        200
+    );
 
     let database = relay.db.url();
-    let env =
-        [("HOOKS_DATABASE_URL", database.as_str()), ("HOOKS_REPORTS_PASSWORD", ROLE_PASSWORD), log_level];
-    let mut log = run("hooksctl", &["migrate", "--take-roles"], &env, b"").await.expect_success().stderr;
+    let env = [
+        ("HOOKS_DATABASE_URL", database.as_str()),
+        ("HOOKS_REPORTS_PASSWORD", ROLE_PASSWORD),
+        log_level,
+    ];
+    let mut log = run("hooksctl", &["migrate", "--take-roles"], &env, b"")
+        .await
+        .expect_success()
+        .stderr;
     for service in [&relay.ingest, &relay.inspector, &relay.worker, &subscribe] {
         service.signal(Signal::Term);
         service.wait_exit(TIMEOUT).await;
@@ -67,7 +101,11 @@ async fn log_of_everything(level: &str) -> String {
 /// The forms in which a library may print bytes.
 fn printed(bytes: &[u8]) -> [String; 3] {
     let list: Vec<_> = bytes.iter().map(u8::to_string).collect();
-    [String::from_utf8_lossy(bytes).into_owned(), hex::encode(bytes), list.join(", ")]
+    [
+        String::from_utf8_lossy(bytes).into_owned(),
+        hex::encode(bytes),
+        list.join(", "),
+    ]
 }
 
 #[tokio::test]
@@ -84,7 +122,10 @@ async fn no_body_signature_token_or_password_is_logged_at_any_level() {
         ("a listener's token", TOKEN.as_bytes()),
         ("the hash of a listener's token", &Sha256::digest(TOKEN)),
         ("an administrator's token", ADMIN.as_bytes()),
-        ("the hash of an administrator's token", &Sha256::digest(ADMIN)),
+        (
+            "the hash of an administrator's token",
+            &Sha256::digest(ADMIN),
+        ),
         ("a person's password", PASSWORD.as_bytes()),
         ("a database password", ROLE_PASSWORD.as_bytes()),
         ("the key of secrets at rest", KEYS.as_bytes()),

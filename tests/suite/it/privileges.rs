@@ -44,7 +44,9 @@ const TABLES: [&str; 11] = [
 /// A statement that needs the privilege for `action`. `where false` keeps it from changing rows.
 fn statement(action: &str, table: &str) -> String {
     match action {
-        "INSERT" => format!("insert into {table} overriding system value select * from {table} where false"),
+        "INSERT" => {
+            format!("insert into {table} overriding system value select * from {table} where false")
+        }
         "UPDATE" => format!("update {table} set COLUMN = default where false"),
         "DELETE" => format!("delete from {table} where false"),
         other => format!("{other} {table}"),
@@ -68,12 +70,18 @@ async fn roles_have_exactly_the_listed_write_privileges() {
             for action in ["INSERT", "UPDATE", "DELETE", "TRUNCATE"] {
                 let sql = statement(action, table).replace("COLUMN", &column);
                 let done = client.batch_execute(&sql).await;
-                let rejected = done.as_ref().err().and_then(|error| error.code()).map(|code| code.code());
+                let rejected = done
+                    .as_ref()
+                    .err()
+                    .and_then(|error| error.code())
+                    .map(|code| code.code());
                 let may = allowed.contains(&(role, action, table));
                 if may {
                     // The statement can fail although the write is allowed, because INSERT also reads the table.
                     // Check the privilege itself.
-                    let sql = format!("select has_table_privilege('hooks_{role}', '{table}', '{action}')");
+                    let sql = format!(
+                        "select has_table_privilege('hooks_{role}', '{table}', '{action}')"
+                    );
                     assert!(
                         db.query_one(&sql, &[]).await.get::<_, bool>(0),
                         "{role} cannot {action} {table}"
@@ -89,8 +97,13 @@ async fn roles_have_exactly_the_listed_write_privileges() {
 #[tokio::test]
 async fn no_role_can_change_the_schema_or_partitions() {
     let db = TestDb::create().await;
-    let day: String =
-        db.query_one("select 'events_' || to_char(now() at time zone 'UTC', 'YYYYMMDD')", &[]).await.get(0);
+    let day: String = db
+        .query_one(
+            "select 'events_' || to_char(now() at time zone 'UTC', 'YYYYMMDD')",
+            &[],
+        )
+        .await
+        .get(0);
     for role in ROLES {
         let client = db.client_for(role).await;
         for sql in [
@@ -108,7 +121,11 @@ async fn no_role_can_change_the_schema_or_partitions() {
             "copy tokens to program 'true'".to_owned(),
         ] {
             let error = client.batch_execute(&sql).await.expect_err(&sql);
-            assert_eq!(error.code().map(|code| code.code()), Some("42501"), "{role}: {sql}: {error:?}");
+            assert_eq!(
+                error.code().map(|code| code.code()),
+                Some("42501"),
+                "{role}: {sql}: {error:?}"
+            );
         }
     }
 }
@@ -117,7 +134,10 @@ async fn no_role_can_change_the_schema_or_partitions() {
 async fn worker_cannot_resume_or_redirect_a_subscription_or_hide_late_maintenance() {
     let db = TestDb::create().await;
     let client = db.client_for("push_worker").await;
-    client.batch_execute("update subscription_cursors set cursor = cursor").await.expect("it moves cursors");
+    client
+        .batch_execute("update subscription_cursors set cursor = cursor")
+        .await
+        .expect("it moves cursors");
     for sql in [
         "update subscription_cursors set state = 'active'",
         "update subscription_cursors set source = 'other'",
@@ -126,7 +146,11 @@ async fn worker_cannot_resume_or_redirect_a_subscription_or_hide_late_maintenanc
         "update last_maintenance set late_at = 'infinity'",
     ] {
         let error = client.batch_execute(sql).await.expect_err(sql);
-        assert_eq!(error.code().map(|code| code.code()), Some("42501"), "{sql}: {error:?}");
+        assert_eq!(
+            error.code().map(|code| code.code()),
+            Some("42501"),
+            "{sql}: {error:?}"
+        );
     }
 }
 
@@ -134,14 +158,22 @@ async fn worker_cannot_resume_or_redirect_a_subscription_or_hide_late_maintenanc
 #[tokio::test]
 async fn functions_that_run_as_the_owner_have_a_fixed_search_path_and_are_not_public() {
     let db = TestDb::create().await;
-    let sql = "select proname::text, coalesce('search_path=pg_catalog, pg_temp' = any(proconfig), false),
+    let sql =
+        "select proname::text, coalesce('search_path=pg_catalog, pg_temp' = any(proconfig), false),
             has_function_privilege('public', oid, 'execute')
         from pg_proc where pronamespace = 'hooks_relay'::regnamespace and prosecdef";
     for row in db.query(sql, &[]).await {
-        let (name, has_search_path, is_public): (&str, bool, bool) = (row.get(0), row.get(1), row.get(2));
-        assert!(has_search_path, "{name} needs `set search_path = pg_catalog, pg_temp`");
+        let (name, has_search_path, is_public): (&str, bool, bool) =
+            (row.get(0), row.get(1), row.get(2));
+        assert!(
+            has_search_path,
+            "{name} needs `set search_path = pg_catalog, pg_temp`"
+        );
         let only_reads = ["count_events", "log_version"].contains(&name);
-        assert!(!is_public || only_reads, "revoke execute on {name} from public");
+        assert!(
+            !is_public || only_reads,
+            "revoke execute on {name} from public"
+        );
     }
 }
 
@@ -170,8 +202,15 @@ async fn roles_cannot_read_tables_that_they_do_not_need() {
         ("push_worker", "source_secrets"),
     ] {
         let client = db.client_for(role).await;
-        let error = client.batch_execute(&format!("select * from {table}")).await.expect_err(table);
-        assert_eq!(error.code().map(|code| code.code()), Some("42501"), "{role}: {table}: {error:?}");
+        let error = client
+            .batch_execute(&format!("select * from {table}"))
+            .await
+            .expect_err(table);
+        assert_eq!(
+            error.code().map(|code| code.code()),
+            Some("42501"),
+            "{role}: {table}: {error:?}"
+        );
     }
 }
 
@@ -194,15 +233,25 @@ async fn reports_read_events_and_deliveries_but_no_secrets() {
         join pg_attribute a on a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped
         where c.relnamespace = 'hooks_relay'::regnamespace and c.relkind in ('r', 'p', 'v', 'm')
             and has_column_privilege('hooks_reports', c.oid, a.attnum, 'select')";
-    let readable: Vec<String> = db.query(sql, &[]).await.iter().map(|row| row.get(0)).collect();
-    assert!(readable.contains(&"events.sequence".to_owned()), "{readable:?}");
+    let readable: Vec<String> = db
+        .query(sql, &[])
+        .await
+        .iter()
+        .map(|row| row.get(0))
+        .collect();
+    assert!(
+        readable.contains(&"events.sequence".to_owned()),
+        "{readable:?}"
+    );
     let private = [
         "secret", "token", "hash", "key", "sealed", "password", "code", "headers", "target", "url",
         "response", "error", "details", "address", "email",
     ];
     let exposed: Vec<_> = readable
         .iter()
-        .filter(|column| column.ends_with(".body") || private.iter().any(|word| column.contains(word)))
+        .filter(|column| {
+            column.ends_with(".body") || private.iter().any(|word| column.contains(word))
+        })
         .collect();
     assert!(exposed.is_empty(), "{exposed:?}");
 }

@@ -24,9 +24,16 @@ struct Reader {
 }
 
 impl Reader {
-    async fn start(subscribe: SocketAddr, source: &'static str, end: watch::Receiver<bool>) -> Self {
+    async fn start(
+        subscribe: SocketAddr,
+        source: &'static str,
+        end: watch::Receiver<bool>,
+    ) -> Self {
         let stream = listen(subscribe, source, 0).await;
-        Self { source, following: tokio::spawn(follow(stream, subscribe, source, end)) }
+        Self {
+            source,
+            following: tokio::spawn(follow(stream, subscribe, source, end)),
+        }
     }
 }
 
@@ -46,7 +53,10 @@ async fn follow(
             Next::Item(Item::Message(message)) if message.id.is_none() => {}
             Next::Item(Item::Message(message)) => {
                 let number = message.sequence();
-                assert!(seen.last().is_none_or(|last| *last < number), "{source}: {number} after {seen:?}");
+                assert!(
+                    seen.last().is_none_or(|last| *last < number),
+                    "{source}: {number} after {seen:?}"
+                );
                 seen.push(number);
             }
             Next::Item(Item::Comment(_))
@@ -126,21 +136,41 @@ impl Relay {
             }
         }
         let load = Load::start(&ingests, 24, &FEEDS);
-        Self { db, _config: config, _links: links, _services: services, readers, end, load }
+        Self {
+            db,
+            _config: config,
+            _links: links,
+            _services: services,
+            readers,
+            end,
+            load,
+        }
     }
 
     /// Ends the load. Checks that the table contains the accepted events and that every reader has read the whole
     /// table. Returns the number of accepted events.
     async fn settle(self) -> usize {
-        let Self { db, readers, end, load, _services, _links, .. } = self;
+        let Self {
+            db,
+            readers,
+            end,
+            load,
+            _services,
+            _links,
+            ..
+        } = self;
         let sent: Vec<Sent> = load.end().await;
         end.send_replace(true);
         assert_gapless(&db).await;
         let accepted = assert_accounts_agree(&db, &sent).await;
         for Reader { source, following } in readers {
             let seen = following.await.expect("a reader does not panic");
-            let rows =
-                db.query("select sequence from events where source = $1 order by sequence", &[&source]).await;
+            let rows = db
+                .query(
+                    "select sequence from events where source = $1 order by sequence",
+                    &[&source],
+                )
+                .await;
             let table: Vec<i64> = rows.iter().map(|row| row.get(0)).collect();
             assert_eq!(seen, table, "{source}");
         }
@@ -175,9 +205,15 @@ async fn readers_miss_nothing_when_the_listen_connection_is_cut_repeatedly() {
     for round in 1..=8 {
         relay.load.wait_accepted(100).await;
         // Wait until both subscribes are connected, so that each cut hits both.
-        until(TIMEOUT, "both LISTEN connections", async || listening.connections() >= 2).await;
+        until(TIMEOUT, "both LISTEN connections", async || {
+            listening.connections() >= 2
+        })
+        .await;
         listening.cut().await;
-        until(TIMEOUT, "new LISTEN connections", async || listening.accepted() >= 2 * (round + 1)).await;
+        until(TIMEOUT, "new LISTEN connections", async || {
+            listening.accepted() >= 2 * (round + 1)
+        })
+        .await;
     }
     assert!(relay.settle().await >= 800);
 }

@@ -14,13 +14,20 @@ const SOURCES: &str = "
 
 fn mail(key: &str, attachment: usize) -> Vec<u8> {
     let (time, token) = (now().to_string(), "token-of-this-mail");
-    let signature = hex::encode(hmac_sha256(key.as_bytes(), format!("{time}{token}").as_bytes()));
+    let signature = hex::encode(hmac_sha256(
+        key.as_bytes(),
+        format!("{time}{token}").as_bytes(),
+    ));
     let field = |name: &str, more: &str, value: &str| {
         format!("--xyz\r\nContent-Disposition: form-data; name=\"{name}\"{more}\r\n\r\n{value}\r\n")
     };
     let parts = [
         field("subject", "", "Invoice"),
-        field("attachment-1", "; filename=\"invoice.pdf\"", &"x".repeat(attachment)),
+        field(
+            "attachment-1",
+            "; filename=\"invoice.pdf\"",
+            &"x".repeat(attachment),
+        ),
         field("timestamp", "", &time),
         field("token", "", token),
         field("signature", "", &signature),
@@ -31,12 +38,24 @@ fn mail(key: &str, attachment: usize) -> Vec<u8> {
 #[tokio::test]
 async fn mail_with_an_attachment_is_verified_and_filtered() {
     let relay = Relay::start(SOURCES).await;
-    relay.push_add("mail", "invoices", &["--where", "subject=Invoice attachment-1=*.pdf"]).await;
+    relay
+        .push_add(
+            "mail",
+            "invoices",
+            &["--where", "subject=Invoice attachment-1=*.pdf"],
+        )
+        .await;
     let multipart = [("Content-Type", "multipart/form-data; boundary=xyz")];
     let body = mail(KEY, 2 << 20);
     assert_eq!(relay.store("mail", &multipart, &body).await, 1);
     assert!(relay.receiver.wait_for(1, TIMEOUT).await[0].body == body);
-    assert_eq!(relay.post("mail", &multipart, &mail("another key", 10)).await.text(), "bad_signature\n");
+    assert_eq!(
+        relay
+            .post("mail", &multipart, &mail("another key", 10))
+            .await
+            .text(),
+        "bad_signature\n"
+    );
     // Whoever has the token and the signature can send any mail.
     let stored = "select convert_from(body, 'UTF8') ~ 'Invoice' and convert_from(body, 'UTF8') !~ 'token-of' from rejected_requests";
     relay.wait_for(stored, "true").await;
@@ -46,32 +65,82 @@ async fn mail_with_an_attachment_is_verified_and_filtered() {
 async fn basic_source_asks_for_the_password() {
     let relay = Relay::start(SOURCES).await;
     let response = relay.post("basic", &[], b"{}").await;
-    assert_eq!((response.status, response.header("www-authenticate")), (401, Some("Basic realm=\"hooks\"")));
-    assert_eq!(relay.post("mail", &[], b"{}").await.header("www-authenticate"), None);
+    assert_eq!(
+        (response.status, response.header("www-authenticate")),
+        (401, Some("Basic realm=\"hooks\""))
+    );
+    assert_eq!(
+        relay
+            .post("mail", &[], b"{}")
+            .await
+            .header("www-authenticate"),
+        None
+    );
 }
 
 #[tokio::test]
 async fn doctor_shows_every_rejection_and_unknown_sources() {
     let relay = Relay::start(SOURCES).await;
     let ingest = relay.ingest.address().await;
-    assert_eq!(get(ingest, "/ingest/door", &[("X-Api-Key", KEY)]).await.status, 405);
-    assert_eq!(relay.post("door", &[], &[b'x'; 2000]).await.status, 413);
     assert_eq!(
-        exchange(ingest, &request("POST", "/publish/shop", &[("Authorization", "Bearer hk_old")], b""))
+        get(ingest, "/ingest/door", &[("X-Api-Key", KEY)])
             .await
             .status,
+        405
+    );
+    assert_eq!(relay.post("door", &[], &[b'x'; 2000]).await.status, 413);
+    assert_eq!(
+        exchange(
+            ingest,
+            &request(
+                "POST",
+                "/publish/shop",
+                &[("Authorization", "Bearer hk_old")],
+                b""
+            )
+        )
+        .await
+        .status,
         401
     );
-    for name in ["dor", "dor"].map(String::from).into_iter().chain((0..200).map(|n| format!("scan-{n}"))) {
+    for name in ["dor", "dor"]
+        .map(String::from)
+        .into_iter()
+        .chain((0..200).map(|n| format!("scan-{n}")))
+    {
         assert_eq!(relay.post(&name, &[], b"").await.status, 404);
     }
-    let verdicts = "select string_agg(verdict || ' ' || status, ', ' order by id) from rejected_requests";
-    relay.wait_for(verdicts, "method_not_allowed 405, too_large 413, no_token 401").await;
-    relay.wait_for("select requests from unknown_sources where name = 'dor'", "2").await;
-    relay.wait_for("select count(*) <= 40 from unknown_sources", "true").await;
-    assert!(!relay.get(ADMIN, "/api/sources/door/rejected").await.text().contains(KEY));
+    let verdicts =
+        "select string_agg(verdict || ' ' || status, ', ' order by id) from rejected_requests";
+    relay
+        .wait_for(
+            verdicts,
+            "method_not_allowed 405, too_large 413, no_token 401",
+        )
+        .await;
+    relay
+        .wait_for(
+            "select requests from unknown_sources where name = 'dor'",
+            "2",
+        )
+        .await;
+    relay
+        .wait_for("select count(*) <= 40 from unknown_sources", "true")
+        .await;
+    assert!(
+        !relay
+            .get(ADMIN, "/api/sources/door/rejected")
+            .await
+            .text()
+            .contains(KEY)
+    );
     let doctor = relay.ctl_on_database(&["doctor"]).await.stdout;
-    for part in ["door: 2 rejected", "body_size_limit", "shop: 1 rejected", "`dor` (2)"] {
+    for part in [
+        "door: 2 rejected",
+        "body_size_limit",
+        "shop: 1 rejected",
+        "`dor` (2)",
+    ] {
         assert!(doctor.contains(part), "{part}: {doctor}");
     }
     for (source, advice) in [("door", "body_size_limit"), ("shop", "publish token")] {
@@ -84,7 +153,13 @@ async fn doctor_shows_every_rejection_and_unknown_sources() {
 async fn push_to_its_own_source_ends_after_three_hops() {
     let relay = Relay::start(SOURCES).await;
     relay
-        .ctl(&["push", "add", "door", &relay.ingest.url("/ingest/door").await, "--forward-credentials"])
+        .ctl(&[
+            "push",
+            "add",
+            "door",
+            &relay.ingest.url("/ingest/door").await,
+            "--forward-credentials",
+        ])
         .await;
     relay.store("door", &[], b"{}").await;
     relay

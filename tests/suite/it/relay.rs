@@ -59,12 +59,19 @@ impl Relay {
     /// the URL and any options.
     pub async fn start(push: &str, add: &[&str], env: &[(&str, &str)]) -> Self {
         let db = TestDb::create().await;
-        let config =
-            ConfigFile::write(&format!("push: {{allow_destinations: [loopback], {push}}}\n{SOURCES}"));
+        let config = ConfigFile::write(&format!(
+            "push: {{allow_destinations: [loopback], {push}}}\n{SOURCES}"
+        ));
         let start = async |service: &str, role: &str| {
             let (name, value) = db.env_for(role);
-            let launch = Launch::service(&format!("hooks-{service}")).config(config.path()).env(name, value);
-            launch.envs(env.to_vec()).env("HOOKS_SECRET_KEYS", KEYS).start_ready(TIMEOUT).await
+            let launch = Launch::service(&format!("hooks-{service}"))
+                .config(config.path())
+                .env(name, value);
+            launch
+                .envs(env.to_vec())
+                .env("HOOKS_SECRET_KEYS", KEYS)
+                .start_ready(TIMEOUT)
+                .await
         };
         let ingest = start("ingest", "ingest").await;
         let inspector = start("inspector", "inspector").await;
@@ -74,8 +81,21 @@ impl Relay {
         db.execute(sql, &[&ADMIN]).await;
         let url = inspector.url("").await;
         let env = [("HOOKS_INSPECTOR", url.as_str()), ("HOOKS_TOKEN", ADMIN)];
-        run("hooksctl", &[&["push", "add", "one"], add].concat(), &env, b"").await.expect_success();
-        Self { ingest, inspector, worker, db, config }
+        run(
+            "hooksctl",
+            &[&["push", "add", "one"], add].concat(),
+            &env,
+            b"",
+        )
+        .await
+        .expect_success();
+        Self {
+            ingest,
+            inspector,
+            worker,
+            db,
+            config,
+        }
     }
 }
 
@@ -91,5 +111,10 @@ pub async fn start(name: &str, config: &ConfigFile, url: &str) -> Service {
 
 /// Opens a stream of `source` that begins after `cursor`.
 pub async fn listen(subscribe: SocketAddr, source: &str, cursor: i64) -> Stream {
-    Stream::open(subscribe, &format!("/subscribe/{source}?since={cursor}"), TOKEN).await
+    Stream::open(
+        subscribe,
+        &format!("/subscribe/{source}?since={cursor}"),
+        TOKEN,
+    )
+    .await
 }

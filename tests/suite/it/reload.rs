@@ -14,7 +14,9 @@ async fn inspector_and_push_worker_apply_a_changed_configuration_in_place() {
         let address = service.address().await;
         relay.config.rewrite("sources: [");
         service.signal(Signal::Hup);
-        service.wait_log("the changed configuration is not used", TIMEOUT).await;
+        service
+            .wait_log("the changed configuration is not used", TIMEOUT)
+            .await;
         relay.config.rewrite(&format!(
             "push: {{allow_destinations: [loopback]}}\n{SOURCES}  four: {{verifier: github, secret: x}}\n"
         ));
@@ -23,10 +25,14 @@ async fn inspector_and_push_worker_apply_a_changed_configuration_in_place() {
         service.wait_ready(TIMEOUT).await;
         assert_eq!(service.address().await, address);
     }
-    until(TIMEOUT, "both to report the new configuration's hash", async || {
-        let hashes: i64 = relay.db.query_one(hash, &[]).await.get(0);
-        if hashes == 1 { Ok(()) } else { Err(hashes) }
-    })
+    until(
+        TIMEOUT,
+        "both to report the new configuration's hash",
+        async || {
+            let hashes: i64 = relay.db.query_one(hash, &[]).await.get(0);
+            if hashes == 1 { Ok(()) } else { Err(hashes) }
+        },
+    )
     .await;
 }
 
@@ -35,13 +41,26 @@ async fn inspector_and_push_worker_apply_a_changed_configuration_in_place() {
 async fn reload_with_an_unusable_url_leaves_the_service_running() {
     let relay = Relay::start("drain: 2s", &["http://127.0.0.1:9/"], &[]).await;
     for (service, setting, key) in [
-        (&relay.inspector, "listen_database_url: nonsense", "listen_database_url"),
-        (&relay.worker, "listen_database_url: nonsense", "listen_database_url"),
+        (
+            &relay.inspector,
+            "listen_database_url: nonsense",
+            "listen_database_url",
+        ),
+        (
+            &relay.worker,
+            "listen_database_url: nonsense",
+            "listen_database_url",
+        ),
         (&relay.worker, "push: {proxy: nonsense}", "push.proxy"),
     ] {
         relay.config.rewrite(&format!("{setting}\n{SOURCES}"));
         service.signal(Signal::Hup);
-        service.wait_log(&format!("the changed configuration is not used: {key}"), TIMEOUT).await;
+        service
+            .wait_log(
+                &format!("the changed configuration is not used: {key}"),
+                TIMEOUT,
+            )
+            .await;
         service.wait_ready(TIMEOUT).await;
     }
 }
@@ -54,15 +73,26 @@ async fn inspector_restarts_only_for_settings_of_its_connections() {
         relay.inspector.signal(Signal::Hup);
         relay.inspector.wait_log(line, TIMEOUT).await;
     };
-    let yaml = "public_url: https://hooks.example.com\nsources: {two: {verifier: github, secret: x}}";
+    let yaml =
+        "public_url: https://hooks.example.com\nsources: {two: {verifier: github, secret: x}}";
     reload(yaml, "configuration read again").await;
     let source = relay.get(ADMIN, "/api/sources/two").await.json();
     assert_eq!(source["url"], "https://hooks.example.com/ingest/two");
     let new = serde_json::json!({"source": "two", "url": relay.receiver.url("/")});
-    let blocked = relay.call(ADMIN, "POST", "/api/push-subscriptions", new).await.text();
+    let blocked = relay
+        .call(ADMIN, "POST", "/api/push-subscriptions", new)
+        .await
+        .text();
     assert!(blocked.contains("allow_destinations"), "{blocked}");
-    reload("inspector: {max_connections: 7}", "starting again with the changed configuration").await;
+    reload(
+        "inspector: {max_connections: 7}",
+        "starting again with the changed configuration",
+    )
+    .await;
     let starts = || relay.inspector.logs().matches("listening address").count();
-    until(TIMEOUT, "the second start", async || if starts() == 2 { Ok(()) } else { Err(starts()) }).await;
+    until(TIMEOUT, "the second start", async || {
+        if starts() == 2 { Ok(()) } else { Err(starts()) }
+    })
+    .await;
     assert_eq!(relay.get(ADMIN, "/api/sources/two").await.status, 404);
 }

@@ -17,9 +17,14 @@ async fn browser_cookies(relay: &Relay) -> String {
     relay.user("ada", "admin", &[]).await;
     let input = json!({"email": "ada@example.com", "password": "a long enough phrase"});
     let response = relay.call(ADMIN, "POST", "/api/auth/login", input).await;
-    let set = response.head.header_all("set-cookie").into_iter().map(String::from_utf8_lossy);
-    let cookies: Vec<String> =
-        set.map(|cookie| cookie.split(';').next().expect("a cookie").to_owned()).collect();
+    let set = response
+        .head
+        .header_all("set-cookie")
+        .into_iter()
+        .map(String::from_utf8_lossy);
+    let cookies: Vec<String> = set
+        .map(|cookie| cookie.split(';').next().expect("a cookie").to_owned())
+        .collect();
     assert_eq!(cookies.len(), 2, "{}", response.text());
     cookies.join("; ")
 }
@@ -54,23 +59,43 @@ async fn cookies_of_the_inspector_are_never_stored() {
     assert_eq!(stored.len(), 2);
     for row in stored {
         let (text, is_exact): (String, bool) = (row.get(0), row.get(1));
-        let cookies: Vec<&str> =
-            text.lines().filter(|line| line.to_lowercase().starts_with("cookie")).collect();
-        assert_eq!((cookies, is_exact), (vec!["cOOkie:a=\"1\";b=2;  my_hooks_c=4"], true));
+        let cookies: Vec<&str> = text
+            .lines()
+            .filter(|line| line.to_lowercase().starts_with("cookie"))
+            .collect();
+        assert_eq!(
+            (cookies, is_exact),
+            (vec!["cOOkie:a=\"1\";b=2;  my_hooks_c=4"], true)
+        );
     }
 
     // Without other cookies, not even a masked header remains.
-    for (method, path) in [("POST", "/ingest/hub"), ("GET", "/ingest/door"), ("POST", "/publish/shop")] {
-        assert!(exchange(ingest, &request(method, path, &[("Cookie", &own)], b"")).await.status >= 400);
+    for (method, path) in [
+        ("POST", "/ingest/hub"),
+        ("GET", "/ingest/door"),
+        ("POST", "/publish/shop"),
+    ] {
+        assert!(
+            exchange(ingest, &request(method, path, &[("Cookie", &own)], b""))
+                .await
+                .status
+                >= 400
+        );
     }
-    let without = "select count(*) from rejected_requests where convert_from(headers, 'UTF8') !~* 'cookie'";
+    let without =
+        "select count(*) from rejected_requests where convert_from(headers, 'UTF8') !~* 'cookie'";
     relay.wait_for(without, "3").await;
 }
 
 #[tokio::test]
 async fn repost_cannot_override_the_method_or_the_url() {
     let relay = Relay::start(SOURCES).await;
-    let options = ["--preserve-path", "--keep-proxy-headers", "--header", "X-Own-Key: key-of-the-receiver"];
+    let options = [
+        "--preserve-path",
+        "--keep-proxy-headers",
+        "--header",
+        "X-Own-Key: key-of-the-receiver",
+    ];
     relay.push_add("hub", "pushed", &options).await;
     let overrides = [
         ("X-HTTP-Method-Override", "DELETE"),
@@ -87,14 +112,21 @@ async fn repost_cannot_override_the_method_or_the_url() {
     let headers = [&sign::borrowed(&signed)[..], &overrides, &others].concat();
     relay.store("hub?_method=DELETE&a=1", &headers, b"{}").await;
     let url = relay.receiver.url("/replayed");
-    relay.ctl(&[&["replay", "hub/1", "--to", &url], &options[..]].concat()).await;
+    relay
+        .ctl(&[&["replay", "hub/1", "--to", &url], &options[..]].concat())
+        .await;
     for received in relay.receiver.wait_for(2, TIMEOUT).await {
         assert_eq!(received.target(), format!("{}?a=1", received.path()));
         for (name, _) in overrides {
             assert_eq!(received.header(name), None, "{}: {name}", received.path());
         }
         for (name, value) in others {
-            assert_eq!(received.header(name), Some(value), "{}: {name}", received.path());
+            assert_eq!(
+                received.header(name),
+                Some(value),
+                "{}: {name}",
+                received.path()
+            );
         }
     }
 }

@@ -4,8 +4,7 @@ use crate::full_relay::Relay;
 use crate::relay::{ADMIN, TIMEOUT};
 
 const OLD: &str = "  old: {verifier: generic_api_key, secret: KEY}\n";
-const BOTH: &str =
-    "  old: {verifier: generic_api_key, secret: KEY}\n  new: {verifier: generic_api_key, secret: KEY}\n";
+const BOTH: &str = "  old: {verifier: generic_api_key, secret: KEY}\n  new: {verifier: generic_api_key, secret: KEY}\n";
 
 /// Puts the log back to the first event of `old`, and does what the guide says.
 async fn restore(relay: Relay) -> Relay {
@@ -13,8 +12,17 @@ async fn restore(relay: Relay) -> Relay {
     let backup = "delete from events where sequence > 1 or source <> 'old'; delete from event_days where source <> 'old';
         delete from source_heads where source = 'new'; update source_heads set last_sequence = 1 where source = 'old';
         truncate sequence_gaps, search_terms; update log_state set floor = 0";
-    relay.db.client().await.batch_execute(backup).await.expect("restored");
-    let doctor = relay.ctl_on_database(&["doctor", "--after-restore"]).await.expect_success();
+    relay
+        .db
+        .client()
+        .await
+        .batch_execute(backup)
+        .await
+        .expect("restored");
+    let doctor = relay
+        .ctl_on_database(&["doctor", "--after-restore"])
+        .await
+        .expect_success();
     assert!(doctor.stdout.contains("revoked"), "{}", doctor.stdout);
     relay.restart(BOTH).await
 }
@@ -24,7 +32,12 @@ async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
     let relay = Relay::start(OLD).await;
     assert_eq!(relay.store("old", &[], b"{}").await, 1);
     relay.push_add("old", "shop", &["--after", "0"]).await;
-    relay.wait_for("select count(*) from deliveries where state = 'delivered'", "1").await;
+    relay
+        .wait_for(
+            "select count(*) from deliveries where state = 'delivered'",
+            "1",
+        )
+        .await;
     relay.ctl(&["push", "pause", "shop"]).await;
     let mut relay = relay.restart(BOTH).await;
     let mut seen = [1, relay.store("new", &[], b"{}").await];
@@ -32,10 +45,19 @@ async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
         relay = restore(relay).await;
         for (source, cursor) in ["old", "new"].into_iter().zip(&mut seen) {
             let sequence = relay.store(source, &[], br#"{"after": "restore"}"#).await;
-            assert!(sequence > *cursor + 1_000, "{source}: {sequence} after {cursor}");
-            let mut stream = relay.listen(ADMIN, &format!("{source}?since={cursor}&notices=1")).await;
+            assert!(
+                sequence > *cursor + 1_000,
+                "{source}: {sequence} after {cursor}"
+            );
+            let mut stream = relay
+                .listen(ADMIN, &format!("{source}?since={cursor}&notices=1"))
+                .await;
             let messages = stream.collect_until(2, TIMEOUT).await;
-            assert_eq!(messages[1].json()["sequence"], sequence, "no notice reports missing events");
+            assert_eq!(
+                messages[1].json()["sequence"],
+                sequence,
+                "no notice reports missing events"
+            );
             *cursor = sequence;
         }
     }
@@ -43,11 +65,21 @@ async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
     let count = |name: &str| subscriptions["items"][0][name].as_i64().expect("a count");
     assert_eq!(count("behind") + count("open"), 1);
     relay
-        .wait_for("select max(last_sequence) from search_terms where source = 'old'", &seen[0].to_string())
+        .wait_for(
+            "select max(last_sequence) from search_terms where source = 'old'",
+            &seen[0].to_string(),
+        )
         .await;
     for (query, found) in [("after%3Drestore", 2), ("after%3Dnothing", 0)] {
-        let page = relay.get(ADMIN, &format!("/api/events?q={query}")).await.json();
-        assert_eq!(page["items"].as_array().map(Vec::len), Some(found), "{page}");
+        let page = relay
+            .get(ADMIN, &format!("/api/events?q={query}"))
+            .await
+            .json();
+        assert_eq!(
+            page["items"].as_array().map(Vec::len),
+            Some(found),
+            "{page}"
+        );
     }
     let subscribe = relay.subscribe.address().await;
     let count = hooks_testkit::http::get(
@@ -58,9 +90,16 @@ async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
     .await;
     assert_eq!(count.json()["count"], 2);
     relay.ctl(&["push", "resume", "shop"]).await;
-    relay.wait_for("select count(*) from deliveries where state = 'delivered'", "2").await;
+    relay
+        .wait_for(
+            "select count(*) from deliveries where state = 'delivered'",
+            "2",
+        )
+        .await;
     let across_the_gaps = format!("old/1..{}", seen[0]);
-    relay.ctl(&["replay", "-y", &across_the_gaps, "--subscription", "shop"]).await;
+    relay
+        .ctl(&["replay", "-y", &across_the_gaps, "--subscription", "shop"])
+        .await;
     relay.receiver.wait_for(4, TIMEOUT).await;
     relay.db.execute("select raise_heads(true)", &[]).await;
     let sources = relay.get(ADMIN, "/api/sources").await.json();
@@ -84,17 +123,40 @@ async fn caches_forget_the_events_that_the_log_has_lost() {
     }
     relay.ctl(&["replay", "old/1", "--listeners"]).await;
     connected.collect_until(3, TIMEOUT).await;
-    relay.wait_for("select count(*) from deliveries where state <> 'delivered'", "0").await;
+    relay
+        .wait_for(
+            "select count(*) from deliveries where state <> 'delivered'",
+            "0",
+        )
+        .await;
     let lose = "delete from events where sequence = 2; delete from deliveries where sequence = 2;
         delete from replay_requests; delete from replay_head; insert into replay_head default values; select raise_heads(true)";
-    relay.db.client().await.batch_execute(lose).await.expect("lost");
+    relay
+        .db
+        .client()
+        .await
+        .batch_execute(lose)
+        .await
+        .expect("lost");
     let next = relay.store("old", &[], br#"{"n": 3}"#).await;
     assert_eq!(connected.next_message(TIMEOUT).await.sequence(), next);
-    let messages = relay.listen(ADMIN, "old?since=0").await.collect_until(2, TIMEOUT).await;
-    assert_eq!(messages.iter().map(|message| message.sequence()).collect::<Vec<_>>(), [1, next]);
+    let messages = relay
+        .listen(ADMIN, "old?since=0")
+        .await
+        .collect_until(2, TIMEOUT)
+        .await;
+    assert_eq!(
+        messages
+            .iter()
+            .map(|message| message.sequence())
+            .collect::<Vec<_>>(),
+        [1, next]
+    );
     relay.ctl(&["replay", "old/1", "--listeners"]).await;
     assert_eq!(connected.next_message(TIMEOUT).await.json()["replay"], true);
-    relay.push_add("old", "second", &["--where", "n?", "--after", "0"]).await;
+    relay
+        .push_add("old", "second", &["--where", "n?", "--after", "0"])
+        .await;
     let created = "select array_agg(sequence order by sequence) from deliveries d
         join push_subscriptions s on s.id = subscription_id where name = 'second'";
     relay.wait_for(created, &format!("{{1,{next}}}")).await;
@@ -111,5 +173,8 @@ async fn doctor_reports_a_source_whose_time_is_in_the_future() {
         )
         .await;
     let doctor = relay.ctl_on_database(&["doctor"]).await.stdout;
-    assert!(doctor.contains("old: an event was stored while"), "{doctor}");
+    assert!(
+        doctor.contains("old: an event was stored while"),
+        "{doctor}"
+    );
 }

@@ -10,13 +10,28 @@ const DOOR: &str = "  door: {verifier: generic_api_key, secret: KEY}";
 const COOKIE: (&str, &str) = ("Cookie", "session=of-a-browser");
 
 async fn listener(relay: &Relay, scopes: &[&str]) -> String {
-    let created = relay.call(ADMIN, "POST", "/api/tokens", json!({"name": "a", "scopes": scopes})).await;
-    created.json()["plaintext"].as_str().expect("a token").to_owned()
+    let created = relay
+        .call(
+            ADMIN,
+            "POST",
+            "/api/tokens",
+            json!({"name": "a", "scopes": scopes}),
+        )
+        .await;
+    created.json()["plaintext"]
+        .as_str()
+        .expect("a token")
+        .to_owned()
 }
 
 async fn read(relay: &Relay, token: &str, path: &str) -> RawResponse {
     let (path, bearer) = (format!("/subscribe/{path}"), format!("Bearer {token}"));
-    let response = get(relay.subscribe.address().await, &path, &[("Authorization", &bearer)]).await;
+    let response = get(
+        relay.subscribe.address().await,
+        &path,
+        &[("Authorization", &bearer)],
+    )
+    .await;
     assert_eq!(response.status, 200, "{path}: {}", response.text());
     response
 }
@@ -27,14 +42,19 @@ async fn key_for(relay: &Relay, token: &str) -> Value {
 }
 
 fn assert_masked(text: &str) {
-    assert!(text.contains("***") && !text.contains(KEY) && !text.contains("of-a-browser"), "{text}");
+    assert!(
+        text.contains("***") && !text.contains(KEY) && !text.contains("of-a-browser"),
+        "{text}"
+    );
 }
 
 #[tokio::test]
 async fn reader_gets_no_key_on_any_route() {
     let relay = Relay::start(DOOR).await;
-    let (plain, trusted) =
-        (listener(&relay, &["door"]).await, listener(&relay, &["door", "credentials"]).await);
+    let (plain, trusted) = (
+        listener(&relay, &["door"]).await,
+        listener(&relay, &["door", "credentials"]).await,
+    );
     let (_, member) = relay.user("ada", "member", &["door"]).await;
     relay.store("door", &[COOKIE], b"{}").await;
     let mut streams = Vec::new();
@@ -52,7 +72,10 @@ async fn reader_gets_no_key_on_any_route() {
             let message = stream.next_message(TIMEOUT).await.data;
             match number {
                 0 | 1 => assert_masked(&message),
-                _ => assert!(message.contains(KEY) && message.contains(COOKIE.1), "{message}"),
+                _ => assert!(
+                    message.contains(KEY) && message.contains(COOKIE.1),
+                    "{message}"
+                ),
             }
         }
     }
@@ -65,12 +88,29 @@ async fn reader_gets_no_key_on_any_route() {
 
     // Neither a filter nor a search confirms a guess.
     let guess = "%7B%22headers%22:%7B%22x-api-key%22:%7B%22$startsWith%22:%22key%22%7D%7D%7D";
-    for query in [format!("where={guess}"), format!("q={guess}"), format!("q={KEY}")] {
-        assert_eq!(read(&relay, &plain, &format!("door/events?{query}")).await.json()["items"], json!([]));
+    for query in [
+        format!("where={guess}"),
+        format!("q={guess}"),
+        format!("q={KEY}"),
+    ] {
+        assert_eq!(
+            read(&relay, &plain, &format!("door/events?{query}"))
+                .await
+                .json()["items"],
+            json!([])
+        );
     }
-    let mut guessing = relay.listen(&plain, &format!("door?since=0&where={guess}")).await;
-    assert_eq!(guessing.next_message(TIMEOUT).await.json()["reason"], "start");
-    assert_eq!(guessing.next_message(TIMEOUT).await.json()["reason"], "filtered");
+    let mut guessing = relay
+        .listen(&plain, &format!("door?since=0&where={guess}"))
+        .await;
+    assert_eq!(
+        guessing.next_message(TIMEOUT).await.json()["reason"],
+        "start"
+    );
+    assert_eq!(
+        guessing.next_message(TIMEOUT).await.json()["reason"],
+        "filtered"
+    );
 }
 
 #[tokio::test]
@@ -81,40 +121,93 @@ async fn only_administrators_grant_and_keep_the_scope_credentials() {
     let (id, ada) = relay.user("ada", "admin", &[]).await;
     let create = async |token: &str, kind: &str, scopes: &[&str]| {
         relay
-            .call(token, "POST", "/api/me/tokens", json!({"name": "a", "kind": kind, "scopes": scopes}))
+            .call(
+                token,
+                "POST",
+                "/api/me/tokens",
+                json!({"name": "a", "kind": kind, "scopes": scopes}),
+            )
             .await
     };
-    let text = |created: RawResponse| created.json()["plaintext"].as_str().expect("a token").to_owned();
+    let text = |created: RawResponse| {
+        created.json()["plaintext"]
+            .as_str()
+            .expect("a token")
+            .to_owned()
+    };
     let lesser = text(create(&ada, "pat", &["account"]).await);
     assert_eq!(key_for(&relay, &lesser).await, "***");
-    assert_eq!(create(&lesser, "listener", &["door", "credentials"]).await.status, 403);
+    assert_eq!(
+        create(&lesser, "listener", &["door", "credentials"])
+            .await
+            .status,
+        403
+    );
 
     let trusted = text(create(&ada, "listener", &["door", "credentials"]).await);
     let mut stream = relay.listen(&trusted, "door?since=0").await;
     assert!(stream.next_message(TIMEOUT).await.data.contains(KEY));
-    let (path, change) = (format!("/api/users/{id}"), json!({"role": "member", "sources": ["door"]}));
+    let (path, change) = (
+        format!("/api/users/{id}"),
+        json!({"role": "member", "sources": ["door"]}),
+    );
     assert_eq!(relay.call(ADMIN, "PATCH", &path, change).await.status, 200);
     stream.to_end(TIMEOUT).await;
     assert_eq!(key_for(&relay, &trusted).await, "***");
-    assert_eq!(create(&ada, "listener", &["door", "credentials"]).await.status, 403);
+    assert_eq!(
+        create(&ada, "listener", &["door", "credentials"])
+            .await
+            .status,
+        403
+    );
 
-    assert_eq!(relay.call(ADMIN, "PATCH", &path, json!({"sources": ["credentials"]})).await.status / 100, 4);
+    assert_eq!(
+        relay
+            .call(ADMIN, "PATCH", &path, json!({"sources": ["credentials"]}))
+            .await
+            .status
+            / 100,
+        4
+    );
     let source = json!({"name": "credentials", "verifier": "github", "secret": KEY});
-    assert!(relay.call(ADMIN, "POST", "/api/sources", source).await.text().contains("reserved"));
+    assert!(
+        relay
+            .call(ADMIN, "POST", "/api/sources", source)
+            .await
+            .text()
+            .contains("reserved")
+    );
 }
 
 #[tokio::test]
 async fn keys_of_an_earlier_and_of_a_later_scheme_are_masked() {
     let relay = Relay::start(DOOR).await;
-    relay.store("door", &[("X-Next", "the-next-key")], b"{}").await;
-    let relay = relay.restart("  door: {verifier: github, secret: KEY}").await;
+    relay
+        .store("door", &[("X-Next", "the-next-key")], b"{}")
+        .await;
+    let relay = relay
+        .restart("  door: {verifier: github, secret: KEY}")
+        .await;
     let token = listener(&relay, &["door"]).await;
-    let first = async || relay.listen(&token, "door?since=0").await.next_message(TIMEOUT).await.json();
+    let first = async || {
+        relay
+            .listen(&token, "door?since=0")
+            .await
+            .next_message(TIMEOUT)
+            .await
+            .json()
+    };
     let before = first().await;
     assert_eq!(before["headers"]["X-Api-Key"], "***");
     assert_eq!(before["headers"]["X-Next"], "the-next-key");
     // As ingest does for a new scheme. Subscribe still has the message in memory.
-    relay.db.execute("update sources set credentials = credentials || '{header:X-Next}'", &[]).await;
+    relay
+        .db
+        .execute(
+            "update sources set credentials = credentials || '{header:X-Next}'",
+            &[],
+        )
+        .await;
     assert_eq!(first().await["headers"]["X-Next"], "***");
 }
 
@@ -132,56 +225,112 @@ async fn masked_key_is_not_sent_and_is_reported_once() {
         relay.ctl_with(&args, &env).await.expect_success().stderr
     };
     let said = replay("/without", &[]).await;
-    assert_eq!(said.matches("--header 'X-Api-Key: env:X_API_KEY'").count(), 1, "{said}");
+    assert_eq!(
+        said.matches("--header 'X-Api-Key: env:X_API_KEY'").count(),
+        1,
+        "{said}"
+    );
     let said = replay("/with", &["--header", "X-Api-Key: env:X_API_KEY"]).await;
     assert!(!said.contains("masked"), "{said}");
     for request in relay.receiver.wait_for(4, TIMEOUT).await {
-        assert_eq!(request.header("X-Api-Key"), (request.path() == "/with").then_some("local-key"));
+        assert_eq!(
+            request.header("X-Api-Key"),
+            (request.path() == "/with").then_some("local-key")
+        );
     }
 }
 
 #[tokio::test]
 async fn response_that_repeats_a_forwarded_key_is_stored_without_it() {
     let relay = Relay::start(DOOR).await;
-    relay.receiver.respond("/echo", Script::status(200).body("got key-of-the-source and of-a-browser"));
-    relay.push_add("door", "echo", &["--forward-credentials", "--record-response", "200"]).await;
+    relay.receiver.respond(
+        "/echo",
+        Script::status(200).body("got key-of-the-source and of-a-browser"),
+    );
+    relay
+        .push_add(
+            "door",
+            "echo",
+            &["--forward-credentials", "--record-response", "200"],
+        )
+        .await;
     relay.store("door", &[COOKIE], b"{}").await;
     relay.wait_for("select count(*) from attempts", "1").await;
-    let id: String = relay.db.query_one("select id from deliveries", &[]).await.get(0);
-    let delivery = relay.get(ADMIN, &format!("/api/deliveries/{id}")).await.text();
+    let id: String = relay
+        .db
+        .query_one("select id from deliveries", &[])
+        .await
+        .get(0);
+    let delivery = relay
+        .get(ADMIN, &format!("/api/deliveries/{id}"))
+        .await
+        .text();
     assert!(delivery.contains("got *** and ***"), "{delivery}");
 }
 
 #[tokio::test]
 async fn credential_in_a_body_is_exact_for_readers_masked_on_pages_and_warned_of() {
-    let relay = Relay::start(&format!("{DOOR}\n  graph: {{verifier: microsoft_graph, secret: KEY}}")).await;
+    let relay = Relay::start(&format!(
+        "{DOOR}\n  graph: {{verifier: microsoft_graph, secret: KEY}}"
+    ))
+    .await;
     let body = json!({"value": [{"clientState": KEY, "changeType": "created"}]}).to_string();
     for _ in 0..2 {
         relay.store("graph", &[], body.as_bytes()).await;
     }
     let (id, _) = relay.user("ada", "member", &["graph"]).await;
     let token = listener(&relay, &["graph"]).await;
-    assert_eq!(read(&relay, &token, "graph/events/1/body").await.text(), body);
+    assert_eq!(
+        read(&relay, &token, "graph/events/1/body").await.text(),
+        body
+    );
 
     let login = json!({"email": "ada@example.com", "password": "a long enough phrase"});
     let signed_in = relay.call(ADMIN, "POST", "/api/auth/login", login).await;
-    let set = signed_in.head.headers.iter().filter(|(name, _)| name.eq_ignore_ascii_case("set-cookie"));
-    let set: Vec<_> = set.map(|(_, value)| String::from_utf8_lossy(value)).collect();
-    let cookie = set.iter().filter_map(|value| value.split(';').next()).collect::<Vec<_>>().join("; ");
+    let set = signed_in
+        .head
+        .headers
+        .iter()
+        .filter(|(name, _)| name.eq_ignore_ascii_case("set-cookie"));
+    let set: Vec<_> = set
+        .map(|(_, value)| String::from_utf8_lossy(value))
+        .collect();
+    let cookie = set
+        .iter()
+        .filter_map(|value| value.split(';').next())
+        .collect::<Vec<_>>()
+        .join("; ");
     for page in ["2", "2?view=text", "2?view=curl", "2/compare?with=1"] {
         let path = format!("/events/graph/{page}");
-        let shown = get(relay.inspector.address().await, &path, &[("Cookie", &cookie)]).await;
+        let shown = get(
+            relay.inspector.address().await,
+            &path,
+            &[("Cookie", &cookie)],
+        )
+        .await;
         // The test's own header has the key, too. Pages mask it by its name.
-        assert!(shown.status == 200 && !shown.text().contains(KEY), "{page}: {}", shown.text());
+        assert!(
+            shown.status == 200 && !shown.text().contains(KEY),
+            "{page}: {}",
+            shown.text()
+        );
     }
 
     let create = ["tokens", "add", "--scope", "door,graph"];
     for output in [
         relay.ctl(&create).await,
         relay.ctl_on_database(&create).await,
-        relay.ctl(&["users", "invites", "add", "--scope", "door,graph"]).await,
-        relay.ctl(&["users", "update", &id, "--scope", "door,graph"]).await,
+        relay
+            .ctl(&["users", "invites", "add", "--scope", "door,graph"])
+            .await,
+        relay
+            .ctl(&["users", "update", &id, "--scope", "door,graph"])
+            .await,
     ] {
-        assert!(output.stderr.contains("warning: Events of graph have"), "{}", output.stderr);
+        assert!(
+            output.stderr.contains("warning: Events of graph have"),
+            "{}",
+            output.stderr
+        );
     }
 }

@@ -13,7 +13,14 @@ const SOURCES: &str = "
 ";
 
 async fn create(relay: &Relay, token: &str, path: &str, kind: &str, scope: &str) -> Value {
-    let made = relay.call(token, "POST", path, json!({"name": kind, "kind": kind, "scopes": [scope]})).await;
+    let made = relay
+        .call(
+            token,
+            "POST",
+            path,
+            json!({"name": kind, "kind": kind, "scopes": [scope]}),
+        )
+        .await;
     assert_eq!(made.status, 201, "{}", made.text());
     made.json()
 }
@@ -24,7 +31,13 @@ fn text(token: &Value) -> &str {
 
 async fn reads(relay: &Relay, token: &str, source: &str) -> u16 {
     let path = format!("/subscribe/{source}/events");
-    get(relay.subscribe.address().await, &path, &[("Authorization", &format!("Bearer {token}"))]).await.status
+    get(
+        relay.subscribe.address().await,
+        &path,
+        &[("Authorization", &format!("Bearer {token}"))],
+    )
+    .await
+    .status
 }
 
 async fn publishes(relay: &Relay, token: &str) -> u16 {
@@ -46,26 +59,51 @@ async fn tokens_streams_and_invites_end_with_the_rights_of_their_creator() {
     let publisher = create(&relay, &login, "/api/me/tokens", "publish", "shop").await;
     let unowned = create(&relay, &login, "/api/tokens", "pat", "admin").await;
     let grandchild = create(&relay, text(&unowned), "/api/tokens", "listener", "two").await;
-    let invite =
-        async |token| relay.call(token, "POST", "/api/invites", json!({"role": "admin"})).await.json();
+    let invite = async |token| {
+        relay
+            .call(token, "POST", "/api/invites", json!({"role": "admin"}))
+            .await
+            .json()
+    };
     let (own_invite, token_invite) = (invite(&login).await, invite(text(&unowned)).await);
     let mut stream = relay.listen(text(&listener), "one").await;
     assert_eq!(publishes(&relay, text(&publisher)).await, 200);
 
     let path = format!("/api/users/{ada}");
-    let demoted = relay.call(ADMIN, "PATCH", &path, json!({"role": "member"})).await.json();
-    let left: Vec<&Value> =
-        demoted["unowned_tokens"].as_array().expect("tokens").iter().map(|token| &token["id"]).collect();
+    let demoted = relay
+        .call(ADMIN, "PATCH", &path, json!({"role": "member"}))
+        .await
+        .json();
+    let left: Vec<&Value> = demoted["unowned_tokens"]
+        .as_array()
+        .expect("tokens")
+        .iter()
+        .map(|token| &token["id"])
+        .collect();
     assert_eq!(left, [&unowned["id"], &grandchild["id"]]);
     stream.to_end(TIMEOUT).await;
     assert_eq!(reads(&relay, text(&listener), "one").await, 403);
     assert_eq!(publishes(&relay, text(&publisher)).await, 403);
-    relay.call(ADMIN, "PATCH", &path, json!({"role": "admin"})).await;
-    assert_eq!(relay.sign_up(&own_invite["code"], "mallory").await, 410, "an ended invite stays ended");
+    relay
+        .call(ADMIN, "PATCH", &path, json!({"role": "admin"}))
+        .await;
+    assert_eq!(
+        relay.sign_up(&own_invite["code"], "mallory").await,
+        410,
+        "an ended invite stays ended"
+    );
 
-    let deactivated = relay.ctl(&["users", "deactivate", "ada@example.com", "--yes"]).await;
+    let deactivated = relay
+        .ctl(&["users", "deactivate", "ada@example.com", "--yes"])
+        .await;
     let id = unowned["id"].as_str().expect("an id");
-    assert!(deactivated.stderr.contains(&format!("hooksctl tokens revoke {id}")), "{}", deactivated.stderr);
+    assert!(
+        deactivated
+            .stderr
+            .contains(&format!("hooksctl tokens revoke {id}")),
+        "{}",
+        deactivated.stderr
+    );
     relay.ctl(&["tokens", "revoke", id]).await;
     assert_eq!(relay.sign_up(&token_invite["code"], "mallory").await, 410);
     assert_eq!(
@@ -80,16 +118,40 @@ async fn subscribe_and_the_inspector_show_a_token_the_same_sources() {
     let relay = Relay::start(SOURCES).await;
     let (ada, member) = relay.user("ada", "member", &["one", "two"]).await;
     let narrow = create(&relay, ADMIN, "/api/tokens", "pat", "two").await;
-    let (mut lost, mut kept) = (relay.listen(&member, "two").await, relay.listen(&member, "one").await);
-    relay.call(ADMIN, "PATCH", &format!("/api/users/{ada}"), json!({"sources": ["one"]})).await;
+    let (mut lost, mut kept) = (
+        relay.listen(&member, "two").await,
+        relay.listen(&member, "one").await,
+    );
+    relay
+        .call(
+            ADMIN,
+            "PATCH",
+            &format!("/api/users/{ada}"),
+            json!({"sources": ["one"]}),
+        )
+        .await;
     lost.to_end(TIMEOUT).await;
     let sequence = relay.store("one", &[], b"{}").await;
     assert_eq!(kept.next_message(TIMEOUT).await.sequence(), sequence);
-    for (token, visible) in [(ADMIN, [true, true]), (&member, [true, false]), (text(&narrow), [false, true])]
-    {
+    for (token, visible) in [
+        (ADMIN, [true, true]),
+        (&member, [true, false]),
+        (text(&narrow), [false, true]),
+    ] {
         for (source, is_visible) in ["one", "two"].into_iter().zip(visible) {
-            assert_eq!(reads(&relay, token, source).await == 200, is_visible, "{token} {source}");
-            assert_eq!(relay.get(token, &format!("/api/sources/{source}")).await.status == 200, is_visible);
+            assert_eq!(
+                reads(&relay, token, source).await == 200,
+                is_visible,
+                "{token} {source}"
+            );
+            assert_eq!(
+                relay
+                    .get(token, &format!("/api/sources/{source}"))
+                    .await
+                    .status
+                    == 200,
+                is_visible
+            );
         }
     }
     assert_eq!(
@@ -105,15 +167,27 @@ async fn subscribe_and_the_inspector_show_a_token_the_same_sources() {
 async fn nothing_outlives_the_token_that_created_it() {
     let relay = Relay::start(SOURCES).await;
     let (_, login) = relay.user("ada", "admin", &[]).await;
-    let short = json!({"name": "short", "kind": "pat", "scopes": ["admin"], "expires_in_seconds": 600});
-    let short = relay.call(&login, "POST", "/api/me/tokens", short).await.json();
+    let short =
+        json!({"name": "short", "kind": "pat", "scopes": ["admin"], "expires_in_seconds": 600});
+    let short = relay
+        .call(&login, "POST", "/api/me/tokens", short)
+        .await
+        .json();
     for path in ["/api/tokens", "/api/me/tokens"] {
         assert_eq!(
             create(&relay, text(&short), path, "listener", "one").await["expires_at"],
             short["expires_at"]
         );
     }
-    let invite = relay.call(text(&short), "POST", "/api/invites", json!({"role": "admin"})).await.json();
+    let invite = relay
+        .call(
+            text(&short),
+            "POST",
+            "/api/invites",
+            json!({"role": "admin"}),
+        )
+        .await
+        .json();
     assert_eq!(invite["expires_at"], short["expires_at"]);
 }
 
@@ -123,8 +197,11 @@ async fn one_login_serves_subscribe_and_the_inspector() {
     let (_, login) = relay.user("ada", "member", &["one"]).await;
     let folder = relay.config.dir().join("hooks");
     std::fs::create_dir(&folder).expect("a folder");
-    let mut file =
-        std::fs::File::options().create_new(true).write(true).mode(0o600).open(folder.join("profiles.json"));
+    let mut file = std::fs::File::options()
+        .create_new(true)
+        .write(true)
+        .mode(0o600)
+        .open(folder.join("profiles.json"));
     let (inspector, subscribe) = (relay.inspector.url("").await, relay.subscribe.url("").await);
     let profile = json!({"name": "a", "inspector": inspector, "subscribe": subscribe, "ingest": inspector, "token": login});
     let line = json!({"profiles": [profile]}).to_string();
@@ -134,23 +211,48 @@ async fn one_login_serves_subscribe_and_the_inspector() {
     for command in [&["events", "list", "one"][..], &["deliveries", "list"]] {
         relay.ctl_with(command, &env).await.expect_success();
     }
-    let elsewhere =
-        relay.ctl_with(&["events", "list", "one", "--server", "https://other.example"], &env).await;
-    assert!(elsewhere.stderr.contains("no token for the subscribe service"), "{}", elsewhere.stderr);
+    let elsewhere = relay
+        .ctl_with(
+            &["events", "list", "one", "--server", "https://other.example"],
+            &env,
+        )
+        .await;
+    assert!(
+        elsewhere
+            .stderr
+            .contains("no token for the subscribe service"),
+        "{}",
+        elsewhere.stderr
+    );
 }
 
 #[tokio::test]
 async fn tokens_in_the_database_are_audited_and_all_are_listed() {
     let relay = Relay::start(SOURCES).await;
-    let made = relay.ctl_on_database(&["tokens", "add", "--scope", "one", "--json"]).await.expect_success();
+    let made = relay
+        .ctl_on_database(&["tokens", "add", "--scope", "one", "--json"])
+        .await
+        .expect_success();
     let made: Value = serde_json::from_str(&made.stdout).expect("JSON");
     let id = made["id"].as_str().expect("an id");
-    relay.ctl_on_database(&["tokens", "revoke", id]).await.expect_success();
-    let actions =
-        format!("select string_agg(action, ' ' order by id) from audit where subject = 'token:{id}'");
+    relay
+        .ctl_on_database(&["tokens", "revoke", id])
+        .await
+        .expect_success();
+    let actions = format!(
+        "select string_agg(action, ' ' order by id) from audit where subject = 'token:{id}'"
+    );
     relay.wait_for(&actions, "token.create token.revoke").await;
     let many = "insert into tokens (id, name, kind, scopes, secret_hash)
         select gen_random_uuid(), 'many', 'listener', '{one}', sha256(n::text::bytea) from generate_series(1, 250) n";
     relay.db.execute(many, &[]).await;
-    assert_eq!(relay.ctl(&["tokens", "list"]).await.stdout.matches("many").count(), 250);
+    assert_eq!(
+        relay
+            .ctl(&["tokens", "list"])
+            .await
+            .stdout
+            .matches("many")
+            .count(),
+        250
+    );
 }

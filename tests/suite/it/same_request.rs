@@ -11,20 +11,33 @@ use serde_json::{Value, json};
 const SVIX_SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 const BODY: &[u8] = br#"{"type":"order.paid","id":7}"#;
 
-const ONLY_IN_PUSH: [&str; 4] = ["X-Hooks-Push-Id", "X-Hooks-Attempt", "X-Hooks-Signature", "User-Agent"];
+const ONLY_IN_PUSH: [&str; 4] = [
+    "X-Hooks-Push-Id",
+    "X-Hooks-Attempt",
+    "X-Hooks-Signature",
+    "User-Agent",
+];
 const ONLY_IN_REPLAY: [&str; 1] = ["X-Hooks-Replay"];
 /// They depend on the time of sending.
 const TIMED: [&str; 2] = ["webhook-timestamp", "webhook-signature"];
 /// [`Relay::store`] adds this header. For the source `entry`, it is a copy of the credential.
 const COPY: &str = "X-Api-Key";
 /// The beginnings of the names that no preview shows: credentials, and what is added after the script.
-const NOT_IN_PREVIEW: [&str; 7] =
-    ["X-Entry", COPY, "Cookie", "X-Hooks-", "User-Agent", "Host", "Content-Length"];
+const NOT_IN_PREVIEW: [&str; 7] = [
+    "X-Entry",
+    COPY,
+    "Cookie",
+    "X-Hooks-",
+    "User-Agent",
+    "Host",
+    "Content-Length",
+];
 
 const UNCHANGED: &str = "function handler(webhook) { return webhook; }";
 /// Puts all that it sees into the body, and so breaks the provider's signature.
 const ECHO: &str = "function handler(webhook) { return {payload: {...webhook}}; }";
-const NEW_HEADER: &str = "function handler(webhook) { webhook.headers['x-team'] = 'a'; return webhook; }";
+const NEW_HEADER: &str =
+    "function handler(webhook) { webhook.headers['x-team'] = 'a'; return webhook; }";
 
 /// Settings that push and `replay` share.
 #[derive(Default)]
@@ -41,14 +54,39 @@ fn cases() -> Vec<Case> {
     let none = Case::default;
     vec![
         none(),
-        Case { options: &["--preserve-path"], ..none() },
-        Case { options: &["--keep-proxy-headers"], ..none() },
-        Case { options: &["--header", "X-Twice: once"], changed_later: &["X-Twice"], ..none() },
-        Case { script: Some(ECHO), ..none() },
-        Case { script: Some(NEW_HEADER), ..none() },
-        Case { signing: Some("standard_webhooks"), changed_later: &["webhook-", "svix-"], ..none() },
         Case {
-            options: &["--preserve-path", "--keep-proxy-headers", "--header", "X-Own: 1"],
+            options: &["--preserve-path"],
+            ..none()
+        },
+        Case {
+            options: &["--keep-proxy-headers"],
+            ..none()
+        },
+        Case {
+            options: &["--header", "X-Twice: once"],
+            changed_later: &["X-Twice"],
+            ..none()
+        },
+        Case {
+            script: Some(ECHO),
+            ..none()
+        },
+        Case {
+            script: Some(NEW_HEADER),
+            ..none()
+        },
+        Case {
+            signing: Some("standard_webhooks"),
+            changed_later: &["webhook-", "svix-"],
+            ..none()
+        },
+        Case {
+            options: &[
+                "--preserve-path",
+                "--keep-proxy-headers",
+                "--header",
+                "X-Own: 1",
+            ],
             script: Some(ECHO),
             signing: Some("github"),
             changed_later: &["X-Own", "X-Hub-", "X-GitHub-"],
@@ -58,7 +96,10 @@ fn cases() -> Vec<Case> {
 
 async fn start() -> Relay {
     let entry = "  entry: {verifier: {type: token, from: 'header:X-Entry'}, secret: KEY}";
-    Relay::start(&format!("{entry}\n  svix: {{verifier: svix, secret: {SVIX_SECRET}}}")).await
+    Relay::start(&format!(
+        "{entry}\n  svix: {{verifier: svix, secret: {SVIX_SECRET}}}"
+    ))
+    .await
 }
 
 /// Returns the name of the new event.
@@ -75,20 +116,32 @@ async fn store(relay: &Relay, source: &str, id: &str) -> String {
         ("X-Twice", "b"),
     ];
     let headers = [&sign::borrowed(&own)[..], &others].concat();
-    format!("{source}/{}", relay.store(&format!("{source}/eu?x=%2F"), &headers, BODY).await)
+    format!(
+        "{source}/{}",
+        relay
+            .store(&format!("{source}/eu?x=%2F"), &headers, BODY)
+            .await
+    )
 }
 
 async fn in_empty_folder(relay: &Relay, args: &[&str]) -> Output {
-    relay.ctl_with(args, &[("HOOKS_CONFIG", "hooks.yaml")]).await.expect_success()
+    relay
+        .ctl_with(args, &[("HOOKS_CONFIG", "hooks.yaml")])
+        .await
+        .expect_success()
 }
 
 /// The headers in their order and spelling, without those whose name has one of these beginnings.
 fn without(headers: &[(String, Vec<u8>)], beginnings: &[&[&str]]) -> Vec<String> {
     let beginnings = beginnings.concat();
-    let is_left_out =
-        |name: &str| beginnings.iter().any(|start| name.to_lowercase().starts_with(&start.to_lowercase()));
+    let is_left_out = |name: &str| {
+        beginnings
+            .iter()
+            .any(|start| name.to_lowercase().starts_with(&start.to_lowercase()))
+    };
     let kept = headers.iter().filter(|(name, _)| !is_left_out(name));
-    kept.map(|(name, value)| format!("{name}: {}", String::from_utf8_lossy(value))).collect()
+    kept.map(|(name, value)| format!("{name}: {}", String::from_utf8_lossy(value)))
+        .collect()
 }
 
 /// One event on its three ways.
@@ -101,60 +154,142 @@ struct Requests {
 }
 
 async fn send(relay: &Relay, source: &str, name: &str, case: &Case) -> Requests {
-    let file = case.script.map(|script| relay.config.add_file("script.js", script).display().to_string());
+    let file = case.script.map(|script| {
+        relay
+            .config
+            .add_file("script.js", script)
+            .display()
+            .to_string()
+    });
     let mut options = case.options.to_vec();
     options.extend(file.iter().flat_map(|file| ["--transform", file]));
     // These two are the defaults of `replay`.
-    let mut add = [&options[..], &["--forward-credentials", "--preserve-method", "--json"]].concat();
-    add.extend(case.signing.iter().flat_map(|&scheme| ["--signing", scheme]));
-    let added: Value = serde_json::from_str(&relay.push_add(source, name, &add).await.stdout).expect("JSON");
-    let secret = added["signing_secret"].as_str().expect("a secret").to_owned();
+    let mut add = [
+        &options[..],
+        &["--forward-credentials", "--preserve-method", "--json"],
+    ]
+    .concat();
+    add.extend(
+        case.signing
+            .iter()
+            .flat_map(|&scheme| ["--signing", scheme]),
+    );
+    let added: Value =
+        serde_json::from_str(&relay.push_add(source, name, &add).await.stdout).expect("JSON");
+    let secret = added["signing_secret"]
+        .as_str()
+        .expect("a secret")
+        .to_owned();
 
     relay.receiver.clear();
     let event = store(relay, source, name).await;
     relay.receiver.wait_for(1, TIMEOUT).await;
-    let (url, with) =
-        (relay.receiver.url(&format!("/{name}")), case.signing.map(|scheme| format!("{scheme}:{secret}")));
+    let (url, with) = (
+        relay.receiver.url(&format!("/{name}")),
+        case.signing.map(|scheme| format!("{scheme}:{secret}")),
+    );
     options.extend(with.iter().flat_map(|with| ["--sign-with", with]));
-    in_empty_folder(relay, &[&["replay", &event, "--to", &url], &options[..]].concat()).await;
-    let [pushed, replayed] = <[Request; 2]>::try_from(relay.receiver.requests()).expect("two requests");
+    in_empty_folder(
+        relay,
+        &[&["replay", &event, "--to", &url], &options[..]].concat(),
+    )
+    .await;
+    let [pushed, replayed] =
+        <[Request; 2]>::try_from(relay.receiver.requests()).expect("two requests");
 
-    let path = format!("/api/push-subscriptions/{}/preview", added["id"].as_str().expect("an id"));
+    let path = format!(
+        "/api/push-subscriptions/{}/preview",
+        added["id"].as_str().expect("an id")
+    );
     let request = json!({"last": 1, "transform": case.script.unwrap_or(UNCHANGED)});
-    let previewed = relay.call(ADMIN, "POST", &path, request).await.json()["events"][0]["result"].clone();
+    let previewed =
+        relay.call(ADMIN, "POST", &path, request).await.json()["events"][0]["result"].clone();
     relay.ctl(&["push", "pause", name]).await;
-    Requests { pushed, replayed, previewed, secret }
+    Requests {
+        pushed,
+        replayed,
+        previewed,
+        secret,
+    }
 }
 
-fn assert_replay_is_the_same(name: &str, case: &Case, Requests { pushed, replayed, secret, .. }: &Requests) {
-    assert_eq!((pushed.method(), pushed.target()), (replayed.method(), replayed.target()), "{name}");
-    assert_eq!(String::from_utf8_lossy(&pushed.body), String::from_utf8_lossy(&replayed.body), "{name}");
+fn assert_replay_is_the_same(
+    name: &str,
+    case: &Case,
+    Requests {
+        pushed,
+        replayed,
+        secret,
+        ..
+    }: &Requests,
+) {
+    assert_eq!(
+        (pushed.method(), pushed.target()),
+        (replayed.method(), replayed.target()),
+        "{name}"
+    );
+    assert_eq!(
+        String::from_utf8_lossy(&pushed.body),
+        String::from_utf8_lossy(&replayed.body),
+        "{name}"
+    );
     assert_eq!(
         without(&pushed.head.headers, &[&ONLY_IN_PUSH, &TIMED, &[COPY]]),
         without(&replayed.head.headers, &[&ONLY_IN_REPLAY, &TIMED, &[COPY]]),
         "{name}"
     );
-    let copy = if name.starts_with("entry") { "***" } else { KEY };
-    assert_eq!((pushed.header(COPY), replayed.header(COPY)), (Some(KEY), Some(copy)), "{name}");
-    for request in [pushed, replayed].into_iter().filter(|_| case.signing == Some("standard_webhooks")) {
+    let copy = if name.starts_with("entry") {
+        "***"
+    } else {
+        KEY
+    };
+    assert_eq!(
+        (pushed.header(COPY), replayed.header(COPY)),
+        (Some(KEY), Some(copy)),
+        "{name}"
+    );
+    for request in [pushed, replayed]
+        .into_iter()
+        .filter(|_| case.signing == Some("standard_webhooks"))
+    {
         let header = |name: &str| request.header(name).expect(name);
         let at = header("webhook-timestamp").parse().expect("a time");
-        for (name, value) in sign::standard_webhooks(secret, header("X-Hooks-Event-Id"), at, &request.body) {
+        for (name, value) in
+            sign::standard_webhooks(secret, header("X-Hooks-Event-Id"), at, &request.body)
+        {
             assert_eq!(header(&name), value);
         }
         assert_eq!(request.header("svix-signature"), None, "{name}");
     }
 }
 
-fn assert_preview_is_the_same(name: &str, case: &Case, Requests { pushed, previewed, .. }: &Requests) {
+fn assert_preview_is_the_same(
+    name: &str,
+    case: &Case,
+    Requests {
+        pushed, previewed, ..
+    }: &Requests,
+) {
     assert_eq!(previewed["method"], pushed.method(), "{name}: {previewed}");
     assert_eq!(
         previewed["url"],
-        format!("http://{}{}", pushed.header("Host").expect("a host"), pushed.target())
+        format!(
+            "http://{}{}",
+            pushed.header("Host").expect("a host"),
+            pushed.target()
+        )
     );
-    assert_eq!(previewed["body"], *String::from_utf8_lossy(&pushed.body), "{name}");
-    let shown: Vec<(String, String)> = serde_json::from_value(previewed["headers"].clone()).expect("pairs");
-    let shown: Vec<_> = shown.into_iter().map(|(name, value)| (name, value.into_bytes())).collect();
+    assert_eq!(
+        previewed["body"],
+        *String::from_utf8_lossy(&pushed.body),
+        "{name}"
+    );
+    let shown: Vec<(String, String)> =
+        serde_json::from_value(previewed["headers"].clone()).expect("pairs");
+    let shown: Vec<_> = shown
+        .into_iter()
+        .map(|(name, value)| (name, value.into_bytes()))
+        .collect();
     assert_eq!(
         without(&shown, &[case.changed_later]),
         without(&pushed.head.headers, &[case.changed_later, &NOT_IN_PREVIEW]),
@@ -180,8 +315,10 @@ async fn push_preview_and_replay_build_the_same_request() {
 #[test]
 fn headers_that_differ_are_documented() {
     let page = include_str!("../../../shared/docs/reference/forward.md");
-    let section =
-        page.split("\n## ").find(|section| section.starts_with("Differences")).expect("the section");
+    let section = page
+        .split("\n## ")
+        .find(|section| section.starts_with("Differences"))
+        .expect("the section");
     for name in [&ONLY_IN_PUSH[..], &ONLY_IN_REPLAY, &TIMED].concat() {
         assert!(section.contains(&format!("`{name}`")), "{name}");
     }
@@ -191,6 +328,11 @@ fn headers_that_differ_are_documented() {
 async fn events_show_masks_the_credential_of_any_source() {
     let relay = start().await;
     let event = store(&relay, "entry", "1").await;
-    let shown = in_empty_folder(&relay, &["events", "show", &event]).await.stdout;
-    assert!(shown.contains("X-Entry: ***") && !shown.contains(KEY), "{shown}");
+    let shown = in_empty_folder(&relay, &["events", "show", &event])
+        .await
+        .stdout;
+    assert!(
+        shown.contains("X-Entry: ***") && !shown.contains(KEY),
+        "{shown}"
+    );
 }

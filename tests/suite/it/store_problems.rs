@@ -17,7 +17,10 @@ async fn assert_reported(cause: &[&str], cure: &[&str], sends: bool, problem: &s
     let route = |url: &str| url.replace(&cluster.address().to_string(), &hosts);
     let relay = Relay::start_on(TestDb::on(&cluster).await, sources, &route).await;
     let admin = relay.db.client().await;
-    admin.batch_execute("set default_transaction_read_only = off").await.expect("set");
+    admin
+        .batch_execute("set default_transaction_read_only = off")
+        .await
+        .expect("set");
     for statement in cause {
         admin.batch_execute(statement).await.expect(statement);
     }
@@ -25,31 +28,56 @@ async fn assert_reported(cause: &[&str], cure: &[&str], sends: bool, problem: &s
         assert_eq!(relay.post("shop", &[], b"not held").await.status, 503);
     }
     let wait_for_problems = async |expected| {
-        until(TIMEOUT, &format!("the overview to have {expected}"), async || {
-            let overview = relay.get(ADMIN, "/api/overview").await;
-            if overview.json()["store_problems"] == expected { Ok(()) } else { Err(overview.text()) }
-        })
+        until(
+            TIMEOUT,
+            &format!("the overview to have {expected}"),
+            async || {
+                let overview = relay.get(ADMIN, "/api/overview").await;
+                if overview.json()["store_problems"] == expected {
+                    Ok(())
+                } else {
+                    Err(overview.text())
+                }
+            },
+        )
         .await;
     };
     wait_for_problems(json!([problem])).await;
     if !sends {
         // Sign-ins are writes that anybody can cause. They must not use up the inspector's connections.
         let attempt = json!({"email": "nobody@example.com", "password": "a wrong password"});
-        let sign_in = async || relay.call(ADMIN, "POST", "/api/auth/login", attempt.clone()).await.text();
+        let sign_in = async || {
+            relay
+                .call(ADMIN, "POST", "/api/auth/login", attempt.clone())
+                .await
+                .text()
+        };
         let is_explained = async || {
             tokio::time::timeout(Duration::from_secs(5), sign_in())
                 .await
                 .is_ok_and(|text| text.contains(words))
         };
-        until(TIMEOUT, "sign-ins to be rejected with the cause", is_explained).await;
+        until(
+            TIMEOUT,
+            "sign-ins to be rejected with the cause",
+            is_explained,
+        )
+        .await;
     }
     let page = relay.get(ADMIN, "/").await.text();
-    assert!(page.contains(&format!("Cannot store events: {words}")), "{page}");
+    assert!(
+        page.contains(&format!("Cannot store events: {words}")),
+        "{page}"
+    );
     // Without access to the database, doctor has only ingest's word for it.
-    for output in
-        [relay.ctl_on_database(&["doctor", "--json"]).await, relay.ctl_with(&["doctor", "--json"], &[]).await]
-    {
-        let mentions = output.stdout.matches(&format!("ingest cannot store events: {words}")).count();
+    for output in [
+        relay.ctl_on_database(&["doctor", "--json"]).await,
+        relay.ctl_with(&["doctor", "--json"], &[]).await,
+    ] {
+        let mentions = output
+            .stdout
+            .matches(&format!("ingest cannot store events: {words}"))
+            .count();
         assert_eq!((output.code(), mentions), (1, 1), "{output:?}");
     }
     for statement in cure {
@@ -80,23 +108,49 @@ async fn full_disk_is_reported_until_there_is_room() {
 
 #[tokio::test]
 async fn missing_right_is_reported() {
-    let (cause, cure) =
-        ("revoke insert on events from hooks_ingest", "grant insert on events to hooks_ingest");
-    assert_reported(&[cause], &[cure], true, "rejected", "the database rejects the statements").await;
+    let (cause, cure) = (
+        "revoke insert on events from hooks_ingest",
+        "grant insert on events to hooks_ingest",
+    );
+    assert_reported(
+        &[cause],
+        &[cure],
+        true,
+        "rejected",
+        "the database rejects the statements",
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn read_only_primary_is_reported_before_a_webhook_arrives() {
-    let cause = ["alter system set default_transaction_read_only = on", RELOAD];
+    let cause = [
+        "alter system set default_transaction_read_only = on",
+        RELOAD,
+    ];
     let cure = ["alter system reset default_transaction_read_only", RELOAD];
-    assert_reported(&cause, &cure, false, "read_only", "the database is read-only").await;
+    assert_reported(
+        &cause,
+        &cure,
+        false,
+        "read_only",
+        "the database is read-only",
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn missing_synchronous_standby_is_reported_before_a_webhook_arrives() {
     let cause = ["alter system set synchronous_standby_names = '*'", RELOAD];
     let cure = ["alter system reset synchronous_standby_names", RELOAD];
-    assert_reported(&cause, &cure, false, "no_standby", "commits wait for a synchronous standby").await;
+    assert_reported(
+        &cause,
+        &cure,
+        false,
+        "no_standby",
+        "commits wait for a synchronous standby",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -106,6 +160,10 @@ async fn role_that_cannot_store_events_cannot_report_a_problem() {
     for (role, expected) in [("subscribe", 0), ("ingest", 1)] {
         let client = db.client_for(role).await;
         client.batch_execute(claim).await.expect("set");
-        assert_eq!(db.query("select from store_problems", &[]).await.len(), expected, "{role}");
+        assert_eq!(
+            db.query("select from store_problems", &[]).await.len(),
+            expected,
+            "{role}"
+        );
     }
 }

@@ -14,7 +14,11 @@ const BEGUN: &[u8] = b"GET /nowhere HTTP/1.1\r\nHost: localhost\r\nX-Long: ";
 
 /// Each service, with its memory for the connections of strangers in MiB.
 fn services(relay: &Relay) -> [(&Service, u64); 3] {
-    [(&relay.ingest, 128), (&relay.subscribe, 128), (&relay.inspector, 32)]
+    [
+        (&relay.ingest, 128),
+        (&relay.subscribe, 128),
+        (&relay.inspector, 32),
+    ]
 }
 
 /// A connection that has had one request and its response.
@@ -27,7 +31,9 @@ async fn used_connection(service: &Service) -> RawConnection {
 
 async fn metric(service: &Service, name: &str) -> u64 {
     let text = get(service.admin().await, "/metrics", &[]).await.text();
-    text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok()).expect(name)
+    text.lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
+        .expect(name)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -35,17 +41,28 @@ async fn every_head_has_a_time_limit() {
     let relay = Relay::start(SOURCES).await;
     let checks = services(&relay).map(async |(service, _)| {
         let mut first = RawConnection::connect(service.address().await).await;
-        let (mut second, mut pipelined) = (used_connection(service).await, used_connection(service).await);
+        let (mut second, mut pipelined) = (
+            used_connection(service).await,
+            used_connection(service).await,
+        );
         let mut idle = used_connection(service).await;
         idle.send(b"\r\n").await.expect("send");
         first.send(BEGUN).await.expect("send");
         second.send(BEGUN).await.expect("send");
-        pipelined.send(&[WHOLE, BEGUN].concat()).await.expect("send");
+        pipelined
+            .send(&[WHOLE, BEGUN].concat())
+            .await
+            .expect("send");
         assert_eq!(pipelined.recv().await.expect("a response").status, 404);
         for mut stalled in [first, second, pipelined] {
-            let response =
-                stalled.recv_within(TIMEOUT, hooks_testkit::http::Body::Declared).await.expect("a response");
-            assert_eq!((response.status, response.text()), (408, "the request head took too long\n".into()));
+            let response = stalled
+                .recv_within(TIMEOUT, hooks_testkit::http::Body::Declared)
+                .await
+                .expect("a response");
+            assert_eq!(
+                (response.status, response.text()),
+                (408, "the request head took too long\n".into())
+            );
             assert!(stalled.closed_within(TIMEOUT).await);
         }
         // The limit starts with the first byte, which an empty line is not.
@@ -59,7 +76,14 @@ async fn every_head_has_a_time_limit() {
 #[tokio::test(flavor = "multi_thread")]
 async fn stalled_heads_displace_each_other_but_no_listener_or_new_request() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
-    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).expect("more descriptors");
+    setrlimit(
+        Resource::Nofile,
+        Rlimit {
+            current: maximum,
+            maximum,
+        },
+    )
+    .expect("more descriptors");
     let relay = Relay::start(SOURCES).await;
     let mut listener = relay.listen(ADMIN, "shop").await;
     let stalled = [BEGUN, &[b'a'; 120_000]].concat();
@@ -91,10 +115,18 @@ async fn pipelined_requests_are_parsed_one_at_a_time() {
     let relay = Relay::start(SOURCES).await;
     // The first request of each connection waits for its token to be looked up.
     let blocker = relay.db.client().await;
-    blocker.batch_execute("begin; lock table tokens").await.expect("a lock");
-    let waiting =
-        format!("GET /subscribe/shop HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {ADMIN}x\r\n\r\n");
-    let requests = [waiting.as_bytes(), &b"GET / HTTP/1.1\r\nHost:x\r\n\r\n".repeat(2000)].concat();
+    blocker
+        .batch_execute("begin; lock table tokens")
+        .await
+        .expect("a lock");
+    let waiting = format!(
+        "GET /subscribe/shop HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {ADMIN}x\r\n\r\n"
+    );
+    let requests = [
+        waiting.as_bytes(),
+        &b"GET / HTTP/1.1\r\nHost:x\r\n\r\n".repeat(2000),
+    ]
+    .concat();
     let before = relay.subscribe.rss_kib();
     let mut strangers = Vec::new();
     for _ in 0..100 {

@@ -13,11 +13,15 @@ async fn start(status: u16) -> Relay {
     )
     .await;
     relay.receiver.respond("/acme", Script::status(status));
-    relay.push_add("shop", "acme", &["--where", "tenant=acme", "--retry", "1h"]).await;
+    relay
+        .push_add("shop", "acme", &["--where", "tenant=acme", "--retry", "1h"])
+        .await;
     for tenant in ["acme", "globex", "initech"] {
         store(&relay, tenant, tenant).await;
     }
-    relay.wait_for("select cursor from subscription_cursors", "3").await;
+    relay
+        .wait_for("select cursor from subscription_cursors", "3")
+        .await;
     expect(&relay, "shop/1:1").await;
     relay
 }
@@ -25,7 +29,9 @@ async fn start(status: u16) -> Relay {
 async fn store(relay: &Relay, id: &str, tenant: &str) {
     let body = json!({"tenant": tenant}).to_string();
     let signed = sign::github(KEY, id, "push", body.as_bytes());
-    relay.store("shop", &sign::borrowed(&signed), body.as_bytes()).await;
+    relay
+        .store("shop", &sign::borrowed(&signed), body.as_bytes())
+        .await;
 }
 
 /// Waits until nothing is due, and these are all deliveries with their numbers of attempts.
@@ -36,7 +42,9 @@ async fn expect(relay: &Relay, deliveries: &str) {
 }
 
 async fn says(relay: &Relay, command: &str, code: i32, part: &str) {
-    let output = relay.ctl_with(&command.split(' ').collect::<Vec<_>>(), &[]).await;
+    let output = relay
+        .ctl_with(&command.split(' ').collect::<Vec<_>>(), &[])
+        .await;
     let has_part = output.stdout.contains(part) || output.stderr.contains(part);
     assert!(output.code() == code && has_part, "{command}: {output:?}");
 }
@@ -48,51 +56,130 @@ async fn replay_shows_its_plan_and_sends_only_what_the_filter_matches() {
     for (options, code, part) in [
         ("shop --since 2h", 2, "add --yes"),
         ("shop --since 2h --dry-run", 0, "leaves out 2 events"),
-        ("shop --since 2h --dry-run --ignore-filter", 0, "sends 2 events that the filter excludes"),
-        ("shop --since 2h --until 1h --yes", 3, "nothing within that time"),
-        ("shop --since 2h --where tenant=globex --yes", 4, "left out 1 event"),
+        (
+            "shop --since 2h --dry-run --ignore-filter",
+            0,
+            "sends 2 events that the filter excludes",
+        ),
+        (
+            "shop --since 2h --until 1h --yes",
+            3,
+            "nothing within that time",
+        ),
+        (
+            "shop --since 2h --where tenant=globex --yes",
+            4,
+            "left out 1 event",
+        ),
         ("shop/2", 4, "--ignore-filter"),
         ("door/1", 4, "--ignore-filter"),
         ("shop --since 2h --yes", 0, "left out 2 events"),
     ] {
-        says(&relay, &format!("replay --subscription acme {options}"), code, part).await;
+        says(
+            &relay,
+            &format!("replay --subscription acme {options}"),
+            code,
+            part,
+        )
+        .await;
     }
-    let direct = format!("replay shop --since 2h --to {}", relay.receiver.url("/direct"));
+    let direct = format!(
+        "replay shop --since 2h --to {}",
+        relay.receiver.url("/direct")
+    );
     says(&relay, &direct, 2, "3 events of shop").await;
-    says(&relay, &format!("{direct} --where tenant=acme --dry-run"), 0, "1 event of shop").await;
-    says(&relay, &format!("{direct} --until 1h --yes"), 3, "nothing within that time").await;
-    let id: String = relay.db.query_one("select id from push_subscriptions", &[]).await.get(0);
-    for (event, push) in [("shop/2", json!("all")), ("shop/2", json!([id])), ("door/1", json!([id]))] {
-        let done =
-            relay.call(ADMIN, "POST", &format!("/api/events/{event}/replay"), json!({"push": push})).await;
+    says(
+        &relay,
+        &format!("{direct} --where tenant=acme --dry-run"),
+        0,
+        "1 event of shop",
+    )
+    .await;
+    says(
+        &relay,
+        &format!("{direct} --until 1h --yes"),
+        3,
+        "nothing within that time",
+    )
+    .await;
+    let id: String = relay
+        .db
+        .query_one("select id from push_subscriptions", &[])
+        .await
+        .get(0);
+    for (event, push) in [
+        ("shop/2", json!("all")),
+        ("shop/2", json!([id])),
+        ("door/1", json!([id])),
+    ] {
+        let done = relay
+            .call(
+                ADMIN,
+                "POST",
+                &format!("/api/events/{event}/replay"),
+                json!({"push": push}),
+            )
+            .await;
         assert_eq!(done.json()["filtered_out"], json!([id]));
     }
     let everybody = json!({"push": "all", "ignore_filter": true});
-    assert_eq!(relay.call(ADMIN, "POST", "/api/events/shop/2/replay", everybody).await.status, 400);
+    assert_eq!(
+        relay
+            .call(ADMIN, "POST", "/api/events/shop/2/replay", everybody)
+            .await
+            .status,
+        400
+    );
     expect(&relay, "shop/1:2").await;
     assert_eq!(relay.receiver.requests().len(), 2);
 
-    says(&relay, "replay shop/2 --subscription acme --ignore-filter", 0, "shop/2 is being delivered").await;
+    says(
+        &relay,
+        "replay shop/2 --subscription acme --ignore-filter",
+        0,
+        "shop/2 is being delivered",
+    )
+    .await;
     expect(&relay, "shop/1:2 shop/2:1").await;
     relay
-        .wait_for("select details->>'sequence' from audit where details->>'ignored_filter' = 'true'", "2")
+        .wait_for(
+            "select details->>'sequence' from audit where details->>'ignored_filter' = 'true'",
+            "2",
+        )
         .await;
 }
 
 #[tokio::test]
 async fn redelivery_needs_a_match_of_the_current_filter() {
     let relay = start(200).await;
-    relay.ctl(&["replay", "shop/2", "--subscription", "acme", "--ignore-filter"]).await;
+    relay
+        .ctl(&[
+            "replay",
+            "shop/2",
+            "--subscription",
+            "acme",
+            "--ignore-filter",
+        ])
+        .await;
     expect(&relay, "shop/1:1 shop/2:1").await;
     let age = "select ensure_events_partition((now() at time zone 'UTC')::date - 1);
         update events set received_at = received_at - interval '24 hours';
         update deliveries set received_at = received_at - interval '24 hours';
         update event_days set day = day - 1";
-    relay.db.client().await.batch_execute(age).await.expect("older events");
-    let redeliver = "select bool_and(record_duplicate('shop', n, 'github')) from generate_series(1, 3) n";
+    relay
+        .db
+        .client()
+        .await
+        .batch_execute(age)
+        .await
+        .expect("older events");
+    let redeliver =
+        "select bool_and(record_duplicate('shop', n, 'github')) from generate_series(1, 3) n";
     assert!(relay.db.query_one(redeliver, &[]).await.get::<_, bool>(0));
     expect(&relay, "shop/1:2 shop/2:1").await;
-    relay.ctl(&["push", "update", "acme", "--where", "tenant=hooli"]).await;
+    relay
+        .ctl(&["push", "update", "acme", "--where", "tenant=hooli"])
+        .await;
     relay.db.execute("delete from duplicates", &[]).await;
     assert!(relay.db.query_one(redeliver, &[]).await.get::<_, bool>(0));
     expect(&relay, "shop/1:2 shop/2:1").await;
@@ -102,19 +189,32 @@ async fn redelivery_needs_a_match_of_the_current_filter() {
 async fn retry_resume_and_recovery_send_only_existing_deliveries() {
     let relay = start(500).await;
     says(&relay, "deliveries retry shop/2", 3, "no deliveries").await;
-    relay.ctl(&["push", "update", "acme", "--where", "tenant=hooli"]).await;
-    says(&relay, "deliveries retry --all --yes", 0, "current filter excludes 1 of them").await;
+    relay
+        .ctl(&["push", "update", "acme", "--where", "tenant=hooli"])
+        .await;
+    says(
+        &relay,
+        "deliveries retry --all --yes",
+        0,
+        "current filter excludes 1 of them",
+    )
+    .await;
     expect(&relay, "shop/1:2").await;
     relay.ctl(&["push", "pause", "acme"]).await;
     relay.ctl(&["push", "resume", "acme"]).await;
     expect(&relay, "shop/1:3").await;
     relay.ctl(&["deliveries", "retry", "shop/1"]).await;
     expect(&relay, "shop/1:4").await;
-    relay.wait_for("select cycle_attempts from deliveries", "1").await;
+    relay
+        .wait_for("select cycle_attempts from deliveries", "1")
+        .await;
 
     relay
         .db
-        .execute("update subscription_cursors set failing_since = now() - interval '6 minutes'", &[])
+        .execute(
+            "update subscription_cursors set failing_since = now() - interval '6 minutes'",
+            &[],
+        )
         .await;
     relay.receiver.respond("/acme", Script::status(200));
     store(&relay, "excluded", "globex").await;

@@ -23,18 +23,25 @@ struct Traced(Relay);
 impl Traced {
     async fn start(receiver: &Receiver, collector: &str) -> Self {
         let push = "retry: {schedule: [100ms, 100ms, 100ms, 100ms, 100ms, 100ms, 100ms, 100ms]}";
-        let env = [("OTEL_EXPORTER_OTLP_ENDPOINT", collector), ("OTEL_BSP_SCHEDULE_DELAY", "50")];
+        let env = [
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", collector),
+            ("OTEL_BSP_SCHEDULE_DELAY", "50"),
+        ];
         Self(Relay::start(push, &[&receiver.url("/hook")], &env).await)
     }
 
     async fn send(&self, id: &str, more: &[(&str, &str)]) -> u16 {
         let body = format!("{{\"id\":\"{id}\"}}");
         let signature = signed(id, body.as_bytes());
-        let mut headers: Vec<(&str, &str)> =
-            signature.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+        let mut headers: Vec<(&str, &str)> = signature
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()))
+            .collect();
         headers.extend(more);
         let request = http::request("POST", "/ingest/one", &headers, body.as_bytes());
-        http::exchange(self.0.ingest.address().await, &request).await.status
+        http::exchange(self.0.ingest.address().await, &request)
+            .await
+            .status
     }
 
     async fn stop(&self) {
@@ -65,7 +72,10 @@ fn spans(collector: &Receiver) -> Vec<Span> {
     };
     let mut seen = Vec::new();
     for request in collector.requests_to("/v1/traces") {
-        assert_eq!(request.header("content-type"), Some("application/x-protobuf"));
+        assert_eq!(
+            request.header("content-type"),
+            Some("application/x-protobuf")
+        );
         let export = ExportTraceServiceRequest::decode(request.body.as_slice()).expect("OTLP");
         for group in export.resource_spans {
             let resource = group.resource.expect("a resource").attributes;
@@ -75,7 +85,10 @@ fn spans(collector: &Receiver) -> Vec<Span> {
                 .and_then(|attribute| attribute.value);
             let service = text(service.expect("service.name").value);
             for span in group.scope_spans.into_iter().flat_map(|scope| scope.spans) {
-                assert!(span.end_time_unix_nano >= span.start_time_unix_nano, "{span:?}");
+                assert!(
+                    span.end_time_unix_nano >= span.start_time_unix_nano,
+                    "{span:?}"
+                );
                 let pairs = span.attributes.into_iter();
                 let exported = Span {
                     service: service.clone(),
@@ -105,18 +118,33 @@ async fn trace_connects_provider_ingest_and_every_push_attempt() {
     receiver.wait_for(2, TIMEOUT).await;
     assert_eq!(relay.send("own", &[]).await, 200);
     receiver.wait_for(3, TIMEOUT).await;
-    assert_eq!(relay.send("not-recorded", &[("traceparent", UNSAMPLED)]).await, 200);
-    receiver.wait_for(4, TIMEOUT).await;
-    let forged = [("X-Hub-Signature-256", "sha256=00"), ("traceparent", SAMPLED)];
     assert_eq!(
-        http::exchange(relay.0.ingest.address().await, &http::request("POST", "/ingest/one", &forged, b"{}"))
-            .await
-            .status,
+        relay
+            .send("not-recorded", &[("traceparent", UNSAMPLED)])
+            .await,
+        200
+    );
+    receiver.wait_for(4, TIMEOUT).await;
+    let forged = [
+        ("X-Hub-Signature-256", "sha256=00"),
+        ("traceparent", SAMPLED),
+    ];
+    assert_eq!(
+        http::exchange(
+            relay.0.ingest.address().await,
+            &http::request("POST", "/ingest/one", &forged, b"{}")
+        )
+        .await
+        .status,
         401
     );
     until(TIMEOUT, "five spans", async || {
         let seen = spans(&collector);
-        if seen.len() >= 5 { Ok(()) } else { Err(format!("{seen:#?}")) }
+        if seen.len() >= 5 {
+            Ok(())
+        } else {
+            Err(format!("{seen:#?}"))
+        }
     })
     .await;
     relay.stop().await;
@@ -124,30 +152,49 @@ async fn trace_connects_provider_ingest_and_every_push_attempt() {
     let all = spans(&collector);
     assert_eq!(all.len(), 5, "{all:#?}");
     let (joined, own): (Vec<_>, Vec<_>) = all.iter().partition(|span| span.trace == SAMPLED[3..35]);
-    let [taken, first, second] = joined[..] else { panic!("{all:#?}") };
-    assert_eq!((taken.service.as_str(), taken.name.as_str()), ("hooks-ingest", "ingest one"));
+    let [taken, first, second] = joined[..] else {
+        panic!("{all:#?}")
+    };
+    assert_eq!(
+        (taken.service.as_str(), taken.name.as_str()),
+        ("hooks-ingest", "ingest one")
+    );
     assert_eq!(taken.parent, SAMPLED[36..52]);
     assert_eq!(taken.attributes["hooks.outcome"], "stored");
     for (attempt, number, outcome) in [(first, "1", "http_error"), (second, "2", "succeeded")] {
-        assert_eq!((attempt.service.as_str(), attempt.name.as_str()), ("hooks-push-worker", "push one"));
+        assert_eq!(
+            (attempt.service.as_str(), attempt.name.as_str()),
+            ("hooks-push-worker", "push one")
+        );
         assert_eq!(attempt.parent, taken.id);
         assert_eq!(attempt.attributes["hooks.attempt"], number);
         assert_eq!(attempt.attributes["hooks.outcome"], outcome);
         assert_eq!(attempt.failed, outcome != "succeeded");
-        assert_eq!(attempt.attributes["hooks.event_id"], taken.attributes["hooks.event_id"]);
+        assert_eq!(
+            attempt.attributes["hooks.event_id"],
+            taken.attributes["hooks.event_id"]
+        );
     }
     assert_eq!(first.attributes["http.response.status_code"], "503");
     assert_ne!(first.id, second.id);
 
-    let [taken, attempt] = own[..] else { panic!("{all:#?}") };
+    let [taken, attempt] = own[..] else {
+        panic!("{all:#?}")
+    };
     assert_eq!((taken.parent.as_str(), &attempt.parent), ("", &taken.id));
     assert_eq!(taken.trace, attempt.trace);
 
     // The receiver gets the provider's `traceparent` unchanged, with or without a collector.
-    let parents: Vec<_> =
-        receiver.requests().iter().map(|request| request.header("traceparent").map(str::to_owned)).collect();
+    let parents: Vec<_> = receiver
+        .requests()
+        .iter()
+        .map(|request| request.header("traceparent").map(str::to_owned))
+        .collect();
     let sampled = Some(SAMPLED.to_owned());
-    assert_eq!(parents, [sampled.clone(), sampled, None, Some(UNSAMPLED.to_owned())]);
+    assert_eq!(
+        parents,
+        [sampled.clone(), sampled, None, Some(UNSAMPLED.to_owned())]
+    );
 }
 
 #[tokio::test]
@@ -160,14 +207,19 @@ async fn unreachable_collector_delays_nothing_and_is_logged_once_without_its_url
         receiver.wait_for(number + 1, TIMEOUT).await;
     }
     for service in [&relay.0.ingest, &relay.0.worker] {
-        service.wait_log("the collector does not accept spans", TIMEOUT).await;
+        service
+            .wait_log("the collector does not accept spans", TIMEOUT)
+            .await;
     }
     relay.stop().await;
     for service in [&relay.0.ingest, &relay.0.worker] {
         let logs = service.logs();
         assert_eq!(logs.matches("does not accept spans").count(), 1, "{logs}");
         assert!(!logs.contains(&away), "{logs}");
-        assert!(logs.contains(&away.replace("http://", "the request to ")), "{logs}");
+        assert!(
+            logs.contains(&away.replace("http://", "the request to ")),
+            "{logs}"
+        );
     }
 }
 
@@ -175,7 +227,10 @@ async fn unreachable_collector_delays_nothing_and_is_logged_once_without_its_url
 async fn unsupported_otlp_protocol_prevents_startup() {
     let db = TestDb::create().await;
     let config = ConfigFile::write(SOURCES);
-    for (service, role) in [("hooks-ingest", "ingest"), ("hooks-push-worker", "push_worker")] {
+    for (service, role) in [
+        ("hooks-ingest", "ingest"),
+        ("hooks-push-worker", "push_worker"),
+    ] {
         let (name, value) = db.env_for(role);
         let path = config.path().display().to_string();
         let env = [
@@ -187,6 +242,9 @@ async fn unsupported_otlp_protocol_prevents_startup() {
         ];
         let output = run(service, &[], &env, b"").await;
         assert_eq!(output.code(), 1, "{output:?}");
-        assert!(output.stderr.contains("OTEL_EXPORTER_OTLP_PROTOCOL"), "{output:?}");
+        assert!(
+            output.stderr.contains("OTEL_EXPORTER_OTLP_PROTOCOL"),
+            "{output:?}"
+        );
     }
 }

@@ -10,7 +10,10 @@ async fn main() {
     let service = Launch::binary("/bin/sh").args(["-c", "sleep 600"]).start();
     let sql = "select current_setting('data_directory')";
     let client = cluster.superuser_client("postgres").await;
-    let row = client.query_one(sql, &[]).await.expect("read the data directory");
+    let row = client
+        .query_one(sql, &[])
+        .await
+        .expect("read the data directory");
     println!("started {} {}", service.pid(), row.get::<_, String>(0));
     std::future::pending::<()>().await;
 }

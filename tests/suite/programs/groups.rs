@@ -28,12 +28,21 @@ impl Deployment {
         let db = TestDb::create().await;
         make_token(&db).await;
         let held = |line: &&str| {
-            !line.starts_with("  ") || sources.iter().any(|name| line.trim_start().starts_with(name))
+            !line.starts_with("  ")
+                || sources
+                    .iter()
+                    .any(|name| line.trim_start().starts_with(name))
         };
-        let config = ConfigFile::write(&SOURCES.lines().filter(held).collect::<Vec<_>>().join("\n"));
+        let config =
+            ConfigFile::write(&SOURCES.lines().filter(held).collect::<Vec<_>>().join("\n"));
         let ingest = start("ingest", &config, &db.url_for("ingest")).await;
         let subscribe = start("subscribe", &config, &db.url_for("subscribe")).await;
-        Self { ingest, subscribe, db, _config: config }
+        Self {
+            ingest,
+            subscribe,
+            db,
+            _config: config,
+        }
     }
 }
 
@@ -46,35 +55,65 @@ async fn proxy(rest: &Deployment, group: &Deployment) -> (SocketAddr, Service, C
         ("# upstream", "upstream"),
         ("stripe|adyen", "two|three"),
         ("127.0.0.1:8080", &rest.ingest.address().await.to_string()),
-        ("127.0.0.1:8081", &rest.subscribe.address().await.to_string()),
+        (
+            "127.0.0.1:8081",
+            &rest.subscribe.address().await.to_string(),
+        ),
         ("10.0.0.2:8080", &group.ingest.address().await.to_string()),
-        ("10.0.0.2:8081", &group.subscribe.address().await.to_string()),
+        (
+            "10.0.0.2:8081",
+            &group.subscribe.address().await.to_string(),
+        ),
         ("listen 80;", &format!("listen {address};")),
     ] {
-        assert!(shipped.contains(old), "deploy/proxy/nginx.conf has no `{old}`");
+        assert!(
+            shipped.contains(old),
+            "deploy/proxy/nginx.conf has no `{old}`"
+        );
         shipped = shipped.replace(old, new);
     }
     let folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
-    let folders: String = folders.iter().map(|name| format!("{name}_temp_path {name};\n")).collect();
+    let folders: String = folders
+        .iter()
+        .map(|name| format!("{name}_temp_path {name};\n"))
+        .collect();
     let config = ConfigFile::write(&format!(
         "daemon off; master_process off; pid nginx.pid; events {{}} http {{ access_log off; {folders}{shipped}}}"
     ));
     let folder = config.dir().display().to_string();
     let path = std::env::var("PATH").unwrap_or_default() + ":/usr/sbin";
     let nginx = Launch::binary("/usr/bin/env")
-        .args(["nginx", "-e", "stderr", "-p", &folder, "-c", &config.path().display().to_string()])
+        .args([
+            "nginx",
+            "-e",
+            "stderr",
+            "-p",
+            &folder,
+            "-c",
+            &config.path().display().to_string(),
+        ])
         .env("PATH", path)
         .start();
-    until(TIMEOUT, "nginx to listen (if it is missing: apt-get install nginx-light)", async || {
-        RawConnection::try_connect(address).await.map(drop).map_err(|error| (error.to_string(), nginx.logs()))
-    })
+    until(
+        TIMEOUT,
+        "nginx to listen (if it is missing: apt-get install nginx-light)",
+        async || {
+            RawConnection::try_connect(address)
+                .await
+                .map(drop)
+                .map_err(|error| (error.to_string(), nginx.logs()))
+        },
+    )
     .await;
     (address, nginx, config)
 }
 
 #[tokio::test]
 async fn sources_of_two_deployments_have_one_address() {
-    let (rest, group) = (Deployment::start(&["one"]).await, Deployment::start(&["two", "three"]).await);
+    let (rest, group) = (
+        Deployment::start(&["one"]).await,
+        Deployment::start(&["two", "three"]).await,
+    );
     let (address, _nginx, _config) = proxy(&rest, &group).await;
     let server = format!("http://{address}");
     let env = [("HOOKS_SERVER", server.as_str()), ("HOOKS_TOKEN", TOKEN)];
@@ -82,7 +121,12 @@ async fn sources_of_two_deployments_have_one_address() {
     for source in ["one", "two", "three"] {
         let body = format!("{{\"for\":\"{source}\"}}");
         let headers = signed(source, body.as_bytes());
-        let event = request("POST", &format!("/ingest/{source}"), &borrowed(&headers), body.as_bytes());
+        let event = request(
+            "POST",
+            &format!("/ingest/{source}"),
+            &borrowed(&headers),
+            body.as_bytes(),
+        );
         let response = exchange(address, &event).await;
         assert_eq!(
             (response.status, response.header("x-hooks-sequence")),
@@ -90,33 +134,68 @@ async fn sources_of_two_deployments_have_one_address() {
             "{}",
             response.text()
         );
-        let response = exchange(address, &request("POST", &format!("/publish/{source}"), &[], b"")).await;
-        assert!(response.text().contains("send a publish token"), "{}", response.text());
+        let response = exchange(
+            address,
+            &request("POST", &format!("/publish/{source}"), &[], b""),
+        )
+        .await;
+        assert!(
+            response.text().contains("send a publish token"),
+            "{}",
+            response.text()
+        );
 
-        let tail =
-            run("hooksctl", &["tail", source, "--limit", "1", "--json"], &env, b"").await.expect_success();
+        let tail = run(
+            "hooksctl",
+            &["tail", source, "--limit", "1", "--json"],
+            &env,
+            b"",
+        )
+        .await
+        .expect_success();
         assert!(tail.stdout.contains(source), "{}", tail.stdout);
         let name = format!("{source}/1");
-        let shown = run("hooksctl", &["events", "show", &name, "--body"], &env, b"").await.expect_success();
+        let shown = run("hooksctl", &["events", "show", &name, "--body"], &env, b"")
+            .await
+            .expect_success();
         assert_eq!(shown.stdout, body);
         let to = receiver.url(&format!("/{source}"));
-        let forward =
-            Launch::binary("hooksctl").args(["forward", source, "--after", "0", "--to", &to]).envs(env);
+        let forward = Launch::binary("hooksctl")
+            .args(["forward", source, "--after", "0", "--to", &to])
+            .envs(env);
         let _forward = forward.start();
         until(TIMEOUT, "the forwarded event", async || {
-            receiver.requests_to(&format!("/{source}")).iter().any(|got| got.body == body.as_bytes())
+            receiver
+                .requests_to(&format!("/{source}"))
+                .iter()
+                .any(|got| got.body == body.as_bytes())
         })
         .await;
     }
-    let all =
-        run("hooksctl", &["tail", "one", "two", "three", "--limit", "3"], &env, b"").await.expect_success();
-    let mut sources: Vec<&str> =
-        all.stdout.lines().filter_map(|line| line.split_whitespace().nth(1)).collect();
+    let all = run(
+        "hooksctl",
+        &["tail", "one", "two", "three", "--limit", "3"],
+        &env,
+        b"",
+    )
+    .await
+    .expect_success();
+    let mut sources: Vec<&str> = all
+        .stdout
+        .lines()
+        .filter_map(|line| line.split_whitespace().nth(1))
+        .collect();
     sources.sort_unstable();
     assert_eq!(sources, ["one/1", "three/1", "two/1"]);
     // Real deployments have different tokens.
     let other = format!("{}other", &TOKEN[..TOKEN.len() - 5]);
-    group.db.execute("update tokens set secret_hash = sha256($1)", &[&other.as_bytes()]).await;
+    group
+        .db
+        .execute(
+            "update tokens set secret_hash = sha256($1)",
+            &[&other.as_bytes()],
+        )
+        .await;
     let tail_all = async |tokens: &str| {
         run(
             "hooksctl",
@@ -126,12 +205,22 @@ async fn sources_of_two_deployments_have_one_address() {
         )
         .await
     };
-    let both = tail_all(&format!("two={other}")).await.expect_success().stdout;
+    let both = tail_all(&format!("two={other}"))
+        .await
+        .expect_success()
+        .stdout;
     assert!(both.contains("one/1") && both.contains("two/1"), "{both}");
     let error = tail_all(&other).await.stderr;
-    assert!(error.contains("expected SOURCE=TOKEN") && !error.contains(&other), "{error}");
+    assert!(
+        error.contains("expected SOURCE=TOKEN") && !error.contains(&other),
+        "{error}"
+    );
     // This path names no source, so it leads to the first deployment.
     let bearer = format!("Bearer {TOKEN}");
-    let listed = exchange(address, &request("GET", "/subscribe", &[("Authorization", &bearer)], b"")).await;
+    let listed = exchange(
+        address,
+        &request("GET", "/subscribe", &[("Authorization", &bearer)], b""),
+    )
+    .await;
     assert_eq!(listed.text(), "{\"sources\":[\"one\"]}");
 }

@@ -6,7 +6,11 @@ use hooks_testkit::pg::{Cluster, Options, bindir};
 use hooks_testkit::process::run;
 
 async fn script(name: &str, db: &TestDb, folder: &str) {
-    let path = format!("{}:{}", bindir().display(), std::env::var("PATH").unwrap_or_default());
+    let path = format!(
+        "{}:{}",
+        bindir().display(),
+        std::env::var("PATH").unwrap_or_default()
+    );
     let port = db.cluster().port().to_string();
     let env = [
         ("PATH", path.as_str()),
@@ -17,15 +21,29 @@ async fn script(name: &str, db: &TestDb, folder: &str) {
         ("PGPASSWORD", "customer"),
     ];
     let script = format!("{}/../../deploy/backup/{name}", env!("CARGO_MANIFEST_DIR"));
-    assert_eq!(run(&script, &[folder], &env, b"").await.expect_success().stderr, "");
+    assert_eq!(
+        run(&script, &[folder], &env, b"")
+            .await
+            .expect_success()
+            .stderr,
+        ""
+    );
 }
 
 #[tokio::test]
 async fn backup_is_restored_without_a_superuser() {
-    let (old, new) = tokio::join!(Cluster::start(Options::default()), Cluster::start(Options::default()));
+    let (old, new) = tokio::join!(
+        Cluster::start(Options::default()),
+        Cluster::start(Options::default())
+    );
     let db = owned_database(&old).await;
-    migrate(&db, "first-password", &["--role-prefix", "shop"]).await.expect_success();
-    Installation::start(&db, "shop", "first-password").await.expect_working().await;
+    migrate(&db, "first-password", &["--role-prefix", "shop"])
+        .await
+        .expect_success();
+    Installation::start(&db, "shop", "first-password")
+        .await
+        .expect_working()
+        .await;
     let folder = tempfile::tempdir().expect("a folder");
     let backup = folder.path().join("backup").display().to_string();
     script("backup.sh", &db, &backup).await;
@@ -33,9 +51,16 @@ async fn backup_is_restored_without_a_superuser() {
     for (cluster, args) in [(&new, &[][..]), (&old, &["--take-roles"])] {
         let restored = owned_database(cluster).await;
         script("restore.sh", &restored, &backup).await;
-        migrate(&restored, "second-password", args).await.expect_success();
-        Installation::start(&restored, "shop", "second-password").await.expect_working().await;
-        let stored = restored.query_one("select count(*) from events where source = 'one'", &[]).await;
+        migrate(&restored, "second-password", args)
+            .await
+            .expect_success();
+        Installation::start(&restored, "shop", "second-password")
+            .await
+            .expect_working()
+            .await;
+        let stored = restored
+            .query_one("select count(*) from events where source = 'one'", &[])
+            .await;
         assert_eq!(stored.get::<_, i64>(0), 2);
     }
 }

@@ -24,16 +24,34 @@ async fn promtool_accepts_the_metrics_of_every_service() {
         &hooks_testkit::sign::borrowed(&signed("d-1", b"{}")),
         b"{}",
     );
-    assert_eq!(hooks_testkit::http::exchange(relay.ingest.address().await, &event).await.status, 200);
+    assert_eq!(
+        hooks_testkit::http::exchange(relay.ingest.address().await, &event)
+            .await
+            .status,
+        200
+    );
     stream.next_message(TIMEOUT).await;
     receiver.wait_for(1, TIMEOUT).await;
     for service in [&relay.ingest, &subscribe, &relay.inspector, &relay.worker] {
         let admin = service.admin().await;
         for accept in [&[][..], &[("Accept", "text/plain")], &[("Accept", "*/*")]] {
             let classic = get(admin, "/metrics", accept).await;
-            assert_eq!(classic.header("content-type"), Some("text/plain; version=0.0.4; charset=utf-8"));
-            let checked = run("/usr/bin/env", &["promtool", "check", "metrics"], &[], &classic.body).await;
-            let missing = if checked.code() == 127 { "promtool is missing: install prometheus" } else { "" };
+            assert_eq!(
+                classic.header("content-type"),
+                Some("text/plain; version=0.0.4; charset=utf-8")
+            );
+            let checked = run(
+                "/usr/bin/env",
+                &["promtool", "check", "metrics"],
+                &[],
+                &classic.body,
+            )
+            .await;
+            let missing = if checked.code() == 127 {
+                "promtool is missing: install prometheus"
+            } else {
+                ""
+            };
             assert!(
                 checked.status.success() && checked.stderr.is_empty(),
                 "{missing}\n{}{}\n{}",

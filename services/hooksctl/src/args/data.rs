@@ -8,13 +8,18 @@ use std::io::Read;
 pub fn read_data(name: &str, data: &str) -> Result<Vec<u8>> {
     if data == "-" {
         let mut body = Vec::new();
-        std::io::stdin().lock().read_to_end(&mut body).context("standard input cannot be read")?;
+        std::io::stdin()
+            .lock()
+            .read_to_end(&mut body)
+            .context("standard input cannot be read")?;
         return Ok(body);
     }
     match data.strip_prefix('@') {
         Some(path) => std::fs::read(path).map_err(|error| {
-            CommandError::usage(format!("{name} names the file `{path}`, which cannot be read: {error}"))
-                .into()
+            CommandError::usage(format!(
+                "{name} names the file `{path}`, which cannot be read: {error}"
+            ))
+            .into()
         }),
         None => Ok(data.as_bytes().to_vec()),
     }

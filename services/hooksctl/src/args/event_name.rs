@@ -26,8 +26,19 @@ impl FromStr for EventName {
             ))
         };
         let (source, number) = text.split_once('/').ok_or_else(bad)?;
-        let sequence = number.parse().ok().filter(|number| *number > 0).ok_or_else(bad)?;
-        if source.is_empty() { Err(bad()) } else { Ok(Self { source: source.to_owned(), sequence }) }
+        let sequence = number
+            .parse()
+            .ok()
+            .filter(|number| *number > 0)
+            .ok_or_else(bad)?;
+        if source.is_empty() {
+            Err(bad())
+        } else {
+            Ok(Self {
+                source: source.to_owned(),
+                sequence,
+            })
+        }
     }
 }
 
@@ -60,9 +71,19 @@ mod tests {
         let name: EventName = "hooks.system/17".parse().expect("an event");
         assert_eq!((name.source.as_str(), name.sequence), ("hooks.system", 17));
         assert_eq!(name.to_string(), "hooks.system/17");
-        for bad in ["", "demo", "/1", "demo/", "demo/0", "demo/-1", "demo/1/2", "demo/1..2"] {
+        for bad in [
+            "",
+            "demo",
+            "/1",
+            "demo/",
+            "demo/0",
+            "demo/-1",
+            "demo/1/2",
+            "demo/1..2",
+        ] {
             assert!(
-                bad.parse::<EventName>().is_err_and(|error| error.to_string().contains("demo/2")),
+                bad.parse::<EventName>()
+                    .is_err_and(|error| error.to_string().contains("demo/2")),
                 "{bad}"
             );
         }

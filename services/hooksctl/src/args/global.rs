@@ -15,7 +15,13 @@ use url::Url;
 /// so that they do not fill the help of every command.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Global {
-    #[arg(long, global = true, env = "HOOKS_PROFILE", value_name = "NAME", hide = true)]
+    #[arg(
+        long,
+        global = true,
+        env = "HOOKS_PROFILE",
+        value_name = "NAME",
+        hide = true
+    )]
     pub profile: Option<String>,
     /// Set by [`Self::select_profile`].
     #[arg(skip)]
@@ -23,11 +29,29 @@ pub struct Global {
     /// A service whose given address is not that of the local relay. Set by [`Self::select_profile`].
     #[arg(skip)]
     pub elsewhere: Option<ServiceKind>,
-    #[arg(long, global = true, env = "HOOKS_SERVER", value_name = "URL", hide = true)]
+    #[arg(
+        long,
+        global = true,
+        env = "HOOKS_SERVER",
+        value_name = "URL",
+        hide = true
+    )]
     pub server: Option<String>,
-    #[arg(long, global = true, env = "HOOKS_INSPECTOR", value_name = "URL", hide = true)]
+    #[arg(
+        long,
+        global = true,
+        env = "HOOKS_INSPECTOR",
+        value_name = "URL",
+        hide = true
+    )]
     pub inspector: Option<String>,
-    #[arg(long, global = true, env = "HOOKS_INGEST", value_name = "URL", hide = true)]
+    #[arg(
+        long,
+        global = true,
+        env = "HOOKS_INGEST",
+        value_name = "URL",
+        hide = true
+    )]
     pub ingest: Option<String>,
     #[arg(
         long,
@@ -70,11 +94,17 @@ impl Global {
             ServiceKind::Inspector => &self.inspector,
             ServiceKind::Ingest => &self.ingest,
         };
-        given.as_deref().filter(|text| !text.is_empty()).map(|text| base_url(service, text)).transpose()
+        given
+            .as_deref()
+            .filter(|text| !text.is_empty())
+            .map(|text| base_url(service, text))
+            .transpose()
     }
 
     fn given_token(&self) -> Option<Secret> {
-        self.token.clone().filter(|token| !token.expose_secret().is_empty())
+        self.token
+            .clone()
+            .filter(|token| !token.expose_secret().is_empty())
     }
 
     /// Runs once, so that `profiles use` does not move a running command to another relay.
@@ -83,7 +113,9 @@ impl Global {
             None => self.implied_profile(),
             Some(name) => self.named_profile(name)?,
         };
-        self.elsewhere = ServiceKind::ALL.into_iter().find(|service| self.is_elsewhere(*service));
+        self.elsewhere = ServiceKind::ALL
+            .into_iter()
+            .find(|service| self.is_elsewhere(*service));
         if self.elsewhere.is_some() && DevFolder::find().is_some() {
             crate::discovery::ignore_folder();
             if let Some(saved) = &self.saved {
@@ -95,7 +127,9 @@ impl Global {
 
     /// Whether the given address differs from that of `dev` in this folder or, without one, from the default.
     fn is_elsewhere(&self, service: ServiceKind) -> bool {
-        let Ok(Some(given)) = self.given(service) else { return false };
+        let Ok(Some(given)) = self.given(service) else {
+            return false;
+        };
         let in_folder = DevFolder::find().and_then(|folder| folder.url(service.name()));
         let local = Url::parse(in_folder.as_deref().unwrap_or(service.default_url()));
         !local.is_ok_and(|local| is_loopback(&given) && local.port() == given.port())
@@ -103,17 +137,26 @@ impl Global {
 
     /// Fails if an option or a variable could lead the command to another relay.
     fn named_profile(&self, name: &str) -> Result<Option<Profile>> {
-        let profile = if name == DEV { None } else { Some(Profiles::read()?.named(name)?.clone()) };
+        let profile = if name == DEV {
+            None
+        } else {
+            Some(Profiles::read()?.named(name)?.clone())
+        };
         let conflict = |other: &str| {
             CommandError::usage(format!(
                 "{other} does not belong to the profile `{name}`: remove one of them"
             ))
         };
         for service in ServiceKind::ALL {
-            let belongs =
-                |base: Url| profile.as_ref().map_or(is_loopback(&base), |saved| saved.has(service, &base));
+            let belongs = |base: Url| {
+                profile
+                    .as_ref()
+                    .map_or(is_loopback(&base), |saved| saved.has(service, &base))
+            };
             if !self.given(service)?.is_none_or(belongs) {
-                return Err(conflict(&format!("{} ({})", service.flag(), service.variable())).into());
+                return Err(
+                    conflict(&format!("{} ({})", service.flag(), service.variable())).into(),
+                );
             }
         }
         if profile.is_some() {
@@ -128,7 +171,11 @@ impl Global {
 
     /// The profile with the given address. Without an address, and outside the folder of `dev`, the current one.
     fn implied_profile(&self) -> Option<Profile> {
-        let read = || Profiles::read().inspect_err(|error| note(&format!("warning: {error:#}"))).ok();
+        let read = || {
+            Profiles::read()
+                .inspect_err(|error| note(&format!("warning: {error:#}")))
+                .ok()
+        };
         match ServiceKind::ALL
             .into_iter()
             .find_map(|service| Some((service, self.given(service).transpose()?)))
@@ -147,13 +194,15 @@ impl Global {
             (Some(base), _) => base,
             (None, Some(folder)) => return in_folder(service, folder, token.is_some()),
             (None, None) if saved.is_none() && self.elsewhere.is_some() => {
-                let mut endpoint = Endpoint::new(service, base_url(service, service.default_url())?, None)?;
+                let mut endpoint =
+                    Endpoint::new(service, base_url(service, service.default_url())?, None)?;
                 endpoint.named_instead = self.elsewhere;
                 return Ok(endpoint);
             }
-            (None, None) => {
-                base_url(service, saved.map_or(service.default_url(), |saved| saved.address(service)))?
-            }
+            (None, None) => base_url(
+                service,
+                saved.map_or(service.default_url(), |saved| saved.address(service)),
+            )?,
         };
         if let Some(saved) = saved.filter(|saved| saved.has(service, &base)) {
             output::profile::remember(&saved.name, &saved.inspector);
@@ -166,11 +215,17 @@ impl Global {
         let from_folder = || {
             let folder = folder.filter(|_| is_loopback(&base))?;
             let own = Url::parse(&folder.url(service.name())?).ok()?;
-            folder.token(service.token_name()).filter(|_| own.port() == base.port())
+            folder
+                .token(service.token_name())
+                .filter(|_| own.port() == base.port())
         };
-        let token = token.or_else(|| saved?.token_for(service, &base)).or_else(from_folder).or_else(|| {
-            crate::compose::token(service.name(), &base).filter(|_| service != ServiceKind::Ingest)
-        });
+        let token = token
+            .or_else(|| saved?.token_for(service, &base))
+            .or_else(from_folder)
+            .or_else(|| {
+                crate::compose::token(service.name(), &base)
+                    .filter(|_| service != ServiceKind::Ingest)
+            });
         Endpoint::new(service, base, token)
     }
 }
@@ -178,8 +233,17 @@ impl Global {
 /// The service that a `.hooks` folder names. Whoever wrote the folder chose the address, so only the folder's own token
 /// goes there. That token does not replace one that the user has given, which may allow less.
 fn in_folder(service: ServiceKind, folder: &DevFolder, has_other_token: bool) -> Result<Endpoint> {
-    let base = base_url(service, &folder.url(service.name()).ok_or_else(|| not_running(service))?)?;
-    let token = if has_other_token { None } else { folder.token(service.token_name()) };
+    let base = base_url(
+        service,
+        &folder
+            .url(service.name())
+            .ok_or_else(|| not_running(service))?,
+    )?;
+    let token = if has_other_token {
+        None
+    } else {
+        folder.token(service.token_name())
+    };
     let mut endpoint = Endpoint::new(service, base, token)?;
     endpoint.is_from_folder = true;
     Ok(endpoint)
@@ -215,11 +279,23 @@ mod tests {
 
     #[test]
     fn error_for_a_bad_url_names_option_and_variable() {
-        for text in ["localhost:8081", "ftp://x", "nonsense", "http://u:hunter2@x"] {
-            let error = base_url(ServiceKind::Subscribe, text).expect_err(text).to_string();
-            assert!(error.contains("--server") && error.contains("HOOKS_SERVER"), "{error}");
+        for text in [
+            "localhost:8081",
+            "ftp://x",
+            "nonsense",
+            "http://u:hunter2@x",
+        ] {
+            let error = base_url(ServiceKind::Subscribe, text)
+                .expect_err(text)
+                .to_string();
+            assert!(
+                error.contains("--server") && error.contains("HOOKS_SERVER"),
+                "{error}"
+            );
         }
-        let error = base_url(ServiceKind::Ingest, "http://u:hunter2@x").expect_err("a password").to_string();
+        let error = base_url(ServiceKind::Ingest, "http://u:hunter2@x")
+            .expect_err("a password")
+            .to_string();
         assert!(!error.contains("hunter2"), "{error}");
     }
 }

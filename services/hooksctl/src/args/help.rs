@@ -54,9 +54,18 @@ mod tests {
 
     #[test]
     fn every_command_is_in_the_help() {
-        let words: Vec<&str> = COMMANDS.split(|c: char| !c.is_ascii_alphanumeric()).collect();
-        for command in crate::Cli::command().get_subcommands().filter(|command| !command.is_hide_set()) {
-            assert!(words.contains(&command.get_name()), "{} is missing", command.get_name());
+        let words: Vec<&str> = COMMANDS
+            .split(|c: char| !c.is_ascii_alphanumeric())
+            .collect();
+        for command in crate::Cli::command()
+            .get_subcommands()
+            .filter(|command| !command.is_hide_set())
+        {
+            assert!(
+                words.contains(&command.get_name()),
+                "{} is missing",
+                command.get_name()
+            );
         }
     }
 
@@ -66,8 +75,13 @@ mod tests {
         for option in cli.get_arguments().filter(|option| option.is_global_set()) {
             let name = format!("--{}", option.get_long().expect("a name"));
             assert!(OPTIONS.contains(&name), "{name} is missing");
-            let variable = option.get_env().map(|name| name.to_string_lossy().into_owned());
-            assert!(variable.is_none_or(|name| OPTIONS.contains(&name)), "the variable of {name} is missing");
+            let variable = option
+                .get_env()
+                .map(|name| name.to_string_lossy().into_owned());
+            assert!(
+                variable.is_none_or(|name| OPTIONS.contains(&name)),
+                "the variable of {name} is missing"
+            );
         }
     }
 
@@ -87,9 +101,12 @@ mod tests {
         fn check(command: &mut clap::Command, problems: &mut Vec<String>) {
             let name = command.get_bin_name().unwrap_or_default().to_owned();
             let help = command.render_help().to_string();
-            let is_continued = |line: &str| line.starts_with("          ") && !line.trim().is_empty();
+            let is_continued =
+                |line: &str| line.starts_with("          ") && !line.trim().is_empty();
             let is_wide = |line: &str| line.chars().count() > 80;
-            if help.lines().count() > 24 || help.lines().any(|line| is_continued(line) || is_wide(line)) {
+            if help.lines().count() > 24
+                || help.lines().any(|line| is_continued(line) || is_wide(line))
+            {
                 problems.push(format!("{name} -h\n{help}"));
             }
             command

@@ -22,7 +22,11 @@ pub struct NewSecret {
 impl NewSecret {
     /// The secret of `--secret-file`.
     pub fn read(&self) -> Result<Option<String>, CommandError> {
-        let secret = self.secret_file.as_deref().map(value::secret_file).transpose()?;
+        let secret = self
+            .secret_file
+            .as_deref()
+            .map(value::secret_file)
+            .transpose()?;
         Ok(secret.map(|secret| secret.expose_secret().to_owned()))
     }
 }

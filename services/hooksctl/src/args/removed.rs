@@ -38,7 +38,9 @@ pub fn explain(cli: &Command, arguments: &[String], error: &clap::Error) -> Opti
     let words = words(cli, arguments);
     let mut command = cli;
     for word in &words {
-        let Some(subcommand) = command.find_subcommand(word) else { break };
+        let Some(subcommand) = command.find_subcommand(word) else {
+            break;
+        };
         command = subcommand;
     }
     if command.has_subcommands() {
@@ -46,10 +48,18 @@ pub fn explain(cli: &Command, arguments: &[String], error: &clap::Error) -> Opti
         let (old, new) = REMOVED.iter().find(|(old, _)| is_typed(old))?;
         return Some(format!("use `hooksctl {new}` instead of `hooksctl {old}`"));
     }
-    let unknown = error.get(ContextKind::InvalidArg).filter(|_| error.kind() == ErrorKind::UnknownArgument);
+    let unknown = error
+        .get(ContextKind::InvalidArg)
+        .filter(|_| error.kind() == ErrorKind::UnknownArgument);
     let unknown = unknown?.to_string();
-    let (old, new) = REMOVED.iter().find(|(old, new)| *old == unknown && option(command, new).is_some())?;
-    let value = if *new == "--after" { ": it takes an event number or `latest`, not a time" } else { "" };
+    let (old, new) = REMOVED
+        .iter()
+        .find(|(old, new)| *old == unknown && option(command, new).is_some())?;
+    let value = if *new == "--after" {
+        ": it takes an event number or `latest`, not a time"
+    } else {
+        ""
+    };
     Some(format!("use `{new}` instead of `{old}`{value}"))
 }
 
@@ -68,5 +78,7 @@ fn words<'a>(cli: &Command, arguments: &'a [String]) -> Vec<&'a str> {
 
 fn option<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
     let long = name.strip_prefix("--")?;
-    command.get_arguments().find(|option| option.get_long() == Some(long))
+    command
+        .get_arguments()
+        .find(|option| option.get_long() == Some(long))
 }

@@ -41,15 +41,25 @@ impl SearchArgs {
     /// # Errors
     /// The search is invalid, or is given in two ways.
     pub fn read(&self) -> anyhow::Result<Selection> {
-        let is_name = |word: &String| word.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+        let is_name = |word: &String| {
+            word.chars()
+                .all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
+        };
         let first = self.source.iter().filter(|word| !is_name(word));
         let words: Vec<&str> = first.chain(&self.search).map(String::as_str).collect();
-        let ways = [!words.is_empty(), self.filter.is_some(), self.containing.is_some()];
+        let ways = [
+            !words.is_empty(),
+            self.filter.is_some(),
+            self.containing.is_some(),
+        ];
         if ways.into_iter().filter(|is_used| *is_used).count() > 1 {
-            return Err(CommandError::usage("use only one of a search, --where and --containing").into());
+            return Err(
+                CommandError::usage("use only one of a search, --where and --containing").into(),
+            );
         }
         let text = self.filter.clone().unwrap_or_else(|| words.join(" "));
-        let search = EventSearch::parse(&text).map_err(|errors| CommandError::usage(errors.to_string()))?;
+        let search =
+            EventSearch::parse(&text).map_err(|errors| CommandError::usage(errors.to_string()))?;
         Ok(Selection {
             source: self.source.clone().filter(is_name),
             text: (!search.is_empty()).then_some(text),
@@ -69,7 +79,13 @@ impl Selection {
 
     /// Adds advice if the source is unknown, because it may have been meant as a value.
     pub fn explain(&self, error: anyhow::Error) -> anyhow::Error {
-        let Some(word) = self.source.as_ref().filter(|_| error.is_exit(Exit::NotFound)) else { return error };
+        let Some(word) = self
+            .source
+            .as_ref()
+            .filter(|_| error.is_exit(Exit::NotFound))
+        else {
+            return error;
+        };
         CommandError::not_found(format!(
             "{error:#}\nTo search all sources for this value, use --where {word}"
         ))
@@ -80,7 +96,13 @@ impl Selection {
 /// The text of `--containing`. `-` stands for a line of standard input.
 pub fn read_containing(option: Option<&str>) -> std::io::Result<Option<String>> {
     Ok(match option {
-        Some("-") => Some(std::io::stdin().lines().next().transpose()?.unwrap_or_default()),
+        Some("-") => Some(
+            std::io::stdin()
+                .lines()
+                .next()
+                .transpose()?
+                .unwrap_or_default(),
+        ),
         text => text.map(str::to_owned),
     })
 }

@@ -71,7 +71,12 @@ pub struct SendOptions {
     /// Trust any certificate of a local address
     ///
     /// Works only for loopback and private addresses.
-    #[arg(long, conflicts_with = "cacert", requires = "to", hide_short_help = true)]
+    #[arg(
+        long,
+        conflicts_with = "cacert",
+        requires = "to",
+        hide_short_help = true
+    )]
     insecure: bool,
 }
 
@@ -100,7 +105,12 @@ impl SendOptions {
             signing,
             ..unchanged(&target)
         };
-        Ok(Forwarder::new(endpoint, Client::new(target, self.attempt_timeout, &trust)?, plan, script))
+        Ok(Forwarder::new(
+            endpoint,
+            Client::new(target, self.attempt_timeout, &trust)?,
+            plan,
+            script,
+        ))
     }
 
     /// Reads `--header`, with the checks of a push subscription.
@@ -110,7 +120,10 @@ impl SendOptions {
         settings.headers = Some(headers.clone());
         match settings.errors().first() {
             Some(error) => Err(CommandError::usage(format!("--header: {error}"))),
-            None => Ok(headers.into_iter().map(|(name, value)| (name, value.expose().into())).collect()),
+            None => Ok(headers
+                .into_iter()
+                .map(|(name, value)| (name, value.expose().into()))
+                .collect()),
         }
     }
 
@@ -127,13 +140,18 @@ impl SendOptions {
         }
         let (runner, text) = (Runner::new(), value::file("--transform", file)?);
         runner.check(&text).await.map_err(|error| {
-            CommandError::usage(printable(&format!("--transform {}: {error}", file.display())))
+            CommandError::usage(printable(&format!(
+                "--transform {}: {error}",
+                file.display()
+            )))
         })?;
         Ok(CheckedScript { runner, text })
     }
 
     pub fn rule(&self) -> Rule {
-        Rule { max_attempts: self.max_attempts }
+        Rule {
+            max_attempts: self.max_attempts,
+        }
     }
 
     /// The options for a `replay` command to the same target. If possible, they include a fresh signature.
@@ -156,11 +174,15 @@ impl SendOptions {
         }
         // With a script, `auto` is an error, so only a given option is repeated.
         let may_sign = self.sign_with.is_some() || self.transform.is_none();
-        if let Some(with) = sign_with::suggested(self.sign_with.as_deref(), source).await.filter(|_| may_sign)
+        if let Some(with) = sign_with::suggested(self.sign_with.as_deref(), source)
+            .await
+            .filter(|_| may_sign)
         {
             add("--sign-with", &with);
         }
-        self.header.iter().for_each(|header| add("--header", &value::suggested_header(header)));
+        self.header
+            .iter()
+            .for_each(|header| add("--header", &value::suggested_header(header)));
         if let Some(file) = &self.transform {
             add("--transform", &file.display().to_string());
         }
@@ -168,12 +190,19 @@ impl SendOptions {
             add("--cacert", &file.display().to_string());
         }
         if self.attempt_timeout != Duration::from_secs(30) {
-            add("--attempt-timeout", &format!("{}ms", self.attempt_timeout.as_millis()));
+            add(
+                "--attempt-timeout",
+                &format!("{}ms", self.attempt_timeout.as_millis()),
+            );
         }
         if let Some(profile) = global.profile_name() {
             add("--profile", profile);
         }
-        if let Some(server) = global.server.as_deref().filter(|server| !is_in_environment(server)) {
+        if let Some(server) = global
+            .server
+            .as_deref()
+            .filter(|server| !is_in_environment(server))
+        {
             add("--server", server);
         }
         if self.preserve_path {

@@ -16,7 +16,11 @@ pub const AUTO: &str = "auto";
 
 /// Parses `auto`, `scheme:@FILE`, `scheme:env:NAME` or `scheme:SECRET`. Errors never contain the secret.
 pub async fn parse(text: &str, source: &str) -> anyhow::Result<Signing> {
-    if text == AUTO { own_signing(source).await } else { given(text) }
+    if text == AUTO {
+        own_signing(source).await
+    } else {
+        given(text)
+    }
 }
 
 fn given(text: &str) -> anyhow::Result<Signing> {
@@ -59,9 +63,13 @@ async fn own_signing(source: &str) -> anyhow::Result<Signing> {
 /// Fails if the option would sign with the provider's secret. The receiver would take a script's output for the
 /// provider's own words. `own` is the source, if hooksctl can read it.
 pub fn check_for_script(text: &str, own: Option<&Source>) -> Result<(), CommandError> {
-    let given = text.split_once(':').map(|(_, reference)| secret(reference)).transpose()?;
+    let given = text
+        .split_once(':')
+        .map(|(_, reference)| secret(reference))
+        .transpose()?;
     let mut secrets = own.iter().flat_map(|source| &source.secrets);
-    let is_own = given.is_some_and(|given| secrets.any(|own| own.expose_secret() == given.expose_secret()));
+    let is_own =
+        given.is_some_and(|given| secrets.any(|own| own.expose_secret() == given.expose_secret()));
     if text == AUTO || is_own {
         return Err(CommandError::usage(
             "--transform cannot be combined with the source's secret in --sign-with: a script's output is never \
@@ -71,12 +79,15 @@ pub fn check_for_script(text: &str, own: Option<&Source>) -> Result<(), CommandE
     Ok(())
 }
 
-const EXAMPLES: &str = "standard_webhooks:@FILE, standard_webhooks:env:NAME or standard_webhooks:whsec_…";
+const EXAMPLES: &str =
+    "standard_webhooks:@FILE, standard_webhooks:env:NAME or standard_webhooks:whsec_…";
 
 fn secret(reference: &str) -> Result<Secret, CommandError> {
     let text = value::read("--sign-with", reference)?;
     if text.is_empty() {
-        return Err(CommandError::usage(format!("--sign-with gives an empty secret; write {EXAMPLES}")));
+        return Err(CommandError::usage(format!(
+            "--sign-with gives an empty secret; write {EXAMPLES}"
+        )));
     }
     Ok(Secret::from(text))
 }
@@ -106,7 +117,15 @@ mod tests {
         };
         let target = Target::parse("http://localhost:3000/").expect("a URL");
         let now = OffsetDateTime::from_unix_timestamp(1614265330).expect("a time");
-        signing.sign(&mut request, target.url(), "msg_p5jXN8AQM9LWM0D4loKWxJek", None, now).expect("signed");
+        signing
+            .sign(
+                &mut request,
+                target.url(),
+                "msg_p5jXN8AQM9LWM0D4loKWxJek",
+                None,
+                now,
+            )
+            .expect("signed");
         let value = |name: &str| {
             let all: Vec<_> = request
                 .headers
@@ -117,8 +136,17 @@ mod tests {
             all.join("|")
         };
         // The example of the Standard Webhooks specification.
-        assert_eq!(value("webhook-signature"), "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
-        assert_eq!((value("webhook-timestamp").as_str(), value("x-other").as_str()), ("1614265330", "1"));
+        assert_eq!(
+            value("webhook-signature"),
+            "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE="
+        );
+        assert_eq!(
+            (
+                value("webhook-timestamp").as_str(),
+                value("x-other").as_str()
+            ),
+            ("1614265330", "1")
+        );
     }
 
     /// Schemes that sign with a private key, or do not sign at all.
@@ -162,7 +190,9 @@ mod tests {
                 body: body.to_string().into(),
             };
             let signing = signing.unwrap_or_else(|error| panic!("{}: {error}", preset.name));
-            signing.sign(&mut request, target.url(), "msg_1", Some("x.y"), now).expect(preset.name);
+            signing
+                .sign(&mut request, target.url(), "msg_1", Some("x.y"), now)
+                .expect(preset.name);
             let verifier = match preset.name {
                 "braintree" => serde_json::json!({"preset": "braintree", "public_key": "public"}),
                 name => Value::from(name),
@@ -173,7 +203,9 @@ mod tests {
                 base_url: Some("http://localhost:3000".to_owned()),
                 ..hooks_verify::Settings::default()
             };
-            let verifier = hooks_verify::Verifier::compile(&settings).expect(preset.name).verifier;
+            let verifier = hooks_verify::Verifier::compile(&settings)
+                .expect(preset.name)
+                .verifier;
             let parts = hooks_verify::OwnedRequest {
                 method: request.method,
                 target: request.target,
@@ -181,7 +213,12 @@ mod tests {
                 body: request.body.to_vec(),
                 remote_addr: None,
             };
-            assert_eq!(verifier.verify(&parts.request(), now).as_str(), "ok", "{}: {parts:?}", preset.name);
+            assert_eq!(
+                verifier.verify(&parts.request(), now).as_str(),
+                "ok",
+                "{}: {parts:?}",
+                preset.name
+            );
         }
     }
 
@@ -193,7 +230,10 @@ mod tests {
             ("stripe:env:SECRET_OF_STRIPE", "stripe:env:SECRET_OF_STRIPE"),
             ("stripe:hunter2", "stripe:SECRET"),
         ] {
-            assert_eq!(suggested(Some(given), "demo").await.as_deref(), Some(expected));
+            assert_eq!(
+                suggested(Some(given), "demo").await.as_deref(),
+                Some(expected)
+            );
         }
     }
 
@@ -203,13 +243,19 @@ mod tests {
             ("hunter2", "has no `:`"),
             ("standar:hunter2", "standard_webhooks"),
             ("standard_webhooks:", "empty"),
-            ("standard_webhooks:env:HOOKS_NOT_SET_ANYWHERE", "HOOKS_NOT_SET_ANYWHERE"),
+            (
+                "standard_webhooks:env:HOOKS_NOT_SET_ANYWHERE",
+                "HOOKS_NOT_SET_ANYWHERE",
+            ),
             ("standard_webhooks:@/nowhere/secret", "/nowhere/secret"),
             ("standard_webhooks:hunter2!", "standard_webhooks"),
             ("discord:hunter2", "provider"),
         ] {
             let error = given(text).expect_err(text).to_string();
-            assert!(error.contains(expected) && !error.contains("hunter2"), "{text}: {error}");
+            assert!(
+                error.contains(expected) && !error.contains("hunter2"),
+                "{text}: {error}"
+            );
         }
     }
 }

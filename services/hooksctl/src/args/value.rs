@@ -17,8 +17,11 @@ pub fn read(option: &str, given: &str) -> Result<String, CommandError> {
     if let Some(path) = given.strip_prefix('@') {
         file(option, Path::new(path))
     } else if let Some(name) = given.strip_prefix("env:") {
-        std::env::var(name)
-            .map_err(|_| CommandError::usage(format!("{option} names the variable {name}, which is not set")))
+        std::env::var(name).map_err(|_| {
+            CommandError::usage(format!(
+                "{option} names the variable {name}, which is not set"
+            ))
+        })
     } else {
         Ok(given.to_owned())
     }
@@ -27,11 +30,15 @@ pub fn read(option: &str, given: &str) -> Result<String, CommandError> {
 /// Reads a text file without its last line break.
 pub fn file(option: &str, path: &Path) -> Result<String, CommandError> {
     if path.to_string_lossy().contains("-----BEGIN") {
-        return Err(CommandError::usage(format!("{option} needs the path of a file, not its content")));
+        return Err(CommandError::usage(format!(
+            "{option} needs the path of a file, not its content"
+        )));
     }
     let text = secret_file::read(path).map_err(|error| {
         let path = path.display();
-        CommandError::usage(format!("{option} names the file `{path}`, which cannot be read: {error}"))
+        CommandError::usage(format!(
+            "{option} names the file `{path}`, which cannot be read: {error}"
+        ))
     })?;
     Ok(text.expose_secret().to_owned())
 }
@@ -41,10 +48,16 @@ pub fn secret_file(path: &Path) -> Result<Secret, CommandError> {
     let secret = match path.to_str() {
         Some("-") if std::io::stdin().is_terminal() => {
             let terminal = console::Term::stderr();
-            let typed = terminal.write_str("Secret (hidden): ").and_then(|()| terminal.read_secure_line());
-            typed.map(Secret::from).map_err(|error| unreadable_input(&error))?
+            let typed = terminal
+                .write_str("Secret (hidden): ")
+                .and_then(|()| terminal.read_secure_line());
+            typed
+                .map(Secret::from)
+                .map_err(|error| unreadable_input(&error))?
         }
-        Some("-") => secret_file::read_from(std::io::stdin()).map_err(|error| unreadable_input(&error))?,
+        Some("-") => {
+            secret_file::read_from(std::io::stdin()).map_err(|error| unreadable_input(&error))?
+        }
         _ => Secret::from(file("--secret-file", path)?),
     };
     if secret.expose_secret().is_empty() {
@@ -54,7 +67,9 @@ pub fn secret_file(path: &Path) -> Result<Secret, CommandError> {
 }
 
 fn unreadable_input(error: &std::io::Error) -> CommandError {
-    CommandError::usage(format!("--secret-file: standard input cannot be read: {error}"))
+    CommandError::usage(format!(
+        "--secret-file: standard input cannot be read: {error}"
+    ))
 }
 
 /// Reads `--verifier`: the name of a preset, a YAML mapping or list, or `@FILE` with one of these.
@@ -62,12 +77,18 @@ pub fn verifier(text: &str) -> Result<Value, CommandError> {
     let (origin, yaml) = match (text.strip_prefix('@'), preset(text)) {
         (Some(path), _) => (path, file("--verifier", Path::new(path))?),
         (None, Some(known)) => return Ok(Value::from(known.name)),
-        (None, None) if text.starts_with(['{', '[']) || text == "publish" => ("--verifier", text.to_owned()),
+        (None, None) if text.starts_with(['{', '[']) || text == "publish" => {
+            ("--verifier", text.to_owned())
+        }
         (None, None) => {
-            return Err(CommandError::usage(format!("{} (write a file as @{text})", unknown_preset(text))));
+            return Err(CommandError::usage(format!(
+                "{} (write a file as @{text})",
+                unknown_preset(text)
+            )));
         }
     };
-    let value = parse_yaml(&yaml).map_err(|error| CommandError::usage(format!("{origin}: {error}")))?;
+    let value =
+        parse_yaml(&yaml).map_err(|error| CommandError::usage(format!("{origin}: {error}")))?;
     // The file may contain a whole source instead of its verifier alone.
     Ok(value.get("verifier").cloned().unwrap_or(value))
 }
@@ -82,10 +103,17 @@ pub fn headers(given: &[String]) -> Result<Headers, CommandError> {
     let mut headers = Headers::new();
     for text in given {
         let (name, value) = text.split_once(':').ok_or_else(|| {
-            CommandError::usage("--header needs a name and a value, such as 'X-Api-Key: env:API_KEY'")
+            CommandError::usage(
+                "--header needs a name and a value, such as 'X-Api-Key: env:API_KEY'",
+            )
         })?;
-        if headers.insert(name.to_owned(), read("--header", value.trim())?.into()).is_some() {
-            return Err(CommandError::usage("--header has the same name twice; give each header once"));
+        if headers
+            .insert(name.to_owned(), read("--header", value.trim())?.into())
+            .is_some()
+        {
+            return Err(CommandError::usage(
+                "--header has the same name twice; give each header once",
+            ));
         }
     }
     Ok(headers)
@@ -94,6 +122,8 @@ pub fn headers(given: &[String]) -> Result<Headers, CommandError> {
 /// A `--header` for a suggested command, without a secret.
 pub fn suggested_header(given: &str) -> String {
     let (name, value) = given.split_once(':').unwrap_or_default();
-    let value = Some(value.trim()).filter(|value| is_reference(value)).unwrap_or(PLACEHOLDER);
+    let value = Some(value.trim())
+        .filter(|value| is_reference(value))
+        .unwrap_or(PLACEHOLDER);
     format!("{name}: {value}")
 }

@@ -8,7 +8,8 @@ use hooks_core::config::parse_duration;
 use time::macros::format_description;
 use time::{Date, Duration, OffsetDateTime, PrimitiveDateTime, Time, UtcOffset};
 
-const EXPECTED: &str = "write how long ago (2h), a date (2026-05-09) or a time ('2026-05-09 14:00')";
+const EXPECTED: &str =
+    "write how long ago (2h), a date (2026-05-09) or a time ('2026-05-09 14:00')";
 
 #[derive(Debug, Clone, Copy, clap::Args)]
 pub struct Period {
@@ -24,12 +25,19 @@ pub struct Period {
 
 impl Period {
     pub fn since(start: Timestamp) -> Self {
-        Self { since: Some(start), until: None }
+        Self {
+            since: Some(start),
+            until: None,
+        }
     }
 
     /// The start, which is included, and the end, which is not.
     pub fn bounds(self) -> Result<(Option<Timestamp>, Option<Timestamp>), CommandError> {
-        if self.since.zip(self.until).is_some_and(|(since, until)| since >= until) {
+        if self
+            .since
+            .zip(self.until)
+            .is_some_and(|(since, until)| since >= until)
+        {
             return Err(CommandError::usage("--until must be later than --since"));
         }
         Ok((self.since, self.until))
@@ -42,8 +50,9 @@ impl Period {
     /// Begins a plan with what the options have resolved to.
     pub fn print(self) {
         let ends = [("since", self.since), ("before", self.until)].into_iter();
-        let ends: Vec<_> =
-            ends.filter_map(|(word, at)| Some(format!("{word} {}", zoned_time(at?.0)))).collect();
+        let ends: Vec<_> = ends
+            .filter_map(|(word, at)| Some(format!("{word} {}", zoned_time(at?.0))))
+            .collect();
         if !ends.is_empty() {
             note(&format!("Period: {}", ends.join(", ")));
         }
@@ -55,7 +64,9 @@ pub fn parse_after(text: &str) -> Result<Start, FieldError> {
     match text.parse::<i64>() {
         Ok(sequence) if sequence >= 0 => Ok(Start::After(sequence)),
         _ if text == "latest" => Ok(Start::Latest),
-        _ => Err("write the number of the event after which to start (0 for all), or `latest`".into()),
+        _ => Err(
+            "write the number of the event after which to start (0 for all), or `latest`".into(),
+        ),
     }
 }
 
@@ -69,14 +80,19 @@ pub fn parse_time(text: &str) -> Result<Timestamp, FieldError> {
         Ok(ago) => OffsetDateTime::now_utc() - ago,
         Err(_) => calendar_time(&text.to_ascii_uppercase()).ok_or(EXPECTED)?,
     };
-    let supported = at.checked_to_offset(UtcOffset::UTC).filter(|at| at.year() >= 1970);
-    supported.map(Timestamp).ok_or_else(|| "must be in the years 1970 to 9999".into())
+    let supported = at
+        .checked_to_offset(UtcOffset::UTC)
+        .filter(|at| at.year() >= 1970);
+    supported
+        .map(Timestamp)
+        .ok_or_else(|| "must be in the years 1970 to 9999".into())
 }
 
 /// A date, a time of today or both, with an optional zone.
 fn calendar_time(text: &str) -> Option<OffsetDateTime> {
     let date = |text: &str| Date::parse(text, format_description!("[year]-[month]-[day]")).ok();
-    let clock = format_description!("[hour]:[minute][optional [:[second][optional [.[subsecond]]]]]");
+    let clock =
+        format_description!("[hour]:[minute][optional [:[second][optional [.[subsecond]]]]]");
     let (text, zone) = split_zone(text);
     let offset_at = |at: OffsetDateTime| zone.or_else(|| UtcOffset::local_offset_at(at).ok());
     let now = OffsetDateTime::now_utc();
@@ -108,7 +124,12 @@ fn in_zone(
     let near = |shift| offset_at(written.assume_utc().saturating_add(shift));
     let before = written.assume_offset(near(-Duration::DAY)?);
     let after = written.assume_offset(near(Duration::DAY)?);
-    Some([before, after].into_iter().find(|at| offset_at(*at) == Some(at.offset())).unwrap_or(before))
+    Some(
+        [before, after]
+            .into_iter()
+            .find(|at| offset_at(*at) == Some(at.offset()))
+            .unwrap_or(before),
+    )
 }
 
 #[cfg(test)]
@@ -120,7 +141,10 @@ mod tests {
         assert_eq!(parse_after("0"), Ok(Start::After(0)));
         assert_eq!(parse_after("latest"), Ok(Start::Latest));
         for bad in ["", "-1", "1.5", "newest", "99999999999999999999"] {
-            assert!(parse_after(bad).is_err_and(|why| why.message.contains("latest")), "{bad}");
+            assert!(
+                parse_after(bad).is_err_and(|why| why.message.contains("latest")),
+                "{bad}"
+            );
         }
     }
 }

@@ -1,7 +1,9 @@
 //! Finds the definition of a source: in `hooks.yaml`, in the database, or through the inspector.
 
 use super::Inspector;
-use crate::database::sources::{can_read_secrets, default_config, needs_secret, verification, with_secrets};
+use crate::database::sources::{
+    can_read_secrets, default_config, needs_secret, verification, with_secrets,
+};
 use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::output::{printable, with_commands};
 use anyhow::Result;
@@ -36,24 +38,43 @@ impl Definition {
     pub async fn find(path: &Path, name: &str) -> Result<Option<Self>> {
         let config = local_config(path, name)?;
         if let Some(source) = config.file_sources().get(name).cloned() {
-            return Ok(Some(Self { config, source, origin: Origin::File(path.to_owned()) }));
+            return Ok(Some(Self {
+                config,
+                source,
+                origin: Origin::File(path.to_owned()),
+            }));
         }
-        let Some(snapshot) = with_secrets(&config).await? else { return Ok(None) };
+        let Some(snapshot) = with_secrets(&config).await? else {
+            return Ok(None);
+        };
         match snapshot.entry(name) {
-            Some(Entry::Defined(source)) => {
-                Ok(Some(Self { config, source: Source::clone(source), origin: Origin::Database }))
+            Some(Entry::Defined(source)) => Ok(Some(Self {
+                config,
+                source: Source::clone(source),
+                origin: Origin::Database,
+            })),
+            Some(Entry::Invalid { reason, .. }) => Err(CommandError::failed(format!(
+                "`{name}` is invalid: {}",
+                printable(reason)
+            ))
+            .into()),
+            Some(Entry::Deleted(_)) => {
+                Err(CommandError::not_found(format!("`{name}` was deleted")).into())
             }
-            Some(Entry::Invalid { reason, .. }) => {
-                Err(CommandError::failed(format!("`{name}` is invalid: {}", printable(reason))).into())
-            }
-            Some(Entry::Deleted(_)) => Err(CommandError::not_found(format!("`{name}` was deleted")).into()),
             None => Ok(None),
         }
     }
 
     /// Like [`Definition::find`], but asks the inspector last. `None` also if there is no token for it.
-    pub async fn find_or_ask(path: &Path, name: &str, inspector: Option<Inspector>) -> Result<Option<Self>> {
-        match (Self::find(path, name).await?, inspector.filter(|inspector| inspector.has_token())) {
+    pub async fn find_or_ask(
+        path: &Path,
+        name: &str,
+        inspector: Option<Inspector>,
+    ) -> Result<Option<Self>> {
+        match (
+            Self::find(path, name).await?,
+            inspector.filter(|inspector| inspector.has_token()),
+        ) {
             (None, Some(inspector)) => Self::ask(&inspector, local_config(path, name)?, name).await,
             (found, _) => Ok(found),
         }
@@ -61,24 +82,45 @@ impl Definition {
 
     async fn ask(inspector: &Inspector, config: Config, name: &str) -> Result<Option<Self>> {
         let shown = match inspector.source(name).await {
-            Ok(shown) if shown.managed_by == ManagedBy::Api && shown.status != SourceStatus::Deleted => shown,
+            Ok(shown)
+                if shown.managed_by == ManagedBy::Api && shown.status != SourceStatus::Deleted =>
+            {
+                shown
+            }
             Err(error) if !error.is_exit(Exit::NotFound) => return Err(error),
             _ => return Ok(None),
         };
         // Only administrators see the settings. For others, the preset's name is enough in most cases.
-        let mut settings = shown.settings.map(|settings| settings.to_members()).unwrap_or_default();
-        let verifier = settings.remove("verifier").unwrap_or_else(|| Value::from(shown.verifier));
-        if let Some(recover) = settings.get_mut("recover").filter(|recover| recover.is_object()) {
+        let mut settings = shown
+            .settings
+            .map(|settings| settings.to_members())
+            .unwrap_or_default();
+        let verifier = settings
+            .remove("verifier")
+            .unwrap_or_else(|| Value::from(shown.verifier));
+        if let Some(recover) = settings
+            .get_mut("recover")
+            .filter(|recover| recover.is_object())
+        {
             // The API never returns the key, and only ingest uses it.
             let key = hooks_core::config::Recover::credential_name(recover);
             recover[key] = "placeholder".into();
         }
-        let mut source = config.read_managed(name, &verifier, &settings).map_err(|errors| {
-            let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
-            CommandError::failed(printable(&format!("`{name}` is invalid: {}", errors.join("; "))))
-        })?;
+        let mut source = config
+            .read_managed(name, &verifier, &settings)
+            .map_err(|errors| {
+                let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
+                CommandError::failed(printable(&format!(
+                    "`{name}` is invalid: {}",
+                    errors.join("; ")
+                )))
+            })?;
         source.public_url = source.public_url.or(shown.url);
-        Ok(Some(Self { config, source, origin: Origin::Inspector }))
+        Ok(Some(Self {
+            config,
+            source,
+            origin: Origin::Inspector,
+        }))
     }
 
     /// Replaces the secrets, if one is given.
@@ -91,7 +133,10 @@ impl Definition {
 
     pub fn settings(&self) -> Settings {
         let settings = verification(&self.source, &self.config);
-        Settings { secret_is_optional: !matches!(self.origin, Origin::File(_)), ..settings }
+        Settings {
+            secret_is_optional: !matches!(self.origin, Origin::File(_)),
+            ..settings
+        }
     }
 
     /// Whether this is a managed source that rejects events until it has a secret.
@@ -112,7 +157,11 @@ pub fn is_published(source: &sources::Source) -> bool {
 
 /// Managed sources need no file.
 fn local_config(path: &Path, name: &str) -> Result<Config> {
-    if path.exists() { load(path, name) } else { default_config(Service::Hooksctl) }
+    if path.exists() {
+        load(path, name)
+    } else {
+        default_config(Service::Hooksctl)
+    }
 }
 
 /// The error for a source that was not found. `instead` is what supplies the secret of a managed source.
@@ -124,7 +173,11 @@ pub fn not_found(path: &Path, name: &str, instead: &str) -> anyhow::Error {
     match load(path, name) {
         Ok(config) => {
             let names: Vec<&str> = config.file_sources().keys().map(String::as_str).collect();
-            let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+            let names = if names.is_empty() {
+                "none".to_owned()
+            } else {
+                names.join(", ")
+            };
             let text = format!("{} has no source `{name}`; it has {names}", path.display());
             CommandError::not_found(with_commands(&text, &advice)).into()
         }
@@ -139,7 +192,11 @@ fn load(path: &Path, name: &str) -> Result<Config> {
         Ok(config) => return Ok(config),
         Err(error) => error,
     };
-    if error.errors.iter().any(|(_, problem)| concerns(&problem.field, name)) {
+    if error
+        .errors
+        .iter()
+        .any(|(_, problem)| concerns(&problem.field, name))
+    {
         return Err(CommandError::usage(error.to_string()).into());
     }
     load_with_placeholders(path).map_err(|_| CommandError::usage(error.to_string()).into())
@@ -156,8 +213,18 @@ fn concerns(key: &str, name: &str) -> bool {
 fn load_with_placeholders(path: &Path) -> Result<Config, ConfigError> {
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let folder = path.parent().unwrap_or(Path::new("")).to_owned();
-    let lookup = |name: &str| std::env::var(name).ok().or_else(|| Some("unset".to_owned()));
-    config::parse(&path.display().to_string(), &text, &folder, Service::Hooksctl, &lookup)
+    let lookup = |name: &str| {
+        std::env::var(name)
+            .ok()
+            .or_else(|| Some("unset".to_owned()))
+    };
+    config::parse(
+        &path.display().to_string(),
+        &text,
+        &folder,
+        Service::Hooksctl,
+        &lookup,
+    )
 }
 
 #[cfg(test)]

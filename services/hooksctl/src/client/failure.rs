@@ -19,7 +19,10 @@ const ERROR_BODY_TIMEOUT: Duration = Duration::from_secs(5);
 /// because another relay may use them.
 pub fn not_running(service: ServiceKind) -> CommandError {
     let another = format!("{} {} https://…", own_command(), service.flag());
-    let commands = [("start it", "hooksctl dev"), ("or use another", another.as_str())];
+    let commands = [
+        ("start it", "hooksctl dev"),
+        ("or use another", another.as_str()),
+    ];
     CommandError::unreachable(with_commands("the relay is not running", &commands))
 }
 
@@ -51,7 +54,9 @@ impl From<&reqwest::Error> for NoResponse {
 impl From<&TargetError> for NoResponse {
     fn from(error: &TargetError) -> Self {
         match error {
-            TargetError::Tls(..) | TargetError::ClientCertificate(..) | TargetError::NotLocal(_) => Self::Tls,
+            TargetError::Tls(..)
+            | TargetError::ClientCertificate(..)
+            | TargetError::NotLocal(_) => Self::Tls,
             TargetError::NotHttp(..) => Self::WrongScheme,
             TargetError::NotListening(_)
             | TargetError::Unreachable(..)
@@ -69,20 +74,37 @@ pub fn unreachable(endpoint: &Endpoint, error: &reqwest::Error) -> CommandError 
 /// The same for a request of another HTTP client.
 pub fn no_response(endpoint: &Endpoint, kind: NoResponse, cause: &str) -> CommandError {
     let Endpoint { service, base, .. } = endpoint;
-    let message =
-        format!("the {} service at {} does not respond: {cause}", service.name(), endpoint.location());
+    let message = format!(
+        "the {} service at {} does not respond: {cause}",
+        service.name(),
+        endpoint.location()
+    );
     let with = |url: &str| format!("{} {} {url}", own_command(), service.flag());
     CommandError::unreachable(match kind {
         NoResponse::Tls => message,
         NoResponse::WrongScheme => {
-            let scheme = if base.scheme() == "https" { "http" } else { "https" };
+            let scheme = if base.scheme() == "https" {
+                "http"
+            } else {
+                "https"
+            };
             let url = base.as_str().replacen(base.scheme(), scheme, 1);
             // A service that stops also closes the connection.
-            with_commands(&message, &[(&format!("unless it is restarting, try {scheme}"), &with(&url))])
+            with_commands(
+                &message,
+                &[(
+                    &format!("unless it is restarting, try {scheme}"),
+                    &with(&url),
+                )],
+            )
         }
-        NoResponse::Down => {
-            with_commands(&message, &[("start it", "hooksctl dev"), ("or use another", &with("https://…"))])
-        }
+        NoResponse::Down => with_commands(
+            &message,
+            &[
+                ("start it", "hooksctl dev"),
+                ("or use another", &with("https://…")),
+            ],
+        ),
     })
 }
 
@@ -94,7 +116,8 @@ pub fn cause(error: &reqwest::Error) -> String {
 impl Endpoint {
     /// The message for a redirect, which hooksctl never follows.
     pub fn redirects(&self, status: u16, location: Option<&str>) -> String {
-        let target = printable(&location.map_or("nowhere".to_owned(), hooks_http1::redirect::target));
+        let target =
+            printable(&location.map_or("nowhere".to_owned(), hooks_http1::redirect::target));
         let (name, place, flag) = (self.service.name(), self.location(), self.service.flag());
         format!(
             "the {name} service at {place} redirects to {target} ({status}); use the final URL with {flag}"
@@ -122,17 +145,36 @@ struct IngestError {
 impl Rejection {
     pub async fn read(response: Response) -> Self {
         let status = response.status();
-        let location =
-            response.headers().get("location").and_then(|value| value.to_str().ok()).map(str::to_owned);
-        let body = tokio::time::timeout(ERROR_BODY_TIMEOUT, first_bytes(response)).await.unwrap_or_default();
+        let location = response
+            .headers()
+            .get("location")
+            .and_then(|value| value.to_str().ok())
+            .map(str::to_owned);
+        let body = tokio::time::timeout(ERROR_BODY_TIMEOUT, first_bytes(response))
+            .await
+            .unwrap_or_default();
         let (code, message) = parse_error(&String::from_utf8_lossy(&body));
-        Self { status, code, message: printable(&message), location }
+        Self {
+            status,
+            code,
+            message: printable(&message),
+            location,
+        }
     }
 
     /// The error for the user. `about` is what was requested, such as "source `demo`".
     pub fn explain(self, endpoint: &Endpoint, about: &str) -> anyhow::Error {
-        let Self { status, code, message, location } = self;
-        let server = format!("the {} service at {}", endpoint.service.name(), endpoint.location());
+        let Self {
+            status,
+            code,
+            message,
+            location,
+        } = self;
+        let server = format!(
+            "the {} service at {}",
+            endpoint.service.name(),
+            endpoint.location()
+        );
         let error = match status {
             StatusCode::UNAUTHORIZED if code == Some(ErrorCode::SignInRequired) => {
                 CommandError::rejected(message)
@@ -150,18 +192,24 @@ impl Rejection {
                 );
                 CommandError::rejected(with_token_commands(endpoint.service, &text))
             }
-            StatusCode::FORBIDDEN => CommandError::rejected(forbidden(endpoint.service, about, &message)),
+            StatusCode::FORBIDDEN => {
+                CommandError::rejected(forbidden(endpoint.service, about, &message))
+            }
             StatusCode::NOT_FOUND => {
                 CommandError::not_found(format!("{server} has no {about} (404 {message})"))
             }
             // The inspector's message names the field.
-            StatusCode::BAD_REQUEST if endpoint.service == ServiceKind::Inspector && code.is_some() => {
+            StatusCode::BAD_REQUEST
+                if endpoint.service == ServiceKind::Inspector && code.is_some() =>
+            {
                 CommandError::usage(message)
             }
             StatusCode::BAD_REQUEST => {
                 CommandError::usage(format!("{server} rejects the request (400): {message}"))
             }
-            StatusCode::GONE if code == Some(ErrorCode::EventErased) => CommandError::erased(message),
+            StatusCode::GONE if code == Some(ErrorCode::EventErased) => {
+                CommandError::erased(message)
+            }
             StatusCode::GONE if matches!(endpoint.service, ServiceKind::Subscribe) => {
                 CommandError::erased(format!("{about} was erased"))
             }
@@ -183,19 +231,28 @@ impl Rejection {
 fn forbidden(service: ServiceKind, about: &str, message: &str) -> String {
     let text = format!("this token has no access to {about} (403 {message})");
     let needed = match service {
-        ServiceKind::Inspector => return format!("the inspector rejects the request (403): {message}"),
+        ServiceKind::Inspector => {
+            return format!("the inspector rejects the request (403): {message}");
+        }
         ServiceKind::Ingest => "it needs to be a publish token with this source in its scopes",
         ServiceKind::Subscribe => {
             "a personal or listener token needs this source in its scopes, and its owner must have it"
         }
     };
     // Ingest and subscribe do not name the caller's role.
-    with_commands(&format!("{text}; {needed}"), &[("an administrator can run", create_token(service))])
+    with_commands(
+        &format!("{text}; {needed}"),
+        &[("an administrator can run", create_token(service))],
+    )
 }
 
 fn with_token_commands(service: ServiceKind, text: &str) -> String {
-    let create = [("as an administrator", create_token(service)), ("and use it", "export HOOKS_TOKEN=…")];
-    let login = (service != ServiceKind::Ingest).then_some(("sign in again", "hooksctl login https://…"));
+    let create = [
+        ("as an administrator", create_token(service)),
+        ("and use it", "export HOOKS_TOKEN=…"),
+    ];
+    let login =
+        (service != ServiceKind::Ingest).then_some(("sign in again", "hooksctl login https://…"));
     with_commands(text, &Vec::from_iter(login.into_iter().chain(create)))
 }
 
@@ -242,9 +299,19 @@ mod tests {
 
     #[test]
     fn errors_of_all_services_have_a_message() {
-        let internal = r#"{"error": {"code": "internal", "message": "see", "request_id": "req_1"}}"#;
-        assert_eq!(parse_error(internal), (Some(ErrorCode::Internal), "see req_1".to_owned()));
-        assert_eq!(parse_error(r#"{"error": "too large"}"#), (None, "too large".to_owned()));
-        assert_eq!(parse_error("unknown source\nmore"), (None, "unknown source".to_owned()));
+        let internal =
+            r#"{"error": {"code": "internal", "message": "see", "request_id": "req_1"}}"#;
+        assert_eq!(
+            parse_error(internal),
+            (Some(ErrorCode::Internal), "see req_1".to_owned())
+        );
+        assert_eq!(
+            parse_error(r#"{"error": "too large"}"#),
+            (None, "too large".to_owned())
+        );
+        assert_eq!(
+            parse_error("unknown source\nmore"),
+            (None, "unknown source".to_owned())
+        );
     }
 }

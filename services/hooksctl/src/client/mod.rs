@@ -101,24 +101,48 @@ impl Endpoint {
         }
         let published = crate::compose::published(service.name(), &base);
         // The inspector accepts only known host names, and puts the name into links.
-        if let Some(host) = published.as_ref().and_then(|url| url.authority().parse().ok()) {
-            builder = builder.default_headers([(reqwest::header::HOST, host)].into_iter().collect());
+        if let Some(host) = published
+            .as_ref()
+            .and_then(|url| url.authority().parse().ok())
+        {
+            builder =
+                builder.default_headers([(reqwest::header::HOST, host)].into_iter().collect());
         }
-        let http = if is_loopback(&base) || published.is_some() { builder.no_proxy() } else { builder }
-            .user_agent(concat!("hooksctl/", env!("CARGO_PKG_VERSION")))
-            .connect_timeout(Duration::from_secs(10))
-            // A redirect must not lead the token to another server.
-            .redirect(reqwest::redirect::Policy::none())
-            .build()
-            .context("the HTTP client cannot be set up")?;
-        Ok(Self { service, base, is_from_folder: false, named_instead: None, token, http })
+        let http = if is_loopback(&base) || published.is_some() {
+            builder.no_proxy()
+        } else {
+            builder
+        }
+        .user_agent(concat!("hooksctl/", env!("CARGO_PKG_VERSION")))
+        .connect_timeout(Duration::from_secs(10))
+        // A redirect must not lead the token to another server.
+        .redirect(reqwest::redirect::Policy::none())
+        .build()
+        .context("the HTTP client cannot be set up")?;
+        Ok(Self {
+            service,
+            base,
+            is_from_folder: false,
+            named_instead: None,
+            token,
+            http,
+        })
     }
 
     /// The base URL for errors, with the proxy that requests go through. The proxy's password is left out.
     pub fn location(&self) -> String {
-        let proxy = self.base.as_str().parse().ok().and_then(|uri| Matcher::from_env().intercept(&uri));
+        let proxy = self
+            .base
+            .as_str()
+            .parse()
+            .ok()
+            .and_then(|uri| Matcher::from_env().intercept(&uri));
         match proxy.filter(|_| !is_loopback(&self.base)) {
-            Some(proxy) => format!("{} (through the proxy {}; NO_PROXY bypasses it)", self.base, proxy.uri()),
+            Some(proxy) => format!(
+                "{} (through the proxy {}; NO_PROXY bypasses it)",
+                self.base,
+                proxy.uri()
+            ),
             None => self.base.to_string(),
         }
     }
@@ -136,14 +160,20 @@ impl Endpoint {
 
     /// The same service at the address that a browser can open.
     pub fn for_browser(&self) -> Self {
-        let base =
-            crate::compose::published(self.service.name(), &self.base).unwrap_or_else(|| self.base.clone());
-        Self { base, ..self.clone() }
+        let base = crate::compose::published(self.service.name(), &self.base)
+            .unwrap_or_else(|| self.base.clone());
+        Self {
+            base,
+            ..self.clone()
+        }
     }
 
     /// The same service with another token.
     pub fn with_token(&self, token: Secret) -> Self {
-        Self { token: Some(token), ..self.clone() }
+        Self {
+            token: Some(token),
+            ..self.clone()
+        }
     }
 
     pub fn has_token(&self) -> bool {
@@ -160,12 +190,18 @@ impl Endpoint {
 
     /// Fails if the address is from `.hooks/urls`. For commands that send or get a token of the user.
     pub fn expect_named(&self) -> Result<(), CommandError> {
-        if self.is_from_folder { Err(CommandError::usage(not_named(self))) } else { Ok(()) }
+        if self.is_from_folder {
+            Err(CommandError::usage(not_named(self)))
+        } else {
+            Ok(())
+        }
     }
 
     /// Fails if the user has named another relay, but not its address for this service.
     pub fn expect_same_relay(&self) -> Result<(), CommandError> {
-        let Some(named) = self.named_instead else { return Ok(()) };
+        let Some(named) = self.named_instead else {
+            return Ok(());
+        };
         Err(CommandError::usage(format!(
             "{} ({}) names a relay, but this command needs its {} service: add {} or set {}",
             named.flag(),
@@ -179,21 +215,34 @@ impl Endpoint {
     /// A request with the token. If there is none, the error says how to get one.
     pub fn request(&self, method: reqwest::Method, url: Url) -> Result<reqwest::RequestBuilder> {
         self.expect_same_relay()?;
-        let token = self.token.as_ref().ok_or_else(|| CommandError::usage(no_token(self)))?;
+        let token = self
+            .token
+            .as_ref()
+            .ok_or_else(|| CommandError::usage(no_token(self)))?;
         if !method.is_safe() {
             crate::output::profile::announce();
         }
-        Ok(self.http.request(method, url).bearer_auth(token.expose_secret()))
+        Ok(self
+            .http
+            .request(method, url)
+            .bearer_auth(token.expose_secret()))
     }
 
     /// A request without the token, for public routes.
-    pub fn request_without_token(&self, method: reqwest::Method, url: Url) -> reqwest::RequestBuilder {
+    pub fn request_without_token(
+        &self,
+        method: reqwest::Method,
+        url: Url,
+    ) -> reqwest::RequestBuilder {
         self.http.request(method, url)
     }
 }
 
 fn not_named(endpoint: &Endpoint) -> String {
-    let (service, origin) = (endpoint.service, endpoint.base.origin().ascii_serialization());
+    let (service, origin) = (
+        endpoint.service,
+        endpoint.base.origin().ascii_serialization(),
+    );
     let text = format!(
         "the address of the {} service is from .hooks/urls, so it gets only a token from .hooks/tokens, and only \
          without HOOKS_TOKEN and --token. To use another token, name the address with {} or {}",
@@ -201,7 +250,13 @@ fn not_named(endpoint: &Endpoint) -> String {
         service.flag(),
         service.variable()
     );
-    with_commands(&text, &[("if it is your relay", &format!("export {}={origin}", service.variable()))])
+    with_commands(
+        &text,
+        &[(
+            "if it is your relay",
+            &format!("export {}={origin}", service.variable()),
+        )],
+    )
 }
 
 fn no_token(endpoint: &Endpoint) -> String {
@@ -211,16 +266,25 @@ fn no_token(endpoint: &Endpoint) -> String {
     let service = endpoint.service;
     let login = format!("hooksctl login {}", endpoint.base);
     let (way, commands) = match service {
-        ServiceKind::Inspector => ("sign in, or set HOOKS_TOKEN", vec![("sign in", login.as_str())]),
+        ServiceKind::Inspector => (
+            "sign in, or set HOOKS_TOKEN",
+            vec![("sign in", login.as_str())],
+        ),
         ServiceKind::Ingest => (
             "use a publish token",
-            vec![("create a token", create_token(service)), ("and use it", "export HOOKS_TOKEN=…")],
+            vec![
+                ("create a token", create_token(service)),
+                ("and use it", "export HOOKS_TOKEN=…"),
+            ],
         ),
-        ServiceKind::Subscribe => {
-            ("sign in, or set HOOKS_TOKEN", vec![("sign in", "hooksctl login https://…")])
-        }
+        ServiceKind::Subscribe => (
+            "sign in, or set HOOKS_TOKEN",
+            vec![("sign in", "hooksctl login https://…")],
+        ),
     };
     let name = service.name();
-    let text = format!("no token for the {name} service: run this in the folder of `hooksctl dev`, or {way}");
+    let text = format!(
+        "no token for the {name} service: run this in the folder of `hooksctl dev`, or {way}"
+    );
     with_commands(&text, &commands)
 }

@@ -28,7 +28,12 @@ impl Endpoint {
         about: &str,
     ) -> Result<Pages<'_, T>> {
         let next = Some(self.query_url(segments, query)?);
-        Ok(Pages { endpoint: self, next, about: about.to_owned(), item: PhantomData })
+        Ok(Pages {
+            endpoint: self,
+            next,
+            about: about.to_owned(),
+            item: PhantomData,
+        })
     }
 }
 
@@ -36,7 +41,9 @@ impl<T: DeserializeOwned> Pages<'_, T> {
     /// The next page, or `None` at the end. A page can be empty although more follow, because a request reads a limited
     /// number of rows.
     pub async fn next(&mut self) -> Result<Option<Vec<T>>> {
-        let Some(mut url) = self.next.take() else { return Ok(None) };
+        let Some(mut url) = self.next.take() else {
+            return Ok(None);
+        };
         let Page { items, next: link } = self.endpoint.get(url.clone(), &self.about).await?;
         // Only the link's query is used: its path lacks the prefix of a proxy, and must not lead the token elsewhere.
         if let Some((_, query)) = link.as_deref().and_then(|link| link.split_once('?')) {
@@ -86,6 +93,8 @@ impl<T: DeserializeOwned> Pages<'_, T> {
         let pages = stream::try_unfold(self, |mut pages| async move {
             anyhow::Ok(pages.next().await?.map(|page| (page, pages)))
         });
-        pages.map_ok(|page| stream::iter(page.into_iter().map(anyhow::Ok))).try_flatten()
+        pages
+            .map_ok(|page| stream::iter(page.into_iter().map(anyhow::Ok)))
+            .try_flatten()
     }
 }

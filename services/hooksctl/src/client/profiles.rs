@@ -62,7 +62,9 @@ pub struct Profiles {
 impl Profiles {
     /// Fails if others could have read or written the file.
     pub fn read() -> Result<Self> {
-        let Some(path) = path().filter(|path| path.exists()) else { return Ok(Self::default()) };
+        let Some(path) = path().filter(|path| path.exists()) else {
+            return Ok(Self::default());
+        };
         let read = || -> Result<Self> {
             discovery::private(&path)?;
             // The parser's message could quote a token.
@@ -75,18 +77,24 @@ impl Profiles {
 
     /// Returns the file's path.
     pub fn save(&self) -> Result<PathBuf> {
-        let path =
-            path().context("neither XDG_CONFIG_HOME nor HOME is set: there is no place for profiles")?;
+        let path = path()
+            .context("neither XDG_CONFIG_HOME nor HOME is set: there is no place for profiles")?;
         write(&path, &serde_json::to_string_pretty(self)?)
             .with_context(|| format!("{} cannot be written", path.display()))?;
         Ok(path)
     }
 
     pub fn named(&self, name: &str) -> Result<&Profile, CommandError> {
-        self.profiles.iter().find(|profile| profile.name == name).ok_or_else(|| {
-            let text = format!("there is no saved profile `{}`", printable(name));
-            CommandError::not_found(with_commands(&text, &[("list them", "hooksctl profiles list")]))
-        })
+        self.profiles
+            .iter()
+            .find(|profile| profile.name == name)
+            .ok_or_else(|| {
+                let text = format!("there is no saved profile `{}`", printable(name));
+                CommandError::not_found(with_commands(
+                    &text,
+                    &[("list them", "hooksctl profiles list")],
+                ))
+            })
     }
 
     pub fn is_current(&self, profile: &Profile) -> bool {
@@ -109,17 +117,29 @@ impl Profiles {
 }
 
 fn path() -> Option<PathBuf> {
-    let home = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-    let config = home("XDG_CONFIG_HOME").or_else(|| home("HOME").map(|home| home.join(".config")))?;
+    let home = |name: &str| {
+        std::env::var_os(name)
+            .filter(|value| !value.is_empty())
+            .map(PathBuf::from)
+    };
+    let config =
+        home("XDG_CONFIG_HOME").or_else(|| home("HOME").map(|home| home.join(".config")))?;
     Some(config.join("hooks").join("profiles.json"))
 }
 
 fn write(path: &Path, text: &str) -> std::io::Result<()> {
     if let Some(folder) = path.parent() {
-        std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+        std::fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(folder)?;
     }
     let next = path.with_extension(format!("{}", std::process::id()));
-    let mut file = std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&next)?;
+    let mut file = std::fs::OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(&next)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
     std::fs::rename(next, path)

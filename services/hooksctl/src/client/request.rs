@@ -33,7 +33,11 @@ impl Endpoint {
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, url: Url, about: &str) -> Result<T> {
-        self.parse(self.send(self.api_request(Method::GET, url)?, about).await?).await
+        self.parse(
+            self.send(self.api_request(Method::GET, url)?, about)
+                .await?,
+        )
+        .await
     }
 
     pub(super) async fn post<T: DeserializeOwned>(
@@ -42,7 +46,11 @@ impl Endpoint {
         body: &impl Serialize,
         about: &str,
     ) -> Result<T> {
-        self.parse(self.send(self.api_request(Method::POST, url)?.json(body), about).await?).await
+        self.parse(
+            self.send(self.api_request(Method::POST, url)?.json(body), about)
+                .await?,
+        )
+        .await
     }
 
     pub(super) async fn patch<T: DeserializeOwned>(
@@ -51,16 +59,24 @@ impl Endpoint {
         body: &impl Serialize,
         about: &str,
     ) -> Result<T> {
-        self.parse(self.send(self.api_request(Method::PATCH, url)?.json(body), about).await?).await
+        self.parse(
+            self.send(self.api_request(Method::PATCH, url)?.json(body), about)
+                .await?,
+        )
+        .await
     }
 
     /// Posts to a route whose response has no content.
     pub(super) async fn act(&self, url: Url, body: &impl Serialize, about: &str) -> Result<()> {
-        self.send(self.api_request(Method::POST, url)?.json(body), about).await.map(drop)
+        self.send(self.api_request(Method::POST, url)?.json(body), about)
+            .await
+            .map(drop)
     }
 
     pub(super) async fn delete(&self, url: Url, about: &str) -> Result<()> {
-        self.send(self.api_request(Method::DELETE, url)?, about).await.map(drop)
+        self.send(self.api_request(Method::DELETE, url)?, about)
+            .await
+            .map(drop)
     }
 
     pub(super) async fn download(&self, url: Url, about: &str) -> Result<Bytes> {
@@ -70,28 +86,47 @@ impl Endpoint {
 
     /// Fails unless the response has a 2xx status.
     pub(super) async fn send(&self, request: RequestBuilder, about: &str) -> Result<Response> {
-        self.try_send(request).await?.map_err(|rejection| rejection.explain(self, about))
+        self.try_send(request)
+            .await?
+            .map_err(|rejection| rejection.explain(self, about))
     }
 
     /// For callers that handle some rejections themselves. The outer error means that there was no response.
-    pub(super) async fn try_send(&self, request: RequestBuilder) -> Result<Result<Response, Rejection>> {
-        let response = request.send().await.map_err(|error| unreachable(self, &error))?;
-        if let Some(known) =
-            response.headers().get(hooks_api::ROLE_HEADER).and_then(|value| value.to_str().ok()?.parse().ok())
+    pub(super) async fn try_send(
+        &self,
+        request: RequestBuilder,
+    ) -> Result<Result<Response, Rejection>> {
+        let response = request
+            .send()
+            .await
+            .map_err(|error| unreachable(self, &error))?;
+        if let Some(known) = response
+            .headers()
+            .get(hooks_api::ROLE_HEADER)
+            .and_then(|value| value.to_str().ok()?.parse().ok())
         {
             role::remember(known);
         }
-        Ok(if response.status().is_success() { Ok(response) } else { Err(Rejection::read(response).await) })
+        Ok(if response.status().is_success() {
+            Ok(response)
+        } else {
+            Err(Rejection::read(response).await)
+        })
     }
 
     pub(super) async fn bytes(&self, response: Response) -> Result<Bytes> {
-        Ok(response.bytes().await.map_err(|error| unreachable(self, &error))?)
+        Ok(response
+            .bytes()
+            .await
+            .map_err(|error| unreachable(self, &error))?)
     }
 
     pub(super) async fn parse<T: DeserializeOwned>(&self, response: Response) -> Result<T> {
-        serde_json::from_slice(&self.bytes(response).await?).map_err(|error| match error.is_data() {
-            true => self.unexpected_response(&printable(&error.to_string())),
-            false => self.unexpected_response("it is not JSON"),
+        serde_json::from_slice(&self.bytes(response).await?).map_err(|error| {
+            match error.is_data() {
+                true => self.unexpected_response(&printable(&error.to_string())),
+                false => self.unexpected_response("it is not JSON"),
+            }
         })
     }
 

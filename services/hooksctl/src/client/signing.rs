@@ -36,30 +36,40 @@ pub fn compile(definition: &Definition) -> Result<Signing> {
     if source.is_published() {
         let what = format!("`{name}` has `verifier: publish`, so it has no secret to sign with");
         let publish = format!("hooksctl publish {name} test '{{}}'");
-        return Err(CommandError::usage(with_commands(&what, &[("publish an event", &publish)])).into());
+        return Err(
+            CommandError::usage(with_commands(&what, &[("publish an event", &publish)])).into(),
+        );
     }
     let settings = definition.settings();
-    let compiled = Verifier::compile(&settings).map_err(|errors| invalid_source(origin, name, &errors))?;
+    let compiled =
+        Verifier::compile(&settings).map_err(|errors| invalid_source(origin, name, &errors))?;
     if !can_sign(&settings.verifier) {
         let what = format!(
             "hooksctl cannot sign for `{name}`: its verifier has no shared secret. Let the provider send the event"
         );
         let tail = format!("hooksctl tail {name}");
-        return Err(CommandError::usage(with_commands(&what, &[("watch it arrive", &tail)])).into());
+        return Err(
+            CommandError::usage(with_commands(&what, &[("watch it arrive", &tail)])).into(),
+        );
     }
     if definition.needs_secret() {
         let set = format!("hooksctl sources set-secret {name} --secret-file -");
         let what = format!("`{name}` has no secret yet");
         return Err(CommandError::usage(with_commands(&what, &[("set it", &set)])).into());
     }
-    let signer = Signer::from_settings(&settings).map_err(|errors| match (errors.as_slice(), origin) {
-        ([error], Origin::File(path)) if error.key == "secrets" => {
-            CommandError::usage(format!("{}: sources.{name}.{error}", path.display()))
-        }
-        (errors, _) => invalid_source(origin, name, errors),
-    })?;
+    let signer =
+        Signer::from_settings(&settings).map_err(|errors| match (errors.as_slice(), origin) {
+            ([error], Origin::File(path)) if error.key == "secrets" => {
+                CommandError::usage(format!("{}: sources.{name}.{error}", path.display()))
+            }
+            (errors, _) => invalid_source(origin, name, errors),
+        })?;
     let address = public_address(&settings, &source.path());
-    Ok(Signing { signer, preset: compiled.verifier.preset(), address })
+    Ok(Signing {
+        signer,
+        preset: compiled.verifier.preset(),
+        address,
+    })
 }
 
 /// Finds the errors in a configuration that only the verifiers and the push settings know.
@@ -67,31 +77,58 @@ pub fn check(path: &Path, config: &Config) -> Result<(), CommandError> {
     let mut errors = Vec::new();
     for source in config.file_sources().values() {
         let compiled = Verifier::compile(&source.verification(config));
-        let preset = compiled.as_ref().ok().and_then(|compiled| compiled.verifier.preset());
+        let preset = compiled
+            .as_ref()
+            .ok()
+            .and_then(|compiled| compiled.verifier.preset());
         if let Some(Err(error)) = source.recover.as_ref().map(|recover| recover.check(preset)) {
-            errors.push(FieldError::new(format!("sources.{}.recover", source.name), error));
+            errors.push(FieldError::new(
+                format!("sources.{}.recover", source.name),
+                error,
+            ));
         }
-        errors.extend(compiled.err().iter().flatten().map(|error| field_error(&source.name, error)));
+        errors.extend(
+            compiled
+                .err()
+                .iter()
+                .flatten()
+                .map(|error| field_error(&source.name, error)),
+        );
     }
     let declared = declared::check(config).err().into_iter().flatten();
-    errors.extend(declared.map(|error| FieldError { field: error.field, message: error.message }));
+    errors.extend(declared.map(|error| FieldError {
+        field: error.field,
+        message: error.message,
+    }));
     if errors.is_empty() {
         Ok(())
     } else {
-        Err(CommandError::failed(ConfigError::in_file(path, errors).to_string()))
+        Err(CommandError::failed(
+            ConfigError::in_file(path, errors).to_string(),
+        ))
     }
 }
 
 fn field_error(name: &str, error: &hooks_verify::SettingsError) -> FieldError {
-    FieldError { field: format!("sources.{name}.{}", error.key), message: error.message.clone() }
+    FieldError {
+        field: format!("sources.{name}.{}", error.key),
+        message: error.message.clone(),
+    }
 }
 
-pub fn invalid_source(origin: &Origin, name: &str, errors: &[hooks_verify::SettingsError]) -> CommandError {
+pub fn invalid_source(
+    origin: &Origin,
+    name: &str,
+    errors: &[hooks_verify::SettingsError],
+) -> CommandError {
     let Origin::File(path) = origin else {
         let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
         return CommandError::failed(format!("source `{name}`: {}", errors.join("; ")));
     };
-    let errors = errors.iter().map(|error| field_error(name, error)).collect();
+    let errors = errors
+        .iter()
+        .map(|error| field_error(name, error))
+        .collect();
     CommandError::failed(ConfigError::in_file(path, errors).to_string())
 }
 
@@ -107,7 +144,10 @@ impl Signing {
 
     /// The query of the URL that the provider was given. All of its requests contain it.
     pub fn query(&self) -> Option<&str> {
-        self.address.as_deref()?.split_once('?').map(|(_, query)| query)
+        self.address
+            .as_deref()?
+            .split_once('?')
+            .map(|(_, query)| query)
     }
 
     /// Replaces any signature of a request to `target` by a new one, made at `now`.

@@ -41,15 +41,23 @@ impl Endpoint {
             return newest - after;
         }
         let counted = async {
-            let url = self.query_url(&["subscribe", source, "count"], &CountQuery { since: Some(after) })?;
+            let url = self.query_url(
+                &["subscribe", source, "count"],
+                &CountQuery { since: Some(after) },
+            )?;
             self.get::<EventCount>(url, source).await
         };
-        counted.await.map_or(newest - after, |counted| counted.count)
+        counted
+            .await
+            .map_or(newest - after, |counted| counted.count)
     }
 
     /// The sources that the token can read.
     pub async fn sources(&self) -> Result<Vec<String>> {
-        Ok(self.get::<SourceList>(self.url(&["subscribe"]), "list of sources").await?.sources)
+        Ok(self
+            .get::<SourceList>(self.url(&["subscribe"]), "list of sources")
+            .await?
+            .sources)
     }
 
     /// The sources of a list or an export that names none. As on the web pages, removed sources are among them, and the
@@ -69,7 +77,10 @@ impl Endpoint {
 
     /// The sequence of the newest event, or 0 if the source is empty.
     pub async fn newest(&self, source: &str) -> Result<i64> {
-        Ok(self.first(source, EventQuery::default()).await?.unwrap_or(0))
+        Ok(self
+            .first(source, EventQuery::default())
+            .await?
+            .unwrap_or(0))
     }
 
     /// The first and the last stored event in a range that match the filter.
@@ -93,14 +104,34 @@ impl Endpoint {
 
     /// The sequence of the first event in the list that the query describes.
     pub async fn first(&self, source: &str, query: EventQuery) -> Result<Option<i64>> {
-        let (events, _) = self.event_pages(source, &EventQuery { limit: Some(1), ..query })?.take(1).await?;
+        let (events, _) = self
+            .event_pages(
+                source,
+                &EventQuery {
+                    limit: Some(1),
+                    ..query
+                },
+            )?
+            .take(1)
+            .await?;
         Ok(events.first().map(|event| event.sequence))
     }
 
     pub fn event_pages(&self, source: &str, query: &EventQuery) -> Result<Pages<'_, EventSummary>> {
-        let limit = Some(query.limit.map_or(MAX_PAGE_EVENTS, |limit| limit.min(MAX_PAGE_EVENTS)));
-        let query = EventQuery { limit, ..query.clone() };
-        self.pages(&["subscribe", source, "events"], &query, &format!("source `{source}`"))
+        let limit = Some(
+            query
+                .limit
+                .map_or(MAX_PAGE_EVENTS, |limit| limit.min(MAX_PAGE_EVENTS)),
+        );
+        let query = EventQuery {
+            limit,
+            ..query.clone()
+        };
+        self.pages(
+            &["subscribe", source, "events"],
+            &query,
+            &format!("source `{source}`"),
+        )
     }
 
     /// Returns every event that matches the query, in order. Some are fetched in advance, because a target usually
@@ -110,7 +141,8 @@ impl Endpoint {
         source: &'a str,
         query: &EventQuery,
     ) -> impl Stream<Item = Result<Message>> + use<'a> {
-        let listed = stream::iter([self.event_pages(source, query).map(Pages::into_stream)]).try_flatten();
+        let listed =
+            stream::iter([self.event_pages(source, query).map(Pages::into_stream)]).try_flatten();
         let fetches = listed.map(move |listed: Result<EventSummary>| async move {
             match self.event(source, listed?.sequence).await {
                 // Retention may have deleted the event since it was listed.
@@ -118,7 +150,9 @@ impl Endpoint {
                 event => event.map(|(message, _)| Some(message)),
             }
         });
-        fetches.buffered(PREFETCHED_EVENTS).try_filter_map(|event| ready(Ok(event)))
+        fetches
+            .buffered(PREFETCHED_EVENTS)
+            .try_filter_map(|event| ready(Ok(event)))
     }
 
     pub async fn export_page(&self, source: &str, query: &EventQuery) -> Result<ExportPage> {
@@ -127,16 +161,28 @@ impl Endpoint {
         let response = self.send(request, &format!("source `{source}`")).await?;
         let unexpected = || self.unexpected_response("it is not a page of an export");
         // A proxy may add links of its own.
-        let mut links = response.headers().get_all(LINK).iter().filter_map(|link| link.to_str().ok());
+        let mut links = response
+            .headers()
+            .get_all(LINK)
+            .iter()
+            .filter_map(|link| link.to_str().ok());
         let next = links.find_map(|link| link.split_once("/export?")?.1.split_once('>'));
-        let next =
-            next.map(|(query, _)| serde_html_form::from_str(query)).transpose().map_err(|_| unexpected())?;
+        let next = next
+            .map(|(query, _)| serde_html_form::from_str(query))
+            .transpose()
+            .map_err(|_| unexpected())?;
         let lines = self.bytes(response).await?;
         if lines.is_empty() {
-            return Ok(ExportPage { open_lines: None, next });
+            return Ok(ExportPage {
+                open_lines: None,
+                next,
+            });
         }
         let open = reopen(&lines).ok_or_else(unexpected)?;
-        Ok(ExportPage { open_lines: Some(lines.slice_ref(open)), next })
+        Ok(ExportPage {
+            open_lines: Some(lines.slice_ref(open)),
+            next,
+        })
     }
 
     /// An event as the stream has it, and with its deliveries and duplicates.
@@ -144,9 +190,14 @@ impl Endpoint {
         let about = format!("event {source}/{sequence}");
         let url = self.url(&["subscribe", source, "events", &sequence.to_string()]);
         let json: Box<RawValue> = self.get(url, &about).await?;
-        let unreadable = |error: String| CommandError::failed(format!("{about} cannot be read: {error}"));
-        let message = Message::parse(source, None, json.get()).map_err(|error| unreadable(error.message))?;
-        Ok((message, serde_json::from_str(json.get()).map_err(|error| unreadable(error.to_string()))?))
+        let unreadable =
+            |error: String| CommandError::failed(format!("{about} cannot be read: {error}"));
+        let message =
+            Message::parse(source, None, json.get()).map_err(|error| unreadable(error.message))?;
+        Ok((
+            message,
+            serde_json::from_str(json.get()).map_err(|error| unreadable(error.to_string()))?,
+        ))
     }
 
     /// Whether an event was erased. Lists leave such events out.
@@ -164,11 +215,16 @@ impl Endpoint {
             MessageBody::Inline(bytes) => bytes.clone(),
             MessageBody::Reference { path, .. } => {
                 let about = format!("body of event {}/{}", message.source, message.sequence);
-                let segments: Vec<&str> = path.split('/').filter(|segment| !segment.is_empty()).collect();
+                let segments: Vec<&str> = path
+                    .split('/')
+                    .filter(|segment| !segment.is_empty())
+                    .collect();
                 self.download(self.url(&segments), &about).await?
             }
         };
-        message.check_body(&body).map_err(|error| CommandError::failed(error.message))?;
+        message
+            .check_body(&body)
+            .map_err(|error| CommandError::failed(error.message))?;
         Ok(body)
     }
 }

@@ -41,9 +41,15 @@ async fn show(global: &Global, id: i64) -> Result<()> {
         ("Request", optional(entry.request_id.as_deref())),
         ("Action", printable(&entry.action)),
         ("Result", entry.outcome.to_string()),
-        ("Target", printable(format!("{} {}", entry.target_type, entry.target_id).trim())),
+        (
+            "Target",
+            printable(format!("{} {}", entry.target_type, entry.target_id).trim()),
+        ),
         ("Affected", entry.affected.to_string()),
-        ("Details", optional(entry.metadata.as_ref().map(in_words).as_deref())),
+        (
+            "Details",
+            optional(entry.metadata.as_ref().map(in_words).as_deref()),
+        ),
     ])
 }
 
@@ -73,10 +79,25 @@ pub struct Args {
 
 async fn list(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
-    let Args { actor, action, target, outcome, window, export } = args;
+    let Args {
+        actor,
+        action,
+        target,
+        outcome,
+        window,
+        export,
+    } = args;
     let (from, until) = window.period.bounds()?;
     if export.is_some() {
-        let query = AuditExportQuery { actor, action, target, outcome, from, until, format: export };
+        let query = AuditExportQuery {
+            actor,
+            action,
+            target,
+            outcome,
+            from,
+            until,
+            format: export,
+        };
         return inspector.export_audit(&query, raw).await;
     }
     let query = AuditQuery {
@@ -118,7 +139,9 @@ fn cells(event: &AuditEvent) -> Vec<String> {
     };
     // The details are free JSON that depends on the action.
     let details = event.metadata.as_ref();
-    let target = details.and_then(|details| details.get("name")?.as_str()).unwrap_or(&event.target_id);
+    let target = details
+        .and_then(|details| details.get("name")?.as_str())
+        .unwrap_or(&event.target_id);
     vec![
         printable(&event.id),
         paint.paint(Colour::Faint, &time(event.at)),
@@ -126,7 +149,9 @@ fn cells(event: &AuditEvent) -> Vec<String> {
         paint.paint(Colour::Strong, &action(&printable(&event.action))),
         mark.painted(paint, is_unicode()),
         printable(target),
-        details.map(|details| printable(&in_words(details))).unwrap_or_default(),
+        details
+            .map(|details| printable(&in_words(details)))
+            .unwrap_or_default(),
     ]
 }
 

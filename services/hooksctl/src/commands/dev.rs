@@ -17,7 +17,13 @@ use std::path::PathBuf;
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Configuration file
-    #[arg(long, env = "HOOKS_CONFIG", default_value = "hooks.yaml", value_name = "FILE", hide_env = true)]
+    #[arg(
+        long,
+        env = "HOOKS_CONFIG",
+        default_value = "hooks.yaml",
+        value_name = "FILE",
+        hide_env = true
+    )]
     config: PathBuf,
     /// First of four ports; 0 for free ones [default: 8080]
     ///
@@ -66,7 +72,12 @@ pub async fn run(args: Args) -> Result<()> {
         build()?;
     }
     let mut interrupts = Interrupts::watch()?;
-    let mut dev = Dev::prepare(absolute(args.config.clone())?, args.ports, args.download(), args.verbose)?;
+    let mut dev = Dev::prepare(
+        absolute(args.config.clone())?,
+        args.ports,
+        args.download(),
+        args.verbose,
+    )?;
     let done = tokio::select! {
         done = dev.work() => done,
         () = interrupts.next() => Ok(()),
@@ -89,9 +100,11 @@ pub async fn run(args: Args) -> Result<()> {
 
 /// `cargo run` compiles only one program, and an alias cannot run two commands.
 fn build() -> Result<()> {
-    let package = std::env::var_os("CARGO_MANIFEST_DIR").context("--build works only in `cargo dev`")?;
+    let package =
+        std::env::var_os("CARGO_MANIFEST_DIR").context("--build works only in `cargo dev`")?;
     let workspace = PathBuf::from(package).join("../..");
-    let mut cargo = std::process::Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    let mut cargo =
+        std::process::Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     // Build scripts watch the variables that `cargo run` has set, and would run again.
     for (name, _) in std::env::vars_os() {
         if ["CARGO_PKG_", "CARGO_MANIFEST_", "OUT_DIR"]
@@ -102,7 +115,10 @@ fn build() -> Result<()> {
         }
     }
     let status = cargo.arg("build").current_dir(workspace).status();
-    anyhow::ensure!(status.context("cargo cannot be started")?.success(), "the services cannot be compiled");
+    anyhow::ensure!(
+        status.context("cargo cannot be started")?.success(),
+        "the services cannot be compiled"
+    );
     Ok(())
 }
 

@@ -14,8 +14,8 @@ use crate::error::CommandError;
 use crate::output::delivery::push_state;
 use crate::output::fields::{List, facts, optional, time};
 use crate::output::{
-    Colour, Column, Paint, cut, cut_line, displayable, line, note, printable, raw, size, stdout_is_terminal,
-    step, with_commands,
+    Colour, Column, Paint, cut, cut_line, displayable, line, note, printable, raw, size,
+    stdout_is_terminal, step, with_commands,
 };
 use anyhow::Result;
 use hooks_api::subscribe::{EventDetail, EventQuery, EventSummary, Order};
@@ -105,7 +105,11 @@ impl ListArgs {
     }
 
     /// Sorts events of several sources, and keeps those within the limit. Returns whether there were more.
-    fn keep_first<T>(&self, events: &mut Vec<T>, position: impl Fn(&T) -> (Timestamp, i64)) -> bool {
+    fn keep_first<T>(
+        &self,
+        events: &mut Vec<T>,
+        position: impl Fn(&T) -> (Timestamp, i64),
+    ) -> bool {
         events.sort_by_key(position);
         if !self.asc {
             events.reverse();
@@ -133,7 +137,9 @@ async fn list(global: &Global, args: ListArgs) -> Result<()> {
         .into());
     }
     if let Some(mut found) = plan::scan(global, &selection, args.period).await? {
-        let more = args.keep_first(&mut found.events, |event| (event.received_at, event.sequence));
+        let more = args.keep_first(&mut found.events, |event| {
+            (event.received_at, event.sequence)
+        });
         List::new(global.json, &plan::COLUMNS).print(&found.events, plan::cells)?;
         if more {
             note("There are more. Show them with --limit.");
@@ -146,17 +152,26 @@ async fn list(global: &Global, args: ListArgs) -> Result<()> {
         list.print(&events, cells)
     };
     let search = selection.text.as_deref();
-    let rest = match (search_index(global, &args, &selection).await, &selection.source) {
+    let rest = match (
+        search_index(global, &args, &selection).await,
+        &selection.source,
+    ) {
         (Some((events, rest)), _) if global.json => {
-            let listed =
-                events.into_iter().map(|event| Listed { source: event.source.clone(), event: event.into() });
+            let listed = events.into_iter().map(|event| Listed {
+                source: event.source.clone(),
+                event: event.into(),
+            });
             print(listed.collect()).map(|()| rest)
         }
         (Some((events, rest)), _) => {
             printed = events.len();
-            List::new(false, &PAGE_COLUMNS).print(&events, page_cells).map(|()| rest)
+            List::new(false, &PAGE_COLUMNS)
+                .print(&events, page_cells)
+                .map(|()| rest)
         }
-        (None, Some(source)) => list_source(&global.subscribe()?, &args, source, search, print).await,
+        (None, Some(source)) => {
+            list_source(&global.subscribe()?, &args, source, search, print).await
+        }
         (None, None) => list_all(&global.subscribe()?, &args, search, print).await,
     };
     match rest.map_err(|error| selection.explain(error))? {
@@ -195,7 +210,9 @@ async fn list_all(
             Ok(())
         };
         rest = rest.max(list_source(endpoint, args, &source, search, collect).await?);
-        if args.keep_first(&mut all, |row: &Listed| (row.event.received_at, row.event.sequence)) {
+        if args.keep_first(&mut all, |row: &Listed| {
+            (row.event.received_at, row.event.sequence)
+        }) {
             rest = Rest::More;
         }
     }
@@ -231,10 +248,20 @@ async fn list_source(
     while let Some(page) = pages.next().await? {
         let count = page.len();
         found(
-            page.into_iter().take(missing).map(|event| Listed { source: source.to_owned(), event }).collect(),
+            page.into_iter()
+                .take(missing)
+                .map(|event| Listed {
+                    source: source.to_owned(),
+                    event,
+                })
+                .collect(),
         )?;
         if count >= missing {
-            return Ok(if count > missing || pages.has_next() { Rest::More } else { Rest::Nothing });
+            return Ok(if count > missing || pages.has_next() {
+                Rest::More
+            } else {
+                Rest::Nothing
+            });
         }
         missing -= count;
         searched += 1;
@@ -244,7 +271,9 @@ async fn list_source(
             && let Some(number) = pages.next_query().and_then(position)
         {
             let option = if args.asc { "after" } else { "before" };
-            note(&format!("Searched up to {source}/{number}. Continue there with --{option} {number}."));
+            note(&format!(
+                "Searched up to {source}/{number}. Continue there with --{option} {number}."
+            ));
             return Ok(Rest::NotSearched);
         }
     }
@@ -271,36 +300,63 @@ async fn search_index(
     if global.json && source.is_some() && text.is_none() {
         return None;
     }
-    let all = events::EventQuery { source: source.clone(), ..events::EventQuery::default() };
+    let all = events::EventQuery {
+        source: source.clone(),
+        ..events::EventQuery::default()
+    };
     let (from, until) = args.period.bounds().ok()?;
     let summaries = (!global.json).then_some(true);
-    let query = events::EventQuery { q: text.clone(), summaries, from, until, ..all.clone() };
+    let query = events::EventQuery {
+        q: text.clone(),
+        summaries,
+        from,
+        until,
+        ..all.clone()
+    };
     let inspector = global.inspector().ok()?;
     let (mut pages, mut found) = (inspector.search_events(&query).ok()?, Vec::new());
     while found.len() < args.limit()
         && let Some(mut page) = pages.next().await.ok()?
     {
-        page.retain(|event| event.erased_at.is_none() && (source.is_some() || event.source != SYSTEM_SOURCE));
+        page.retain(|event| {
+            event.erased_at.is_none() && (source.is_some() || event.source != SYSTEM_SOURCE)
+        });
         found.extend(page);
     }
     if found.is_empty() {
         // The inspector also returns an empty list for a source that is misspelt or that the token may not see.
-        inspector.search_events(&all).ok()?.find(|_| true).await.ok()??;
+        inspector
+            .search_events(&all)
+            .ok()?
+            .find(|_| true)
+            .await
+            .ok()??;
     }
-    let rest = if found.len() > args.limit() || pages.has_next() { Rest::More } else { Rest::Nothing };
+    let rest = if found.len() > args.limit() || pages.has_next() {
+        Rest::More
+    } else {
+        Rest::Nothing
+    };
     found.truncate(args.limit());
     Some((found, rest))
 }
 
 fn empty_message(args: &ListArgs, selection: &Selection) -> String {
     let source = selection.source.as_deref();
-    let none = source.map_or("No events".to_owned(), |source| format!("No events of {source}"));
+    let none = source.map_or("No events".to_owned(), |source| {
+        format!("No events of {source}")
+    });
     let filtered = args.after.or(args.before).is_some()
         || args.period.is_given()
         || args.provider_id.is_some()
         || args.event_type.is_some();
     if let Some(search) = &selection.text {
-        let list = |search: &str| format!("hooksctl events list {} {search}", source.unwrap_or("--where"));
+        let list = |search: &str| {
+            format!(
+                "hooksctl events list {} {search}",
+                source.unwrap_or("--where")
+            )
+        };
         return with_commands(
             &format!("{none} match `{}`. Search for", printable(search)),
             &[
@@ -331,7 +387,10 @@ const PAGE_COLUMNS: [Column; 4] = [
 fn page_cells(event: &events::EventSummary) -> Vec<String> {
     let paint = Paint::stdout();
     vec![
-        paint.paint(Colour::Faint, &format!("{}/{}", printable(&event.source), event.sequence)),
+        paint.paint(
+            Colour::Faint,
+            &format!("{}/{}", printable(&event.source), event.sequence),
+        ),
         paint.paint(Colour::Strong, &optional(event.summary.as_deref())),
         push_state(paint, &event.push),
         paint.paint(Colour::Faint, &time(event.received_at)),
@@ -350,7 +409,10 @@ fn cells(Listed { source, event }: &Listed) -> Vec<String> {
     let paint = Paint::stdout();
     vec![
         paint.paint(Colour::Faint, &format!("{source}/{}", event.sequence)),
-        paint.paint(Colour::Strong, &printable(event.event_type.as_deref().unwrap_or("(no type)"))),
+        paint.paint(
+            Colour::Strong,
+            &printable(event.event_type.as_deref().unwrap_or("(no type)")),
+        ),
         size(event.body_bytes.unsigned_abs()),
         paint.paint(Colour::Faint, &time(event.received_at)),
         paint.paint(Colour::Faint, &printable(&event.delivery_id)),
@@ -361,7 +423,9 @@ async fn show(global: &Global, args: ShowArgs) -> Result<()> {
     let event = args.event.name()?;
     let endpoint = global.subscribe()?;
     if args.body && global.json {
-        return Err(CommandError::usage("--body gives bytes and --json gives JSON: choose one").into());
+        return Err(
+            CommandError::usage("--body gives bytes and --json gives JSON: choose one").into(),
+        );
     }
     let (message, detail) = endpoint.event(&event.source, event.sequence).await?;
     if args.body {
@@ -380,18 +444,38 @@ async fn show_text(
     detail: &EventDetail,
 ) -> Result<()> {
     let paint = Paint::stdout();
-    let event_type = message.event_type.as_deref().map_or("(no type)".to_owned(), printable);
-    line(&format!("{event}  {}", paint.paint(Colour::Strong, &event_type)))?;
+    let event_type = message
+        .event_type
+        .as_deref()
+        .map_or("(no type)".to_owned(), printable);
+    line(&format!(
+        "{event}  {}",
+        paint.paint(Colour::Strong, &event_type)
+    ))?;
     line("")?;
-    let EventDetail { event: stored, duplicates, .. } = detail;
-    let times = |times: &[Timestamp]| times.iter().copied().map(time).collect::<Vec<_>>().join(", ");
+    let EventDetail {
+        event: stored,
+        duplicates,
+        ..
+    } = detail;
+    let times = |times: &[Timestamp]| {
+        times
+            .iter()
+            .copied()
+            .map(time)
+            .collect::<Vec<_>>()
+            .join(", ")
+    };
     let received_again = match duplicates.count {
         0 => String::new(),
         count => format!("{count}, received at {}", times(&duplicates.latest)),
     };
     facts(&[
         ("Received", time(stored.received_at)),
-        ("Request", printable(&format!("{} {}", stored.method, stored.path))),
+        (
+            "Request",
+            printable(&format!("{} {}", stored.method, stored.path)),
+        ),
         ("Provider id", printable(&stored.delivery_id)),
         ("Event id", printable(&stored.event_id)),
         ("Body", size(message.body_bytes())),
@@ -403,9 +487,14 @@ async fn show_text(
     let header = |(name, value): &Header| {
         let name = printable(&String::from_utf8_lossy(name));
         let value = printable(&String::from_utf8_lossy(value));
-        format!("{} {value}", paint.paint(Colour::Faint, &format!("{name}:")))
+        format!(
+            "{} {value}",
+            paint.paint(Colour::Faint, &format!("{name}:"))
+        )
     };
-    let masked = message.locations.masked_headers(message.path.as_bytes(), &message.headers);
+    let masked = message
+        .locations
+        .masked_headers(message.path.as_bytes(), &message.headers);
     let mut lines: Vec<String> = masked.iter().map(header).collect();
     lines.push(String::new());
     match &message.body {
@@ -419,7 +508,10 @@ async fn show_text(
     if stdout_is_terminal() && lines.iter().any(|text| cut(text) != displayable(text)) {
         note(&format!(
             "\n{}",
-            step("Some lines are cut. See all", &format!("hooksctl events show {event} | less"))
+            step(
+                "Some lines are cut. See all",
+                &format!("hooksctl events show {event} | less")
+            )
         ));
     }
     Ok(())
@@ -427,6 +519,9 @@ async fn show_text(
 
 /// JSON with line breaks for a terminal. Everything else is unchanged.
 fn readable(text: &str) -> Cow<'_, str> {
-    let json = stdout_is_terminal().then(|| serde_json::from_str::<Value>(text).ok()).flatten();
-    json.and_then(|json| serde_json::to_string_pretty(&json).ok()).map_or(text.into(), Cow::from)
+    let json = stdout_is_terminal()
+        .then(|| serde_json::from_str::<Value>(text).ok())
+        .flatten();
+    json.and_then(|json| serde_json::to_string_pretty(&json).ok())
+        .map_or(text.into(), Cow::from)
 }

@@ -49,7 +49,8 @@ pub async fn run(global: &Global, command: Command) -> Result<()> {
 
 fn test_lines(global: &Global, args: TestArgs) -> Result<()> {
     if let Some(filter) = args.print_where {
-        let filter = Filter::read(&filter).map_err(|errors| CommandError::usage(errors.to_string()))?;
+        let filter =
+            Filter::read(&filter).map_err(|errors| CommandError::usage(errors.to_string()))?;
         return line(filter.as_str());
     }
     let mut input = open(&args.file)?;
@@ -69,8 +70,8 @@ fn open(file: &Path) -> Result<Box<dyn BufRead>> {
     if file == Path::new("-") {
         return Ok(Box::new(io::stdin().lock()));
     }
-    let opened =
-        File::open(file).map_err(|error| CommandError::usage(format!("{}: {error}", file.display())))?;
+    let opened = File::open(file)
+        .map_err(|error| CommandError::usage(format!("{}: {error}", file.display())))?;
     Ok(Box::new(BufReader::new(opened)))
 }
 

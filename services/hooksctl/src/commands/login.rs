@@ -52,23 +52,46 @@ pub struct WhoamiArgs {}
 pub async fn login(global: &Global, args: LoginArgs) -> Result<()> {
     let inspector = relay(global, args.url.as_deref())?;
     let name = profile_name(global, &inspector.base)?;
-    let request = StartPairingRequest { scopes: Some(vec!["account".to_owned()]), admin: args.admin };
+    let request = StartPairingRequest {
+        scopes: Some(vec!["account".to_owned()]),
+        admin: args.admin,
+    };
     let started = inspector.start_pairing(&request).await?;
     note(&format!("inspector  {}", inspector.base));
-    let subscribe =
-        address(global, &inspector.base, ServiceKind::Subscribe, started.subscribe_url.as_deref())?;
-    let ingest = address(global, &inspector.base, ServiceKind::Ingest, started.ingest_url.as_deref())?;
+    let subscribe = address(
+        global,
+        &inspector.base,
+        ServiceKind::Subscribe,
+        started.subscribe_url.as_deref(),
+    )?;
+    let ingest = address(
+        global,
+        &inspector.base,
+        ServiceKind::Ingest,
+        started.ingest_url.as_deref(),
+    )?;
     if !is_beside(&inspector.base, ServiceKind::Subscribe, &subscribe)
         || !is_beside(&inspector.base, ServiceKind::Ingest, &ingest)
     {
-        note("These addresses include another host. It will get your token or the events that you send.");
+        note(
+            "These addresses include another host. It will get your token or the events that you send.",
+        );
         confirm(args.yes, "Save them?")?;
     }
     let paint = Paint::stderr();
-    note(&format!("Open {}", paint.paint(Colour::Name, &printable(&started.verification_uri_complete))));
-    note(&format!("and confirm the code {}", paint.paint(Colour::Strong, &printable(&started.user_code))));
+    note(&format!(
+        "Open {}",
+        paint.paint(Colour::Name, &printable(&started.verification_uri_complete))
+    ));
+    note(&format!(
+        "and confirm the code {}",
+        paint.paint(Colour::Strong, &printable(&started.user_code))
+    ));
     let token = unless_interrupted(wait(&inspector, &started)).await?;
-    let mut all = Profiles { current: Some(name.clone()), ..Profiles::read()? };
+    let mut all = Profiles {
+        current: Some(name.clone()),
+        ..Profiles::read()?
+    };
     all.put(Profile {
         name: name.clone(),
         inspector: inspector.base.to_string(),
@@ -76,9 +99,14 @@ pub async fn login(global: &Global, args: LoginArgs) -> Result<()> {
         ingest: ingest.into(),
         token: Some(token.expose_secret().to_owned()),
     });
-    note(&format!("Signed in. The current profile is {name}, saved in {}.", all.save()?.display()));
+    note(&format!(
+        "Signed in. The current profile is {name}, saved in {}.",
+        all.save()?.display()
+    ));
     if DevFolder::find().is_some() {
-        note(&format!("In this folder, commands use `dev` unless you add --profile {name}."));
+        note(&format!(
+            "In this folder, commands use `dev` unless you add --profile {name}."
+        ));
     }
     let granted = inspector.with_token(token);
     show_me(global, &granted).await
@@ -87,12 +115,15 @@ pub async fn login(global: &Global, args: LoginArgs) -> Result<()> {
 /// The inspector at which to sign in.
 fn relay(global: &Global, url: Option<&str>) -> Result<Inspector> {
     if let Some(url) = url {
-        let advice =
-            "expected the relay's address without a password or query, such as https://hooks.example.com";
+        let advice = "expected the relay's address without a password or query, such as https://hooks.example.com";
         let base = plain_url(url).ok_or_else(|| CommandError::usage(advice))?;
         return Ok(Endpoint::new(ServiceKind::Inspector, base, None)?.into());
     }
-    let mut global = Global { server: None, ingest: None, ..global.clone() };
+    let mut global = Global {
+        server: None,
+        ingest: None,
+        ..global.clone()
+    };
     if global.given(ServiceKind::Inspector)?.is_none() {
         global.select_profile()?;
     }
@@ -104,28 +135,43 @@ fn relay(global: &Global, url: Option<&str>) -> Result<Inspector> {
 /// The given name, else the one that this relay already has, else its host.
 fn profile_name(global: &Global, inspector: &Url) -> Result<String> {
     let all = Profiles::read()?;
-    let known = all.at(ServiceKind::Inspector, inspector).map(|profile| profile.name.as_str());
-    let host = format!("{}{}", inspector.authority(), inspector.path().trim_end_matches('/'));
+    let known = all
+        .at(ServiceKind::Inspector, inspector)
+        .map(|profile| profile.name.as_str());
+    let host = format!(
+        "{}{}",
+        inspector.authority(),
+        inspector.path().trim_end_matches('/')
+    );
     let name = global.profile_name().or(known).unwrap_or(&host);
     if name == DEV {
-        return Err(
-            CommandError::usage("`dev` is the relay on this machine: choose another --profile").into()
-        );
+        return Err(CommandError::usage(
+            "`dev` is the relay on this machine: choose another --profile",
+        )
+        .into());
     }
     Ok(name.to_owned())
 }
 
 fn plain_url(text: &str) -> Option<Url> {
-    Url::parse(text)
-        .ok()
-        .filter(|url| matches!(url.scheme(), "http" | "https") && !url.as_str().contains(['@', '?', '#']))
+    Url::parse(text).ok().filter(|url| {
+        matches!(url.scheme(), "http" | "https") && !url.as_str().contains(['@', '?', '#'])
+    })
 }
 
 /// Chooses and prints the address of a service. The inspector's offer is not trusted.
-fn address(global: &Global, inspector: &Url, service: ServiceKind, offered: Option<&str>) -> Result<Url> {
+fn address(
+    global: &Global,
+    inspector: &Url,
+    service: ServiceKind,
+    offered: Option<&str>,
+) -> Result<Url> {
     let (name, flag) = (service.name(), service.flag());
-    let rejected =
-        |why: &str| CommandError::rejected(format!("the address of {name} {why}: name another with {flag}"));
+    let rejected = |why: &str| {
+        CommandError::rejected(format!(
+            "the address of {name} {why}: name another with {flag}"
+        ))
+    };
     let url = match (global.given(service)?, offered) {
         (Some(given), _) => given,
         (None, Some(offered)) => {
@@ -172,7 +218,10 @@ async fn wait(inspector: &Inspector, started: &PairingCodes) -> Result<Secret> {
 }
 
 pub async fn logout(global: &Global, _: LogoutArgs) -> Result<()> {
-    let mut global = Global { token: None, ..global.clone() };
+    let mut global = Global {
+        token: None,
+        ..global.clone()
+    };
     global.select_profile()?;
     let inspector = global.inspector()?;
     inspector.expect_named()?;
@@ -190,7 +239,10 @@ pub async fn logout(global: &Global, _: LogoutArgs) -> Result<()> {
         revoked => revoked?,
     }
     let mut all = Profiles::read()?;
-    all.put(Profile { token: None, ..profile.clone() });
+    all.put(Profile {
+        token: None,
+        ..profile.clone()
+    });
     all.save()?;
     note(&format!("Signed out at {base}"));
     Ok(())

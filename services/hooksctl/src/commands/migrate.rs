@@ -23,8 +23,10 @@ pub struct Args {
 
 pub async fn run(args: Args) -> Result<()> {
     // The passwords and the token come from the environment. In production they must not be the shipped defaults.
-    hooks_core::service::production::check().map_err(|error| CommandError::rejected(error.to_string()))?;
-    let mut connection = database::connect(ConnectionOptions::unhurried("hooksctl migrate")).await?;
+    hooks_core::service::production::check()
+        .map_err(|error| CommandError::rejected(error.to_string()))?;
+    let mut connection =
+        database::connect(ConnectionOptions::unhurried("hooksctl migrate")).await?;
     if args.check {
         let pending = migrations::pending(&mut connection).await?;
         if pending.is_empty() {
@@ -34,10 +36,16 @@ pub async fn run(args: Args) -> Result<()> {
         for name in &pending {
             println!("missing: {name}");
         }
-        return Err(CommandError::failed("the schema is not up to date; run `hooksctl migrate`").into());
+        return Err(
+            CommandError::failed("the schema is not up to date; run `hooksctl migrate`").into(),
+        );
     }
-    let outcome =
-        migrations::migrate(&mut connection, &args.roles, &migrations::passwords_of_environment).await?;
+    let outcome = migrations::migrate(
+        &mut connection,
+        &args.roles,
+        &migrations::passwords_of_environment,
+    )
+    .await?;
     for warning in &outcome.warnings {
         eprintln!("warning: {warning}");
     }

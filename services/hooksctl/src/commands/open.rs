@@ -27,11 +27,23 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     if args.welcome {
         return welcome(global).await;
     }
-    if let Some(saved) = global.saved.as_ref().filter(|_| !in_compose() && DevFolder::find().is_none()) {
+    if let Some(saved) = global
+        .saved
+        .as_ref()
+        .filter(|_| !in_compose() && DevFolder::find().is_none())
+    {
         let url = &saved.inspector;
-        return line(&if global.json { json!({ "url": url }).to_string() } else { printable(url) });
+        return line(&if global.json {
+            json!({ "url": url }).to_string()
+        } else {
+            printable(url)
+        });
     }
-    let link = if in_compose() { compose_link(global)? } else { dev_link()? };
+    let link = if in_compose() {
+        compose_link(global)?
+    } else {
+        dev_link()?
+    };
     if global.json {
         return line(&json!({ "url": link }).to_string());
     }
@@ -41,14 +53,23 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
 
 fn dev_link() -> Result<String> {
     let folder = DevFolder::find().ok_or_else(|| {
-        let commands = [("start one", "hooksctl dev"), ("on a server", "hooksctl admin init")];
-        CommandError::rejected(with_commands("no relay of `hooksctl dev` belongs to this folder", &commands))
+        let commands = [
+            ("start one", "hooksctl dev"),
+            ("on a server", "hooksctl admin init"),
+        ];
+        CommandError::rejected(with_commands(
+            "no relay of `hooksctl dev` belongs to this folder",
+            &commands,
+        ))
     })?;
-    let inspector =
-        folder.url(ServiceKind::Inspector.name()).ok_or_else(|| not_running(ServiceKind::Inspector))?;
+    let inspector = folder
+        .url(ServiceKind::Inspector.name())
+        .ok_or_else(|| not_running(ServiceKind::Inspector))?;
     let link = folder.sign_in_link(&inspector)?;
     Ok(link.ok_or_else(|| {
-        CommandError::rejected("sign-in links are disabled, because HOOKS_ENVIRONMENT is `production`")
+        CommandError::rejected(
+            "sign-in links are disabled, because HOOKS_ENVIRONMENT is `production`",
+        )
     })?)
 }
 
@@ -58,11 +79,22 @@ fn dev_from_env() -> Option<Dev> {
 
 fn compose_link(global: &Global) -> Result<String> {
     let dev = dev_from_env().ok_or_else(|| {
-        let why = "there are no sign-in links in production, or if HOOKS_BIND is not a loopback address";
-        CommandError::rejected(with_commands(why, &[("create an account", "hooksctl admin init")]))
+        let why =
+            "there are no sign-in links in production, or if HOOKS_BIND is not a loopback address";
+        CommandError::rejected(with_commands(
+            why,
+            &[("create an account", "hooksctl admin init")],
+        ))
     })?;
-    let code = dev.links.create().context("a sign-in link cannot be created")?;
-    Ok(format!("{}?code={}", global.inspector()?.for_browser().url(&["enter"]), code.expose_secret()))
+    let code = dev
+        .links
+        .create()
+        .context("a sign-in link cannot be created")?;
+    Ok(format!(
+        "{}?code={}",
+        global.inspector()?.for_browser().url(&["enter"]),
+        code.expose_secret()
+    ))
 }
 
 /// Keeps running, because `docker compose up --wait` fails if a container ends.
@@ -70,14 +102,17 @@ async fn welcome(global: &Global) -> Result<()> {
     let mut interrupts = Interrupts::watch()?;
     line("Ready. Ctrl-C stops everything; your data stays in Docker's volumes.\n")?;
     match compose_link(global) {
-        Ok(link) => {
-            line(&format!("  Open  {link}\n        signs you in (works once, within ten minutes)\n"))?
-        }
+        Ok(link) => line(&format!(
+            "  Open  {link}\n        signs you in (works once, within ten minutes)\n"
+        ))?,
         Err(why) => note(&format!("{why:#}")),
     }
     if let Some(url) = dev_from_env().and_then(|dev| dev.try_url) {
         line("Try it in another terminal:")?;
-        line(&format!("  curl -i '{}' -d '{{\"test\":true}}'", url.expose_secret()))?;
+        line(&format!(
+            "  curl -i '{}' -d '{{\"test\":true}}'",
+            url.expose_secret()
+        ))?;
         line(&advice("  hooksctl forward try --to 3000"))?;
     }
     interrupts.next().await;

@@ -47,7 +47,13 @@ struct Shown {
 
 impl Shown {
     fn new(all: &Profiles, profile: &Profile) -> Self {
-        let Profile { name, inspector, subscribe, ingest, token } = profile.clone();
+        let Profile {
+            name,
+            inspector,
+            subscribe,
+            ingest,
+            token,
+        } = profile.clone();
         Self {
             name,
             current: all.is_current(profile),
@@ -59,12 +65,24 @@ impl Shown {
     }
 
     fn status(&self) -> String {
-        let status = if self.signed_in { "signed in" } else { "signed out" };
-        if self.current { format!("{status}, current") } else { status.to_owned() }
+        let status = if self.signed_in {
+            "signed in"
+        } else {
+            "signed out"
+        };
+        if self.current {
+            format!("{status}, current")
+        } else {
+            status.to_owned()
+        }
     }
 }
 
-const COLUMNS: [Column; 3] = [Column::left("Name"), Column::left("Status"), Column::left("Address")];
+const COLUMNS: [Column; 3] = [
+    Column::left("Name"),
+    Column::left("Status"),
+    Column::left("Address"),
+];
 
 pub fn run(global: &Global, command: Command) -> Result<()> {
     let all = Profiles::read()?;
@@ -80,9 +98,18 @@ fn list(global: &Global, all: &Profiles) -> Result<()> {
     if all.profiles.is_empty() && !global.json {
         note("No profiles. Save one with `hooksctl login https://…`.");
     }
-    let rows: Vec<Shown> = all.profiles.iter().map(|profile| Shown::new(all, profile)).collect();
-    List::new(global.json, &COLUMNS)
-        .print(&rows, |row: &Shown| vec![printable(&row.name), row.status(), printable(&row.inspector)])
+    let rows: Vec<Shown> = all
+        .profiles
+        .iter()
+        .map(|profile| Shown::new(all, profile))
+        .collect();
+    List::new(global.json, &COLUMNS).print(&rows, |row: &Shown| {
+        vec![
+            printable(&row.name),
+            row.status(),
+            printable(&row.inspector),
+        ]
+    })
 }
 
 fn show(global: &Global, profile: &Shown) -> Result<()> {
@@ -99,11 +126,17 @@ fn show(global: &Global, profile: &Shown) -> Result<()> {
 }
 
 fn switch(mut all: Profiles, name: &str) -> Result<()> {
-    all.current = if name == DEV { None } else { Some(all.named(name)?.name.clone()) };
+    all.current = if name == DEV {
+        None
+    } else {
+        Some(all.named(name)?.name.clone())
+    };
     all.save()?;
     done(&format!("the current profile is {name}"));
     if name != DEV && DevFolder::find().is_some() {
-        note(&format!("In this folder, commands use `dev` unless you add --profile {name}."));
+        note(&format!(
+            "In this folder, commands use `dev` unless you add --profile {name}."
+        ));
     }
     Ok(())
 }

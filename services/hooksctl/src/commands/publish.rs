@@ -41,18 +41,26 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     let mut headers = Map::new();
     for header in &args.headers {
         let (name, value) = header.split_once(':').ok_or_else(|| {
-            CommandError::usage(format!("--header `{header}` has no colon: write it as 'Name: value'"))
+            CommandError::usage(format!(
+                "--header `{header}` has no colon: write it as 'Name: value'"
+            ))
         })?;
         headers.insert(name.trim().to_owned(), value.trim().into());
     }
-    let event = PublishRequest { event_type: args.event_type, data: &data, key: args.key, headers };
+    let event = PublishRequest {
+        event_type: args.event_type,
+        data: &data,
+        key: args.key,
+        headers,
+    };
     let mut ingest = global.ingest()?;
     if let Some(admin) =
         crate::compose::token(ingest.service.name(), &ingest.base).filter(|_| !ingest.has_token())
     {
         ingest = ingest.with_token(crate::dev::publish_token(&admin, &args.source).await?);
     }
-    if let Some(folder) = DevFolder::find().filter(|folder| folder.runs(ingest.service.name(), &ingest.base))
+    if let Some(folder) =
+        DevFolder::find().filter(|folder| folder.runs(ingest.service.name(), &ingest.base))
     {
         crate::dev::update_publish_token(&folder).await?;
     }

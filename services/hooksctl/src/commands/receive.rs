@@ -62,7 +62,10 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     let receiver = web::Data::new(Receiver { requests, status });
     let mut server = HttpServer::new(move || {
         let limit = web::PayloadConfig::new(MAX_BODY_BYTES);
-        App::new().app_data(limit).app_data(receiver.clone()).default_service(web::to(respond))
+        App::new()
+            .app_data(limit)
+            .app_data(receiver.clone())
+            .default_service(web::to(respond))
     })
     .workers(1)
     .disable_signals();
@@ -70,10 +73,17 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         server = server.listen(listener)?;
     }
     tokio::spawn(server.run());
-    note(&format!("Listening on http://localhost:{port}, answering {}. Ctrl-C stops it.", args.status));
+    note(&format!(
+        "Listening on http://localhost:{port}, answering {}. Ctrl-C stops it.",
+        args.status
+    ));
     unless_interrupted(async {
         while let Some(request) = received.recv().await {
-            if global.json { json_line(&RequestJson::from(&request))? } else { show(&request)? }
+            if global.json {
+                json_line(&RequestJson::from(&request))?
+            } else {
+                show(&request)?
+            }
         }
         Ok(())
     })
@@ -82,7 +92,11 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
 
 /// `localhost` can mean either address, so this listens on both if possible.
 fn bind(port: u16) -> Result<(Vec<TcpListener>, u16)> {
-    let address = if in_compose() { Ipv4Addr::UNSPECIFIED } else { Ipv4Addr::LOCALHOST };
+    let address = if in_compose() {
+        Ipv4Addr::UNSPECIFIED
+    } else {
+        Ipv4Addr::LOCALHOST
+    };
     let first = TcpListener::bind((address, port)).map_err(|error| {
         CommandError::failed(format!(
             "port {port} cannot be used: {error}; stop the program that uses it, or choose another port"
@@ -97,9 +111,18 @@ async fn respond(request: HttpRequest, body: Bytes, receiver: web::Data<Receiver
     let headers = request.headers().iter();
     let received = Received {
         method: request.method().to_string(),
-        target: request.uri().path_and_query().map_or("/", |target| target.as_str()).to_owned(),
+        target: request
+            .uri()
+            .path_and_query()
+            .map_or("/", |target| target.as_str())
+            .to_owned(),
         headers: headers
-            .map(|(name, value)| (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned()))
+            .map(|(name, value)| {
+                (
+                    name.to_string(),
+                    String::from_utf8_lossy(value.as_bytes()).into_owned(),
+                )
+            })
             .collect(),
         body,
     };
@@ -111,27 +134,51 @@ async fn respond(request: HttpRequest, body: Bytes, receiver: web::Data<Receiver
 fn show(request: &Received) -> Result<()> {
     let paint = Paint::stdout();
     let header = |name: &str| {
-        request.headers.iter().find(|(known, _)| known == name).map(|(_, value)| printable(value))
+        request
+            .headers
+            .iter()
+            .find(|(known, _)| known == name)
+            .map(|(_, value)| printable(value))
     };
     let event = header("x-hooks-source").zip(header("x-hooks-sequence"));
-    let event = event.map(|(source, sequence)| format!("  {source}/{sequence}")).unwrap_or_default();
+    let event = event
+        .map(|(source, sequence)| format!("  {source}/{sequence}"))
+        .unwrap_or_default();
     line(&format!(
         "{}  {}{event}  {}",
         paint.paint(Colour::Faint, &time_of_day(OffsetDateTime::now_utc())),
-        paint.paint(Colour::Strong, &printable(&format!("{} {}", request.method, request.target))),
+        paint.paint(
+            Colour::Strong,
+            &printable(&format!("{} {}", request.method, request.target))
+        ),
         size(request.body.len() as u64),
     ))?;
-    let Ok(text) = std::str::from_utf8(&request.body) else { return line("          (not text)") };
+    let Ok(text) = std::str::from_utf8(&request.body) else {
+        return line("          (not text)");
+    };
     let shown: String = text.chars().take(MAX_SHOWN_CHARS).collect();
-    shown.lines().try_for_each(|text| line(&indented(&printable(text))))?;
-    if shown.len() < text.len() { line("          …") } else { Ok(()) }
+    shown
+        .lines()
+        .try_for_each(|text| line(&indented(&printable(text))))?;
+    if shown.len() < text.len() {
+        line("          …")
+    } else {
+        Ok(())
+    }
 }
 
 /// A line of a body, below its request. On a terminal it continues in further lines, so that nothing is cut.
 fn indented(text: &str) -> String {
     const INDENT: &str = "          ";
-    let pieces = break_words([Word::from(text)], stdout_width().saturating_sub(INDENT.len()));
-    pieces.iter().map(|piece| format!("{INDENT}{}", piece.word)).collect::<Vec<_>>().join("\n")
+    let pieces = break_words(
+        [Word::from(text)],
+        stdout_width().saturating_sub(INDENT.len()),
+    );
+    pieces
+        .iter()
+        .map(|piece| format!("{INDENT}{}", piece.word))
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 /// A request for `--json`.
@@ -158,6 +205,11 @@ impl<'a> From<&'a Received> for RequestJson<'a> {
             Ok(text) => BodyJson::Text(text),
             Err(_) => BodyJson::Base64(STANDARD.encode(&request.body)),
         };
-        Self { method: &request.method, path: &request.target, headers: &request.headers, body }
+        Self {
+            method: &request.method,
+            path: &request.target,
+            headers: &request.headers,
+            body,
+        }
     }
 }

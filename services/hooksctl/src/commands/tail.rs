@@ -2,12 +2,15 @@
 
 use crate::args::when::parse_after;
 use crate::args::{Global, Where};
-use crate::client::stream::{Comment, Connected, Item, Message, MessageBody, Missed, Queue, ReaderOptions};
+use crate::client::stream::{
+    Comment, Connected, Item, Message, MessageBody, Missed, Queue, ReaderOptions,
+};
 use crate::error::CommandError;
 use crate::interrupt::unless_interrupted;
 use crate::output::fields::time;
 use crate::output::{
-    Colour, Column, Columns, Screen, counted, excerpt, printable, size, stdout_is_terminal, with_commands,
+    Colour, Column, Columns, Screen, counted, excerpt, printable, size, stdout_is_terminal,
+    with_commands,
 };
 use crate::ranges::Ranges;
 use anyhow::Result;
@@ -35,7 +38,11 @@ const COLUMNS: [Column; 5] = [
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Sources to follow
-    #[arg(value_name = "SOURCE", required_unless_present = "all", conflicts_with = "all")]
+    #[arg(
+        value_name = "SOURCE",
+        required_unless_present = "all",
+        conflicts_with = "all"
+    )]
     sources: Vec<String>,
     /// Follow every source that the token can read
     #[arg(long)]
@@ -74,14 +81,18 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         .into());
     }
     let options = |source: &String| ReaderOptions {
-        endpoint: tokens
-            .get(source)
-            .map_or_else(|| endpoint.clone(), |token| endpoint.with_token(token.clone())),
+        endpoint: tokens.get(source).map_or_else(
+            || endpoint.clone(),
+            |token| endpoint.with_token(token.clone()),
+        ),
         source: source.clone(),
         filter: args.matching.filter.clone(),
         include_stale: false,
     };
-    let streams: Vec<_> = sources.iter().map(|source| follow(options(source), args.after)).collect();
+    let streams: Vec<_> = sources
+        .iter()
+        .map(|source| follow(options(source), args.after))
+        .collect();
     let is_single = sources.len() == 1;
     let mut tail = Tail {
         screen: Screen::plain(global.json),
@@ -91,7 +102,8 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         columns: Columns::for_stdout(&COLUMNS),
     };
     if tail.is_interactive && !is_single {
-        tail.screen.note(&format!("following {}, Ctrl-C to stop", sources.join(", ")));
+        tail.screen
+            .note(&format!("following {}, Ctrl-C to stop", sources.join(", ")));
     }
     let done = unless_interrupted(tail.show_all(select_all(streams), args.limit)).await;
     for (source, last) in &tail.last {
@@ -110,7 +122,11 @@ fn source_tokens() -> Result<BTreeMap<String, Secret>, CommandError> {
             "HOOKS_SOURCE_TOKENS: expected SOURCE=TOKEN; separate several with commas",
         )),
     };
-    std::env::var("HOOKS_SOURCE_TOKENS").unwrap_or_default().split_terminator(',').map(read).collect()
+    std::env::var("HOOKS_SOURCE_TOKENS")
+        .unwrap_or_default()
+        .split_terminator(',')
+        .map(read)
+        .collect()
 }
 
 /// What arrives from one source. It reconnects by itself.
@@ -161,7 +177,8 @@ impl Tail {
         if self.screen.json {
             return self.screen.line(&message.to_json()?);
         }
-        self.screen.cut_line(&self.columns.row(&cells(&self.screen, message)))
+        self.screen
+            .cut_line(&self.columns.row(&cells(&self.screen, message)))
     }
 
     fn move_to(&mut self, source: &str, sequence: i64) {
@@ -171,7 +188,11 @@ impl Tail {
 
     fn remark(&mut self, source: &str, item: &Item) {
         // Says which connection is meant.
-        let prefix = if self.is_single { String::new() } else { format!("{source}: ") };
+        let prefix = if self.is_single {
+            String::new()
+        } else {
+            format!("{source}: ")
+        };
         match item {
             Item::Comment(Comment::Skipped(Missed { count, first, last })) => {
                 self.move_to(source, *last);
@@ -222,8 +243,17 @@ fn cells(screen: &Screen, message: &Message) -> Vec<String> {
     let replay = if message.moves_cursor { "" } else { "replay  " };
     vec![
         paint.paint(Colour::Faint, &time(message.received_at)),
-        paint.paint(Colour::Faint, &format!("{}/{}", printable(&message.source), message.sequence)),
-        paint.paint(Colour::Strong, &message.event_type.as_deref().map_or("(no type)".to_owned(), printable)),
+        paint.paint(
+            Colour::Faint,
+            &format!("{}/{}", printable(&message.source), message.sequence),
+        ),
+        paint.paint(
+            Colour::Strong,
+            &message
+                .event_type
+                .as_deref()
+                .map_or("(no type)".to_owned(), printable),
+        ),
         size(message.body_bytes()),
         format!("{replay}{body}"),
     ]

@@ -41,10 +41,15 @@ pub async fn migrate(
     choice: &Choice,
     passwords: Passwords<'_>,
 ) -> Result<MigrationReport> {
-    connection.execute("select pg_advisory_lock($1)", &[&LOCK]).await.map_err(readable)?;
+    connection
+        .execute("select pg_advisory_lock($1)", &[&LOCK])
+        .await
+        .map_err(readable)?;
     let done = migrate_locked(connection, choice, passwords).await;
     // If the session is broken, its end releases the lock.
-    let _ = connection.execute("select pg_advisory_unlock($1)", &[&LOCK]).await;
+    let _ = connection
+        .execute("select pg_advisory_unlock($1)", &[&LOCK])
+        .await;
     done
 }
 
@@ -61,8 +66,13 @@ async fn migrate_locked(
         None => vec!["this installation has a single role: the tables belong to it, and every service must connect as it"
             .to_owned()],
     };
-    let mut report = MigrationReport { warnings, applied: Vec::new() };
-    let owner = roles.as_ref().map_or_else(|| "current_user".to_owned(), |roles| roles.name("owner"));
+    let mut report = MigrationReport {
+        warnings,
+        applied: Vec::new(),
+    };
+    let owner = roles
+        .as_ref()
+        .map_or_else(|| "current_user".to_owned(), |roles| roles.name("owner"));
     create_relay_schema(connection, &owner).await?;
     let with_outbox = create_schema(connection, "hooks", &owner).await;
     if let Err(error) = &with_outbox {
@@ -72,25 +82,36 @@ async fn migrate_locked(
         ));
     }
     if roles.is_some() {
-        connection.batch_execute(&format!("set role {owner}")).await.map_err(readable)?;
+        connection
+            .batch_execute(&format!("set role {owner}"))
+            .await
+            .map_err(readable)?;
     }
     let missing = missing_migrations(connection).await?;
     if is_newer(connection).await? {
-        let warning =
-            "the database is from a newer build, so its functions, views and grants stay as they are";
+        let warning = "the database is from a newer build, so its functions, views and grants stay as they are";
         report.warnings.push(warning.to_owned());
     } else {
-        report.applied.extend(repeatable::install_helpers(connection).await?);
+        report
+            .applied
+            .extend(repeatable::install_helpers(connection).await?);
         if !missing.is_empty() {
             report.applied.extend(run_migrations(connection).await?);
         }
         if with_outbox.is_ok() {
             let mover = roles.as_ref().map(|roles| roles.name("ingest"));
-            install_outbox(connection, mover.as_deref()).await.context("installing the outbox failed")?;
+            install_outbox(connection, mover.as_deref())
+                .await
+                .context("installing the outbox failed")?;
         }
-        report.applied.extend(repeatable::complete(connection, roles.as_ref().map(Roles::grants)).await?);
+        report
+            .applied
+            .extend(repeatable::complete(connection, roles.as_ref().map(Roles::grants)).await?);
     }
-    connection.batch_execute("reset role").await.map_err(readable)?;
+    connection
+        .batch_execute("reset role")
+        .await
+        .map_err(readable)?;
     Ok(report)
 }
 
@@ -101,7 +122,11 @@ async fn run_migrations(connection: &mut Connection) -> Result<Vec<String>> {
         .with_client(async |client| runner.run_async(client).await)
         .await
         .context("a migration failed; nothing of it was kept")?;
-    Ok(run.applied_migrations().iter().map(Migration::to_string).collect())
+    Ok(run
+        .applied_migrations()
+        .iter()
+        .map(Migration::to_string)
+        .collect())
 }
 
 /// Whether the database has a migration that this build does not know. Its files would then undo those of that build.
@@ -110,12 +135,17 @@ async fn is_newer(connection: &Connection) -> Result<bool> {
         return Ok(false);
     }
     let query = "select exists (select from hooks_relay.schema_versions where version > $1)";
-    Ok(connection.query_one(query, &[&SCHEMA_VERSION]).await.map_err(readable)?.get(0))
+    Ok(connection
+        .query_one(query, &[&SCHEMA_VERSION])
+        .await
+        .map_err(readable)?
+        .get(0))
 }
 
 /// Fails if no migration can succeed in this database.
 async fn check_server(connection: &Connection) -> Result<()> {
-    let query = "select current_setting('server_version_num')::int, current_setting('server_version'),
+    let query =
+        "select current_setting('server_version_num')::int, current_setting('server_version'),
         current_setting('server_encoding'), current_setting('transaction_read_only') = 'on'";
     let row = connection.query_one(query, &[]).await.map_err(readable)?;
     let (version, encoding): (&str, &str) = (row.get(1), row.get(2));
@@ -136,8 +166,13 @@ async fn check_server(connection: &Connection) -> Result<()> {
 
 /// Whether `hooks_relay` has this table. Unlike `to_regclass`, this needs no rights on the schema.
 async fn has_table(connection: &Connection, name: &str) -> Result<bool> {
-    let query = "select exists (select from pg_tables where schemaname = 'hooks_relay' and tablename = $1)";
-    Ok(connection.query_one(query, &[&name]).await.map_err(readable)?.get(0))
+    let query =
+        "select exists (select from pg_tables where schemaname = 'hooks_relay' and tablename = $1)";
+    Ok(connection
+        .query_one(query, &[&name])
+        .await
+        .map_err(readable)?
+        .get(0))
 }
 
 /// Fails if the schema is missing and the user cannot create it.
@@ -159,14 +194,20 @@ async fn check_rights(connection: &Connection) -> Result<()> {
 /// Creates the outbox, or updates it. `mover` is the role as which ingest connects, if it does not own the outbox.
 pub async fn install_outbox(connection: &Connection, mover: Option<&str>) -> Result<()> {
     let installing = async {
-        connection.execute("select pg_advisory_xact_lock($1)", &[&LOCK]).await?;
+        connection
+            .execute("select pg_advisory_xact_lock($1)", &[&LOCK])
+            .await?;
         connection.batch_execute(OUTBOX).await?;
         if let Some(role) = mover {
-            connection.execute("select hooks.allow_moving($1)", &[&role]).await?;
+            connection
+                .execute("select hooks.allow_moving($1)", &[&role])
+                .await?;
         }
         Ok(())
     };
-    transaction(connection, installing).await.map_err(|error: tokio_postgres::Error| readable(error))
+    transaction(connection, installing)
+        .await
+        .map_err(|error: tokio_postgres::Error| readable(error))
 }
 
 /// `create schema if not exists` would need the right to create one even if it exists.
@@ -185,7 +226,12 @@ async fn create_relay_schema(connection: &Connection, owner: &str) -> Result<()>
     let query = "select exists (
         select from pg_namespace n, pg_roles o
         where n.nspname = 'hooks_relay' and o.rolname = $1 and n.nspowner <> o.oid)";
-    if connection.query_one(query, &[&owner]).await.map_err(readable)?.get(0) {
+    if connection
+        .query_one(query, &[&owner])
+        .await
+        .map_err(readable)?
+        .get(0)
+    {
         let grant = format!("grant all on schema hooks_relay to {owner} with grant option");
         connection.batch_execute(&grant).await.map_err(readable)?;
     }
@@ -200,8 +246,11 @@ pub async fn pending(connection: &mut Connection) -> Result<Vec<String>> {
     }
     let has_checksums = has_table(connection, "repeatable_files").await?;
     for files in [HELPERS, DEFINITIONS] {
-        let changed =
-            if has_checksums { repeatable::changed(connection, files).await? } else { files.to_vec() };
+        let changed = if has_checksums {
+            repeatable::changed(connection, files).await?
+        } else {
+            files.to_vec()
+        };
         names.extend(changed.iter().map(|file| file.path.to_owned()));
     }
     // A run may have ended between its last migration and the grants.
@@ -224,7 +273,10 @@ async fn missing_migrations(connection: &mut Connection) -> Result<Vec<String>> 
     };
     let mut missing = Vec::new();
     for ours in all()? {
-        match applied.iter().find(|theirs| theirs.version() == ours.version()) {
+        match applied
+            .iter()
+            .find(|theirs| theirs.version() == ours.version())
+        {
             None => missing.push(ours.to_string()),
             Some(theirs) if *theirs == ours => {}
             // The database may be in production, so this must not suggest starting again.
@@ -234,21 +286,27 @@ async fn missing_migrations(connection: &mut Connection) -> Result<Vec<String>> 
                      If an unreleased build has created the database, see shared/docs/guides/upgrade.md"
                 )))
             }
-            Some(_) => bail!(CommandError::rejected(format!("{ours} has changed: {EARLIER_BUILD}"))),
+            Some(_) => bail!(CommandError::rejected(format!(
+                "{ours} has changed: {EARLIER_BUILD}"
+            ))),
         }
     }
     Ok(missing)
 }
 
 fn runner() -> Result<Runner> {
-    let mut runner = Runner::new(&all()?).set_abort_divergent(true).set_abort_missing(false);
+    let mut runner = Runner::new(&all()?)
+        .set_abort_divergent(true)
+        .set_abort_missing(false);
     runner.set_migration_table_name(HISTORY);
     Ok(runner)
 }
 
 fn all() -> Result<Vec<Migration>> {
     let named = MIGRATIONS.iter().map(|(name, sql)| {
-        let (number, words) = name.split_once('_').context("a migration is named NNNN_words")?;
+        let (number, words) = name
+            .split_once('_')
+            .context("a migration is named NNNN_words")?;
         let number: u32 = number.parse().context("a migration is named NNNN_words")?;
         Migration::unapplied(&format!("V{number}__{words}"), sql).context("a migration's name")
     });
@@ -265,7 +323,9 @@ pub fn secret_variable(name: &str) -> Result<Option<Secret>> {
     if let Some(text) = std::env::var(name).ok().filter(|text| !text.is_empty()) {
         return Ok(Some(Secret::from(text)));
     }
-    let Ok(path) = std::env::var(format!("{name}_FILE")) else { return Ok(None) };
+    let Ok(path) = std::env::var(format!("{name}_FILE")) else {
+        return Ok(None);
+    };
     let text = secret_file::read(&path)
         .with_context(|| format!("{name}_FILE names `{path}`, which cannot be read"))?;
     let text = text.expose_secret();
@@ -277,9 +337,13 @@ pub fn secret_variable(name: &str) -> Result<Option<Secret>> {
 
 /// Stores the first administrator's token if the environment contains one that is not stored yet.
 pub async fn store_bootstrap_token(connection: &Connection) -> Result<bool> {
-    let Some(token) = secret_variable("HOOKS_BOOTSTRAP_TOKEN")? else { return Ok(false) };
+    let Some(token) = secret_variable("HOOKS_BOOTSTRAP_TOKEN")? else {
+        return Ok(false);
+    };
     if token.expose_secret().len() < 20 {
-        bail!("HOOKS_BOOTSTRAP_TOKEN is shorter than 20 characters; make one with `openssl rand -hex 24`");
+        bail!(
+            "HOOKS_BOOTSTRAP_TOKEN is shorter than 20 characters; make one with `openssl rand -hex 24`"
+        );
     }
     let stored = connection
         .execute(
@@ -310,7 +374,13 @@ mod tests {
             .map(|name| name.trim_end_matches(".sql").to_owned())
             .collect();
         names.sort();
-        assert_eq!(names, MIGRATIONS.iter().map(|(name, _)| (*name).to_owned()).collect::<Vec<_>>());
+        assert_eq!(
+            names,
+            MIGRATIONS
+                .iter()
+                .map(|(name, _)| (*name).to_owned())
+                .collect::<Vec<_>>()
+        );
     }
 
     #[test]

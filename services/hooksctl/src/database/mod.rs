@@ -12,14 +12,17 @@ use crate::output::{own_command, with_commands};
 use anyhow::Result;
 use hooks_core::Secret;
 use hooks_core::db::{
-    Connection, ConnectionOptions, Failure, SchemaState, Target, check_schema, connect as open, describe,
-    failure_kind,
+    Connection, ConnectionOptions, Failure, SchemaState, Target, check_schema, connect as open,
+    describe, failure_kind,
 };
 use hooks_core::sealed::{KEYS_FILE_VARIABLE, KEYS_VARIABLE, Keyring};
 
 /// The database URL from `HOOKS_DATABASE_URL`, or that of the database that `hooksctl dev` runs in this folder.
 pub fn url() -> Option<Secret> {
-    let set = std::env::var("HOOKS_DATABASE_URL").ok().filter(|url| !url.is_empty()).map(Secret::from);
+    let set = std::env::var("HOOKS_DATABASE_URL")
+        .ok()
+        .filter(|url| !url.is_empty())
+        .map(Secret::from);
     set.or_else(|| DevFolder::find()?.database_url())
 }
 
@@ -27,7 +30,9 @@ pub fn url() -> Option<Secret> {
 /// keys and names no other database.
 pub fn keyring() -> Result<Keyring> {
     let set = |name: &str| std::env::var(name).ok().filter(|text| !text.is_empty());
-    let has_keys = [KEYS_VARIABLE, KEYS_FILE_VARIABLE].iter().any(|name| set(name).is_some());
+    let has_keys = [KEYS_VARIABLE, KEYS_FILE_VARIABLE]
+        .iter()
+        .any(|name| set(name).is_some());
     let runs_database =
         |folder: &DevFolder| set("HOOKS_DATABASE_URL").is_none_or(|url| folder.uses_database(&url));
     let folder = DevFolder::find().filter(|folder| !has_keys && runs_database(folder));
@@ -48,7 +53,8 @@ pub fn target() -> Result<Target> {
         )
         .into(),
     })?;
-    Target::parse(&url).map_err(|error| CommandError::usage(format!("HOOKS_DATABASE_URL: {error}")).into())
+    Target::parse(&url)
+        .map_err(|error| CommandError::usage(format!("HOOKS_DATABASE_URL: {error}")).into())
 }
 
 pub async fn connect(options: ConnectionOptions) -> Result<Connection> {
@@ -93,6 +99,9 @@ pub fn failed(error: tokio_postgres::Error) -> anyhow::Error {
 /// The error if the database of `hooksctl dev` does not run.
 fn database_not_running() -> CommandError {
     let another = format!("HOOKS_DATABASE_URL=postgres://… {}", own_command());
-    let commands = [("start it", "hooksctl dev"), ("or use another", another.as_str())];
+    let commands = [
+        ("start it", "hooksctl dev"),
+        ("or use another", another.as_str()),
+    ];
     CommandError::unreachable(with_commands("the relay is not running", &commands))
 }

@@ -19,8 +19,9 @@ macro_rules! files {
 /// Applied before the migrations, which call them.
 pub const HELPERS: &[File] = files!["helpers"];
 /// Applied after the migrations. Each file may use those before it.
-pub const DEFINITIONS: &[File] =
-    files!["log", "sources", "accounts", "push", "ordering", "lag", "erasure", "alerts"];
+pub const DEFINITIONS: &[File] = files![
+    "log", "sources", "accounts", "push", "ordering", "lag", "erasure", "alerts"
+];
 
 /// Services wait behind a lock request, so it is brief. It also ends before PostgreSQL looks for a deadlock.
 const LOCK_TIMEOUT: &str = "200ms";
@@ -44,7 +45,10 @@ impl File {
     /// The tables on which this file creates triggers.
     fn trigger_tables(&self) -> impl Iterator<Item = &'static str> + use<> {
         let triggers = self.sql.split("create or replace trigger ").skip(1);
-        triggers.filter_map(|text| text.split_whitespace().find(|word| word.starts_with("hooks_relay.")))
+        triggers.filter_map(|text| {
+            text.split_whitespace()
+                .find(|word| word.starts_with("hooks_relay."))
+        })
     }
 }
 
@@ -53,7 +57,11 @@ pub async fn changed(connection: &Connection, files: &[File]) -> Result<Vec<File
     let query = "select path, checksum from hooks_relay.repeatable_files";
     let rows = connection.query(query, &[]).await.map_err(failed)?;
     let applied: Vec<(&str, String)> = rows.iter().map(|row| (row.get(0), row.get(1))).collect();
-    Ok(files.iter().filter(|file| !applied.contains(&(file.path, file.checksum()))).copied().collect())
+    Ok(files
+        .iter()
+        .filter(|file| !applied.contains(&(file.path, file.checksum())))
+        .copied()
+        .collect())
 }
 
 /// Applies the helpers if they have changed. Returns the paths of the applied files.
@@ -83,7 +91,9 @@ async fn apply(connection: &Connection, files: &[File], finish: &str) -> Result<
     let started = Instant::now();
     while let Err(error) = transaction(connection, attempt(connection, &files, finish)).await {
         if failure_kind(&error) != Failure::Contended {
-            return Err(failed(error).context("the functions, views and grants failed; they are unchanged"));
+            return Err(
+                failed(error).context("the functions, views and grants failed; they are unchanged")
+            );
         }
         if started.elapsed() > PATIENCE {
             bail!(
@@ -96,20 +106,34 @@ async fn apply(connection: &Connection, files: &[File], finish: &str) -> Result<
     Ok(paths)
 }
 
-async fn attempt(connection: &Connection, files: &[File], finish: &str) -> Result<(), tokio_postgres::Error> {
+async fn attempt(
+    connection: &Connection,
+    files: &[File],
+    finish: &str,
+) -> Result<(), tokio_postgres::Error> {
     // A trigger conflicts with autovacuum, which yields only to a request that waits for `deadlock_timeout`. This mode
     // blocks no service, so it can wait that long.
-    connection.batch_execute("set local lock_timeout = '5s'").await?;
+    connection
+        .batch_execute("set local lock_timeout = '5s'")
+        .await?;
     let tables: BTreeSet<&str> = files.iter().flat_map(File::trigger_tables).collect();
     for table in tables {
-        connection.batch_execute(&format!("lock table {table} in share update exclusive mode")).await?;
+        connection
+            .batch_execute(&format!(
+                "lock table {table} in share update exclusive mode"
+            ))
+            .await?;
     }
-    connection.batch_execute(&format!("set local lock_timeout = '{LOCK_TIMEOUT}'")).await?;
+    connection
+        .batch_execute(&format!("set local lock_timeout = '{LOCK_TIMEOUT}'"))
+        .await?;
     let record = "insert into hooks_relay.repeatable_files (path, checksum) values ($1, $2)
         on conflict (path) do update set checksum = excluded.checksum, applied_at = now()";
     for file in files {
         connection.batch_execute(file.sql).await?;
-        connection.execute(record, &[&file.path, &file.checksum()]).await?;
+        connection
+            .execute(record, &[&file.path, &file.checksum()])
+            .await?;
     }
     connection.batch_execute(finish).await
 }
@@ -120,11 +144,22 @@ mod tests {
 
     #[test]
     fn every_repeatable_file_is_embedded() {
-        let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../migrations/repeatable"));
+        let folder = std::fs::read_dir(concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../migrations/repeatable"
+        ));
         let entries = folder.expect("the folder").flatten();
-        let found: BTreeSet<_> =
-            entries.map(|entry| format!("repeatable/{}", entry.file_name().display())).collect();
-        assert_eq!(found, HELPERS.iter().chain(DEFINITIONS).map(|file| file.path.to_owned()).collect());
+        let found: BTreeSet<_> = entries
+            .map(|entry| format!("repeatable/{}", entry.file_name().display()))
+            .collect();
+        assert_eq!(
+            found,
+            HELPERS
+                .iter()
+                .chain(DEFINITIONS)
+                .map(|file| file.path.to_owned())
+                .collect()
+        );
     }
 
     #[test]
@@ -132,6 +167,9 @@ mod tests {
         let sql = "create or replace view hooks_relay.v as select 1;
             create or replace trigger t after update of a or delete
             on hooks_relay.sources for each row execute function hooks_relay.f();";
-        assert_eq!(File { path: "", sql }.trigger_tables().collect::<Vec<_>>(), ["hooks_relay.sources"]);
+        assert_eq!(
+            File { path: "", sql }.trigger_tables().collect::<Vec<_>>(),
+            ["hooks_relay.sources"]
+        );
     }
 }

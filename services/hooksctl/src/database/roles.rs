@@ -9,7 +9,14 @@ use hooks_core::db::{Connection, transaction};
 use hooks_core::{ExposeSecret as _, Secret};
 
 /// The login roles, without their prefix.
-pub const ROLES: &[&str] = &["ingest", "subscribe", "push_worker", "inspector", "maintenance", "reports"];
+pub const ROLES: &[&str] = &[
+    "ingest",
+    "subscribe",
+    "push_worker",
+    "inspector",
+    "maintenance",
+    "reports",
+];
 const DEFAULT_PREFIX: &str = "hooks";
 /// The comment on the owner, before the name of the database.
 const RECORD: &str = "hooks: the roles of the database ";
@@ -37,16 +44,24 @@ pub struct Choice {
 impl Choice {
     /// From `HOOKS_ROLE_PREFIX`.
     pub fn from_env() -> Result<Self> {
-        let given = std::env::var("HOOKS_ROLE_PREFIX").ok().map(|text| prefix(&text));
-        let role_prefix =
-            given.transpose().map_err(|why| CommandError::rejected(format!("HOOKS_ROLE_PREFIX: {why}")))?;
-        Ok(Self { role_prefix, take_roles: false })
+        let given = std::env::var("HOOKS_ROLE_PREFIX")
+            .ok()
+            .map(|text| prefix(&text));
+        let role_prefix = given
+            .transpose()
+            .map_err(|why| CommandError::rejected(format!("HOOKS_ROLE_PREFIX: {why}")))?;
+        Ok(Self {
+            role_prefix,
+            take_roles: false,
+        })
     }
 }
 
 /// Accepts only what needs no quoting in SQL, and leaves space in a name of 63 bytes. Empty counts as not given.
 fn prefix(text: &str) -> Result<String, String> {
-    let is_plain = text.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
+    let is_plain = text
+        .bytes()
+        .all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
     let is_reserved = text == "pg" || text.starts_with("pg_");
     match is_plain && !is_reserved && text.len() <= 40 && !text.starts_with(|c: char| c.is_ascii_digit()) {
         true => Ok(text.to_owned()),
@@ -81,19 +96,34 @@ impl Roles {
         let row = connection.query_one(query, &[]).await.map_err(failed)?;
         let (may_create, owner, is_group): (bool, Option<String>, Option<bool>) =
             (row.get(0), row.get(1), row.get(2));
-        let current =
-            owner.as_deref().filter(|_| is_group == Some(true)).and_then(|name| name.strip_suffix("_owner"));
+        let current = owner
+            .as_deref()
+            .filter(|_| is_group == Some(true))
+            .and_then(|name| name.strip_suffix("_owner"));
         let current = current.and_then(|text| prefix(text).ok());
         let given = choice.role_prefix.clone().filter(|text| !text.is_empty());
         if let (Some(owner), None) = (&owner, &current) {
             let why = format!(
                 "the tables belong to `{owner}`: this installation has a single role, so leave out the prefix"
             );
-            return if given.is_some() { Err(CommandError::rejected(why).into()) } else { Ok(None) };
+            return if given.is_some() {
+                Err(CommandError::rejected(why).into())
+            } else {
+                Ok(None)
+            };
         }
-        let prefix = given.clone().or(current.clone()).unwrap_or_else(|| DEFAULT_PREFIX.to_owned());
+        let prefix = given
+            .clone()
+            .or(current.clone())
+            .unwrap_or_else(|| DEFAULT_PREFIX.to_owned());
         let before = current.clone().filter(|current| *current != prefix);
-        let roles = Self { prefix, before, may_create, take: choice.take_roles, is_new: owner.is_none() };
+        let roles = Self {
+            prefix,
+            before,
+            may_create,
+            take: choice.take_roles,
+            is_new: owner.is_none(),
+        };
         if !may_create && !is_member(connection, &roles.name("owner")).await? {
             let why = format!(
                 "this user may not create roles and is no member of {}; migrate as the user who did it before, or as one \
@@ -122,8 +152,13 @@ impl Roles {
             where (rolname = $1 or rolname::text = any($2::text[]))
                 and not exists (select from pg_roles where rolname = $1 and not rolcanlogin)";
         let logins: Vec<String> = ROLES.iter().map(|role| self.name(role)).collect();
-        let row = connection.query_one(foreign, &[&self.name("owner"), &logins]).await.map_err(failed)?;
-        let Some(names) = row.get::<_, Option<String>>(0) else { return Ok(()) };
+        let row = connection
+            .query_one(foreign, &[&self.name("owner"), &logins])
+            .await
+            .map_err(failed)?;
+        let Some(names) = row.get::<_, Option<String>>(0) else {
+            return Ok(());
+        };
         Err(CommandError::rejected(format!(
             "hooks has not created these roles, so it does not change them: {names}. Choose another --role-prefix. If you \
              have created them for hooks, also run `create role {} nologin`. Nothing was changed",
@@ -140,28 +175,49 @@ impl Roles {
             where d.datname <> current_database() and r.text is distinct from $2 || current_database() and (
                 r.text = $2 || d.datname
                 or exists (select from pg_shdepend s where s.dbid = d.oid and s.refobjid = r.oid and s.deptype = 'o'))";
-        let row = connection.query_one(others, &[&self.name("owner"), &RECORD]).await.map_err(failed)?;
+        let row = connection
+            .query_one(others, &[&self.name("owner"), &RECORD])
+            .await
+            .map_err(failed)?;
         // An empty database replaces nothing.
-        let Some(others) = row.get::<_, Option<String>>(0).filter(|_| !self.take || self.is_new) else {
+        let Some(others) = row
+            .get::<_, Option<String>>(0)
+            .filter(|_| !self.take || self.is_new)
+        else {
             return Ok(());
         };
         let prefix = &self.prefix;
-        let another = if prefix == DEFAULT_PREFIX { "staging".to_owned() } else { format!("{prefix}_2") };
+        let another = if prefix == DEFAULT_PREFIX {
+            "staging".to_owned()
+        } else {
+            format!("{prefix}_2")
+        };
         let (second, take) = (
             format!("hooksctl migrate --role-prefix {another}"),
             format!("hooksctl migrate --role-prefix {prefix} --take-roles"),
         );
-        let commands = [("for a second installation", second.as_str()), ("if this one replaces it", &take)];
+        let commands = [
+            ("for a second installation", second.as_str()),
+            ("if this one replaces it", &take),
+        ];
         let why = format!(
             "the roles {prefix}_… belong to the installation in the database {others}. With the same roles, each could lock \
              the other out and read its events. Nothing was changed"
         );
-        Err(CommandError::rejected(with_commands(&why, &commands[..if self.is_new { 1 } else { 2 }])).into())
+        Err(CommandError::rejected(with_commands(
+            &why,
+            &commands[..if self.is_new { 1 } else { 2 }],
+        ))
+        .into())
     }
 
     /// Creates the roles, records that they belong to this database, and sets their passwords: all of this or nothing.
     /// Returns warnings.
-    pub async fn create(&self, connection: &Connection, passwords: Passwords<'_>) -> Result<Vec<String>> {
+    pub async fn create(
+        &self,
+        connection: &Connection,
+        passwords: Passwords<'_>,
+    ) -> Result<Vec<String>> {
         if !self.may_create && self.before.is_none() {
             return Ok(Vec::new());
         }
@@ -172,7 +228,8 @@ impl Roles {
             self.expect_ours(connection).await?;
             let mut warnings = Vec::new();
             for role in ROLES {
-                self.create_missing(connection, &self.name(role), "login").await?;
+                self.create_missing(connection, &self.name(role), "login")
+                    .await?;
                 if let Some(password) = passwords(role)? {
                     warnings.extend(self.set_password(connection, role, &password).await?);
                 }
@@ -185,7 +242,10 @@ impl Roles {
             connection.batch_execute(&sql).await?;
             self.take_over(connection).await?;
             warnings.extend(self.before.iter().map(|before| {
-                format!("the roles {before}_… no longer work here; connect the services as {}_…", self.prefix)
+                format!(
+                    "the roles {before}_… no longer work here; connect the services as {}_…",
+                    self.prefix
+                )
             }));
             if self.take {
                 warnings.push(
@@ -197,8 +257,10 @@ impl Roles {
         };
         let created = transaction(connection, creating).await;
         created.map_err(|error| match error.downcast() {
-            Ok(error) => failed(error)
-                .context(format!("the roles {}_… cannot be set up; nothing was changed", self.prefix)),
+            Ok(error) => failed(error).context(format!(
+                "the roles {}_… cannot be set up; nothing was changed",
+                self.prefix
+            )),
             Err(other) => other,
         })
     }
@@ -220,7 +282,9 @@ impl Roles {
     ) -> Result<Option<String>> {
         // `alter role` accepts no parameters; format() quotes the password on the server.
         let quoting = "select format('alter role %I password %L', $1::text, $2::text)";
-        let statement = connection.query_one(quoting, &[&self.name(role), &password.expose_secret()]).await?;
+        let statement = connection
+            .query_one(quoting, &[&self.name(role), &password.expose_secret()])
+            .await?;
         connection.batch_execute(statement.get(0)).await?;
         let is_short = password.expose_secret().len() < 8;
         Ok(is_short.then(|| format!("{} is shorter than 8 characters", password_variable(role))))
@@ -228,7 +292,9 @@ impl Roles {
 
     /// Moves this database from its former roles to these. The former ones keep their rights in other databases.
     async fn take_over(&self, connection: &Connection) -> Result<()> {
-        let Some(before) = &self.before else { return Ok(()) };
+        let Some(before) = &self.before else {
+            return Ok(());
+        };
         let (owner, former) = (self.name("owner"), logins(before));
         // A table can only be given to a role that may create it.
         let sql = format!(
@@ -256,12 +322,21 @@ impl Roles {
 }
 
 fn logins(prefix: &str) -> String {
-    ROLES.iter().map(|role| format!("{prefix}_{role}")).collect::<Vec<_>>().join(", ")
+    ROLES
+        .iter()
+        .map(|role| format!("{prefix}_{role}"))
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 async fn is_member(connection: &Connection, role: &str) -> Result<bool> {
-    let query = "select exists (select from pg_roles where rolname = $1 and pg_has_role(oid, 'member'))";
-    Ok(connection.query_one(query, &[&role]).await.map_err(failed)?.get(0))
+    let query =
+        "select exists (select from pg_roles where rolname = $1 and pg_has_role(oid, 'member'))";
+    Ok(connection
+        .query_one(query, &[&role])
+        .await
+        .map_err(failed)?
+        .get(0))
 }
 
 /// `HOOKS_<ROLE>_PASSWORD`, whatever the prefix is.

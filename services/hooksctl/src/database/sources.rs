@@ -56,7 +56,13 @@ impl From<&sources::Source> for SourceSummary {
 
 /// The configuration of an empty hooks.yaml.
 pub fn default_config(service: Service) -> Result<Config> {
-    Ok(config::parse("hooks.yaml", "{}", Path::new(""), service, &|name| std::env::var(name).ok())?)
+    Ok(config::parse(
+        "hooks.yaml",
+        "{}",
+        Path::new(""),
+        service,
+        &|name| std::env::var(name).ok(),
+    )?)
 }
 
 /// Whether hooksctl has the database's URL and the keys.
@@ -66,10 +72,16 @@ pub fn can_read_secrets() -> bool {
 
 /// All sources with the secrets of the managed ones. `None` without the database's URL or the keys.
 pub async fn with_secrets(config: &Config) -> Result<Option<Arc<Snapshot>>> {
-    let (Some(_), Ok(keys), true) = (url(), keyring(), config.managed_sources) else { return Ok(None) };
+    let (Some(_), Ok(keys), true) = (url(), keyring(), config.managed_sources) else {
+        return Ok(None);
+    };
     let connection = connect(ConnectionOptions::service("hooksctl")).await?;
     expect_schema(&connection).await?;
-    Ok(Some(Snapshot::load(config, &connection, Some(keys)).await.map_err(unreadable)?))
+    Ok(Some(
+        Snapshot::load(config, &connection, Some(keys))
+            .await
+            .map_err(unreadable)?,
+    ))
 }
 
 fn unreadable(error: impl std::fmt::Display) -> CommandError {
@@ -77,11 +89,22 @@ fn unreadable(error: impl std::fmt::Display) -> CommandError {
 }
 
 /// Every source that was ever defined. `config` is the local hooks.yaml, read without secrets.
-pub async fn summaries(connection: &Connection, config: Option<&Config>) -> Result<Vec<SourceSummary>> {
+pub async fn summaries(
+    connection: &Connection,
+    config: Option<&Config>,
+) -> Result<Vec<SourceSummary>> {
     let defaults = default_config(Service::Reader)?;
-    let snapshot = Snapshot::load(config.unwrap_or(&defaults), connection, None).await.map_err(unreadable)?;
-    let rows = connection.rows(store::LIST_SOURCES, &[]).await.map_err(failed)?;
-    Ok(rows.iter().map(|row| summary(row, &snapshot, config.is_some())).collect())
+    let snapshot = Snapshot::load(config.unwrap_or(&defaults), connection, None)
+        .await
+        .map_err(unreadable)?;
+    let rows = connection
+        .rows(store::LIST_SOURCES, &[])
+        .await
+        .map_err(failed)?;
+    Ok(rows
+        .iter()
+        .map(|row| summary(row, &snapshot, config.is_some()))
+        .collect())
 }
 
 fn summary(row: &tokio_postgres::Row, snapshot: &Snapshot, has_file: bool) -> SourceSummary {
@@ -97,15 +120,23 @@ fn summary(row: &tokio_postgres::Row, snapshot: &Snapshot, has_file: bool) -> So
             (ManagedBy::Api, Some(SourceStatus::NeedsSecret), None)
         }
         Some(Entry::Defined(_)) => (ManagedBy::Api, Some(SourceStatus::Active), None),
-        Some(Entry::Invalid { reason, .. }) => {
-            (ManagedBy::Api, Some(SourceStatus::Invalid), Some(reason.clone()))
-        }
+        Some(Entry::Invalid { reason, .. }) => (
+            ManagedBy::Api,
+            Some(SourceStatus::Invalid),
+            Some(reason.clone()),
+        ),
         Some(Entry::Deleted(_)) => (ManagedBy::Api, Some(SourceStatus::Deleted), None),
         None if name == SYSTEM_SOURCE => (ManagedBy::File, Some(SourceStatus::Active), None),
-        None if !snapshot.config().managed_sources && row.get::<_, bool>("is_managed") => {
-            (ManagedBy::Api, Some(SourceStatus::Deleted), Some(TURNED_OFF.to_owned()))
-        }
-        None => (ManagedBy::File, has_file.then_some(SourceStatus::Deleted), None),
+        None if !snapshot.config().managed_sources && row.get::<_, bool>("is_managed") => (
+            ManagedBy::Api,
+            Some(SourceStatus::Deleted),
+            Some(TURNED_OFF.to_owned()),
+        ),
+        None => (
+            ManagedBy::File,
+            has_file.then_some(SourceStatus::Deleted),
+            None,
+        ),
     };
     SourceSummary {
         configured: status.map(|status| status != SourceStatus::Deleted),
@@ -119,7 +150,9 @@ fn summary(row: &tokio_postgres::Row, snapshot: &Snapshot, has_file: bool) -> So
             .get::<_, Option<String>>("rejecting")
             .filter(|_| matches!(status, None | Some(SourceStatus::Active))),
         last_sequence: row.get("last_sequence"),
-        last_received_at: row.get::<_, Option<OffsetDateTime>>("last_received_at").map(Timestamp),
+        last_received_at: row
+            .get::<_, Option<OffsetDateTime>>("last_received_at")
+            .map(Timestamp),
         listeners: row.get("listeners"),
         push_subscriptions: row.get("push_subscriptions"),
     }
@@ -127,11 +160,18 @@ fn summary(row: &tokio_postgres::Row, snapshot: &Snapshot, has_file: bool) -> So
 
 /// The settings of a source's verifier. A managed source is valid before it has a secret.
 pub fn verification(source: &Source, config: &Config) -> Settings {
-    Settings { secret_is_optional: source.managed.is_some(), ..source.verification(config) }
+    Settings {
+        secret_is_optional: source.managed.is_some(),
+        ..source.verification(config)
+    }
 }
 
 /// Whether a managed source has no secret, although its scheme needs one.
 pub fn needs_secret(source: &Source, config: &Config) -> bool {
-    source.managed.as_ref().is_some_and(|managed| managed.secrets == 0)
-        && Verifier::compile(&verification(source, config)).is_ok_and(|found| found.verifier.needs_secret())
+    source
+        .managed
+        .as_ref()
+        .is_some_and(|managed| managed.secrets == 0)
+        && Verifier::compile(&verification(source, config))
+            .is_ok_and(|found| found.verifier.needs_secret())
 }

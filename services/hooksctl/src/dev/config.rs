@@ -22,8 +22,12 @@ const SCHEMA_FILE: &str = "hooks.schema.json";
 const SCHEMA: &str = include_str!("../../../../shared/docs/reference/hooks.schema.json");
 
 /// The settings that a push-worker reads only at its start, as JSON pointers.
-const WORKER_START_KEYS: [&str; 4] =
-    ["/database_url", "/listen_database_url", "/push/max_connections", "/push/concurrency"];
+const WORKER_START_KEYS: [&str; 4] = [
+    "/database_url",
+    "/listen_database_url",
+    "/push/max_connections",
+    "/push/concurrency",
+];
 
 /// The configuration file and its contents.
 #[derive(Debug)]
@@ -50,7 +54,13 @@ impl ConfigFile {
         let config = read(path)?;
         let text = std::fs::read_to_string(path).unwrap_or_default();
         let (worker_start, secrets) = (worker_start(&text), hash_secret_files(path, &text));
-        Ok(Self { path: path.to_owned(), config, worker_start, secrets, is_new })
+        Ok(Self {
+            path: path.to_owned(),
+            config,
+            worker_start,
+            secrets,
+            is_new,
+        })
     }
 
     pub fn path(&self) -> &Path {
@@ -60,7 +70,9 @@ impl ConfigFile {
     /// Reads the file again if it or one of its secret files has changed, otherwise returns `None`. If the new file is
     /// invalid, returns an error and keeps the old configuration.
     pub fn changed(&mut self) -> Result<Option<Change>> {
-        let Ok(text) = std::fs::read_to_string(&self.path) else { return Ok(None) };
+        let Ok(text) = std::fs::read_to_string(&self.path) else {
+            return Ok(None);
+        };
         let secrets = hash_secret_files(&self.path, &text);
         if hash(&text) == self.config.hash && secrets == self.secrets {
             return Ok(None);
@@ -81,9 +93,17 @@ impl ConfigFile {
     /// The source to show first, and its address. `try` needs no signature, only the key in its address.
     pub fn source_to_try(&self, ingest: &str) -> (&str, Secret) {
         if let Some(path) = self.try_path() {
-            return (TRY, Secret::from(format!("{ingest}{}", path.expose_secret())));
+            return (
+                TRY,
+                Secret::from(format!("{ingest}{}", path.expose_secret())),
+            );
         }
-        let first = self.config.file_sources().keys().next().map_or("SOURCE", String::as_str);
+        let first = self
+            .config
+            .file_sources()
+            .keys()
+            .next()
+            .map_or("SOURCE", String::as_str);
         (first, Secret::from(format!("{ingest}/ingest/{first}")))
     }
 
@@ -102,9 +122,16 @@ impl ConfigFile {
     pub fn mistaken_secrets(&self) -> Vec<String> {
         let of_source = |source: &Source| -> Vec<String> {
             let mistakes = mistaken_secrets(&source.verification(&self.config));
-            mistakes.iter().map(|mistake| format!("sources.{}.{mistake}", source.name)).collect()
+            mistakes
+                .iter()
+                .map(|mistake| format!("sources.{}.{mistake}", source.name))
+                .collect()
         };
-        self.config.file_sources().values().flat_map(of_source).collect()
+        self.config
+            .file_sources()
+            .values()
+            .flat_map(of_source)
+            .collect()
     }
 
     pub fn sources(&self) -> Vec<String> {
@@ -114,14 +141,19 @@ impl ConfigFile {
 
 fn worker_start(text: &str) -> Vec<Option<Value>> {
     let file = config::parse_yaml(text).unwrap_or_default();
-    WORKER_START_KEYS.iter().map(|key| file.pointer(key).cloned()).collect()
+    WORKER_START_KEYS
+        .iter()
+        .map(|key| file.pointer(key).cloned())
+        .collect()
 }
 
 fn hash_secret_files(path: &Path, text: &str) -> String {
     let file = config::parse_yaml(text).unwrap_or_default();
     let sources = file.get("sources").and_then(Value::as_object);
-    let names =
-        sources.into_iter().flat_map(|all| all.values()).filter_map(|source| source["secret_file"].as_str());
+    let names = sources
+        .into_iter()
+        .flat_map(|all| all.values())
+        .filter_map(|source| source["secret_file"].as_str());
     let folder = path.parent().unwrap_or(Path::new(""));
     let contents = names.map(|name| std::fs::read_to_string(folder.join(name)).unwrap_or_default());
     hash(&contents.collect::<Vec<_>>().join("\n"))
@@ -135,8 +167,8 @@ fn hash(text: &str) -> String {
 
 /// Finds every error that would keep a service from starting.
 fn read(path: &Path) -> Result<Config> {
-    let config =
-        config::load(path, Service::Hooksctl).map_err(|error| CommandError::failed(error.to_string()))?;
+    let config = config::load(path, Service::Hooksctl)
+        .map_err(|error| CommandError::failed(error.to_string()))?;
     signing::check(path, &config)?;
     Ok(config)
 }
@@ -187,17 +219,28 @@ mod tests {
         let (source, address) = file.source_to_try("http://localhost:8080");
         assert_eq!(
             (source, address.expose_secret()),
-            ("try", &*format!("http://localhost:8080/ingest/try?key={key}"))
+            (
+                "try",
+                &*format!("http://localhost:8080/ingest/try?key={key}")
+            )
         );
         assert!(file.changed().expect("unchanged").is_none());
-        folder.write(TRY_SECRET, "another-key-for-this-source\n").expect("write");
+        folder
+            .write(TRY_SECRET, "another-key-for-this-source\n")
+            .expect("write");
         assert_eq!(file.changed().expect("valid"), Some(Change::Sources));
         assert!(file.changed().expect("unchanged").is_none());
-        let more = format!("{}  more: {{verifier: github, secret: a-secret}}\n", first_config());
+        let more = format!(
+            "{}  more: {{verifier: github, secret: a-secret}}\n",
+            first_config()
+        );
         std::fs::write(&path, &more).expect("write");
         assert_eq!(file.changed().expect("valid"), Some(Change::Sources));
-        std::fs::write(&path, format!("{more}subscribe: {{allow_origins: ['https://a.example']}}\n"))
-            .expect("write");
+        std::fs::write(
+            &path,
+            format!("{more}subscribe: {{allow_origins: ['https://a.example']}}\n"),
+        )
+        .expect("write");
         assert_eq!(file.changed().expect("valid"), Some(Change::Settings));
         std::fs::write(&path, more.replace("push:\n", "push:\n  concurrency: 7\n")).expect("write");
         assert_eq!(file.changed().expect("valid"), Some(Change::Anything));
@@ -206,10 +249,17 @@ mod tests {
         assert!(error.contains("sources"), "{error}");
         assert!(file.changed().expect("told already").is_none());
         assert_eq!(file.sources(), ["demo", "more", "try"]);
-        std::fs::write(&path, "sources:\n  github: {verifier: github, secret: a-secret}\n").expect("write");
+        std::fs::write(
+            &path,
+            "sources:\n  github: {verifier: github, secret: a-secret}\n",
+        )
+        .expect("write");
         file.changed().expect("valid");
         let (source, address) = file.source_to_try("http://localhost:8080");
-        assert_eq!((source, address.expose_secret()), ("github", "http://localhost:8080/ingest/github"));
+        assert_eq!(
+            (source, address.expose_secret()),
+            ("github", "http://localhost:8080/ingest/github")
+        );
     }
 
     #[test]
@@ -219,7 +269,9 @@ mod tests {
         let path = parent.path().join("hooks.yaml");
         ConfigFile::open(&path, &folder).expect("written and read");
         let text = std::fs::read_to_string(&path).expect("read");
-        let link = text.lines().find_map(|line| line.strip_prefix("# yaml-language-server: $schema="));
+        let link = text
+            .lines()
+            .find_map(|line| line.strip_prefix("# yaml-language-server: $schema="));
         let schema = parent.path().join(link.expect("a link to the schema"));
         std::fs::write(&schema, "of an older version").expect("write");
         ConfigFile::open(&path, &folder).expect("read again");
@@ -232,15 +284,25 @@ mod tests {
         let folder = Folder::open(parent.path()).expect("open");
         let path = parent.path().join("hooks.yaml");
         let mut file = ConfigFile::open(&path, &folder).expect("written and read");
-        let shop = |fields: &str| format!("    shop: {{source: demo, url: 'http://127.0.0.1:1/'{fields}}}");
+        let shop = |fields: &str| {
+            format!("    shop: {{source: demo, url: 'http://127.0.0.1:1/'{fields}}}")
+        };
         for (subscriptions, expected) in [
             ("    - name: shop", "push.subscriptions: must be a mapping"),
-            ("    shop: {source: demo}", "push.subscriptions.shop.url: is required"),
-            ("    shop: {source: No!, url: 'http://127.0.0.1:1/'}", "push.subscriptions.shop.source"),
+            (
+                "    shop: {source: demo}",
+                "push.subscriptions.shop.url: is required",
+            ),
+            (
+                "    shop: {source: No!, url: 'http://127.0.0.1:1/'}",
+                "push.subscriptions.shop.source",
+            ),
             (&shop(", signing: morse"), "push.subscriptions.shop.signing"),
         ] {
-            let text =
-                first_config().replace("push:\n", &format!("push:\n  subscriptions:\n{subscriptions}\n"));
+            let text = first_config().replace(
+                "push:\n",
+                &format!("push:\n  subscriptions:\n{subscriptions}\n"),
+            );
             std::fs::write(&path, text).expect("write");
             let error = file.changed().expect_err(expected).to_string();
             assert!(error.contains(expected), "{error}");

@@ -3,7 +3,9 @@
 //! By default it shows what happens to events, and warnings. With `--verbose` it shows everything that `dev` and the
 //! services log instead.
 
-use crate::output::{Colour, Paint, Screen, hanging, stdout_is_terminal, terminal_width, time_of_day};
+use crate::output::{
+    Colour, Paint, Screen, hanging, stdout_is_terminal, terminal_width, time_of_day,
+};
 use console::Term;
 use std::io::Write;
 use time::OffsetDateTime;
@@ -23,9 +25,17 @@ pub struct Console {
 
 impl Console {
     pub fn new(verbose: bool) -> Self {
-        let screen = if verbose { Screen::plain(false) } else { Screen::with_status(false) };
+        let screen = if verbose {
+            Screen::plain(false)
+        } else {
+            Screen::with_status(false)
+        };
         screen.status("starting".to_owned());
-        Self { paint: Paint::stdout(), screen: Box::leak(Box::new(screen)), verbose }
+        Self {
+            paint: Paint::stdout(),
+            screen: Box::leak(Box::new(screen)),
+            verbose,
+        }
     }
 
     pub fn is_verbose(self) -> bool {
@@ -63,10 +73,18 @@ impl Console {
             true => self.log("dev", &self.paint(Colour::Warning, text)),
             false => {
                 let text = match stdout_is_terminal() {
-                    true => hanging(&" ".repeat(WARNING_INDENT), text, terminal_width(&Term::stdout())),
+                    true => hanging(
+                        &" ".repeat(WARNING_INDENT),
+                        text,
+                        terminal_width(&Term::stdout()),
+                    ),
                     false => text.to_owned(),
                 };
-                self.timed(&format!("{} {}", self.paint(Colour::Warning, "!"), text.trim_start()));
+                self.timed(&format!(
+                    "{} {}",
+                    self.paint(Colour::Warning, "!"),
+                    text.trim_start()
+                ));
             }
         }
     }
@@ -74,7 +92,11 @@ impl Console {
     /// Prints a line after a name.
     pub fn log(self, name: &str, text: &str) {
         let name = self.paint(
-            if name == "dev" { Colour::Strong } else { Colour::Name },
+            if name == "dev" {
+                Colour::Strong
+            } else {
+                Colour::Name
+            },
             &format!("{name:<NAME_WIDTH$}"),
         );
         self.bare(&format!("{name} {} {text}", self.paint(Colour::Faint, "|")));
@@ -96,5 +118,8 @@ impl Console {
 
 /// This program's name as it was called, so that the printed commands can be pasted.
 pub fn own_name() -> String {
-    std::env::args().next().filter(|name| !name.is_empty()).unwrap_or_else(|| "hooksctl".to_owned())
+    std::env::args()
+        .next()
+        .filter(|name| !name.is_empty())
+        .unwrap_or_else(|| "hooksctl".to_owned())
 }

@@ -36,13 +36,20 @@ pub struct Feed {
 impl Feed {
     pub async fn open(inspector: Inspector) -> Result<Self> {
         let response = inspector.live_events(None).await?;
-        Ok(Self { inspector, response, parser: Parser::default() })
+        Ok(Self {
+            inspector,
+            response,
+            parser: Parser::default(),
+        })
     }
 
     /// Prints until the task is aborted.
     pub async fn run(self, console: Console) {
         let (inspector, received) = (self.inspector.clone(), Notify::new());
-        tokio::join!(self.events(console, &received), deliveries(console, &inspector, &received));
+        tokio::join!(
+            self.events(console, &received),
+            deliveries(console, &inspector, &received)
+        );
     }
 
     async fn events(mut self, console: Console, received: &Notify) {
@@ -87,8 +94,18 @@ async fn deliveries(console: Console, inspector: &Inspector, received: &Notify) 
     let mut known: Option<HashMap<DeliveryId, Shown>> = None;
     let mut settled = Instant::now();
     loop {
-        let newest = async { inspector.deliveries(&DeliveryQuery::default())?.next().await }.await;
-        let mut pause = if Instant::now() < settled { SHORT_PAUSE } else { LONG_PAUSE };
+        let newest = async {
+            inspector
+                .deliveries(&DeliveryQuery::default())?
+                .next()
+                .await
+        }
+        .await;
+        let mut pause = if Instant::now() < settled {
+            SHORT_PAUSE
+        } else {
+            LONG_PAUSE
+        };
         if let Ok(Some(list)) = newest {
             let now = OffsetDateTime::now_utc();
             let before = known.take();
@@ -129,22 +146,33 @@ impl From<&Delivery> for Shown {
         match delivery.state {
             DeliveryState::Delivered => Shown::Delivered,
             DeliveryState::Failed => Shown::Failed,
-            DeliveryState::Pending | DeliveryState::Processing if last_problem(delivery).is_some() => {
+            DeliveryState::Pending | DeliveryState::Processing
+                if last_problem(delivery).is_some() =>
+            {
                 Shown::Retrying
             }
-            DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Cancelled => Shown::Nothing,
+            DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Cancelled => {
+                Shown::Nothing
+            }
         }
     }
 }
 
 /// The time until the next attempt.
 fn wait(delivery: &Delivery, now: OffsetDateTime) -> Duration {
-    delivery.next_attempt_at.and_then(|at| (at.0 - now).try_into().ok()).unwrap_or_default()
+    delivery
+        .next_attempt_at
+        .and_then(|at| (at.0 - now).try_into().ok())
+        .unwrap_or_default()
 }
 
 fn show_delivery(console: Console, delivery: &Delivery, shown: Shown, now: OffsetDateTime) {
     let (event, name) = (event_name(delivery), printable(&delivery.subscription_name));
-    let arrow = if crate::output::is_unicode() { "→" } else { "->" };
+    let arrow = if crate::output::is_unicode() {
+        "→"
+    } else {
+        "->"
+    };
     let to = format!("{arrow} {name}");
     let problem = last_problem(delivery).unwrap_or_else(|| "not sent".to_owned());
     let (sign, result, command) = match shown {
@@ -152,18 +180,32 @@ fn show_delivery(console: Console, delivery: &Delivery, shown: Shown, now: Offse
         Shown::Delivered => (Mark::Good, "delivered".to_owned(), None),
         Shown::Retrying => {
             let seconds = wait(delivery, now).as_secs_f64().ceil().max(1.0);
-            let wait =
-                if seconds < 120.0 { format!("{seconds} s") } else { format!("{:.0} min", seconds / 60.0) };
-            (Mark::Retry, format!("{problem}, next attempt in {wait}"), None)
+            let wait = if seconds < 120.0 {
+                format!("{seconds} s")
+            } else {
+                format!("{:.0} min", seconds / 60.0)
+            };
+            (
+                Mark::Retry,
+                format!("{problem}, next attempt in {wait}"),
+                None,
+            )
         }
         Shown::Failed => {
             let name = quoted(&name);
             // 410 Gone disables the subscription.
             let command = match delivery.last_outcome {
                 Some(LastOutcome::Gone) => format!("{} push resume {name}", own_name()),
-                _ => format!("{} deliveries retry {event} --subscription {name}", own_name()),
+                _ => format!(
+                    "{} deliveries retry {event} --subscription {name}",
+                    own_name()
+                ),
             };
-            (Mark::Bad, format!("{problem}, no more attempts"), Some(command))
+            (
+                Mark::Bad,
+                format!("{problem}, no more attempts"),
+                Some(command),
+            )
         }
     };
     lines::print(console, &event, &to, sign, &result, command.as_ref());

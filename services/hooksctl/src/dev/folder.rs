@@ -47,9 +47,8 @@ impl Folder {
         match std::fs::read_to_string(self.path.join(name)) {
             Ok(text) => Ok(Some(text)),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-            Err(error) => {
-                Err(error).with_context(|| format!("{} cannot be read", self.path.join(name).display()))
-            }
+            Err(error) => Err(error)
+                .with_context(|| format!("{} cannot be read", self.path.join(name).display())),
         }
     }
 
@@ -58,8 +57,12 @@ impl Folder {
         let path = self.path.join(name);
         let next = self.path.join(format!(".{name}.next"));
         let replace = || {
-            let mut file =
-                OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&next)?;
+            let mut file = OpenOptions::new()
+                .write(true)
+                .create(true)
+                .truncate(true)
+                .mode(0o600)
+                .open(&next)?;
             file.write_all(text.as_bytes())?;
             file.sync_all()?;
             std::fs::rename(&next, &path)
@@ -84,22 +87,38 @@ impl Folder {
 
 fn lock(folder: &Path) -> Result<File> {
     let path = folder.join(LOCK);
-    let open = OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(&path);
+    let open = OpenOptions::new()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .mode(0o600)
+        .open(&path);
     let mut file = open.with_context(|| format!("{} cannot be opened", path.display()))?;
     match file.try_lock() {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => {
             let mut holder = String::new();
             let _ = file.read_to_string(&mut holder);
-            let message = format!("another `hooksctl dev` runs in this folder (process {})", holder.trim());
+            let message = format!(
+                "another `hooksctl dev` runs in this folder (process {})",
+                holder.trim()
+            );
             return Err(CommandError::rejected(with_commands(
                 &message,
-                &[("open its pages", &format!("{} open", super::console::own_name()))],
+                &[(
+                    "open its pages",
+                    &format!("{} open", super::console::own_name()),
+                )],
             ))
             .into());
         }
         Err(TryLockError::Error(error)) => {
-            return Err(CommandError::failed(format!("{} cannot be locked: {error}", path.display())).into());
+            return Err(CommandError::failed(format!(
+                "{} cannot be locked: {error}",
+                path.display()
+            ))
+            .into());
         }
     }
     // The process id is for the message above and for commands that wait for this `dev`. Only the lock protects the
@@ -127,11 +146,16 @@ mod tests {
         let parent = tempfile::tempdir().expect("a folder");
         let folder = Folder::open(parent.path()).expect("open");
         folder.write("tokens", "x").expect("write");
-        let mode = std::fs::metadata(folder.path().join("tokens")).expect("there").mode();
+        let mode = std::fs::metadata(folder.path().join("tokens"))
+            .expect("there")
+            .mode();
         assert_eq!(mode & 0o777, 0o600);
         let error = Folder::open(parent.path()).expect_err("held");
         assert!(error.is_exit(Exit::Rejected), "{error:#}");
-        assert!(error.to_string().contains(&std::process::id().to_string()), "{error}");
+        assert!(
+            error.to_string().contains(&std::process::id().to_string()),
+            "{error}"
+        );
         drop(folder);
         Folder::open(parent.path()).expect("free again");
     }

@@ -26,11 +26,16 @@ pub fn print(
     result: &str,
     command: Option<&String>,
 ) {
-    let width = stdout_is_terminal().then(|| usize::from(Term::stdout().size().1).saturating_sub(TIME));
+    let width =
+        stdout_is_terminal().then(|| usize::from(Term::stdout().size().1).saturating_sub(TIME));
     let result = format!("{} {result}", mark.painted(console.paint, is_unicode()));
     console.timed(&aligned(subject, about, &result, width));
     if let Some(command) = command {
-        console.bare(&format!("{:TIME$}  {}", "", console.paint(Colour::Strong, command)));
+        console.bare(&format!(
+            "{:TIME$}  {}",
+            "",
+            console.paint(Colour::Strong, command)
+        ));
     }
 }
 
@@ -40,9 +45,17 @@ fn aligned(subject: &str, about: &str, result: &str, width: Option<usize>) -> St
     let line = format!("{}{result}", padded(&start, RESULT));
     match width {
         Some(width) if measure_text_width(&line) > width => {
-            let available = width.saturating_sub(measure_text_width(result) + 2).max(MIN_START_WIDTH);
-            let start = format!("{}{about}", padded(&shortened(subject, available / 2), ABOUT));
-            shortened(&format!("{}  {result}", shortened(start.trim_end(), available)), width)
+            let available = width
+                .saturating_sub(measure_text_width(result) + 2)
+                .max(MIN_START_WIDTH);
+            let start = format!(
+                "{}{about}",
+                padded(&shortened(subject, available / 2), ABOUT)
+            );
+            shortened(
+                &format!("{}  {result}", shortened(start.trim_end(), available)),
+                width,
+            )
         }
         _ => line,
     }
@@ -60,7 +73,10 @@ mod tests {
 
     #[test]
     fn results_are_aligned_if_the_line_fits() {
-        let (short, long) = ("✓ received", "✕ rejected: header webhook-signature is missing");
+        let (short, long) = (
+            "✓ received",
+            "✕ rejected: header webhook-signature is missing",
+        );
         let wide = aligned("demo/2", "demo.greeting", short, None);
         assert_eq!(wide, "demo/2        demo.greeting              ✓ received");
         assert_eq!(aligned("demo/2", "demo.greeting", short, Some(70)), wide);
@@ -74,8 +90,15 @@ mod tests {
     #[test]
     fn long_names_do_not_hide_the_result() {
         let result = "↻ connection refused, next attempt in 5 s";
-        let line =
-            aligned("github-production/17", "→ github-production to localhost 20088", result, Some(70));
-        assert!(line.contains("/17") && line.ends_with(result) && measure_text_width(&line) <= 70, "{line}");
+        let line = aligned(
+            "github-production/17",
+            "→ github-production to localhost 20088",
+            result,
+            Some(70),
+        );
+        assert!(
+            line.contains("/17") && line.ends_with(result) && measure_text_width(&line) <= 70,
+            "{line}"
+        );
     }
 }

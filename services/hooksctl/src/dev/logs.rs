@@ -54,7 +54,14 @@ pub fn show(console: Console, service: &str, line: &str) {
     match record.target.as_str() {
         target::DUPLICATE => {
             let subject = format!("{}/{}", text("source"), text("sequence"));
-            lines::print(console, &subject, "", Mark::Good, "duplicate, not stored again", None);
+            lines::print(
+                console,
+                &subject,
+                "",
+                Mark::Good,
+                "duplicate, not stored again",
+                None,
+            );
         }
         target::REJECTED => {
             let source = text("source");
@@ -77,7 +84,11 @@ pub fn show(console: Console, service: &str, line: &str) {
         // `hooksctl sources check` explains weak verifiers, and each failed delivery has its own line.
         target::SOURCE_WARNING | target::DELIVERIES_FAILED => {}
         _ if matches!(record.level, Level::Error | Level::Warn) => {
-            console.warn(&format!("{service}: {}{}", printable(&record.message), fields(&record)));
+            console.warn(&format!(
+                "{service}: {}{}",
+                printable(&record.message),
+                fields(&record)
+            ));
         }
         _ => {}
     }
@@ -85,12 +96,24 @@ pub fn show(console: Console, service: &str, line: &str) {
 
 /// Why a request was rejected, and whether `sources explain` knows more. Without details, `detail` repeats `reason`.
 fn rejection(reason: &str, detail: &str) -> (String, bool) {
-    (if detail == reason { reason.replace('_', " ") } else { detail.to_owned() }, reason != "unavailable")
+    (
+        if detail == reason {
+            reason.replace('_', " ")
+        } else {
+            detail.to_owned()
+        },
+        reason != "unavailable",
+    )
 }
 
 fn fields(record: &Record) -> String {
-    let names = record.members.keys().filter(|name| !COMMON.contains(&name.as_str()));
-    names.map(|name| format!(" {name}={}", record.member(name).unwrap_or_default())).collect()
+    let names = record
+        .members
+        .keys()
+        .filter(|name| !COMMON.contains(&name.as_str()));
+    names
+        .map(|name| format!(" {name}={}", record.member(name).unwrap_or_default()))
+        .collect()
 }
 
 #[cfg(test)]
@@ -104,15 +127,25 @@ mod tests {
     #[test]
     fn rejection_shows_the_detail_or_else_the_reason_in_words() {
         let detail = "header x_signature is missing or empty";
-        assert_eq!(rejection("missing_header", detail), (detail.to_owned(), true));
-        assert_eq!(rejection("too_large", "too_large"), ("too large".to_owned(), true));
-        assert_eq!(rejection("unavailable", "unavailable"), ("unavailable".to_owned(), false));
+        assert_eq!(
+            rejection("missing_header", detail),
+            (detail.to_owned(), true)
+        );
+        assert_eq!(
+            rejection("too_large", "too_large"),
+            ("too large".to_owned(), true)
+        );
+        assert_eq!(
+            rejection("unavailable", "unavailable"),
+            ("unavailable".to_owned(), false)
+        );
     }
 
     #[test]
     fn other_members_of_a_record_are_its_fields() {
-        let record =
-            read(r#"{"level":"warn","message":"m","target":"hooks_core","condition":"database","rows":3}"#);
+        let record = read(
+            r#"{"level":"warn","message":"m","target":"hooks_core","condition":"database","rows":3}"#,
+        );
         assert_eq!(fields(&record), " condition=database rows=3");
     }
 }

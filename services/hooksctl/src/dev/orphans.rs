@@ -22,7 +22,10 @@ pub struct Registry {
 
 impl Registry {
     pub fn new(folder: Arc<Folder>) -> Self {
-        Self { folder, running: Arc::default() }
+        Self {
+            folder,
+            running: Arc::default(),
+        }
     }
 
     pub fn started(&self, service: &str, pid: u32, program: &str) {
@@ -53,8 +56,11 @@ impl Registry {
 pub async fn stop(folder: &Folder, console: Console) {
     let text = folder.read(FILE).ok().flatten().unwrap_or_default();
     let place = folder.path().display().to_string();
-    let orphans: Vec<Identity> =
-        text.lines().filter_map(Identity::from_line).filter(|process| process.is_still(&place)).collect();
+    let orphans: Vec<Identity> = text
+        .lines()
+        .filter_map(Identity::from_line)
+        .filter(|process| process.is_still(&place))
+        .collect();
     for orphan in &orphans {
         console.say(&format!(
             "stopping {} (process {}), left by a dev that was killed",

@@ -21,13 +21,22 @@ pub struct Ports {
 
 fn at_index(base: u16, index: u16) -> Ports {
     match base {
-        0 => Ports { listen: 0, admin: 0 },
-        base => Ports { listen: base + index, admin: base + index + ADMIN },
+        0 => Ports {
+            listen: 0,
+            admin: 0,
+        },
+        base => Ports {
+            listen: base + index,
+            admin: base + index + ADMIN,
+        },
     }
 }
 
 pub fn for_service(base: u16, service: &str) -> Ports {
-    let index = ORDER.iter().position(|known| *known == service).unwrap_or(0);
+    let index = ORDER
+        .iter()
+        .position(|known| *known == service)
+        .unwrap_or(0);
     at_index(base, index as u16)
 }
 
@@ -58,7 +67,10 @@ fn taken(base: u16, service: &str, port: u16, error: &std::io::Error) -> Command
     let message = format!("port {port}, which is for {service}, cannot be opened: {error}");
     let another = format!("{} dev --ports {other}", super::console::own_name());
     let any = format!("{} dev --ports 0", super::console::own_name());
-    let commands = [("use other ports", another.as_str()), ("use any free ones", any.as_str())];
+    let commands = [
+        ("use other ports", another.as_str()),
+        ("use any free ones", any.as_str()),
+    ];
     CommandError::failed(with_commands(&message, &commands))
 }
 
@@ -68,17 +80,34 @@ mod tests {
 
     #[test]
     fn ports_are_counted_from_the_first() {
-        assert_eq!(for_service(8080, "inspector"), Ports { listen: 8082, admin: 9082 });
-        assert_eq!(for_service(0, "push-worker"), Ports { listen: 0, admin: 0 });
+        assert_eq!(
+            for_service(8080, "inspector"),
+            Ports {
+                listen: 8082,
+                admin: 9082
+            }
+        );
+        assert_eq!(
+            for_service(0, "push-worker"),
+            Ports {
+                listen: 0,
+                admin: 0
+            }
+        );
     }
 
     #[test]
     fn error_for_a_taken_port_names_the_service_and_a_solution() {
         let _turn = crate::process::TURN.blocking_lock();
-        let base = (20_000..60_000).find(|base| check(*base).is_ok()).expect("four free ports");
+        let base = (20_000..60_000)
+            .find(|base| check(*base).is_ok())
+            .expect("four free ports");
         let _taken = TcpListener::bind((Ipv4Addr::LOCALHOST, base + 1)).expect("free a moment ago");
         let error = check(base).expect_err("taken").to_string();
-        assert!(error.contains(&(base + 1).to_string()) && error.contains("subscribe"), "{error}");
+        assert!(
+            error.contains(&(base + 1).to_string()) && error.contains("subscribe"),
+            "{error}"
+        );
         assert!(error.contains("--ports 18080"), "{error}");
     }
 }

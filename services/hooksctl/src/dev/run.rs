@@ -45,7 +45,12 @@ pub struct Dev {
 
 impl Dev {
     /// Checks everything that can be checked before anything starts.
-    pub fn prepare(config: PathBuf, base_port: u16, download: Consent, verbose: bool) -> Result<Self> {
+    pub fn prepare(
+        config: PathBuf,
+        base_port: u16,
+        download: Consent,
+        verbose: bool,
+    ) -> Result<Self> {
         let started = Instant::now();
         let programs = services::programs()?;
         let parent = config.parent().unwrap_or(Path::new("/"));
@@ -71,7 +76,8 @@ impl Dev {
         orphans::stop(&self.folder, self.console).await;
         let mut file = ConfigFile::open(&self.config, &self.folder)?;
         if file.is_new {
-            self.console.say(&format!("created {}", file.path().display()));
+            self.console
+                .say(&format!("created {}", file.path().display()));
         }
         ports::check(self.base_port)?;
         let tokens = Tokens::load_or_create(&self.folder)?;
@@ -84,7 +90,8 @@ impl Dev {
         loop {
             self.wait_for_next_check().await?;
             self.apply_changes(&mut file, &admin_url, &tokens).await;
-            if let Err(error) = database::follow_sources(&mut connection, &admin_url, &tokens).await {
+            if let Err(error) = database::follow_sources(&mut connection, &admin_url, &tokens).await
+            {
                 log::debug!("the tokens keep their scopes until the next check: {error:#}");
             }
         }
@@ -92,14 +99,24 @@ impl Dev {
 
     /// Starts the database, or uses `HOOKS_DATABASE_URL`, and migrates the schema. Returns the administrator's URL.
     async fn start_database(&mut self) -> Result<Secret> {
-        if let Some(url) = std::env::var("HOOKS_DATABASE_URL").ok().filter(|url| !url.is_empty()) {
+        if let Some(url) = std::env::var("HOOKS_DATABASE_URL")
+            .ok()
+            .filter(|url| !url.is_empty())
+        {
             self.console.say("using the database of HOOKS_DATABASE_URL");
             let url = Secret::from(url);
-            database::migrate(&url, None, self.console).await.context("HOOKS_DATABASE_URL")?;
+            database::migrate(&url, None, self.console)
+                .await
+                .context("HOOKS_DATABASE_URL")?;
             return Ok(url);
         }
         let passwords = Passwords::load_or_create(&self.folder)?;
-        let cluster = Cluster::new(self.folder.path(), passwords.clone(), self.download, self.console)?;
+        let cluster = Cluster::new(
+            self.folder.path(),
+            passwords.clone(),
+            self.download,
+            self.console,
+        )?;
         let cluster = self.cluster.insert(cluster);
         cluster.start().await?;
         let url = cluster.url(SUPERUSER)?;
@@ -112,14 +129,18 @@ impl Dev {
             Some(cluster) => cluster.url(role),
             None => Ok(admin_url.clone()),
         };
-        let keys = std::env::var("HOOKS_SECRET_KEYS").ok().filter(|keys| !keys.is_empty());
+        let keys = std::env::var("HOOKS_SECRET_KEYS")
+            .ok()
+            .filter(|keys| !keys.is_empty());
         let common = Common {
             config: self.config.clone(),
             folder: self.config.parent().unwrap_or(Path::new("/")).to_owned(),
             marker: self.folder.path().display().to_string(),
             base_port: self.base_port,
-            secret_keys: keys
-                .map_or_else(|| secrets::secret_keys(&self.folder), |keys| Ok(Secret::from(keys)))?,
+            secret_keys: keys.map_or_else(
+                || secrets::secret_keys(&self.folder),
+                |keys| Ok(Secret::from(keys)),
+            )?,
             maintenance_url: url_for("maintenance")?,
             try_path,
             verbose: self.console.is_verbose(),
@@ -131,8 +152,15 @@ impl Dev {
     }
 
     /// Waits until all services are ready, then prints the addresses.
-    async fn welcome(&mut self, file: &ConfigFile, tokens: &Tokens, admin_url: &Secret) -> Result<()> {
-        let Some(services) = &self.services else { return Ok(()) };
+    async fn welcome(
+        &mut self,
+        file: &ConfigFile,
+        tokens: &Tokens,
+        admin_url: &Secret,
+    ) -> Result<()> {
+        let Some(services) = &self.services else {
+            return Ok(());
+        };
         self.console.say("waiting for the services");
         let late = services.until_ready(READY_TIMEOUT).await;
         let urls = Urls::new(services, self.cluster.as_ref().map(Cluster::port));
@@ -142,8 +170,14 @@ impl Dev {
         self.folder.write(URLS, &urls.to_file(admin_url))?;
         let open = sign_in_link(self.folder.path(), &urls.inspector)?;
         let open = open.unwrap_or_else(|| urls.inspector.clone());
-        let welcome =
-            Welcome { urls: &urls, file, took: self.started.elapsed(), late: &late, postgresql, open: &open };
+        let welcome = Welcome {
+            urls: &urls,
+            file,
+            took: self.started.elapsed(),
+            late: &late,
+            postgresql,
+            open: &open,
+        };
         if self.console.is_verbose() {
             welcome::show_all(self.console, self.folder.path(), &welcome, tokens);
         } else {
@@ -154,13 +188,17 @@ impl Dev {
     }
 
     async fn open_feed(&self, inspector: &str, tokens: &Tokens) -> Option<Feed> {
-        let base = Url::parse(inspector).ok().filter(|_| !self.console.is_verbose())?;
-        let inspector = Endpoint::new(ServiceKind::Inspector, base, Some(tokens.admin.clone())).ok()?;
+        let base = Url::parse(inspector)
+            .ok()
+            .filter(|_| !self.console.is_verbose())?;
+        let inspector =
+            Endpoint::new(ServiceKind::Inspector, base, Some(tokens.admin.clone())).ok()?;
         match timeout(FEED_TIMEOUT, Feed::open(inspector.into())).await {
             Ok(Ok(feed)) => Some(feed),
             failed => {
                 log::debug!("events are not shown: {failed:?}");
-                self.console.warn("events are not shown here, because the inspector does not respond");
+                self.console
+                    .warn("events are not shown here, because the inspector does not respond");
                 None
             }
         }
@@ -184,12 +222,17 @@ impl Dev {
     async fn apply_changes(&self, file: &mut ConfigFile, admin_url: &Secret, tokens: &Tokens) {
         match file.changed() {
             Ok(None) => {}
-            Err(error) => self.console.warn(&format!("{error:#}\nThe services keep their configuration.")),
+            Err(error) => self.console.warn(&format!(
+                "{error:#}\nThe services keep their configuration."
+            )),
             Ok(Some(change)) => {
-                if let Err(error) = database::store_tokens(admin_url, tokens, &file.sources()).await {
-                    self.console.warn(&format!("the listener token keeps its scopes: {error:#}"));
+                if let Err(error) = database::store_tokens(admin_url, tokens, &file.sources()).await
+                {
+                    self.console
+                        .warn(&format!("the listener token keeps its scopes: {error:#}"));
                 }
-                self.console.tell("the configuration has changed and applies now");
+                self.console
+                    .tell("the configuration has changed and applies now");
                 self.warn_about_secrets(file);
                 if let Some(services) = &self.services {
                     services.reload(change).await;
@@ -214,7 +257,8 @@ impl Dev {
             if !self.console.is_verbose() {
                 self.console.bare("");
             }
-            self.console.tell("stopping; press Ctrl-C again to leave at once");
+            self.console
+                .tell("stopping; press Ctrl-C again to leave at once");
             services.stop().await;
         }
         if let Some(cluster) = &mut self.cluster {
@@ -227,6 +271,7 @@ impl Dev {
 
     /// Leaves without stopping anything. The next `dev` stops what still runs.
     pub fn abandon(&self) {
-        self.console.warn("left at once; the next `hooksctl dev` in this folder stops what still runs");
+        self.console
+            .warn("left at once; the next `hooksctl dev` in this folder stops what still runs");
     }
 }

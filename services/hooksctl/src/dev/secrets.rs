@@ -30,11 +30,14 @@ impl Passwords {
         let roles = || ROLES.iter().copied().filter(|role| *role != "reports");
         let names = || std::iter::once(SUPERUSER).chain(roles());
         let text = folder.read_or_create("passwords", || {
-            names().map(|name| format!("{name} {}\n", hex::encode(random::<24>()))).collect()
+            names()
+                .map(|name| format!("{name} {}\n", hex::encode(random::<24>())))
+                .collect()
         })?;
         let pairs = text.lines().filter_map(|line| line.split_once(' '));
-        let known: BTreeMap<_, _> =
-            pairs.map(|(name, password)| (name.to_owned(), Secret::from(password.trim()))).collect();
+        let known: BTreeMap<_, _> = pairs
+            .map(|(name, password)| (name.to_owned(), Secret::from(password.trim())))
+            .collect();
         for name in names() {
             known.get(name).with_context(|| {
                 format!(
@@ -65,7 +68,11 @@ impl Tokens {
     pub fn load_or_create(folder: &Folder) -> Result<Self> {
         let stored = folder.read(TOKENS)?.unwrap_or_default();
         let token = |name: &str| lookup(&stored, name).map_or_else(token::mint, Secret::from);
-        let tokens = Self { listener: token("listener"), admin: token("admin"), publish: token("publish") };
+        let tokens = Self {
+            listener: token("listener"),
+            admin: token("admin"),
+            publish: token("publish"),
+        };
         let text = format!(
             "# Tokens of `hooksctl dev`. On this machine hooksctl uses them where HOOKS_TOKEN is not set.\n\
              listener {}\nadmin {}\npublish {}\n",
@@ -89,16 +96,23 @@ pub fn hint(token: &Secret) -> String {
 
 /// `HOOKS_SECRET_KEYS` for the services.
 pub fn secret_keys(folder: &Folder) -> Result<Secret> {
-    let text = folder.read_or_create(SECRET_KEYS, || format!("dev:{}\n", STANDARD.encode(random::<32>())))?;
+    let text = folder.read_or_create(SECRET_KEYS, || {
+        format!("dev:{}\n", STANDARD.encode(random::<32>()))
+    })?;
     Ok(Secret::from(text.trim()))
 }
 
 /// Creates the secrets of the sources in the first `hooks.yaml`, if they are missing.
 pub fn source_secrets(folder: &Folder) -> Result<()> {
-    folder.read_or_create(DEMO_SECRET, || format!("whsec_{}\n", STANDARD.encode(random::<24>())))?;
+    folder.read_or_create(DEMO_SECRET, || {
+        format!("whsec_{}\n", STANDARD.encode(random::<24>()))
+    })?;
     folder.read_or_create(TRY_SECRET, || {
         let letters = b"abcdefghijkmnpqrstuvwxyz23456789";
-        random::<TRY_LENGTH>().iter().map(|byte| char::from(letters[usize::from(byte & 31)])).collect()
+        random::<TRY_LENGTH>()
+            .iter()
+            .map(|byte| char::from(letters[usize::from(byte & 31)]))
+            .collect()
     })?;
     Ok(())
 }
@@ -117,14 +131,29 @@ mod tests {
     fn secrets_are_created_once() {
         let parent = tempfile::tempdir().expect("a folder");
         let folder = Folder::open(parent.path()).expect("open");
-        let (created, loaded) =
-            (Tokens::load_or_create(&folder).expect("made"), Tokens::load_or_create(&folder).expect("kept"));
-        assert_eq!(created.listener.expose_secret(), loaded.listener.expose_secret());
-        assert_ne!(created.listener.expose_secret(), created.admin.expose_secret());
+        let (created, loaded) = (
+            Tokens::load_or_create(&folder).expect("made"),
+            Tokens::load_or_create(&folder).expect("kept"),
+        );
+        assert_eq!(
+            created.listener.expose_secret(),
+            loaded.listener.expose_secret()
+        );
+        assert_ne!(
+            created.listener.expose_secret(),
+            created.admin.expose_secret()
+        );
         let passwords = Passwords::load_or_create(&folder).expect("made");
-        assert!(passwords.get("push_worker").is_some_and(|password| password.expose_secret().len() == 48));
+        assert!(
+            passwords
+                .get("push_worker")
+                .is_some_and(|password| password.expose_secret().len() == 48)
+        );
         let keys = secret_keys(&folder).expect("made");
-        assert_eq!(keys.expose_secret(), secret_keys(&folder).expect("kept").expose_secret());
+        assert_eq!(
+            keys.expose_secret(),
+            secret_keys(&folder).expect("kept").expose_secret()
+        );
         assert!(keys.expose_secret().starts_with("dev:"));
     }
 
@@ -136,7 +165,10 @@ mod tests {
         let tokens = Tokens::load_or_create(&folder).expect("tokens");
         assert_eq!(tokens.admin.expose_secret(), "hk_stored");
         let file = folder.read(TOKENS).expect("read").expect("a file");
-        assert_eq!(lookup(&file, "publish").as_deref(), Some(tokens.publish.expose_secret()));
+        assert_eq!(
+            lookup(&file, "publish").as_deref(),
+            Some(tokens.publish.expose_secret())
+        );
     }
 
     #[test]

@@ -105,8 +105,14 @@ impl Supervisor {
                 End::Restart => continue,
                 End::ByItself(status) => status,
             };
-            failures = if started.elapsed() > STABLE_AFTER { 0 } else { failures + 1 };
-            let pause = FIRST_PAUSE.saturating_mul(1 << failures.min(8).saturating_sub(1)).min(MAX_PAUSE);
+            failures = if started.elapsed() > STABLE_AFTER {
+                0
+            } else {
+                failures + 1
+            };
+            let pause = FIRST_PAUSE
+                .saturating_mul(1 << failures.min(8).saturating_sub(1))
+                .min(MAX_PAUSE);
             self.console.warn(&format!(
                 "{} ended ({}); starting it again in {:.1} s",
                 self.plan.name,
@@ -141,12 +147,18 @@ impl Supervisor {
         for (name, value) in &plan.env {
             command.env(name, value.expose_secret());
         }
-        let mut child =
-            command.spawn().with_context(|| format!("{} cannot be started", plan.program.display()))?;
+        let mut child = command
+            .spawn()
+            .with_context(|| format!("{} cannot be started", plan.program.display()))?;
         if let Some(pid) = child.id() {
-            let program = plan.program.file_name().unwrap_or_default().to_string_lossy();
+            let program = plan
+                .program
+                .file_name()
+                .unwrap_or_default()
+                .to_string_lossy();
             self.registry.started(plan.name, pid, &program);
-            self.console.say(&format!("{} started (process {pid})", plan.name));
+            self.console
+                .say(&format!("{} started (process {pid})", plan.name));
         }
         if let Some(out) = child.stdout.take() {
             tokio::spawn(listen(plan.name, out, self.console, self.announced.clone()));
@@ -160,9 +172,10 @@ impl Supervisor {
     /// If the ports were chosen automatically, a restarted service gets the same ones again.
     fn ports(&self) -> Ports {
         match *self.announced.borrow() {
-            Some(announced) if self.plan.ports.listen == 0 => {
-                Ports { listen: announced.address.port(), admin: announced.admin.port() }
-            }
+            Some(announced) if self.plan.ports.listen == 0 => Ports {
+                listen: announced.address.port(),
+                admin: announced.admin.port(),
+            },
             _ => self.plan.ports,
         }
     }
@@ -218,7 +231,9 @@ async fn rebuilt(program: &Path, built: Option<SystemTime>) {
 }
 
 async fn stop(name: &str, child: &mut Child, console: Console) {
-    let Some(pid) = child.id().map(|pid| pid as i32) else { return };
+    let Some(pid) = child.id().map(|pid| pid as i32) else {
+        return;
+    };
     signal(pid, Signal::TERM);
     if timeout(STOP_TIMEOUT, child.wait()).await.is_err() {
         console.warn(&format!("{name} does not stop; killing it"));
@@ -266,8 +281,16 @@ fn announcement(line: &str) -> Option<Announced> {
         return (message == "listening").then_some(addresses);
     }
     let rest = line.split_once(" listening ")?.1;
-    let value = |key: &str| rest.split_whitespace().find_map(|word| word.strip_prefix(key))?.parse().ok();
-    Some(Announced { address: value("address=")?, admin: value("admin=")? })
+    let value = |key: &str| {
+        rest.split_whitespace()
+            .find_map(|word| word.strip_prefix(key))?
+            .parse()
+            .ok()
+    };
+    Some(Announced {
+        address: value("address=")?,
+        admin: value("admin=")?,
+    })
 }
 
 #[cfg(test)]
@@ -282,10 +305,14 @@ mod tests {
         };
         let text = "2026-05-09T14:00:00Z INFO  ingest listening address=127.0.0.1:8080 admin=127.0.0.1:9080";
         assert_eq!(announcement(text), Some(expected));
-        let json =
-            r#"{"level":"info","message":"listening","address":"127.0.0.1:8080","admin":"127.0.0.1:9080"}"#;
+        let json = r#"{"level":"info","message":"listening","address":"127.0.0.1:8080","admin":"127.0.0.1:9080"}"#;
         assert_eq!(announcement(json), Some(expected));
-        for other in ["", "{}", "INFO ingest listening address=nowhere", "INFO address=127.0.0.1:1"] {
+        for other in [
+            "",
+            "{}",
+            "INFO ingest listening address=nowhere",
+            "INFO address=127.0.0.1:1",
+        ] {
             assert_eq!(announcement(other), None, "{other}");
         }
     }

@@ -21,9 +21,21 @@ const ADDRESS_TIMEOUT: Duration = Duration::from_secs(10);
 /// Name, program, and the variable for the database URL.
 const SERVICES: [(&str, &str, &str); 4] = [
     ("ingest", "hooks-ingest", "HOOKS_INGEST_DATABASE_URL"),
-    ("subscribe", "hooks-subscribe", "HOOKS_SUBSCRIBE_DATABASE_URL"),
-    ("inspector", "hooks-inspector", "HOOKS_INSPECTOR_DATABASE_URL"),
-    ("push-worker", "hooks-push-worker", "HOOKS_PUSH_WORKER_DATABASE_URL"),
+    (
+        "subscribe",
+        "hooks-subscribe",
+        "HOOKS_SUBSCRIBE_DATABASE_URL",
+    ),
+    (
+        "inspector",
+        "hooks-inspector",
+        "HOOKS_INSPECTOR_DATABASE_URL",
+    ),
+    (
+        "push-worker",
+        "hooks-push-worker",
+        "HOOKS_PUSH_WORKER_DATABASE_URL",
+    ),
 ];
 
 /// The settings that all services share.
@@ -59,7 +71,10 @@ pub struct Services {
 /// The folder of this program, which must also contain the services' programs. Checked before anything starts.
 pub fn programs() -> Result<PathBuf> {
     let own = std::env::current_exe().context("the path of this program is not known")?;
-    let folder = own.parent().map(Path::to_path_buf).context("this program is in no folder")?;
+    let folder = own
+        .parent()
+        .map(Path::to_path_buf)
+        .context("this program is in no folder")?;
     let missing: Vec<&str> = SERVICES
         .iter()
         .map(|(_, program, _)| *program)
@@ -68,7 +83,11 @@ pub fn programs() -> Result<PathBuf> {
     if missing.is_empty() {
         return Ok(folder);
     }
-    let release = if folder.ends_with("release") { " --release" } else { "" };
+    let release = if folder.ends_with("release") {
+        " --release"
+    } else {
+        ""
+    };
     Err(CommandError::failed(format!(
         "{} {} not beside hooksctl in {}; build all of them with `cargo build{release}`",
         missing.join(", "),
@@ -95,31 +114,52 @@ impl Services {
             let plan = plan(name, programs.join(program), common, (variable, url));
             let (announced, seen) = watch::channel(None);
             let (reload, requests) = mpsc::channel(16);
-            let mut supervisor =
-                Supervisor { plan, console, registry: registry.clone(), announced, reload: requests };
+            let mut supervisor = Supervisor {
+                plan,
+                console,
+                registry: registry.clone(),
+                announced,
+                reload: requests,
+            };
             // Ingest and subscribe are the first services.
-            let others =
-                (name == "inspector").then(|| (running[0].announced.clone(), running[1].announced.clone()));
+            let others = (name == "inspector")
+                .then(|| (running[0].announced.clone(), running[1].announced.clone()));
             let (try_path, shutdown) = (common.try_path.clone(), shutdown.clone());
             let task = tokio::spawn(async move {
                 if let Some((ingest, subscribe)) = others {
-                    supervisor.plan.env.extend(addresses(ingest, subscribe, try_path).await);
+                    supervisor
+                        .plan
+                        .env
+                        .extend(addresses(ingest, subscribe, try_path).await);
                 }
                 supervisor.run(shutdown).await;
             });
-            running.push(Running { name, announced: seen, reload, task });
+            running.push(Running {
+                name,
+                announced: seen,
+                reload,
+                task,
+            });
         }
         Ok(Self { running, trigger })
     }
 
     /// The addresses of a service, once it has logged them.
     pub fn announced(&self, name: &str) -> Option<Announced> {
-        *self.running.iter().find(|service| service.name == name)?.announced.borrow()
+        *self
+            .running
+            .iter()
+            .find(|service| service.name == name)?
+            .announced
+            .borrow()
     }
 
     /// Waits until every service is ready. After `limit`, returns the names and reasons of those that are not.
     pub async fn until_ready(&self, limit: Duration) -> Vec<String> {
-        let http = reqwest::Client::builder().no_proxy().build().unwrap_or_default();
+        let http = reqwest::Client::builder()
+            .no_proxy()
+            .build()
+            .unwrap_or_default();
         let until = Instant::now() + limit;
         loop {
             let mut waiting = Vec::new();
@@ -159,18 +199,35 @@ async fn addresses(
     try_path: Option<Secret>,
 ) -> Vec<(&'static str, Secret)> {
     let (ingest, subscribe) = tokio::join!(local_url(ingest), local_url(subscribe));
-    let whole = ingest.as_ref().zip(try_path).map(|(url, path)| format!("{url}{}", path.expose_secret()));
-    let all = [(TRY_URL, whole), (INGEST_URL, ingest), (SUBSCRIBE_URL, subscribe)];
-    all.into_iter().filter_map(|(name, url)| Some((name, Secret::from(url?)))).collect()
+    let whole = ingest
+        .as_ref()
+        .zip(try_path)
+        .map(|(url, path)| format!("{url}{}", path.expose_secret()));
+    let all = [
+        (TRY_URL, whole),
+        (INGEST_URL, ingest),
+        (SUBSCRIBE_URL, subscribe),
+    ];
+    all.into_iter()
+        .filter_map(|(name, url)| Some((name, Secret::from(url?))))
+        .collect()
 }
 
 /// Only a service knows its port, so this waits until it listens.
 async fn local_url(mut service: watch::Receiver<Option<Announced>>) -> Option<String> {
-    let announced = *timeout(ADDRESS_TIMEOUT, service.wait_for(Option::is_some)).await.ok()?.ok()?;
+    let announced = *timeout(ADDRESS_TIMEOUT, service.wait_for(Option::is_some))
+        .await
+        .ok()?
+        .ok()?;
     Some(format!("http://localhost:{}", announced?.address.port()))
 }
 
-fn plan(name: &'static str, program: PathBuf, common: &Common, own: (&'static str, Secret)) -> Plan {
+fn plan(
+    name: &'static str,
+    program: PathBuf,
+    common: &Common,
+    own: (&'static str, Secret),
+) -> Plan {
     let mut env = vec![own, (FOLDER, Secret::from(common.marker.as_str()))];
     env.push(("HOOKS_SECRET_KEYS", common.secret_keys.clone()));
     if !common.verbose {
@@ -179,7 +236,10 @@ fn plan(name: &'static str, program: PathBuf, common: &Common, own: (&'static st
         env.push(("HOOKS_LOG_LEVEL", Secret::from("info")));
     }
     if name == "push-worker" {
-        env.push(("HOOKS_MAINTENANCE_DATABASE_URL", common.maintenance_url.clone()));
+        env.push((
+            "HOOKS_MAINTENANCE_DATABASE_URL",
+            common.maintenance_url.clone(),
+        ));
     }
     Plan {
         name,
@@ -199,5 +259,12 @@ async fn readiness(http: &reqwest::Client, announced: Option<Announced>) -> Resu
     if response.status().is_success() {
         return Ok(());
     }
-    bail!(response.text().await.unwrap_or_default().trim().replace('\n', "; "))
+    bail!(
+        response
+            .text()
+            .await
+            .unwrap_or_default()
+            .trim()
+            .replace('\n', "; ")
+    )
 }

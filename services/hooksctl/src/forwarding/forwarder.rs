@@ -35,7 +35,9 @@ impl Attempt {
         match &self.outcome {
             AttemptResult::Delivered(status) => Some(*status),
             AttemptResult::Rejected(response) => Some(response.head.status),
-            AttemptResult::NoResponse(_) | AttemptResult::Cancelled | AttemptResult::Unsendable(_) => None,
+            AttemptResult::NoResponse(_)
+            | AttemptResult::Cancelled
+            | AttemptResult::Unsendable(_) => None,
         }
     }
 }
@@ -47,7 +49,9 @@ fn unsendable(reason: &str) -> AttemptResult {
 /// The names of the headers that the request lacks, because subscribe has masked them and no option supplies them.
 pub fn masked_headers(message: &Message, request: &Request) -> Vec<String> {
     let masked = forwarded_headers(&message.headers).filter(|header| message.is_masked(header));
-    let mut names: Vec<String> = masked.map(|(name, _)| String::from_utf8_lossy(name).into_owned()).collect();
+    let mut names: Vec<String> = masked
+        .map(|(name, _)| String::from_utf8_lossy(name).into_owned())
+        .collect();
     names.retain(|name| !request.has(name));
     names.sort();
     names.dedup();
@@ -88,8 +92,18 @@ pub struct Forwarder {
 
 impl Forwarder {
     /// The plan's URL must be that of the client's target.
-    pub fn new(endpoint: Endpoint, client: Client, plan: Plan, script: Option<CheckedScript>) -> Self {
-        Self { endpoint, client, plan, script }
+    pub fn new(
+        endpoint: Endpoint,
+        client: Client,
+        plan: Plan,
+        script: Option<CheckedScript>,
+    ) -> Self {
+        Self {
+            endpoint,
+            client,
+            plan,
+            script,
+        }
     }
 
     /// True if every event gets a fresh signature, so that none is too old for the target.
@@ -123,7 +137,13 @@ impl Forwarder {
         let request = match self.request(message, body, replay, &mut logs).await? {
             Ok(request) => request,
             Err(outcome) => {
-                return Ok(Attempt { number, outcome, took: Duration::ZERO, logs, masked: Vec::new() });
+                return Ok(Attempt {
+                    number,
+                    outcome,
+                    took: Duration::ZERO,
+                    logs,
+                    masked: Vec::new(),
+                });
             }
         };
         let started = Instant::now();
@@ -157,10 +177,17 @@ impl Forwarder {
             Ok(draft) => draft,
             Err(outcome) => return Ok(Err(outcome)),
         };
-        let finished =
-            draft.finish(&event, &self.plan, None, Label::Forward { replay }, OffsetDateTime::now_utc());
+        let finished = draft.finish(
+            &event,
+            &self.plan,
+            None,
+            Label::Forward { replay },
+            OffsetDateTime::now_utc(),
+        );
         let (_, request) = finished.map_err(|error| match error {
-            FinishError::Sign(error) => CommandError::failed(format!("the event cannot be signed: {error}")),
+            FinishError::Sign(error) => {
+                CommandError::failed(format!("the event cannot be signed: {error}"))
+            }
             FinishError::Invalid(error) => CommandError::failed(error.to_string()),
         })?;
         Ok(Ok(request))
@@ -172,10 +199,21 @@ impl Forwarder {
         event: &hooks_outgoing::Event<'_>,
         logs: &mut Vec<String>,
     ) -> Result<Draft, AttemptResult> {
-        let mut draft = Draft::new(event, &self.plan).map_err(|error| unsendable(&error.to_string()))?;
-        draft.request.headers.retain(|header| !message.is_masked(header));
-        let Some(CheckedScript { runner, text }) = &self.script else { return Ok(draft) };
-        let script = Script { runner, key: event.source, text, wait: TURN_WAIT };
+        let mut draft =
+            Draft::new(event, &self.plan).map_err(|error| unsendable(&error.to_string()))?;
+        draft
+            .request
+            .headers
+            .retain(|header| !message.is_masked(header));
+        let Some(CheckedScript { runner, text }) = &self.script else {
+            return Ok(draft);
+        };
+        let script = Script {
+            runner,
+            key: event.source,
+            text,
+            wait: TURN_WAIT,
+        };
         let run = draft.transform(event, &self.plan, script).await;
         logs.extend(run.logs);
         match run.result {

@@ -5,8 +5,8 @@ use super::{Attempt, AttemptResult};
 use crate::client::receiver::TargetError;
 use crate::client::stream::Message;
 use crate::output::{
-    Colour, Column, Columns, Mark, Paint, Screen, duration, hanging, is_unicode, printable, quoted, rfc3339,
-    stdout_is_terminal, stdout_width, time_of_day,
+    Colour, Column, Columns, Mark, Paint, Screen, duration, hanging, is_unicode, printable, quoted,
+    rfc3339, stdout_is_terminal, stdout_width, time_of_day,
 };
 use crate::ranges::Ranges;
 use anyhow::Result;
@@ -51,16 +51,25 @@ impl Report {
     pub fn begin(&self, route: &str, state: &str, more: Option<&str>) {
         let beside = format!("{route}        {state}");
         let fits = measure_text_width(&beside) <= self.lines.width();
-        self.screen.note(&if fits { beside } else { format!("{route}\n{state}") });
+        self.screen.note(&if fits {
+            beside
+        } else {
+            format!("{route}\n{state}")
+        });
         more.into_iter().for_each(|more| self.screen.note(more));
         self.screen.note("");
     }
 
     /// Prints one attempt. Further retries only change the status line; JSON has them all.
     pub fn attempt(&self, message: &Message, attempt: &Attempt, next: Next) -> Result<()> {
-        attempt.masked.iter().for_each(|name| self.masked_header(name));
+        attempt
+            .masked
+            .iter()
+            .for_each(|name| self.masked_header(name));
         if self.screen.json {
-            return self.screen.line(&serde_json::to_string(&AttemptJson::new(message, attempt, next))?);
+            return self.screen.line(&serde_json::to_string(&AttemptJson::new(
+                message, attempt, next,
+            ))?);
         }
         let lines = &self.lines;
         if matches!(next, Next::Retry(_)) && attempt.number > 1 {
@@ -73,10 +82,13 @@ impl Report {
             _ => self.screen.cut_line(&line)?,
         }
         for log in &attempt.logs {
-            self.screen.note(&lines.below(&format!("console.log: {}", printable(log))));
+            self.screen
+                .note(&lines.below(&format!("console.log: {}", printable(log))));
         }
-        if let Some(advice) =
-            attempt.outcome.advice().filter(|advice| lines.advice.replace(advice) != *advice)
+        if let Some(advice) = attempt
+            .outcome
+            .advice()
+            .filter(|advice| lines.advice.replace(advice) != *advice)
         {
             self.screen.note(&lines.below(advice));
         }
@@ -94,7 +106,9 @@ impl Report {
              it, put a local value into a variable and add:"
         );
         self.say(Mark::Warning, &text);
-        let variable = name.to_ascii_uppercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+        let variable = name
+            .to_ascii_uppercase()
+            .replace(|c: char| !c.is_ascii_alphanumeric(), "_");
         let option = format!("--header {}", quoted(&format!("{name}: env:{variable}")));
         self.screen.note(&self.lines.indented(&option));
     }
@@ -108,7 +122,8 @@ impl Report {
 
     /// Prints a message that is not about a single attempt.
     pub fn say(&self, mark: Mark, text: &str) {
-        self.screen.note(&self.lines.message(OffsetDateTime::now_utc(), mark, text));
+        self.screen
+            .note(&self.lines.message(OffsetDateTime::now_utc(), mark, text));
     }
 }
 
@@ -127,16 +142,30 @@ struct Lines {
 }
 
 impl Lines {
-    fn new((paint, paint_note): (Paint, Paint), unicode: bool, terminal_width: Option<usize>) -> Self {
+    fn new(
+        (paint, paint_note): (Paint, Paint),
+        unicode: bool,
+        terminal_width: Option<usize>,
+    ) -> Self {
         let columns = [
             Column::left("Time"),
             Column::left("Event").at_most(20),
             Column::left("Type").at_least(14),
             Column::left("Result"),
         ];
-        let columns =
-            if terminal_width.is_some() { Columns::new(&columns) } else { Columns::for_stdout(&columns) };
-        Self { paint, paint_note, unicode, terminal_width, columns: columns.into(), advice: Cell::default() }
+        let columns = if terminal_width.is_some() {
+            Columns::new(&columns)
+        } else {
+            Columns::for_stdout(&columns)
+        };
+        Self {
+            paint,
+            paint_note,
+            unicode,
+            terminal_width,
+            columns: columns.into(),
+            advice: Cell::default(),
+        }
     }
 
     fn width(&self) -> usize {
@@ -145,10 +174,20 @@ impl Lines {
 
     /// A log file needs the date, too.
     fn time(&self, now: OffsetDateTime) -> String {
-        if self.terminal_width.is_some() { time_of_day(now) } else { rfc3339(now) }
+        if self.terminal_width.is_some() {
+            time_of_day(now)
+        } else {
+            rfc3339(now)
+        }
     }
 
-    fn attempt(&self, now: OffsetDateTime, message: &Message, attempt: &Attempt, next: Next) -> String {
+    fn attempt(
+        &self,
+        now: OffsetDateTime,
+        message: &Message,
+        attempt: &Attempt,
+        next: Next,
+    ) -> String {
         let mark = match next {
             Next::Done => Mark::Good,
             Next::Cancelled => Mark::Warning,
@@ -160,10 +199,17 @@ impl Lines {
             (Some(500..), _, Next::Skip) if attempt.number > 1 => {
                 format!("gave up after {} attempts", attempt.number)
             }
-            (Some(status), ..) => format!("{status}{took:>9}   {}", self.paint.paint(Colour::Faint, &reason)),
+            (Some(status), ..) => format!(
+                "{status}{took:>9}   {}",
+                self.paint.paint(Colour::Faint, &reason)
+            ),
             (None, AttemptResult::NoResponse(error), Next::Wait) => {
                 let is_closed = matches!(error, TargetError::NotListening(_));
-                let until = if is_closed { "as soon as it is" } else { "as soon as it responds" };
+                let until = if is_closed {
+                    "as soon as it is"
+                } else {
+                    "as soon as it responds"
+                };
                 let line = self.row(now, message, mark, &format!("{reason}; will send {until}"));
                 if measure_text_width(&line) <= self.width() {
                     return line;
@@ -177,10 +223,16 @@ impl Lines {
     }
 
     fn row(&self, now: OffsetDateTime, message: &Message, mark: Mark, text: &str) -> String {
-        let event_type = message.event_type.as_deref().map_or("(no type)".to_owned(), printable);
+        let event_type = message
+            .event_type
+            .as_deref()
+            .map_or("(no type)".to_owned(), printable);
         self.columns.borrow_mut().row(&[
             self.paint.paint(Colour::Faint, &self.time(now)),
-            self.paint.paint(Colour::Faint, &format!("{}/{}", message.source, message.sequence)),
+            self.paint.paint(
+                Colour::Faint,
+                &format!("{}/{}", message.source, message.sequence),
+            ),
             self.paint.paint(Colour::Strong, &event_type),
             format!("{} {text}", mark.painted(self.paint, self.unicode)),
         ])
@@ -194,15 +246,25 @@ impl Lines {
 
     /// Prose below the text of an attempt.
     fn below(&self, text: &str) -> String {
-        hanging(&" ".repeat(self.columns.borrow().offset(1)), text, self.width())
+        hanging(
+            &" ".repeat(self.columns.borrow().offset(1)),
+            text,
+            self.width(),
+        )
     }
 
     /// A command to copy. It begins below the text of an attempt, or further left if it would not fit into the line.
     fn indented(&self, command: &str) -> String {
         let mark = Mark::Bad.text(self.unicode).chars().count() + 1;
         let available = self.width().saturating_sub(measure_text_width(command));
-        let indent = (self.columns.borrow().offset(3) + mark).min(available).max(2);
-        format!("{:indent$}{}", "", self.paint_note.paint(Colour::Strong, command))
+        let indent = (self.columns.borrow().offset(3) + mark)
+            .min(available)
+            .max(2);
+        format!(
+            "{:indent$}{}",
+            "",
+            self.paint_note.paint(Colour::Strong, command)
+        )
     }
 }
 
@@ -273,13 +335,24 @@ mod tests {
             "demo/1  demo.greeting   ✕ nothing is listening on port 3000; will send as soon as it is"
         );
         assert_eq!(
-            line(&message(3, "order.paid"), AttemptResult::Delivered(200), Next::Done),
+            line(
+                &message(3, "order.paid"),
+                AttemptResult::Delivered(200),
+                Next::Done
+            ),
             "demo/3  order.paid      ✓ 200     3 ms"
         );
         let command = lines.indented("hooksctl replay demo/3");
         assert_eq!(command, format!("{}hooksctl replay demo/3", " ".repeat(36)));
-        assert_eq!(lines.indented(&"x".repeat(90)), format!("{}{}", " ".repeat(10), "x".repeat(90)));
-        let long = line(&message(4, &"x".repeat(99)), AttemptResult::Delivered(200), Next::Done);
+        assert_eq!(
+            lines.indented(&"x".repeat(90)),
+            format!("{}{}", " ".repeat(10), "x".repeat(90))
+        );
+        let long = line(
+            &message(4, &"x".repeat(99)),
+            AttemptResult::Delivered(200),
+            Next::Done,
+        );
         assert_eq!(long, format!("demo/4  {}…  ✓ 200     3 ms", "x".repeat(31)));
     }
 
@@ -293,20 +366,38 @@ mod tests {
             logs: Vec::new(),
             masked: Vec::new(),
         };
-        let row = lines.attempt(OffsetDateTime::UNIX_EPOCH, &message(3, "order.paid"), &attempt, Next::Done);
-        assert_eq!(row, "1970-01-01T00:00:00Z  demo/3  order.paid      ok 200     3 ms");
+        let row = lines.attempt(
+            OffsetDateTime::UNIX_EPOCH,
+            &message(3, "order.paid"),
+            &attempt,
+            Next::Done,
+        );
+        assert_eq!(
+            row,
+            "1970-01-01T00:00:00Z  demo/3  order.paid      ok 200     3 ms"
+        );
     }
 
     #[test]
     fn waiting_is_said_briefly_in_a_narrow_terminal() {
         let lines = Lines::new((Paint::never(), Paint::never()), true, Some(80));
         let outcome = AttemptResult::NoResponse(TargetError::NotListening("port 3000".to_owned()));
-        let attempt =
-            Attempt { number: 1, outcome, took: Duration::ZERO, logs: Vec::new(), masked: Vec::new() };
-        let row =
-            lines.attempt(OffsetDateTime::UNIX_EPOCH, &message(1, "demo.greeting"), &attempt, Next::Wait);
+        let attempt = Attempt {
+            number: 1,
+            outcome,
+            took: Duration::ZERO,
+            logs: Vec::new(),
+            masked: Vec::new(),
+        };
+        let row = lines.attempt(
+            OffsetDateTime::UNIX_EPOCH,
+            &message(1, "demo.greeting"),
+            &attempt,
+            Next::Wait,
+        );
         assert!(
-            row.ends_with("✕ nothing is listening on port 3000; waiting") && row.chars().count() <= 80,
+            row.ends_with("✕ nothing is listening on port 3000; waiting")
+                && row.chars().count() <= 80,
             "{row}"
         );
     }

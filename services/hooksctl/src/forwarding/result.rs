@@ -60,10 +60,17 @@ fn is_redirect(response: &TargetResponse) -> bool {
 
 fn explain(response: &TargetResponse) -> String {
     if is_redirect(response) {
-        let to = response.head.header("location").map_or("nowhere".to_owned(), crate::output::printable);
+        let to = response
+            .head
+            .header("location")
+            .map_or("nowhere".to_owned(), crate::output::printable);
         return format!("redirects to {to}");
     }
     let text = String::from_utf8_lossy(&response.excerpt);
-    let line = text.lines().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
+    let line = text
+        .lines()
+        .map(str::trim)
+        .find(|line| !line.is_empty())
+        .unwrap_or_default();
     crate::output::printable(&line.chars().take(120).collect::<String>())
 }

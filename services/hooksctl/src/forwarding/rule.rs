@@ -50,7 +50,9 @@ pub struct Rule {
 
 impl Rule {
     /// A replayed event is sent only once.
-    pub const ONCE: Self = Self { max_attempts: Some(1) };
+    pub const ONCE: Self = Self {
+        max_attempts: Some(1),
+    };
 
     /// `since_first` is the time since the first attempt began.
     pub fn next(self, attempt: &Attempt, since_first: Duration) -> Next {
@@ -72,7 +74,11 @@ impl Rule {
     }
 
     fn after_5xx(self, number: u32, since_first: Duration) -> Next {
-        self.again(number, since_first, Duration::from_secs(if number == 1 { 2 } else { 5 }))
+        self.again(
+            number,
+            since_first,
+            Duration::from_secs(if number == 1 { 2 } else { 5 }),
+        )
     }
 
     fn again(self, number: u32, since_first: Duration, pause: Duration) -> Next {
@@ -80,7 +86,11 @@ impl Rule {
             None => number < MAX_ATTEMPTS && since_first < RETRY_PERIOD,
             Some(max_attempts) => max_attempts == 0 || number < max_attempts,
         };
-        if again { Next::Retry(pause) } else { Next::Skip }
+        if again {
+            Next::Retry(pause)
+        } else {
+            Next::Skip
+        }
     }
 }
 
@@ -100,8 +110,12 @@ mod tests {
 
     #[test]
     fn max_attempts_replaces_the_limits_and_0_retries_forever() {
-        let next =
-            |limit, number| Rule { max_attempts: Some(limit) }.after_5xx(number, Duration::from_secs(3600));
+        let next = |limit, number| {
+            Rule {
+                max_attempts: Some(limit),
+            }
+            .after_5xx(number, Duration::from_secs(3600))
+        };
         assert_eq!(next(1, 1), Next::Skip);
         assert_eq!(next(5, 4), Next::Retry(Duration::from_secs(5)));
         assert_eq!(next(5, 5), Next::Skip);

@@ -6,7 +6,10 @@ use time::{OffsetDateTime, Time, UtcOffset};
 
 /// A point in time in RFC 3339, UTC, whole seconds.
 pub fn rfc3339(at: OffsetDateTime) -> String {
-    let whole = at.to_offset(UtcOffset::UTC).replace_nanosecond(0).unwrap_or(at);
+    let whole = at
+        .to_offset(UtcOffset::UTC)
+        .replace_nanosecond(0)
+        .unwrap_or(at);
     whole.format(&Rfc3339).unwrap_or_default()
 }
 
@@ -19,7 +22,11 @@ pub fn time_of_day(at: OffsetDateTime) -> String {
 pub fn local_time(at: OffsetDateTime) -> String {
     let (at, today) = (local(at), local(OffsetDateTime::now_utc()).date());
     let (date, time) = (at.date(), at.time());
-    if date == today { with_seconds(time) } else { format!("{date} {:02}:{:02}", time.hour(), time.minute()) }
+    if date == today {
+        with_seconds(time)
+    } else {
+        format!("{date} {:02}:{:02}", time.hour(), time.minute())
+    }
 }
 
 /// The local time with its offset, as `--since` takes it: `2026-05-09 14:03:25 +02:00`.
@@ -31,7 +38,12 @@ pub fn zoned_time(at: OffsetDateTime) -> String {
 }
 
 fn with_seconds(time: Time) -> String {
-    format!("{:02}:{:02}:{:02}", time.hour(), time.minute(), time.second())
+    format!(
+        "{:02}:{:02}:{:02}",
+        time.hour(),
+        time.minute(),
+        time.second()
+    )
 }
 
 /// The date and time in the local time zone, or in UTC if that is not known.
@@ -54,6 +66,9 @@ mod tests {
     fn local_times_have_a_date_unless_it_is_today() {
         let now = OffsetDateTime::now_utc();
         assert_eq!(local_time(now).len(), "14:03:25".len());
-        assert_eq!(local_time(now - time::Duration::days(3)).len(), "2026-05-09 14:03".len());
+        assert_eq!(
+            local_time(now - time::Duration::days(3)).len(),
+            "2026-05-09 14:03".len()
+        );
     }
 }

@@ -26,7 +26,11 @@ pub fn prompt(question: &str, default: bool) -> Result<Option<bool>> {
     if !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
         return Ok(None);
     }
-    let _ = write!(std::io::stderr(), "{question} {} ", if default { "[Y/n]" } else { "[y/N]" });
+    let _ = write!(
+        std::io::stderr(),
+        "{question} {} ",
+        if default { "[Y/n]" } else { "[y/N]" }
+    );
     let mut input = String::new();
     let read = std::io::stdin().lock().read_line(&mut input)?;
     Ok(Some(match input.trim() {

@@ -29,16 +29,27 @@ pub fn failed(subscription: &Subscription) -> String {
 
 /// `demo/2 blocks 3 events with the same key, failing since …`
 pub fn blocked(subscription: &Subscription, key: &BlockedKey) -> String {
-    let more = if key.waiting >= MAX_COUNTED { "at least " } else { "" };
+    let more = if key.waiting >= MAX_COUNTED {
+        "at least "
+    } else {
+        ""
+    };
     let events = counted(key.waiting, "event", "events");
     let (source, since) = (printable(&subscription.source), time(key.failing_since));
-    format!("{source}/{} blocks {more}{events} with the same key, failing since {since}", key.sequence)
+    format!(
+        "{source}/{} blocks {more}{events} with the same key, failing since {since}",
+        key.sequence
+    )
 }
 
 /// The filter as it was written: in the short form or as JSON.
 pub fn filter_text(settings: &Settings) -> Option<String> {
     let filter = settings.r#where.as_ref()?;
-    Some(filter.as_str().map_or_else(|| filter.to_string(), str::to_owned))
+    Some(
+        filter
+            .as_str()
+            .map_or_else(|| filter.to_string(), str::to_owned),
+    )
 }
 
 /// The command that resumes a subscription. If a failure has stopped one that keeps an order, it first retries what
@@ -47,7 +58,12 @@ pub fn resume(subscription: &Subscription) -> String {
     if subscription.paused_by_admin && !role::may_be_admin() {
         return role::ASK_ADMIN.to_owned();
     }
-    let Subscription { settings, state, failed, .. } = subscription;
+    let Subscription {
+        settings,
+        state,
+        failed,
+        ..
+    } = subscription;
     let name = quoted(&printable(&settings.name));
     let resume = format!("hooksctl push resume {name}");
     match settings.keeps_order() && *state == SubscriptionState::Disabled && *failed > 0 {
@@ -58,19 +74,31 @@ pub fn resume(subscription: &Subscription) -> String {
 
 /// Says for which other delivery this one waits, if any.
 pub fn waiting(detail: &DeliveryDetail) -> Option<String> {
-    let show = format!("hooksctl deliveries show {}", printable(detail.queue.blocked_by.as_ref()?.as_str()));
-    let text = format!("{} is not sent yet. {}", route(&detail.delivery), printable(&detail.status_message));
+    let show = format!(
+        "hooksctl deliveries show {}",
+        printable(detail.queue.blocked_by.as_ref()?.as_str())
+    );
+    let text = format!(
+        "{} is not sent yet. {}",
+        route(&detail.delivery),
+        printable(&detail.status_message)
+    );
     Some(with_commands(&text, &[("see what blocks it", &show)]))
 }
 
 /// The command that applies a subscription's filter to the last events.
 pub fn try_filter(subscription: &Subscription) -> String {
     let filter = printable(&filter_text(&subscription.settings).unwrap_or_default());
-    format!("hooksctl filters try {} --where {}", printable(&subscription.source), quoted(&filter))
+    format!(
+        "hooksctl filters try {} --where {}",
+        printable(&subscription.source),
+        quoted(&filter)
+    )
 }
 
 /// Most development servers listen on localhost by default, where a container on Linux cannot reach them.
-const LISTEN_FOR_CONTAINERS: &str = " On Linux, the receiver must listen on 0.0.0.0, not only on localhost.";
+const LISTEN_FOR_CONTAINERS: &str =
+    " On Linux, the receiver must listen on 0.0.0.0, not only on localhost.";
 
 /// The event: `demo/2`.
 pub fn event_name(delivery: &Delivery) -> String {
@@ -79,14 +107,20 @@ pub fn event_name(delivery: &Delivery) -> String {
 
 /// The event and the subscription: `demo/2 → shop`.
 pub fn route(delivery: &Delivery) -> String {
-    format!("{} → {}", event_name(delivery), printable(&delivery.subscription_name))
+    format!(
+        "{} → {}",
+        event_name(delivery),
+        printable(&delivery.subscription_name)
+    )
 }
 
 /// Whether workers leave the deliveries of a subscription in this state alone.
 pub fn is_held(state: SubscriptionState) -> bool {
     match state {
         SubscriptionState::Active => false,
-        SubscriptionState::Paused | SubscriptionState::Disabled | SubscriptionState::Deleted => true,
+        SubscriptionState::Paused | SubscriptionState::Disabled | SubscriptionState::Deleted => {
+            true
+        }
     }
 }
 
@@ -96,8 +130,12 @@ pub fn state(paint: Paint, delivery: &Delivery) -> String {
     let mark = match delivery.state {
         DeliveryState::Delivered => Mark::Good,
         DeliveryState::Failed => Mark::Bad,
-        DeliveryState::Pending if delivery.tries > 0 && !is_held(delivery.subscription_state) => Mark::Retry,
-        DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Cancelled => return label,
+        DeliveryState::Pending if delivery.tries > 0 && !is_held(delivery.subscription_state) => {
+            Mark::Retry
+        }
+        DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Cancelled => {
+            return label;
+        }
     };
     format!("{} {label}", mark.painted(paint, is_unicode()))
 }
@@ -105,8 +143,13 @@ pub fn state(paint: Paint, delivery: &Delivery) -> String {
 /// The state of all deliveries of an event: `✕ Failed: shop`.
 pub fn push_state(paint: Paint, push: &PushState) -> String {
     let name = optional(push.subscription.as_deref());
-    let status = push.last_status.map(|status| format!(" {status}")).unwrap_or_default();
-    let has_failed = push.last_outcome.is_some_and(|outcome| outcome != LastOutcome::Succeeded);
+    let status = push
+        .last_status
+        .map(|status| format!(" {status}"))
+        .unwrap_or_default();
+    let has_failed = push
+        .last_outcome
+        .is_some_and(|outcome| outcome != LastOutcome::Succeeded);
     let (mark, text) = match (push.failed, push.pending, push.delivered) {
         (1.., ..) => (Mark::Bad, format!("Failed: {name}{status}")),
         (_, 1.., _) if has_failed => (Mark::Retry, format!("Retrying: {name}{status}")),
@@ -121,7 +164,11 @@ pub fn push_state(paint: Paint, push: &PushState) -> String {
 /// A problem for a row of a list. `deliveries show` has all of it.
 pub fn brief(problem: &str, kind: Option<ErrorKind>) -> String {
     const MAX_CHARACTERS: usize = 60;
-    if kind == Some(ErrorKind::Tls) { "TLS error".to_owned() } else { shortened(problem, MAX_CHARACTERS) }
+    if kind == Some(ErrorKind::Tls) {
+        "TLS error".to_owned()
+    } else {
+        shortened(problem, MAX_CHARACTERS)
+    }
 }
 
 /// Why the last attempt failed. `None` if there was none, or if it succeeded.
@@ -146,37 +193,71 @@ pub struct RequestResult<'a> {
 
 impl<'a> From<&'a Attempt> for RequestResult<'a> {
     fn from(attempt: &'a Attempt) -> Self {
-        let Attempt { outcome, status, error_kind, ref error, .. } = *attempt;
-        Self { outcome: Some(outcome.into()), status, error_kind, error: error.as_deref() }
+        let Attempt {
+            outcome,
+            status,
+            error_kind,
+            ref error,
+            ..
+        } = *attempt;
+        Self {
+            outcome: Some(outcome.into()),
+            status,
+            error_kind,
+            error: error.as_deref(),
+        }
     }
 }
 
 impl<'a> From<&'a SubscriptionTest> for RequestResult<'a> {
     fn from(test: &'a SubscriptionTest) -> Self {
-        let SubscriptionTest { outcome, status, error_kind, ref error, .. } = *test;
-        Self { outcome: outcome.map(Into::into), status, error_kind, error: error.as_deref() }
+        let SubscriptionTest {
+            outcome,
+            status,
+            error_kind,
+            ref error,
+            ..
+        } = *test;
+        Self {
+            outcome: outcome.map(Into::into),
+            status,
+            error_kind,
+            error: error.as_deref(),
+        }
     }
 }
 
 impl RequestResult<'_> {
     /// The status, unless the error says more: that of a redirect names its target.
     fn plain_status(&self) -> Option<i32> {
-        self.status.filter(|status| !(300..400).contains(status) || self.error.is_none())
+        self.status
+            .filter(|status| !(300..400).contains(status) || self.error.is_none())
     }
 
     /// The result as a sentence that names the receiver at `url`. Empty after a success.
     pub fn sentence(&self, url: &str) -> String {
-        match (self.outcome, self.plain_status(), self.error_kind, authority(url)) {
+        match (
+            self.outcome,
+            self.plain_status(),
+            self.error_kind,
+            authority(url),
+        ) {
             (None | Some(LastOutcome::Succeeded), ..) => String::new(),
             (_, Some(_), _, Some(host)) => format!("{host} responded with {self}."),
             (_, None, Some(ErrorKind::ConnectionRefused), Some(host)) => {
                 let is_from_container = host.split(':').next() == Some(COMPOSE_HOST);
-                let hint = if is_from_container { LISTEN_FOR_CONTAINERS } else { "" };
+                let hint = if is_from_container {
+                    LISTEN_FOR_CONTAINERS
+                } else {
+                    ""
+                };
                 format!("Connection refused by {host}.{hint}")
             }
             _ => {
                 let mut text = format!("{self}.");
-                text.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
+                text.get_mut(..1)
+                    .into_iter()
+                    .for_each(str::make_ascii_uppercase);
                 text
             }
         }
@@ -186,7 +267,9 @@ impl RequestResult<'_> {
 impl fmt::Display for RequestResult<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(status) = self.plain_status() {
-            let code = u16::try_from(status).ok().and_then(|status| StatusCode::from_u16(status).ok());
+            let code = u16::try_from(status)
+                .ok()
+                .and_then(|status| StatusCode::from_u16(status).ok());
             return match code.and_then(|code| code.canonical_reason()) {
                 Some(reason) => write!(f, "{status} {reason}"),
                 None => write!(f, "{status}"),
@@ -195,8 +278,15 @@ impl fmt::Display for RequestResult<'_> {
         match (self.error_kind, self.error) {
             // The message only adds the address and the number of the error.
             (Some(ErrorKind::ConnectionRefused), _) => f.write_str("connection refused"),
-            (Some(ErrorKind::Dns | ErrorKind::Tls) | None, Some(error)) => f.write_str(&printable(error)),
-            (_, None) => f.write_str(&self.outcome.map_or("", LastOutcome::as_str).replace('_', " ")),
+            (Some(ErrorKind::Dns | ErrorKind::Tls) | None, Some(error)) => {
+                f.write_str(&printable(error))
+            }
+            (_, None) => f.write_str(
+                &self
+                    .outcome
+                    .map_or("", LastOutcome::as_str)
+                    .replace('_', " "),
+            ),
         }
     }
 }
@@ -205,7 +295,10 @@ impl fmt::Display for RequestResult<'_> {
 fn authority(url: &str) -> Option<String> {
     let url = url::Url::parse(url).ok()?;
     let host = url.host_str()?;
-    Some(url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}")))
+    Some(
+        url.port()
+            .map_or_else(|| host.to_owned(), |port| format!("{host}:{port}")),
+    )
 }
 
 #[cfg(test)]
@@ -215,28 +308,55 @@ mod tests {
     const URL: &str = "http://shop.example:3000/hook";
 
     fn result(outcome: LastOutcome, status: Option<i32>, error: Option<&str>) -> RequestResult<'_> {
-        RequestResult { outcome: Some(outcome), status, error, ..RequestResult::default() }
+        RequestResult {
+            outcome: Some(outcome),
+            status,
+            error,
+            ..RequestResult::default()
+        }
     }
 
     #[test]
     fn status_replaces_the_message() {
-        let failed =
-            result(LastOutcome::HttpError, Some(503), Some("the receiver responded with status 503"));
+        let failed = result(
+            LastOutcome::HttpError,
+            Some(503),
+            Some("the receiver responded with status 503"),
+        );
         assert_eq!(failed.to_string(), "503 Service Unavailable");
-        assert_eq!(failed.sentence(URL), "shop.example:3000 responded with 503 Service Unavailable.");
-        assert_eq!(result(LastOutcome::HttpError, Some(599), None).to_string(), "599");
-        assert_eq!(result(LastOutcome::Succeeded, Some(200), None).sentence(URL), "");
+        assert_eq!(
+            failed.sentence(URL),
+            "shop.example:3000 responded with 503 Service Unavailable."
+        );
+        assert_eq!(
+            result(LastOutcome::HttpError, Some(599), None).to_string(),
+            "599"
+        );
+        assert_eq!(
+            result(LastOutcome::Succeeded, Some(200), None).sentence(URL),
+            ""
+        );
     }
 
     #[test]
     fn refused_connection_is_recognised_by_its_kind() {
         let unknown = result(LastOutcome::NetworkError, None, Some("connection refused"));
         assert_eq!(unknown.sentence(URL), "Connection refused.");
-        let refused =
-            RequestResult { error_kind: Some(ErrorKind::ConnectionRefused), error: Some("x"), ..unknown };
+        let refused = RequestResult {
+            error_kind: Some(ErrorKind::ConnectionRefused),
+            error: Some("x"),
+            ..unknown
+        };
         assert_eq!(refused.to_string(), "connection refused");
-        assert_eq!(refused.sentence(URL), "Connection refused by shop.example:3000.");
-        assert!(refused.sentence("http://host.docker.internal:3000").contains("must listen on 0.0.0.0"));
+        assert_eq!(
+            refused.sentence(URL),
+            "Connection refused by shop.example:3000."
+        );
+        assert!(
+            refused
+                .sentence("http://host.docker.internal:3000")
+                .contains("must listen on 0.0.0.0")
+        );
     }
 
     #[test]
@@ -245,6 +365,9 @@ mod tests {
             result(LastOutcome::Timeout, None, Some("no response within 10s")).to_string(),
             "no response within 10s"
         );
-        assert_eq!(result(LastOutcome::NetworkError, None, None).to_string(), "network error");
+        assert_eq!(
+            result(LastOutcome::NetworkError, None, None).to_string(),
+            "network error"
+        );
     }
 }

@@ -1,7 +1,8 @@
 //! Prints objects: one as `name value` lines, or several as a list.
 
 use super::{
-    Colour, Column, Paint, Table, labelled, line, local_time, note, printable, rfc3339, stdout_is_terminal,
+    Colour, Column, Paint, Table, labelled, line, local_time, note, printable, rfc3339,
+    stdout_is_terminal,
 };
 use anyhow::Result;
 use hooks_api::Timestamp;
@@ -24,7 +25,11 @@ pub fn names(names: &[String]) -> String {
 
 /// A time to read: local on a terminal, otherwise UTC.
 pub fn time(at: Timestamp) -> String {
-    if stdout_is_terminal() { local_time(at.0) } else { rfc3339(at.0) }
+    if stdout_is_terminal() {
+        local_time(at.0)
+    } else {
+        rfc3339(at.0)
+    }
 }
 
 /// Warns that something was created for sources that the inspector's configuration does not contain.
@@ -39,7 +44,9 @@ pub fn warn_of_unknown_sources(sources: &[String]) {
 
 /// Prints the inspector's warnings about the object with this name.
 pub fn warn_about(name: &str, warnings: &[String]) {
-    warnings.iter().for_each(|warning| note(&printable(&format!("warning: {name}: {warning}"))));
+    warnings
+        .iter()
+        .for_each(|warning| note(&printable(&format!("warning: {name}: {warning}"))));
 }
 
 /// Warns that readers of these sources get their credentials.
@@ -54,7 +61,10 @@ pub fn facts(facts: &[(&str, String)]) -> Result<()> {
     let known = || facts.iter().filter(|(_, value)| !value.is_empty());
     let width = known().map(|(name, _)| name.len()).max().unwrap_or(0) + 4;
     known().try_for_each(|(name, value)| {
-        labelled(&Paint::stdout().paint(Colour::Faint, &format!("{name:<width$}")), value)
+        labelled(
+            &Paint::stdout().paint(Colour::Faint, &format!("{name:<width$}")),
+            value,
+        )
     })
 }
 
@@ -68,11 +78,19 @@ pub enum List {
 
 impl List {
     pub fn new(json: bool, columns: &[Column]) -> Self {
-        if json { Self::Json } else { Self::Table(Table::new(columns)) }
+        if json {
+            Self::Json
+        } else {
+            Self::Table(Table::new(columns))
+        }
     }
 
     /// `cells` returns an object's row in the table.
-    pub fn print<T: Serialize>(&mut self, objects: &[T], cells: impl Fn(&T) -> Vec<String>) -> Result<()> {
+    pub fn print<T: Serialize>(
+        &mut self,
+        objects: &[T],
+        cells: impl Fn(&T) -> Vec<String>,
+    ) -> Result<()> {
         match self {
             Self::Json => objects.iter().try_for_each(json_line),
             Self::Table(table) => table.print(&objects.iter().map(cells).collect::<Vec<_>>()),

@@ -40,9 +40,13 @@ impl Mark {
 /// True if the terminal and the locale support more than ASCII.
 pub fn is_unicode() -> bool {
     let set = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let locale = set("LC_ALL").or_else(|| set("LC_CTYPE")).or_else(|| set("LANG")).unwrap_or_default();
+    let locale = set("LC_ALL")
+        .or_else(|| set("LC_CTYPE"))
+        .or_else(|| set("LANG"))
+        .unwrap_or_default();
     let locale = locale.to_ascii_lowercase();
-    set("TERM").is_none_or(|term| term != "dumb") && (locale.contains("utf-8") || locale.contains("utf8"))
+    set("TERM").is_none_or(|term| term != "dumb")
+        && (locale.contains("utf-8") || locale.contains("utf8"))
 }
 
 /// Replaces our own symbols by ASCII if the terminal may not show them.
@@ -50,5 +54,8 @@ pub fn displayable(text: &str) -> Cow<'_, str> {
     if text.is_ascii() || is_unicode() {
         return text.into();
     }
-    text.replace('→', "->").replace('…', "...").replace('·', "-").into()
+    text.replace('→', "->")
+        .replace('…', "...")
+        .replace('·', "-")
+        .into()
 }

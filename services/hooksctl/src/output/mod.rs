@@ -18,7 +18,9 @@ pub use clock::{local_time, rfc3339, time_of_day, zoned_time};
 pub use mark::{Mark, displayable, is_unicode};
 pub use paint::{Colour, Paint};
 pub use screen::Screen;
-pub use table::{Column, Columns, Table, cut, fold, hanging, shortened, stdout_width, terminal_width};
+pub use table::{
+    Column, Columns, Table, cut, fold, hanging, shortened, stdout_width, terminal_width,
+};
 pub use text::{counted, duration, excerpt, latency, printable, quoted, size};
 
 use crate::error::{CommandError, Exit};
@@ -27,7 +29,11 @@ use std::io::{IsTerminal, Write};
 /// Prints one line of data.
 pub fn line(text: &str) -> anyhow::Result<()> {
     let mut out = std::io::stdout().lock();
-    finish(out.write_all(text.as_bytes()).and_then(|()| out.write_all(b"\n")).and_then(|()| out.flush()))
+    finish(
+        out.write_all(text.as_bytes())
+            .and_then(|()| out.write_all(b"\n"))
+            .and_then(|()| out.flush()),
+    )
 }
 
 /// Prints one line of data. A terminal gets only what fits into its width.
@@ -44,7 +50,11 @@ pub fn prose(text: &str) -> anyhow::Result<()> {
 pub fn labelled(label: &str, text: &str) -> anyhow::Result<()> {
     let text = &advice(text);
     match stdout_is_terminal() {
-        true => line(&hanging(label, &displayable(text), terminal_width(&console::Term::stdout()))),
+        true => line(&hanging(
+            label,
+            &displayable(text),
+            terminal_width(&console::Term::stdout()),
+        )),
         false => line(&format!("{label}{text}")),
     }
 }
@@ -58,8 +68,13 @@ pub fn advice(text: &str) -> String {
 pub fn step(purpose: &str, command: &str) -> String {
     let command = Paint::stdout().paint(Colour::Strong, &advice(role::allowed(command)));
     let (text, terminal) = (format!("{purpose}:   {command}"), console::Term::stderr());
-    let is_long = terminal.is_term() && console::measure_text_width(&text) > terminal_width(&terminal);
-    if is_long { format!("{purpose}:\n  {command}") } else { text }
+    let is_long =
+        terminal.is_term() && console::measure_text_width(&text) > terminal_width(&terminal);
+    if is_long {
+        format!("{purpose}:\n  {command}")
+    } else {
+        text
+    }
 }
 
 /// Prints bytes unchanged.
@@ -75,24 +90,41 @@ pub fn note(text: &str) {
     let text = displayable(&text);
     let mut err = std::io::stderr();
     let _ = match err.is_terminal() {
-        true => writeln!(err, "{}", fold(&text, terminal_width(&console::Term::stderr()))),
+        true => writeln!(
+            err,
+            "{}",
+            fold(&text, terminal_width(&console::Term::stderr()))
+        ),
         false => writeln!(err, "{text}"),
     };
 }
 
 /// Prints that something succeeded, as text that is not data.
 pub fn done(text: &str) {
-    note(&format!("{} {text}", Mark::Good.painted(Paint::stderr(), is_unicode())));
+    note(&format!(
+        "{} {text}",
+        Mark::Good.painted(Paint::stderr(), is_unicode())
+    ));
 }
 
 /// Adds commands to a message, each on its own line after what it is for.
 pub fn with_commands(message: &str, commands: &[(&str, &str)]) -> String {
     let paint = Paint::stderr();
-    let widest = commands.iter().map(|(purpose, _)| purpose.chars().count()).max().unwrap_or(0);
+    let widest = commands
+        .iter()
+        .map(|(purpose, _)| purpose.chars().count())
+        .max()
+        .unwrap_or(0);
     let lines = commands.iter().map(|(purpose, command)| {
-        let purpose =
-            if widest > 0 { format!("{:<1$}", format!("{purpose}:"), widest + 5) } else { String::new() };
-        format!("\n  {purpose}{}", paint.paint(Colour::Strong, role::allowed(command)))
+        let purpose = if widest > 0 {
+            format!("{:<1$}", format!("{purpose}:"), widest + 5)
+        } else {
+            String::new()
+        };
+        format!(
+            "\n  {purpose}{}",
+            paint.paint(Colour::Strong, role::allowed(command))
+        )
     });
     message.to_owned() + &lines.collect::<String>()
 }
@@ -112,8 +144,10 @@ pub fn stdout_is_terminal() -> bool {
 /// The current command without its options and URLs, which can contain secrets.
 pub fn own_command() -> String {
     let is_plain = |word: &String| !word.starts_with('-') && !word.contains("://");
-    let words =
-        std::env::args().skip(1).take_while(is_plain).map(|word| format!(" {}", quoted(&printable(&word))));
+    let words = std::env::args()
+        .skip(1)
+        .take_while(is_plain)
+        .map(|word| format!(" {}", quoted(&printable(&word))));
     format!("hooksctl{}", words.collect::<String>())
 }
 

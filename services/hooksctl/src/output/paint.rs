@@ -70,7 +70,10 @@ mod tests {
 
     #[test]
     fn coloured_text_ends_with_a_reset() {
-        assert_eq!(Paint::always().paint(Colour::Good, "ok"), "\u{1b}[32mok\u{1b}[0m");
+        assert_eq!(
+            Paint::always().paint(Colour::Good, "ok"),
+            "\u{1b}[32mok\u{1b}[0m"
+        );
         assert_eq!(Paint::never().paint(Colour::Good, "ok"), "ok");
     }
 }

@@ -13,7 +13,9 @@ pub fn keep_in_hints(name: &str) {
 
 /// Adds the profile that the user has named to each command in a text. Without it, they could change another relay.
 pub fn hint(text: &str) -> String {
-    NAMED.get().map_or_else(|| text.to_owned(), |option| with_option(text, option))
+    NAMED
+        .get()
+        .map_or_else(|| text.to_owned(), |option| with_option(text, option))
 }
 
 fn with_option(text: &str, option: &str) -> String {
@@ -21,7 +23,10 @@ fn with_option(text: &str, option: &str) -> String {
     let mut pieces = text.split("hooksctl ");
     let mut out = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
-        let word = piece.split(|c: char| !c.is_ascii_lowercase()).next().unwrap_or_default();
+        let word = piece
+            .split(|c: char| !c.is_ascii_lowercase())
+            .next()
+            .unwrap_or_default();
         out.push_str("hooksctl ");
         let takes_it = word != "dev" && (word, option) != ("login", "--profile dev");
         if takes_it && cli.find_subcommand(word).is_some() && !piece.contains("--profile") {
@@ -49,7 +54,10 @@ mod tests {
     #[test]
     fn every_command_of_a_hint_names_the_profile() {
         assert_eq!(
-            super::with_option("hooksctl push test a && hooksctl push resume a", "--profile b"),
+            super::with_option(
+                "hooksctl push test a && hooksctl push resume a",
+                "--profile b"
+            ),
             "hooksctl --profile b push test a && hooksctl --profile b push resume a"
         );
     }

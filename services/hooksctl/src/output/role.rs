@@ -19,18 +19,19 @@ pub fn may_be_admin() -> bool {
 
 /// The command, or whom to ask instead.
 pub fn allowed(command: &str) -> &str {
-    ROLE.get().map_or(command, |role| allowed_for(*role, command))
+    ROLE.get()
+        .map_or(command, |role| allowed_for(*role, command))
 }
 
 fn allowed_for(role: Role, command: &str) -> &str {
     let words: Vec<&str> = command.split(' ').skip(1).collect();
     match words[..] {
         ["push", "add" | "update", ..]
-        | ["sources", "add" | "update" | "set-secret" | "rm" | "explain", ..]
-            if role != Role::Admin =>
-        {
-            ASK_ADMIN
-        }
+        | [
+            "sources",
+            "add" | "update" | "set-secret" | "rm" | "explain",
+            ..,
+        ] if role != Role::Admin => ASK_ADMIN,
         ["push", "resume" | "test", ..]
         | ["deliveries", "retry" | "cancel", ..]
         | ["replay", _, "--subscription", ..]
@@ -48,7 +49,11 @@ mod tests {
 
     #[test]
     fn hints_name_only_commands_of_the_role() {
-        let commands = ["hooksctl push list", "hooksctl deliveries retry a/1", "hooksctl push update a"];
+        let commands = [
+            "hooksctl push list",
+            "hooksctl deliveries retry a/1",
+            "hooksctl push update a",
+        ];
         let kept = |role| commands.map(|command| allowed_for(role, command) == command);
         assert_eq!(kept(Role::Member), [true, false, false]);
         assert_eq!(kept(Role::Operator), [true, true, false]);

@@ -20,7 +20,12 @@ pub struct Screen {
 impl Screen {
     /// Without a status line or progress bar.
     pub fn plain(json: bool) -> Self {
-        Self { bar: ProgressBar::hidden(), paint: Paint::stdout(), paint_note: Paint::stderr(), json }
+        Self {
+            bar: ProgressBar::hidden(),
+            paint: Paint::stdout(),
+            paint_note: Paint::stderr(),
+            json,
+        }
     }
 
     /// With a status line, on a terminal.

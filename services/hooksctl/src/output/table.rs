@@ -21,12 +21,21 @@ pub struct Column {
 
 impl Column {
     pub const fn left(title: &'static str) -> Self {
-        Self { title, align: Alignment::Left, min_width: 0, max_width: 32, min_cut_width: MIN_CUT_WIDTH }
+        Self {
+            title,
+            align: Alignment::Left,
+            min_width: 0,
+            max_width: 32,
+            min_cut_width: MIN_CUT_WIDTH,
+        }
     }
 
     /// For numbers.
     pub const fn right(title: &'static str) -> Self {
-        Self { align: Alignment::Right, ..Self::left(title) }
+        Self {
+            align: Alignment::Right,
+            ..Self::left(title)
+        }
     }
 
     /// The width that the column always has.
@@ -41,7 +50,10 @@ impl Column {
 
     /// The width below which the column is not cut, so that less important columns are cut instead.
     pub const fn keeping(self, min_cut_width: usize) -> Self {
-        Self { min_cut_width, ..self }
+        Self {
+            min_cut_width,
+            ..self
+        }
     }
 
     fn narrowest(&self) -> usize {
@@ -58,14 +70,20 @@ pub struct Columns {
 
 impl Columns {
     pub fn new(columns: &[Column]) -> Self {
-        Self { columns: columns.to_vec(), widths: columns.iter().map(Column::narrowest).collect() }
+        Self {
+            columns: columns.to_vec(),
+            widths: columns.iter().map(Column::narrowest).collect(),
+        }
     }
 
     /// Columns for standard output. Unless that is a terminal, they grow without a limit.
     pub fn for_stdout(columns: &[Column]) -> Self {
         let mut fitted = Self::new(columns);
         if !stdout_is_terminal() {
-            fitted.columns.iter_mut().for_each(|column| column.max_width = usize::MAX);
+            fitted
+                .columns
+                .iter_mut()
+                .for_each(|column| column.max_width = usize::MAX);
         }
         fitted
     }
@@ -101,10 +119,15 @@ impl Columns {
         let end = self.widths.len().saturating_sub(1);
         let mut widths = self.widths.clone();
         widths[end] = last;
-        let floor = |index: usize| self.columns[index].narrowest().max(self.columns[index].min_cut_width);
+        let floor = |index: usize| {
+            self.columns[index]
+                .narrowest()
+                .max(self.columns[index].min_cut_width)
+        };
         while widths.iter().sum::<usize>() + end * GAP.len() > max_width {
-            let widest =
-                (0..=end).filter(|index| widths[*index] > floor(*index)).max_by_key(|index| widths[*index]);
+            let widest = (0..=end)
+                .filter(|index| widths[*index] > floor(*index))
+                .max_by_key(|index| widths[*index]);
             let Some(widest) = widest else { break };
             widths[widest] -= 1;
         }
@@ -114,7 +137,10 @@ impl Columns {
 
     /// The width of everything before a column.
     pub fn offset(&self, column: usize) -> usize {
-        self.widths[..column].iter().map(|width| width + GAP.len()).sum()
+        self.widths[..column]
+            .iter()
+            .map(|width| width + GAP.len())
+            .sum()
     }
 }
 
@@ -127,7 +153,10 @@ pub struct Table {
 
 impl Table {
     pub fn new(columns: &[Column]) -> Self {
-        Self { columns: Columns::for_stdout(columns), has_titles: false }
+        Self {
+            columns: Columns::for_stdout(columns),
+            has_titles: false,
+        }
     }
 
     /// Prints more rows. If they are too wide for the terminal, the widest columns are cut.
@@ -135,10 +164,20 @@ impl Table {
         rows.iter().for_each(|row| self.columns.grow(row));
         let last = self.columns.columns.len().saturating_sub(1);
         let title = self.columns.columns[last].title.len();
-        let cells = rows.iter().filter_map(|row| row.get(last)).map(|cell| measure_text_width(cell));
-        let rest = self.columns.fit(cells.fold(title, usize::max), stdout_width());
+        let cells = rows
+            .iter()
+            .filter_map(|row| row.get(last))
+            .map(|cell| measure_text_width(cell));
+        let rest = self
+            .columns
+            .fit(cells.fold(title, usize::max), stdout_width());
         if !rows.is_empty() && !std::mem::replace(&mut self.has_titles, true) {
-            let titles: Vec<_> = self.columns.columns.iter().map(|column| column.title.to_owned()).collect();
+            let titles: Vec<_> = self
+                .columns
+                .columns
+                .iter()
+                .map(|column| column.title.to_owned())
+                .collect();
             line(&Paint::stdout().paint(Colour::Faint, &cut(&self.columns.aligned(&titles))))?;
         }
         rows.iter().try_for_each(|row| {
@@ -156,11 +195,18 @@ pub fn shortened(text: &str, width: usize) -> String {
     if measure_text_width(text) <= width {
         return text.to_owned();
     }
-    let is_number =
-        |end: &str| strip_ansi_codes(&end[1..]).parse::<u64>().is_ok() && measure_text_width(end) < width;
-    let (start, end) =
-        text.split_at(text.rfind('/').filter(|at| is_number(&text[*at..])).unwrap_or(text.len()));
-    format!("{}{end}", truncate_str(start, width - measure_text_width(end), &displayable("…")))
+    let is_number = |end: &str| {
+        strip_ansi_codes(&end[1..]).parse::<u64>().is_ok() && measure_text_width(end) < width
+    };
+    let (start, end) = text.split_at(
+        text.rfind('/')
+            .filter(|at| is_number(&text[*at..]))
+            .unwrap_or(text.len()),
+    );
+    format!(
+        "{}{end}",
+        truncate_str(start, width - measure_text_width(end), &displayable("…"))
+    )
 }
 
 /// Cuts a line to the width of standard output.
@@ -173,7 +219,11 @@ pub fn cut(text: &str) -> String {
 
 /// The number of characters in a line of standard output. A pipe or file has no limit.
 pub fn stdout_width() -> usize {
-    if stdout_is_terminal() { terminal_width(&Term::stdout()) } else { usize::MAX }
+    if stdout_is_terminal() {
+        terminal_width(&Term::stdout())
+    } else {
+        usize::MAX
+    }
 }
 
 /// The number of characters in a line.
@@ -183,7 +233,10 @@ pub fn terminal_width(terminal: &Term) -> usize {
 
 /// Breaks prose between words, so that it fits into `width`. Indented commands stay whole, so that they can be copied.
 pub fn fold(text: &str, width: usize) -> String {
-    text.split('\n').map(|line| fold_line(line, width)).collect::<Vec<_>>().join("\n")
+    text.split('\n')
+        .map(|line| fold_line(line, width))
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 /// Text after `begin`. Further lines are indented like the first.
@@ -203,10 +256,14 @@ fn fold_line(line: &str, width: usize) -> String {
         return hanging(&line[..indent], text, width);
     }
     // URLs and options stay whole, so that they can be copied.
-    let options = Options::new(width).break_words(false).word_splitter(WordSplitter::NoHyphenation);
+    let options = Options::new(width)
+        .break_words(false)
+        .word_splitter(WordSplitter::NoHyphenation);
     textwrap::fill(
         line,
-        options.word_separator(WordSeparator::AsciiSpace).wrap_algorithm(WrapAlgorithm::FirstFit),
+        options
+            .word_separator(WordSeparator::AsciiSpace)
+            .wrap_algorithm(WrapAlgorithm::FirstFit),
     )
 }
 
@@ -220,14 +277,20 @@ mod tests {
 
     #[test]
     fn columns_grow_up_to_a_limit() {
-        let mut columns =
-            Columns::new(&[Column::left("a").at_least(3), Column::right("b"), Column::left("c")]);
+        let mut columns = Columns::new(&[
+            Column::left("a").at_least(3),
+            Column::right("b"),
+            Column::left("c"),
+        ]);
         assert_eq!(columns.row(&cells(&["x", "9", "end"])), "x    9  end");
         assert_eq!(
             columns.row(&cells(&["\u{1b}[1mlonger\u{1b}[0m", "10", ""])),
             "\u{1b}[1mlonger\u{1b}[0m  10"
         );
-        assert_eq!(columns.row(&cells(&["名前", "9", "end"])), "名前     9  end");
+        assert_eq!(
+            columns.row(&cells(&["名前", "9", "end"])),
+            "名前     9  end"
+        );
         assert_eq!(columns.offset(2), 12);
         let long = columns.row(&cells(&[&"x".repeat(99), "1", &"y".repeat(99)]));
         assert_eq!(long, format!("{}…   1  {}", "x".repeat(31), "y".repeat(99)));
@@ -242,8 +305,11 @@ mod tests {
 
     #[test]
     fn widest_columns_are_cut_to_fit() {
-        let mut columns =
-            Columns::new(&[Column::left("Id").at_least(20), Column::left("Name"), Column::left("URL")]);
+        let mut columns = Columns::new(&[
+            Column::left("Id").at_least(20),
+            Column::left("Name"),
+            Column::left("URL"),
+        ]);
         columns.grow(&cells(&["x", &"n".repeat(15), "u"]));
         assert_eq!(columns.fit(30, 60), 21);
         assert_eq!(columns.widths, [20, 15, 3]);
@@ -254,7 +320,8 @@ mod tests {
     #[test]
     fn prose_is_folded_and_commands_stay_whole() {
         let text = "error: one two three four\n  five six seven\n  hooksctl forward demo --to 3000";
-        let folded = "error: one two\nthree four\n  five six\n  seven\n  hooksctl forward demo --to 3000";
+        let folded =
+            "error: one two\nthree four\n  five six\n  seven\n  hooksctl forward demo --to 3000";
         assert_eq!(fold(text, 14), folded);
         assert_eq!(fold("averyveryverylongword", 5), "averyveryverylongword");
         assert_eq!(hanging("URL   ", "one two", 10), "URL   one\n      two");

@@ -7,7 +7,11 @@ use std::time::Duration;
 pub fn printable(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
-        if is_invisible(c) { out.extend(c.escape_default()) } else { out.push(c) }
+        if is_invisible(c) {
+            out.extend(c.escape_default())
+        } else {
+            out.push(c)
+        }
     }
     out
 }
@@ -34,9 +38,16 @@ pub fn quoted(text: &str) -> String {
 /// Formats a number of bytes: `812 B`, `1.5 KiB`, `20.0 MiB`.
 pub fn size(count: u64) -> String {
     let units = ["KiB", "MiB", "GiB"];
-    let fitting = units.iter().zip(1..).take_while(|(_, power)| count >> (10 * power) > 0).last();
+    let fitting = units
+        .iter()
+        .zip(1..)
+        .take_while(|(_, power)| count >> (10 * power) > 0)
+        .last();
     match fitting {
-        Some((unit, power)) => format!("{:.1} {unit}", count as f64 / f64::from(1u32 << (10 * power))),
+        Some((unit, power)) => format!(
+            "{:.1} {unit}",
+            count as f64 / f64::from(1u32 << (10 * power))
+        ),
         None => format!("{count} B"),
     }
 }
@@ -79,7 +90,10 @@ mod tests {
     #[test]
     fn words_with_special_characters_are_quoted() {
         for (text, expected) in [
-            ("http://localhost:3000/webhooks", "http://localhost:3000/webhooks"),
+            (
+                "http://localhost:3000/webhooks",
+                "http://localhost:3000/webhooks",
+            ),
             ("http://localhost/?a=1&b=2", "'http://localhost/?a=1&b=2'"),
             ("it's", "'it'\\''s'"),
             ("", "''"),
@@ -90,7 +104,10 @@ mod tests {
 
     #[test]
     fn quantities_have_units() {
-        assert_eq!([size(0), size(1536), size(20 << 20)], ["0 B", "1.5 KiB", "20.0 MiB"]);
+        assert_eq!(
+            [size(0), size(1536), size(20 << 20)],
+            ["0 B", "1.5 KiB", "20.0 MiB"]
+        );
         let times = [0.0004, 0.012, 1.5].map(|s| latency(Duration::from_secs_f64(s)));
         assert_eq!(times, ["0.4ms", "12ms", "1.5s"]);
         assert_eq!([size(141), size(1536)], ["141 B", "1.5 KiB"]);

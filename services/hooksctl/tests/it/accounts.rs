@@ -11,17 +11,33 @@ const PASSWORD: &str = "correct horse battery";
 const ADA: &str = "ada@example.com";
 
 /// Posts JSON to the inspector as a browser would.
-async fn post(context: &TestContext, path: &str, headers: &[(&str, &str)], body: &Value) -> RawResponse {
+async fn post(
+    context: &TestContext,
+    path: &str,
+    headers: &[(&str, &str)],
+    body: &Value,
+) -> RawResponse {
     let address = context.inspector.address().await;
     let (host, origin) = (address.to_string(), format!("http://{address}"));
-    let own = [("Host", host.as_str()), ("Origin", origin.as_str()), ("Content-Type", "application/json")];
+    let own = [
+        ("Host", host.as_str()),
+        ("Origin", origin.as_str()),
+        ("Content-Type", "application/json"),
+    ];
     let all = [&own[..], headers, &[("Connection", "close")]].concat();
-    exchange(address, &request("POST", path, &all, body.to_string().as_bytes())).await
+    exchange(
+        address,
+        &request("POST", path, &all, body.to_string().as_bytes()),
+    )
+    .await
 }
 
 /// Signs up with the link of an invite.
 async fn sign_up(context: &TestContext, link: &str, email: &str) {
-    let (_, code) = link.trim().split_once("/signup?code=").unwrap_or_else(|| panic!("{link}"));
+    let (_, code) = link
+        .trim()
+        .split_once("/signup?code=")
+        .unwrap_or_else(|| panic!("{link}"));
     let body = json!({"code": code, "email": email, "name": "Somebody", "password": PASSWORD});
     let made = post(context, "/api/auth/signup", &[], &body).await;
     assert_eq!(made.status, 201, "{}", made.text());
@@ -29,48 +45,122 @@ async fn sign_up(context: &TestContext, link: &str, email: &str) {
 
 async fn admin_init(context: &TestContext, more: &[&str]) -> Output {
     let url = context.relay.db.url();
-    let env = [("HOOKS_DATABASE_URL", url.as_str()), ("HOOKS_INSPECTOR", context.inspector_url.as_str())];
-    run("hooksctl", &[&["admin", "init"][..], more].concat(), &env, b"").await
+    let env = [
+        ("HOOKS_DATABASE_URL", url.as_str()),
+        ("HOOKS_INSPECTOR", context.inspector_url.as_str()),
+    ];
+    run(
+        "hooksctl",
+        &[&["admin", "init"][..], more].concat(),
+        &env,
+        b"",
+    )
+    .await
 }
 
 #[tokio::test]
 async fn first_administrator_signs_up_by_invite_and_invites_others() {
     let context = TestContext::start("").await;
     let init = admin_init(&context, &[]).await.expect_success();
-    assert!(init.stdout.starts_with(&context.inspector_url) && !init.stderr.contains("code="), "{init:?}");
+    assert!(
+        init.stdout.starts_with(&context.inspector_url) && !init.stderr.contains("code="),
+        "{init:?}"
+    );
     let unused = admin_init(&context, &[]).await.expect_success();
     sign_up(&context, &init.stdout, ADA).await;
-    assert_says(&admin_init(&context, &[]).await, 4, &["users invites add", "--force"]);
+    assert_says(
+        &admin_init(&context, &[]).await,
+        4,
+        &["users invites add", "--force"],
+    );
     admin_init(&context, &["--force"]).await.expect_success();
     let (_, code) = unused.stdout.trim().split_once("code=").expect("a code");
-    let body = json!({"code": code, "email": "eve@example.com", "name": "Eve", "password": PASSWORD});
+    let body =
+        json!({"code": code, "email": "eve@example.com", "name": "Eve", "password": PASSWORD});
     let late = post(&context, "/api/auth/signup", &[], &body).await;
     assert_eq!(late.status, 409, "{}", late.text());
 
-    let invite = context.run(&["users", "invites", "add", "--scope", "demo"]).await.expect_success();
-    sign_up(&context, &invite.stdout, "bob@example.com").await;
-    let users = context.run(&["users", "list"]).await.expect_success().stdout;
-    assert!(users.contains(ADA) && users.contains("bob@example.com"), "{users}");
-    context
-        .run(&["users", "update", "bob@example.com", "--role", "admin", "--name", "Bob"])
+    let invite = context
+        .run(&["users", "invites", "add", "--scope", "demo"])
         .await
         .expect_success();
-    let bob = context.json(&["users", "show", "bob@example.com"]).await.remove(0);
-    assert_eq!((&bob["role"], &bob["name"]), (&json!("admin"), &json!("Bob")));
-    let reset = context.run(&["users", "reset-password", "bob@example.com"]).await.expect_success();
-    assert!(reset.stdout.trim().len() >= 20 && !reset.stderr.contains(reset.stdout.trim()), "{reset:?}");
-    assert_says(&context.run(&["users", "deactivate", "bob@example.com"]).await, 2, &["--yes"]);
-    context.run(&["users", "deactivate", "bob@example.com", "-y"]).await.expect_success();
-    context.run(&["users", "reactivate", "bob@example.com"]).await.expect_success();
-    assert_says(&context.run(&["users", "show", "nobody@example.com"]).await, 3, &["nobody@example.com"]);
+    sign_up(&context, &invite.stdout, "bob@example.com").await;
+    let users = context
+        .run(&["users", "list"])
+        .await
+        .expect_success()
+        .stdout;
+    assert!(
+        users.contains(ADA) && users.contains("bob@example.com"),
+        "{users}"
+    );
+    context
+        .run(&[
+            "users",
+            "update",
+            "bob@example.com",
+            "--role",
+            "admin",
+            "--name",
+            "Bob",
+        ])
+        .await
+        .expect_success();
+    let bob = context
+        .json(&["users", "show", "bob@example.com"])
+        .await
+        .remove(0);
+    assert_eq!(
+        (&bob["role"], &bob["name"]),
+        (&json!("admin"), &json!("Bob"))
+    );
+    let reset = context
+        .run(&["users", "reset-password", "bob@example.com"])
+        .await
+        .expect_success();
+    assert!(
+        reset.stdout.trim().len() >= 20 && !reset.stderr.contains(reset.stdout.trim()),
+        "{reset:?}"
+    );
+    assert_says(
+        &context
+            .run(&["users", "deactivate", "bob@example.com"])
+            .await,
+        2,
+        &["--yes"],
+    );
+    context
+        .run(&["users", "deactivate", "bob@example.com", "-y"])
+        .await
+        .expect_success();
+    context
+        .run(&["users", "reactivate", "bob@example.com"])
+        .await
+        .expect_success();
+    assert_says(
+        &context.run(&["users", "show", "nobody@example.com"]).await,
+        3,
+        &["nobody@example.com"],
+    );
 
-    context.run(&["users", "invites", "add"]).await.expect_success();
+    context
+        .run(&["users", "invites", "add"])
+        .await
+        .expect_success();
     let open = context.json(&["users", "invites", "list"]).await;
     let id = open[0]["id"].as_str().expect("an id").to_owned();
-    assert_eq!(context.json(&["users", "invites", "show", &id]).await[0], open[0]);
-    context.run(&["users", "invites", "revoke", &id]).await.expect_success();
+    assert_eq!(
+        context.json(&["users", "invites", "show", &id]).await[0],
+        open[0]
+    );
+    context
+        .run(&["users", "invites", "revoke", &id])
+        .await
+        .expect_success();
     assert_says(
-        &context.run(&["users", "invites", "revoke", "AAAA-BBBB-CCCC-DDDD"]).await,
+        &context
+            .run(&["users", "invites", "revoke", "AAAA-BBBB-CCCC-DDDD"])
+            .await,
         3,
         &["no such invite"],
     );
@@ -78,7 +168,8 @@ async fn first_administrator_signs_up_by_invite_and_invites_others() {
 
 #[tokio::test]
 async fn login_stores_a_token_and_logout_removes_it() {
-    let context = TestContext::start("inspector: {subscribe_url: 'http://127.0.0.1:9/stream'}\n").await;
+    let context =
+        TestContext::start("inspector: {subscribe_url: 'http://127.0.0.1:9/stream'}\n").await;
     let init = admin_init(&context, &[]).await.expect_success();
     sign_up(&context, &init.stdout, ADA).await;
     let home = tempfile::tempdir().expect("a folder");
@@ -89,17 +180,42 @@ async fn login_stores_a_token_and_logout_removes_it() {
     let login = ctl(&["login", &context.inspector_url, "--admin"]).start();
     let said = login.wait_log("and confirm the code", TIMEOUT).await;
     let code = said.trim().rsplit(' ').next().expect("a code").to_owned();
-    let signed_in =
-        post(&context, "/api/auth/login", &[], &json!({"email": ADA, "password": PASSWORD})).await;
-    let cookie = signed_in.header("set-cookie").expect("a cookie").split(';').next().expect("it").to_owned();
-    let csrf = signed_in.json()["csrf_token"].as_str().expect("a token").to_owned();
+    let signed_in = post(
+        &context,
+        "/api/auth/login",
+        &[],
+        &json!({"email": ADA, "password": PASSWORD}),
+    )
+    .await;
+    let cookie = signed_in
+        .header("set-cookie")
+        .expect("a cookie")
+        .split(';')
+        .next()
+        .expect("it")
+        .to_owned();
+    let csrf = signed_in.json()["csrf_token"]
+        .as_str()
+        .expect("a token")
+        .to_owned();
     let browser = [("Cookie", cookie.as_str()), ("X-Hooks-CSRF", csrf.as_str())];
-    let body = json!({"user_code": code, "password": PASSWORD, "granted_scopes": ["account", "admin"]});
+    let body =
+        json!({"user_code": code, "password": PASSWORD, "granted_scopes": ["account", "admin"]});
     let approved = post(&context, "/api/auth/device/approve", &browser, &body).await;
     assert_eq!(approved.status, 200, "{}", approved.text());
     assert!(login.wait_exit(TIMEOUT).await.success(), "{}", login.logs());
-    assert!(login.stdout().contains(ADA) && !login.logs().contains("hk_"), "{}", login.logs());
-    assert!(login.logs().contains("subscribe  http://127.0.0.1:9/stream"), "{}", login.logs());
+    assert!(
+        login.stdout().contains(ADA) && !login.logs().contains("hk_"),
+        "{}",
+        login.logs()
+    );
+    assert!(
+        login
+            .logs()
+            .contains("subscribe  http://127.0.0.1:9/stream"),
+        "{}",
+        login.logs()
+    );
     let kept = home.path().join(".config/hooks/profiles.json");
     let mode = std::os::unix::fs::MetadataExt::mode(&std::fs::metadata(&kept).expect("the file"));
     assert_eq!(mode & 0o777, 0o600);
@@ -110,37 +226,89 @@ async fn login_stores_a_token_and_logout_removes_it() {
         (status.code(), service.stdout(), service.logs())
     };
     let (code, out, _) = run(&["whoami"]).await;
-    assert!(code == Some(0) && out.contains(ADA) && out.contains("admin"), "{out}");
-    assert_eq!(run(&["push", "list"]).await.0, Some(0), "the token is used by itself");
+    assert!(
+        code == Some(0) && out.contains(ADA) && out.contains("admin"),
+        "{out}"
+    );
+    assert_eq!(
+        run(&["push", "list"]).await.0,
+        Some(0),
+        "the token is used by itself"
+    );
     assert_eq!(run(&["logout"]).await.0, Some(0));
-    assert!(!std::fs::read_to_string(&kept).expect("the file").contains("hk_"));
+    assert!(
+        !std::fs::read_to_string(&kept)
+            .expect("the file")
+            .contains("hk_")
+    );
     let (code, _, logs) = run(&["whoami"]).await;
     assert!(code == Some(2) && logs.contains("no token"), "{logs}");
     let login = format!("hooksctl login {}", context.inspector_url);
-    assert_says(&context.run(&["whoami"]).await, 4, &["belongs to no user", &login]);
+    assert_says(
+        &context.run(&["whoami"]).await,
+        4,
+        &["belongs to no user", &login],
+    );
 }
 
 #[tokio::test]
 async fn audit_log_is_filtered_and_exported() {
     let context = TestContext::start("").await;
     context.add("a", "http://127.0.0.1:9/", &[]).await;
-    context.run(&["push", "pause", "a", "-r", "quiet"]).await.expect_success();
+    context
+        .run(&["push", "pause", "a", "-r", "quiet"])
+        .await
+        .expect_success();
     let pushes = context.json(&["audit", "list", "--action", "push."]).await;
     let id = pushes[0]["id"].as_str().expect("an id");
     assert_eq!(context.json(&["audit", "show", id]).await[0], pushes[0]);
-    assert_says(&context.run(&["audit", "show", "999999"]).await, 3, &["audit entry 999999"]);
+    assert_says(
+        &context.run(&["audit", "show", "999999"]).await,
+        3,
+        &["audit entry 999999"],
+    );
     let actions: Vec<_> = pushes.iter().map(|row| &row["action"]).collect();
     assert_eq!(actions, ["push.paused", "push.create"]);
-    assert!(pushes[0]["actor"].as_str().is_some_and(|actor| actor.contains("token")), "{pushes:?}");
-    let text = context.run(&["audit", "list", "-n", "1"]).await.expect_success();
-    assert!(text.stdout.contains("push paused") && text.stdout.contains("reason: quiet"), "{}", text.stdout);
+    assert!(
+        pushes[0]["actor"]
+            .as_str()
+            .is_some_and(|actor| actor.contains("token")),
+        "{pushes:?}"
+    );
+    let text = context
+        .run(&["audit", "list", "-n", "1"])
+        .await
+        .expect_success();
+    assert!(
+        text.stdout.contains("push paused") && text.stdout.contains("reason: quiet"),
+        "{}",
+        text.stdout
+    );
     assert!(text.stderr.contains("There are more"), "{}", text.stderr);
-    let csv = context.run(&["audit", "list", "--export", "csv"]).await.expect_success().stdout;
-    assert!(csv.starts_with("id,at,actor") && csv.lines().count() >= 3, "{csv}");
+    let csv = context
+        .run(&["audit", "list", "--export", "csv"])
+        .await
+        .expect_success()
+        .stdout;
+    assert!(
+        csv.starts_with("id,at,actor") && csv.lines().count() >= 3,
+        "{csv}"
+    );
     let lines = context
-        .run(&["audit", "list", "--export", "jsonl", "--action", "push.create"])
+        .run(&[
+            "audit",
+            "list",
+            "--export",
+            "jsonl",
+            "--action",
+            "push.create",
+        ])
         .await
         .expect_success();
     assert_eq!(lines.stdout.lines().count(), 1);
-    assert!(![&csv, &lines.stdout].iter().any(|text| text.contains("whsec_") || text.contains(ADMIN)));
+    assert!(
+        ![&csv, &lines.stdout]
+            .iter()
+            .any(|text| text.contains("whsec_") || text.contains(ADMIN))
+    );
 }

@@ -10,26 +10,59 @@ use crate::support::{Relay, SECRET, TIMEOUT};
 #[tokio::test]
 async fn forward_and_replay_change_no_byte() {
     let (relay, receiver) = (Relay::start().await, Receiver::start().await);
-    relay.db.execute("update tokens set scopes = scopes || '{credentials}'", &[]).await;
-    let all = Nasty::all("/ingest/demo", |id, body| sign::standard_webhooks(SECRET, id, sign::now(), body));
+    relay
+        .db
+        .execute("update tokens set scopes = scopes || '{credentials}'", &[])
+        .await;
+    let all = Nasty::all("/ingest/demo", |id, body| {
+        sign::standard_webhooks(SECRET, id, sign::now(), body)
+    });
     assert!(all.len() >= 40, "{}", all.len());
     for nasty in &all {
         let mut connection = RawConnection::connect(relay.ingest.address().await).await;
-        let mut response =
-            nasty.send(&mut connection).await.unwrap_or_else(|e| panic!("{}: {e}", nasty.name));
+        let mut response = nasty
+            .send(&mut connection)
+            .await
+            .unwrap_or_else(|e| panic!("{}: {e}", nasty.name));
         while response.status == 100 {
-            response = connection.recv().await.expect("the response behind an interim one");
+            response = connection
+                .recv()
+                .await
+                .expect("the response behind an interim one");
         }
         assert_eq!(response.status, 202, "{}: {}", nasty.name, response.text());
     }
-    let _forward = relay.ctl(&["forward", "demo", "--to", &receiver.url("/forward"), "--after", "0"]).start();
+    let _forward = relay
+        .ctl(&[
+            "forward",
+            "demo",
+            "--to",
+            &receiver.url("/forward"),
+            "--after",
+            "0",
+        ])
+        .start();
     let forwarded = receiver.wait_for(all.len(), TIMEOUT).await;
     compare(&all, &forwarded);
     let range = format!("1..{}", all.len());
-    relay.run(&["replay", "-y", "demo", &range, "--to", &receiver.url("/replay")]).await.expect_success();
+    relay
+        .run(&[
+            "replay",
+            "-y",
+            "demo",
+            &range,
+            "--to",
+            &receiver.url("/replay"),
+        ])
+        .await
+        .expect_success();
     let replayed = receiver.requests_to("/replay");
     compare(&all, &replayed);
-    assert!(replayed.iter().all(|request| request.header("x-hooks-replay") == Some("1")));
+    assert!(
+        replayed
+            .iter()
+            .all(|request| request.header("x-hooks-replay") == Some("1"))
+    );
 }
 
 fn compare(sent: &[Nasty], got: &[Request]) {

@@ -32,30 +32,57 @@ impl Relay {
     }
 
     async fn on(db: TestDb) -> Self {
-        let config = ConfigFile::write("sources:\n  task: {verifier: asana}\n  page: {verifier: notion}\n");
+        let config =
+            ConfigFile::write("sources:\n  task: {verifier: asana}\n  page: {verifier: notion}\n");
         let (name, url) = db.env_for("ingest");
-        let launch = Launch::service("hooks-ingest").config(config.path()).env(name, url);
-        let ingest = launch.env("HOOKS_SECRET_KEYS", OLD).start_ready(TIMEOUT).await;
+        let launch = Launch::service("hooks-ingest")
+            .config(config.path())
+            .env(name, url);
+        let ingest = launch
+            .env("HOOKS_SECRET_KEYS", OLD)
+            .start_ready(TIMEOUT)
+            .await;
         let address = ingest.address().await;
-        Self { db, _config: config, _ingest: ingest, address }
+        Self {
+            db,
+            _config: config,
+            _ingest: ingest,
+            address,
+        }
     }
 
     async fn ctl(&self, keys: &str, args: &[&str]) -> Output {
-        run("hooksctl", args, &[("HOOKS_DATABASE_URL", &self.db.url()), ("HOOKS_SECRET_KEYS", keys)], b"")
-            .await
+        run(
+            "hooksctl",
+            args,
+            &[
+                ("HOOKS_DATABASE_URL", &self.db.url()),
+                ("HOOKS_SECRET_KEYS", keys),
+            ],
+            b"",
+        )
+        .await
     }
 
     async fn post(&self, source: &str, headers: &[(&str, &str)], body: &[u8]) -> RawResponse {
-        exchange(self.address, &request("POST", &format!("/ingest/{source}"), headers, body)).await
+        exchange(
+            self.address,
+            &request("POST", &format!("/ingest/{source}"), headers, body),
+        )
+        .await
     }
 
     async fn hand_over(&self, secret: &str) -> u16 {
-        self.post("task", &[("X-Hook-Secret", secret)], b"{}").await.status
+        self.post("task", &[("X-Hook-Secret", secret)], b"{}")
+            .await
+            .status
     }
 
     async fn signed_by(&self, secret: &str, body: &[u8]) -> u16 {
         let digest = hex::encode(sign::hmac_sha256(secret.as_bytes(), body));
-        self.post("task", &[("X-Hook-Signature", &digest)], body).await.status
+        self.post("task", &[("X-Hook-Signature", &digest)], body)
+            .await
+            .status
     }
 
     async fn audited(&self, action: &str) -> i64 {
@@ -66,19 +93,30 @@ impl Relay {
 
 /// Asserts that the output does not contain the secret.
 fn assert_kept_quiet(output: &Output, secret: &str) {
-    assert!(!output.stdout.contains(secret) && !output.stderr.contains(secret), "{output:?}");
+    assert!(
+        !output.stdout.contains(secret) && !output.stderr.contains(secret),
+        "{output:?}"
+    );
 }
 
 #[tokio::test]
 async fn captured_secret_is_shown_once() {
     let relay = Relay::start().await;
-    assert_says(&relay.ctl(OLD, &["sources", "show-secret", "page"]).await, 3, &["`page`", "hooks.yaml"]);
+    assert_says(
+        &relay.ctl(OLD, &["sources", "show-secret", "page"]).await,
+        3,
+        &["`page`", "hooks.yaml"],
+    );
     let token = br#"{"verification_token":"secret_of_the_notion_page"}"#;
     assert_eq!(relay.post("page", &[], token).await.status, 200);
     assert_eq!(relay.hand_over(FIRST).await, 204);
     // A secret that cannot be decrypted does not count as shown.
     let show = &["sources", "show-secret", "task"];
-    assert_says(&relay.ctl(NEW, show).await, 1, &["`k1`", "HOOKS_SECRET_KEYS"]);
+    assert_says(
+        &relay.ctl(NEW, show).await,
+        1,
+        &["`k1`", "HOOKS_SECRET_KEYS"],
+    );
     assert_says(&relay.ctl("", show).await, 2, &["HOOKS_SECRET_KEYS"]);
     assert_eq!(relay.audited("source.show_secret").await, 0);
     let shown = relay.ctl(OLD, show).await.expect_success();
@@ -88,7 +126,10 @@ async fn captured_secret_is_shown_once() {
     assert_says(&again, 4, &["only once", "set-secret --from-provider task"]);
     assert_kept_quiet(&again, FIRST);
     assert_eq!(relay.audited("source.show_secret").await, 1);
-    let page = relay.ctl(OLD, &["sources", "show-secret", "page", "--json"]).await.expect_success();
+    let page = relay
+        .ctl(OLD, &["sources", "show-secret", "page", "--json"])
+        .await
+        .expect_success();
     let page: Value = serde_json::from_str(&page.stdout).expect("JSON");
     assert_eq!(page["secret"], json!("secret_of_the_notion_page"));
 }
@@ -98,22 +139,27 @@ async fn captured_secret_is_replaced_once_if_an_operator_allows_it() {
     let relay = Relay::start().await;
     let renew = &["sources", "set-secret", "--from-provider", "task"];
     assert_says(
-        &relay.ctl(OLD, &["sources", "set-secret", "--from-provider", "other"]).await,
+        &relay
+            .ctl(OLD, &["sources", "set-secret", "--from-provider", "other"])
+            .await,
         3,
         &["`other`"],
     );
     assert_eq!(relay.hand_over(FIRST).await, 204);
     assert_eq!(relay.hand_over(SECOND).await, 401);
     relay.ctl(OLD, renew).await.expect_success();
-    let minutes =
-        "select extract(epoch from renewable_until - clock_timestamp())::float8 / 60 from captured_secrets";
+    let minutes = "select extract(epoch from renewable_until - clock_timestamp())::float8 / 60 from captured_secrets";
     let minutes: f64 = relay.db.query_one(minutes, &[]).await.get(0);
     assert!((9.0..=10.0).contains(&minutes), "{minutes}");
     assert_eq!(relay.signed_by(FIRST, b"{\"n\":1}").await, 200);
-    until(TIMEOUT, "the second secret to be taken", async || match relay.hand_over(SECOND).await {
-        204 => Ok(()),
-        status => Err(status),
-    })
+    until(
+        TIMEOUT,
+        "the second secret to be taken",
+        async || match relay.hand_over(SECOND).await {
+            204 => Ok(()),
+            status => Err(status),
+        },
+    )
     .await;
     assert_eq!(relay.signed_by(SECOND, b"{\"n\":2}").await, 200);
     assert_eq!(relay.signed_by(FIRST, b"{\"n\":3}").await, 401);
@@ -122,7 +168,8 @@ async fn captured_secret_is_replaced_once_if_an_operator_allows_it() {
     assert_eq!(relay.audited("source.renew_secret").await, 1);
     // The permission expires.
     relay.ctl(OLD, renew).await.expect_success();
-    let past = "update captured_secrets set renewable_until = clock_timestamp() - interval '1 second'";
+    let past =
+        "update captured_secrets set renewable_until = clock_timestamp() - interval '1 second'";
     relay.db.execute(past, &[]).await;
     assert_eq!(relay.hand_over("of-an-attacker").await, 401);
     assert_eq!(relay.signed_by(SECOND, b"{\"n\":5}").await, 200);
@@ -131,21 +178,38 @@ async fn captured_secret_is_replaced_once_if_an_operator_allows_it() {
 #[tokio::test]
 async fn late_first_handshake_is_rejected_until_an_operator_allows_it() {
     let relay = Relay::start().await;
-    relay.db.execute("update sources set handshake_opened_at = now() - interval '11 minutes'", &[]).await;
+    relay
+        .db
+        .execute(
+            "update sources set handshake_opened_at = now() - interval '11 minutes'",
+            &[],
+        )
+        .await;
     // Another process does not open the time again.
     let relay = Relay::on(relay.db).await;
     assert_eq!(relay.hand_over("of-an-attacker").await, 403);
-    let explained =
-        "select count(*) from rejected_requests where reasons[1] like '%set-secret --from-provider task%'";
+    let explained = "select count(*) from rejected_requests where reasons[1] like '%set-secret --from-provider task%'";
     until(TIMEOUT, "the explanation", async || {
         relay.db.query_one(explained, &[]).await.get::<_, i64>(0) == 1
     })
     .await;
-    relay.ctl(OLD, &["sources", "set-secret", "--from-provider", "task"]).await.expect_success();
-    until(TIMEOUT, "the secret to be taken", async || relay.hand_over(FIRST).await == 204).await;
+    relay
+        .ctl(OLD, &["sources", "set-secret", "--from-provider", "task"])
+        .await
+        .expect_success();
+    until(TIMEOUT, "the secret to be taken", async || {
+        relay.hand_over(FIRST).await == 204
+    })
+    .await;
     assert_eq!(relay.hand_over("of-an-attacker").await, 401);
     assert_eq!(relay.signed_by(FIRST, b"{}").await, 200);
-    assert_eq!(relay.post("page", &[], br#"{"verification_token":"of-an-attacker"}"#).await.status, 403);
+    assert_eq!(
+        relay
+            .post("page", &[], br#"{"verification_token":"of-an-attacker"}"#)
+            .await
+            .status,
+        403
+    );
 }
 
 #[tokio::test]
@@ -153,10 +217,21 @@ async fn captured_secrets_are_encrypted_with_a_new_key() {
     let relay = Relay::start().await;
     assert_eq!(relay.hand_over(FIRST).await, 204);
     let reencrypt = async |keys: &str| relay.ctl(keys, &["admin", "reencrypt"]).await;
-    assert_says(&reencrypt(NEW).await, 1, &["cannot be read", "HOOKS_SECRET_KEYS"]);
-    assert_says(&reencrypt(&format!("{NEW},{OLD}")).await, 0, &["1 encrypted again"]);
+    assert_says(
+        &reencrypt(NEW).await,
+        1,
+        &["cannot be read", "HOOKS_SECRET_KEYS"],
+    );
+    assert_says(
+        &reencrypt(&format!("{NEW},{OLD}")).await,
+        0,
+        &["1 encrypted again"],
+    );
     assert_says(&reencrypt(NEW).await, 0, &["0 encrypted again"]);
-    let shown = relay.ctl(NEW, &["sources", "show-secret", "task"]).await.expect_success();
+    let shown = relay
+        .ctl(NEW, &["sources", "show-secret", "task"])
+        .await
+        .expect_success();
     assert_eq!(shown.stdout, format!("{FIRST}\n"));
 }
 
@@ -169,20 +244,53 @@ async fn secrets_of_managed_sources_are_encrypted_with_a_new_key() {
     let insert = r#"insert into sources (name, verifier, settings) values ('shop', '"meta"', $1)"#;
     relay.db.execute(insert, &[&settings]).await;
     let stored = [
-        (SecretField::Secret, "select add_source_secret('shop', $1, 3600)", "signing[2]"),
-        (SecretField::Secret, "select add_source_secret('shop', $1, 3600)", "signing[1]"),
-        (SecretField::VerifyToken, "select set_verify_token('shop', $1)", "verify_token"),
-        (SecretField::RecoverKey, "select set_recover_key('shop', $1)", "recover_key"),
+        (
+            SecretField::Secret,
+            "select add_source_secret('shop', $1, 3600)",
+            "signing[2]",
+        ),
+        (
+            SecretField::Secret,
+            "select add_source_secret('shop', $1, 3600)",
+            "signing[1]",
+        ),
+        (
+            SecretField::VerifyToken,
+            "select set_verify_token('shop', $1)",
+            "verify_token",
+        ),
+        (
+            SecretField::RecoverKey,
+            "select set_recover_key('shop', $1)",
+            "recover_key",
+        ),
     ];
     for (field, sql, column) in stored {
-        relay.db.execute(sql, &[&binding.seal(&keys(OLD), field, &column.into())]).await;
+        relay
+            .db
+            .execute(sql, &[&binding.seal(&keys(OLD), field, &column.into())])
+            .await;
     }
     let reencrypt = async |keys: &str| relay.ctl(keys, &["admin", "reencrypt"]).await;
-    assert_says(&reencrypt(NEW).await, 1, &["source shop cannot be read", "HOOKS_SECRET_KEYS"]);
-    assert_says(&reencrypt(&format!("{NEW},{OLD}")).await, 0, &["1 encrypted again"]);
+    assert_says(
+        &reencrypt(NEW).await,
+        1,
+        &["source shop cannot be read", "HOOKS_SECRET_KEYS"],
+    );
+    assert_says(
+        &reencrypt(&format!("{NEW},{OLD}")).await,
+        0,
+        &["1 encrypted again"],
+    );
     for (field, _, column) in stored {
         let sql = format!("select {column} from source_secrets where source = 'shop'");
         let sealed: Vec<u8> = relay.db.query_one(&sql, &[]).await.get(0);
-        assert_eq!(binding.open(&keys(NEW), field, &sealed).expect("the new key").expose_secret(), column);
+        assert_eq!(
+            binding
+                .open(&keys(NEW), field, &sealed)
+                .expect("the new key")
+                .expose_secret(),
+            column
+        );
     }
 }

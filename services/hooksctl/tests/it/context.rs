@@ -29,13 +29,24 @@ impl TestContext {
         relay.make_token(ADMIN, "pat", &["admin"]).await;
         let start = async |binary: &str, role: &str| {
             let (name, value) = relay.db.env_for(role);
-            let launch = Launch::service(binary).config(relay.config.path()).env(name, value);
-            launch.envs(env.iter().copied()).env("HOOKS_SECRET_KEYS", KEYS).start_ready(TIMEOUT).await
+            let launch = Launch::service(binary)
+                .config(relay.config.path())
+                .env(name, value);
+            launch
+                .envs(env.iter().copied())
+                .env("HOOKS_SECRET_KEYS", KEYS)
+                .start_ready(TIMEOUT)
+                .await
         };
         let inspector = start("hooks-inspector", "inspector").await;
         let worker = start("hooks-push-worker", "push_worker").await;
         let inspector_url = inspector.url("").await;
-        Self { relay, inspector, inspector_url, _worker: worker }
+        Self {
+            relay,
+            inspector,
+            inspector_url,
+            _worker: worker,
+        }
     }
 
     /// Runs hooksctl as an administrator and waits for its end.
@@ -45,7 +56,10 @@ impl TestContext {
 
     /// hooksctl as an administrator, in the folder of the configuration.
     pub fn ctl(&self, args: &[&str]) -> Launch {
-        self.relay.ctl(args).env("HOOKS_INSPECTOR", &self.inspector_url).env("HOOKS_TOKEN", ADMIN)
+        self.relay
+            .ctl(args)
+            .env("HOOKS_INSPECTOR", &self.inspector_url)
+            .env("HOOKS_TOKEN", ADMIN)
     }
 
     pub async fn run_with(&self, args: &[&str], more: &[(&str, &str)]) -> Output {
@@ -60,36 +74,70 @@ impl TestContext {
 
     /// The objects that a command prints with `--json`.
     pub async fn json(&self, args: &[&str]) -> Vec<Value> {
-        let output = self.run(&[args, &["--json"]].concat()).await.expect_success();
-        output.stdout.lines().map(|line| serde_json::from_str(line).expect(line)).collect()
+        let output = self
+            .run(&[args, &["--json"]].concat())
+            .await
+            .expect_success();
+        output
+            .stdout
+            .lines()
+            .map(|line| serde_json::from_str(line).expect(line))
+            .collect()
     }
 
     /// Subscribes a URL from the beginning of the log. Returns the signing secret.
     pub async fn add(&self, name: &str, url: &str, more: &[&str]) -> String {
-        let args = [&["push", "add", "demo", url, "--name", name, "--after", "0"][..], more].concat();
-        self.run(&args).await.expect_success().stdout.trim().to_owned()
+        let args = [
+            &["push", "add", "demo", url, "--name", name, "--after", "0"][..],
+            more,
+        ]
+        .concat();
+        self.run(&args)
+            .await
+            .expect_success()
+            .stdout
+            .trim()
+            .to_owned()
     }
 
     /// Waits until a subscription has `count` deliveries in a state, each with at least `attempts` attempts. Returns
     /// their ids.
-    pub async fn wait_for(&self, name: &str, state: &str, count: usize, attempts: i64) -> Vec<String> {
-        until(TIMEOUT, &format!("{count} of {name} to be {state}"), async || {
-            let all = self.json(&["deliveries", "list", "-s", name]).await;
-            let there = all
-                .iter()
-                .filter(|delivery| {
-                    delivery["state"] == state && delivery["attempts"].as_i64() >= Some(attempts)
-                })
-                .map(|delivery| delivery["id"].as_str().expect("an id").to_owned());
-            let there: Vec<String> = there.collect();
-            if there.len() == count { Ok(there) } else { Err(format!("{all:?}")) }
-        })
+    pub async fn wait_for(
+        &self,
+        name: &str,
+        state: &str,
+        count: usize,
+        attempts: i64,
+    ) -> Vec<String> {
+        until(
+            TIMEOUT,
+            &format!("{count} of {name} to be {state}"),
+            async || {
+                let all = self.json(&["deliveries", "list", "-s", name]).await;
+                let there = all
+                    .iter()
+                    .filter(|delivery| {
+                        delivery["state"] == state
+                            && delivery["attempts"].as_i64() >= Some(attempts)
+                    })
+                    .map(|delivery| delivery["id"].as_str().expect("an id").to_owned());
+                let there: Vec<String> = there.collect();
+                if there.len() == count {
+                    Ok(there)
+                } else {
+                    Err(format!("{all:?}"))
+                }
+            },
+        )
         .await
     }
 
     /// The output of `deliveries show`.
     pub async fn why(&self, id: &str) -> String {
-        self.run(&["deliveries", "show", id]).await.expect_success().stdout
+        self.run(&["deliveries", "show", id])
+            .await
+            .expect_success()
+            .stdout
     }
 }
 

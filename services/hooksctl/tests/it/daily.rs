@@ -12,7 +12,11 @@ use crate::support::{Relay, TIMEOUT};
 /// Asserts the exit code and the whole screen. A line break at the beginning of `expected` is ignored.
 async fn assert_shows(launch: Launch, code: i32, expected: &str) {
     let (found, screen) = screen::run(launch).await;
-    assert_eq!(screen, expected.trim_start_matches('\n').trim_end(), "\n{screen}\n");
+    assert_eq!(
+        screen,
+        expected.trim_start_matches('\n').trim_end(),
+        "\n{screen}\n"
+    );
     assert_eq!(found, code, "{screen}");
 }
 
@@ -86,9 +90,13 @@ Id         dlv_ID",
     )
     .await;
     let receiver = Receiver::start_on(([127, 0, 0, 1], free).into()).await;
-    receiver.respond_in_turn("/webhooks", [Script::status(503).body("later"), Script::status(200)]);
+    receiver.respond_in_turn(
+        "/webhooks",
+        [Script::status(503).body("later"), Script::status(200)],
+    );
     let retry = ["deliveries", "retry", "demo/1"];
-    let refused = "✕ demo/1 → shop    503 Service Unavailable\nNext attempt in N s (attempt 2 of 3).";
+    let refused =
+        "✕ demo/1 → shop    503 Service Unavailable\nNext attempt in N s (attempt 2 of 3).";
     assert_shows(context.ctl(&retry), 1, refused).await;
     assert_shows(context.ctl(&retry), 0, "✓ demo/1 → shop    200 OK, N ms").await;
     assert_shows(
@@ -131,21 +139,41 @@ async fn long_names_hide_no_result_and_break_no_command() {
         let (_, screen) = screen::run(context.ctl(args)).await;
         assert!(screen.contains(expected), "{expected} is not in\n{screen}");
     };
-    shows(&["push", "add", "demo", &url, "--name", name], &format!("\n  hooksctl push test '{name}'")).await;
+    shows(
+        &["push", "add", "demo", &url, "--name", name],
+        &format!("\n  hooksctl push test '{name}'"),
+    )
+    .await;
     context.relay.store("one", b"{}").await;
     context.wait_for(name, "pending", 1, 1).await;
     shows(&["deliveries", "list"], "↻ Retrying: connection ref").await;
-    shows(&["filters", "try", "demo", "--where", r#"{"body":{"$foo":1}}"#], "$startsWith").await;
+    shows(
+        &[
+            "filters",
+            "try",
+            "demo",
+            "--where",
+            r#"{"body":{"$foo":1}}"#,
+        ],
+        "$startsWith",
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn paused_subscription_says_how_to_resume_it() {
     let context = TestContext::start("  retry: {schedule: [1h, 1h]}\n").await;
     let url = format!("http://127.0.0.1:{}/webhooks", port::free());
-    context.run(&["push", "add", "demo", &url, "--name", "shop"]).await.expect_success();
+    context
+        .run(&["push", "add", "demo", &url, "--name", "shop"])
+        .await
+        .expect_success();
     context.relay.store("one", b"{}").await;
     context.wait_for("shop", "pending", 1, 1).await;
-    context.run(&["push", "pause", "shop"]).await.expect_success();
+    context
+        .run(&["push", "pause", "shop"])
+        .await
+        .expect_success();
     context.relay.store("two", b"{}").await;
     assert_shows(
         context.ctl(&["deliveries", "list"]),
@@ -155,10 +183,19 @@ Event   Subscription  Result                        Attempts  When
 demo/1  shop          Pending, subscription paused         1",
     )
     .await;
-    let pending = "demo/2 is pending for shop, which is paused\n  resume it:    hooksctl push resume shop";
+    let pending =
+        "demo/2 is pending for shop, which is paused\n  resume it:    hooksctl push resume shop";
     assert_shows(context.ctl(&["deliveries", "show", "demo/2"]), 0, pending).await;
-    assert_eq!(context.json(&["deliveries", "show", "demo/2"]).await[0]["state"], "pending");
-    assert_shows(context.ctl(&["deliveries", "retry", "demo/2"]), 4, &format!("error: {pending}")).await;
+    assert_eq!(
+        context.json(&["deliveries", "show", "demo/2"]).await[0]["state"],
+        "pending"
+    );
+    assert_shows(
+        context.ctl(&["deliveries", "retry", "demo/2"]),
+        4,
+        &format!("error: {pending}"),
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -167,11 +204,17 @@ async fn forward_goes_on_after_three_5xx_responses() {
     let receiver = Receiver::start().await;
     receiver.respond_in_turn("/", [503, 503, 503, 200].map(Script::status));
     let to = receiver.url("/");
-    let running = relay.ctl(&["forward", "demo", "--to", &to]).terminal(screen::COLUMNS).start();
+    let running = relay
+        .ctl(&["forward", "demo", "--to", &to])
+        .terminal(screen::COLUMNS)
+        .start();
     running.wait_log("waiting for events", TIMEOUT).await;
     relay.store("one", b"{}").await;
     relay.store("two", b"{}").await;
-    until(TIMEOUT, "the cursor to pass both", async || relay.cursor_is(2)).await;
+    until(TIMEOUT, "the cursor to pass both", async || {
+        relay.cursor_is(2)
+    })
+    .await;
     running.signal(Signal::Int);
     running.wait_exit(TIMEOUT).await;
     let screen = shown(&running);
@@ -191,9 +234,16 @@ async fn forward_has_one_line_per_event_and_the_command_for_what_was_given_up() 
     let relay = Relay::start().await;
     let free = port::free();
     let to = format!("{free}/webhooks");
-    let running = relay.ctl(&["forward", "demo", "--to", &to]).terminal(screen::COLUMNS).start();
+    let running = relay
+        .ctl(&["forward", "demo", "--to", &to])
+        .terminal(screen::COLUMNS)
+        .start();
     running.wait_log("waiting for events", TIMEOUT).await;
-    relay.ctl(&["send", "demo"]).start().wait_exit(TIMEOUT).await;
+    relay
+        .ctl(&["send", "demo"])
+        .start()
+        .wait_exit(TIMEOUT)
+        .await;
     running.wait_log("nothing is listening", TIMEOUT).await;
     let receiver = Receiver::start_on(([127, 0, 0, 1], free).into()).await;
     receiver.respond_with("/webhooks", |request| {
@@ -203,9 +253,15 @@ async fn forward_has_one_line_per_event_and_the_command_for_what_was_given_up() 
         }
     });
     running.wait_log("200", TIMEOUT).await;
-    relay.run(&["send", "demo", "--type", "order.paid"]).await.expect_success();
+    relay
+        .run(&["send", "demo", "--type", "order.paid"])
+        .await
+        .expect_success();
     relay.run(&["send", "demo"]).await.expect_success();
-    until(TIMEOUT, "the cursor to pass all", async || relay.cursor_is(3)).await;
+    until(TIMEOUT, "the cursor to pass all", async || {
+        relay.cursor_is(3)
+    })
+    .await;
     running.signal(Signal::Int);
     assert_eq!(running.wait_exit(TIMEOUT).await.code(), Some(130));
     let screen = shown(&running);
@@ -224,8 +280,15 @@ hh:mm:ss  demo/3  demo.greeting   ✓ 200     N ms
 #[tokio::test]
 async fn stored_events_are_read_and_replayed() {
     let relay = Relay::start().await;
-    relay.store("one", b"{\"type\":\"order.paid\",\"items\":[1]}").await;
-    relay.store("two", b"{\"type\":\"a.very.long.type.that.nobody.would.use\"}").await;
+    relay
+        .store("one", b"{\"type\":\"order.paid\",\"items\":[1]}")
+        .await;
+    relay
+        .store(
+            "two",
+            b"{\"type\":\"a.very.long.type.that.nobody.would.use\"}",
+        )
+        .await;
     assert_shows(
         relay.ctl(&["tail", "demo", "-n", "2"]),
         0,
@@ -291,17 +354,34 @@ hh:mm:ss  demo/1  order.paid      ✕ nothing is listening on port PORT
             hooksctl replay demo/1 --to http://localhost:PORT/ --sign-with auto",
     )
     .await;
-    assert_shows(relay.ctl(&["replay", "demo/9", "--to", &to]), 3, "error: there is no event demo/9").await;
+    assert_shows(
+        relay.ctl(&["replay", "demo/9", "--to", &to]),
+        3,
+        "error: there is no event demo/9",
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn terminal_without_unicode_gets_words() {
     let relay = Relay::start().await;
     let send = relay.ctl(&["send", "demo"]);
-    assert_shows(send.clone().env("TERM", "dumb"), 0, "ok demo/1 accepted     demo.greeting, 141 B").await;
-    assert_shows(send.env("LANG", "C"), 0, "ok demo/2 accepted     demo.greeting, 141 B").await;
+    assert_shows(
+        send.clone().env("TERM", "dumb"),
+        0,
+        "ok demo/1 accepted     demo.greeting, 141 B",
+    )
+    .await;
+    assert_shows(
+        send.env("LANG", "C"),
+        0,
+        "ok demo/2 accepted     demo.greeting, 141 B",
+    )
+    .await;
     let to = port::free().to_string();
-    let replay = relay.ctl(&["replay", "demo/1", "--to", &to]).env("LANG", "C");
+    let replay = relay
+        .ctl(&["replay", "demo/1", "--to", &to])
+        .env("LANG", "C");
     assert_shows(
         replay,
         5,
@@ -335,9 +415,15 @@ No events of demo match `body.order.id=43`. Search for
     )
     .await;
     until(TIMEOUT, "the search index", async || {
-        let found =
-            context.run(&["events", "list", "demo", "body.order.id=42", "--json"]).await.expect_success();
-        if found.stdout.lines().count() == 1 { Ok(()) } else { Err(found) }
+        let found = context
+            .run(&["events", "list", "demo", "body.order.id=42", "--json"])
+            .await
+            .expect_success();
+        if found.stdout.lines().count() == 1 {
+            Ok(())
+        } else {
+            Err(found)
+        }
     })
     .await;
     assert_shows(

@@ -12,33 +12,80 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
     let context = TestContext::start("").await;
     let receiver = Receiver::start().await;
     receiver.respond("/a", Script::status(500));
-    context.add("a", &receiver.url("/a"), &["--retry", "none"]).await;
+    context
+        .add("a", &receiver.url("/a"), &["--retry", "none"])
+        .await;
     for n in 1..=4 {
         context.relay.store(&format!("id-{n}"), b"{}").await;
     }
     let failed = context.wait_for("a", "failed", 4, 1).await;
     let why = context.why(&failed[0]).await;
-    assert!(why.contains("Failed after 1 attempt.") && why.contains("500 Internal Server Error"), "{why}");
-    let plan = context.json(&["deliveries", "retry", "-s", "a", "--dry-run"]).await.remove(0);
-    assert_eq!((&plan["count"], &plan["dry_run"]), (&json!(4), &json!(true)));
-    let none = context.json(&["deliveries", "retry", "-s", "a", "--status", "503", "--dry-run"]).await;
+    assert!(
+        why.contains("Failed after 1 attempt.") && why.contains("500 Internal Server Error"),
+        "{why}"
+    );
+    let plan = context
+        .json(&["deliveries", "retry", "-s", "a", "--dry-run"])
+        .await
+        .remove(0);
+    assert_eq!(
+        (&plan["count"], &plan["dry_run"]),
+        (&json!(4), &json!(true))
+    );
+    let none = context
+        .json(&[
+            "deliveries",
+            "retry",
+            "-s",
+            "a",
+            "--status",
+            "503",
+            "--dry-run",
+        ])
+        .await;
     assert_eq!(none[0]["count"], 0);
-    assert_says(&context.run(&["deliveries", "retry", "--source", "demo"]).await, 2, &["4 failed", "--yes"]);
+    assert_says(
+        &context
+            .run(&["deliveries", "retry", "--source", "demo"])
+            .await,
+        2,
+        &["4 failed", "--yes"],
+    );
     assert_says(&context.run(&["deliveries", "retry"]).await, 2, &["--all"]);
     receiver.respond("/a", Script::status(200));
-    assert_says(&context.run(&["deliveries", "retry", "demo/1"]).await, 0, &["retried dlv_"]);
+    assert_says(
+        &context.run(&["deliveries", "retry", "demo/1"]).await,
+        0,
+        &["retried dlv_"],
+    );
     context.wait_for("a", "delivered", 1, 2).await;
-    let done = context.run(&["deliveries", "retry", "--source", "demo", "--status", "500", "--yes"]).await;
+    let done = context
+        .run(&[
+            "deliveries",
+            "retry",
+            "--source",
+            "demo",
+            "--status",
+            "500",
+            "--yes",
+        ])
+        .await;
     assert_says(&done, 0, &["3 failed deliveries", "retried 3"]);
     context.wait_for("a", "delivered", 4, 2).await;
     assert_says(
-        &context.run(&["deliveries", "retry", "--all", "--yes"]).await,
+        &context
+            .run(&["deliveries", "retry", "--all", "--yes"])
+            .await,
         3,
         &["no failed or waiting deliveries"],
     );
-    let again = context.run(&["deliveries", "retry", "demo/1", "--subscription", "a"]).await;
+    let again = context
+        .run(&["deliveries", "retry", "demo/1", "--subscription", "a"])
+        .await;
     assert_says(&again, 4, &["delivered", "only a failed or pending one"]);
-    let mixed = context.run(&["deliveries", "retry", "demo/1", "dlv_nosuch"]).await;
+    let mixed = context
+        .run(&["deliveries", "retry", "demo/1", "dlv_nosuch"])
+        .await;
     assert_says(&mixed, 4, &["dlv_nosuch"]);
 }
 
@@ -53,24 +100,77 @@ async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
     }
     let pending = context.wait_for("a", "pending", 3, 1).await;
     let why = context.why(&pending[0]).await;
-    assert!(why.contains("Retry-After") && why.contains("responded with 503 Service Unavailable"), "{why}");
-    context.run(&["push", "pause", "a", "-r", "too loud"]).await.expect_success();
+    assert!(
+        why.contains("Retry-After") && why.contains("responded with 503 Service Unavailable"),
+        "{why}"
+    );
+    context
+        .run(&["push", "pause", "a", "-r", "too loud"])
+        .await
+        .expect_success();
     let why = context.why(&pending[0]).await;
-    for part in ["The subscription is paused with the token", "too loud", "hooksctl push resume a"] {
+    for part in [
+        "The subscription is paused with the token",
+        "too loud",
+        "hooksctl push resume a",
+    ] {
         assert!(why.contains(part), "no {part:?} in {why}");
     }
-    assert_says(&context.run(&["deliveries", "retry", "demo/1"]).await, 4, &["paused"]);
-    assert_says(&context.run(&["deliveries", "cancel", "demo/3"]).await, 0, &["cancelled dlv_"]);
-    assert_says(&context.run(&["deliveries", "cancel", &pending[0]]).await, 4, &["only a pending one"]);
-    let plan = context.json(&["deliveries", "cancel", "-s", "a", "--dry-run"]).await.remove(0);
+    assert_says(
+        &context.run(&["deliveries", "retry", "demo/1"]).await,
+        4,
+        &["paused"],
+    );
+    assert_says(
+        &context.run(&["deliveries", "cancel", "demo/3"]).await,
+        0,
+        &["cancelled dlv_"],
+    );
+    assert_says(
+        &context.run(&["deliveries", "cancel", &pending[0]]).await,
+        4,
+        &["only a pending one"],
+    );
+    let plan = context
+        .json(&["deliveries", "cancel", "-s", "a", "--dry-run"])
+        .await
+        .remove(0);
     assert_eq!(plan["count"], 2);
-    let later =
-        context.json(&["deliveries", "cancel", "-s", "a", "--until", "1h", "--dry-run"]).await.remove(0);
+    let later = context
+        .json(&[
+            "deliveries",
+            "cancel",
+            "-s",
+            "a",
+            "--until",
+            "1h",
+            "--dry-run",
+        ])
+        .await
+        .remove(0);
     assert_eq!(later["count"], 0);
-    assert_says(&context.run(&["deliveries", "cancel", "-s", "a"]).await, 2, &["2 pending", "--yes"]);
-    assert_says(&context.run(&["deliveries", "cancel", "-s", "a", "-y"]).await, 0, &["cancelled 2"]);
-    let list = context.run(&["deliveries", "list", "--state", "cancelled", "-n", "2"]).await.expect_success();
-    assert_eq!(list.stdout.matches("Cancelled").count(), 2, "{}", list.stdout);
+    assert_says(
+        &context.run(&["deliveries", "cancel", "-s", "a"]).await,
+        2,
+        &["2 pending", "--yes"],
+    );
+    assert_says(
+        &context
+            .run(&["deliveries", "cancel", "-s", "a", "-y"])
+            .await,
+        0,
+        &["cancelled 2"],
+    );
+    let list = context
+        .run(&["deliveries", "list", "--state", "cancelled", "-n", "2"])
+        .await
+        .expect_success();
+    assert_eq!(
+        list.stdout.matches("Cancelled").count(),
+        2,
+        "{}",
+        list.stdout
+    );
     assert!(list.stderr.contains("There are more"), "{}", list.stderr);
 }
 
@@ -81,15 +181,25 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
     context.add("a", &receiver.url("/a"), &[]).await;
     context.relay.store("one", b"{\"n\":1}").await;
     context.wait_for("a", "delivered", 1, 1).await;
-    let listener = context.relay.ctl(&["tail", "demo", "--after", "latest", "--json"]).start();
+    let listener = context
+        .relay
+        .ctl(&["tail", "demo", "--after", "latest", "--json"])
+        .start();
     until(TIMEOUT, "the listener", async || {
-        let row = context.relay.db.query_one("select count(*) from listeners", &[]).await;
+        let row = context
+            .relay
+            .db
+            .query_one("select count(*) from listeners", &[])
+            .await;
         row.get::<_, i64>(0) == 1
     })
     .await;
     let both = ["replay", "demo/1", "--listeners", "--subscription", "a"];
     let done = context.run(&both).await.expect_success();
-    assert!(done.stdout.starts_with("dlv_") && done.stderr.contains("demo/1 sent to 1 listener"), "{done:?}");
+    assert!(
+        done.stdout.starts_with("dlv_") && done.stderr.contains("demo/1 sent to 1 listener"),
+        "{done:?}"
+    );
     let arrived = receiver.wait_for(2, TIMEOUT).await;
     assert_eq!(arrived[1].header("x-hooks-replay"), Some("1"));
     listener.wait_log("\"replay\":true", TIMEOUT).await;
@@ -98,19 +208,38 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
         2,
         &["--to <URL>", "--subscription", "--listeners"],
     );
-    let both = context.run(&["replay", "demo/1", "--to", "3000", "--listeners"]).await;
+    let both = context
+        .run(&["replay", "demo/1", "--to", "3000", "--listeners"])
+        .await;
     assert_says(&both, 2, &["cannot be used with"]);
-    let missing = context.run(&["replay", "demo/99", "--subscription", "all"]).await;
+    let missing = context
+        .run(&["replay", "demo/99", "--subscription", "all"])
+        .await;
     assert_says(&missing, 3, &["no event demo/99"]);
-    let many = context.run(&["replay", "-y", "demo/1..9999", "--listeners"]).await;
+    let many = context
+        .run(&["replay", "-y", "demo/1..9999", "--listeners"])
+        .await;
     assert_says(&many, 2, &["more than 1000 events"]);
     // Some of the numbers do not exist.
     context.relay.store("two", b"{\"n\":2}").await;
     context.wait_for("a", "delivered", 2, 1).await;
-    let all =
-        context.run(&["replay", "-y", "demo", "--since", "1h", "--subscription", "a"]).await.expect_success();
+    let all = context
+        .run(&[
+            "replay",
+            "-y",
+            "demo",
+            "--since",
+            "1h",
+            "--subscription",
+            "a",
+        ])
+        .await
+        .expect_success();
     assert_eq!(all.stdout.lines().count(), 2, "{all:?}");
-    let range = context.run(&["replay", "-y", "demo/2..9", "--listeners", "--json"]).await.expect_success();
+    let range = context
+        .run(&["replay", "-y", "demo/2..9", "--listeners", "--json"])
+        .await
+        .expect_success();
     assert_eq!(range.stdout.lines().count(), 1, "{range:?}");
     context.wait_for("a", "delivered", 2, 2).await;
 }
@@ -119,22 +248,49 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
 async fn redirect_names_its_target_and_can_count_as_success() {
     let context = TestContext::start("  retry: {schedule: [1h]}\n").await;
     let receiver = Receiver::start().await;
-    receiver.respond("/exec", Script::redirect(receiver.url("/echo?user_content_key=s3cret")));
+    receiver.respond(
+        "/exec",
+        Script::redirect(receiver.url("/echo?user_content_key=s3cret")),
+    );
     context.add("a", &receiver.url("/exec"), &[]).await;
     context.relay.store("id-1", b"{}").await;
     let pending = context.wait_for("a", "pending", 1, 1).await;
     let why = context.why(&pending[0]).await;
-    assert!(why.contains(&format!("redirects to {} ", receiver.url(""))) && !why.contains("/echo"), "{why}");
+    assert!(
+        why.contains(&format!("redirects to {} ", receiver.url(""))) && !why.contains("/echo"),
+        "{why}"
+    );
     let test = context.run(&["push", "test", "a"]).await.stdout;
-    assert!(test.contains(&receiver.url("/echo")) && test.contains("--success-statuses"), "{test}");
+    assert!(
+        test.contains(&receiver.url("/echo")) && test.contains("--success-statuses"),
+        "{test}"
+    );
     assert!(!test.contains("s3cret"), "{test}");
 
-    context.run(&["push", "update", "a", "--success-statuses", "302,409"]).await.expect_success();
-    assert!(context.run(&["push", "show", "a"]).await.stdout.contains("2xx, 302, 409"));
+    context
+        .run(&["push", "update", "a", "--success-statuses", "302,409"])
+        .await
+        .expect_success();
+    assert!(
+        context
+            .run(&["push", "show", "a"])
+            .await
+            .stdout
+            .contains("2xx, 302, 409")
+    );
     context.run(&["push", "test", "a"]).await.expect_success();
-    context.run(&["deliveries", "retry", "demo/1"]).await.expect_success();
+    context
+        .run(&["deliveries", "retry", "demo/1"])
+        .await
+        .expect_success();
     context.wait_for("a", "delivered", 1, 2).await;
     assert!(receiver.requests_to("/echo").is_empty());
-    context.run(&["push", "update", "a", "--no-success-statuses"]).await.expect_success();
-    assert_eq!(context.json(&["push", "show", "a"]).await[0]["success_statuses"], json!([]));
+    context
+        .run(&["push", "update", "a", "--no-success-statuses"])
+        .await
+        .expect_success();
+    assert_eq!(
+        context.json(&["push", "show", "a"]).await[0]["success_statuses"],
+        json!([])
+    );
 }

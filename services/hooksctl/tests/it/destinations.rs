@@ -25,7 +25,13 @@ fn file(relay: &Relay, name: &str, text: &str) -> String {
 
 async fn store_three(relay: &Relay) {
     for n in 1..=3 {
-        relay.store_in("demo/eu?x=1", &format!("id-{n}"), json!({"n": n}).to_string().as_bytes()).await;
+        relay
+            .store_in(
+                "demo/eu?x=1",
+                &format!("id-{n}"),
+                json!({"n": n}).to_string().as_bytes(),
+            )
+            .await;
     }
 }
 
@@ -34,7 +40,10 @@ async fn store_three(relay: &Relay) {
 fn assert_prints(output: &Output, code: i32, parts: &[&str]) {
     let text = format!("{}{}", output.stdout, output.stderr);
     assert_eq!(output.code(), code, "{text}");
-    assert!(parts.iter().all(|part| text.contains(part)), "not all of {parts:?} in: {text}");
+    assert!(
+        parts.iter().all(|part| text.contains(part)),
+        "not all of {parts:?} in: {text}"
+    );
     assert!(!text.contains("hunter"), "a secret: {text}");
 }
 
@@ -42,24 +51,62 @@ fn assert_prints(output: &Output, code: i32, parts: &[&str]) {
 async fn options_set_keep_and_remove_credentials() {
     let (context, receiver) = (TestContext::start("").await, Receiver::start().await);
     let from_file = format!("X-File: @{}", file(&context.relay, "key", "hunter1\n"));
-    let options = ["--header", &from_file, "--basic-auth", "me:hunter:2", "--preserve-path"];
+    let options = [
+        "--header",
+        &from_file,
+        "--basic-auth",
+        "me:hunter:2",
+        "--preserve-path",
+    ];
     context.add("a", &receiver.url("/a"), &options).await;
     let update = ["push", "update", "a", "--header", "X-Env: env:KEY"];
     let updated = context.run_with(&update, &[("KEY", "hunter3")]).await;
-    assert_prints(&updated, 0, &["X-Env: ***, X-File: ***", "me:***", "appends the event's path"]);
-    assert_prints(&context.run(&["push", "list"]).await, 0, &["headers,basic_auth,preserve_path"]);
+    assert_prints(
+        &updated,
+        0,
+        &[
+            "X-Env: ***, X-File: ***",
+            "me:***",
+            "appends the event's path",
+        ],
+    );
+    assert_prints(
+        &context.run(&["push", "list"]).await,
+        0,
+        &["headers,basic_auth,preserve_path"],
+    );
     context.relay.store_in("demo/eu?x=1", "one", b"{}").await;
     let sent = receiver.wait_for(1, TIMEOUT).await.remove(0);
     assert_eq!(
-        (sent.target(), sent.header("x-file"), sent.header("x-env"), sent.header("authorization")),
-        ("/a/eu?x=1", Some("hunter1"), Some("hunter3"), Some("Basic bWU6aHVudGVyOjI="))
+        (
+            sent.target(),
+            sent.header("x-file"),
+            sent.header("x-env"),
+            sent.header("authorization")
+        ),
+        (
+            "/a/eu?x=1",
+            Some("hunter1"),
+            Some("hunter3"),
+            Some("Basic bWU6aHVudGVyOjI=")
+        )
     );
 
-    let oauth2 =
-        json!({"token_url": receiver.url("/token"), "client_id": "relay", "client_secret": "hunter4"});
-    let oauth2 = format!("@{}", file(&context.relay, "oauth2.json", &oauth2.to_string()));
-    let update = async |more: &[&str]| context.run(&[&["push", "update", "a"], more].concat()).await;
-    assert_prints(&update(&["--oauth2", &oauth2, "--no-basic-auth"]).await, 0, &["relay at http"]);
+    let oauth2 = json!({"token_url": receiver.url("/token"), "client_id": "relay", "client_secret": "hunter4"});
+    let oauth2 = format!(
+        "@{}",
+        file(&context.relay, "oauth2.json", &oauth2.to_string())
+    );
+    let update = async |more: &[&str]| {
+        context
+            .run(&[&["push", "update", "a"], more].concat())
+            .await
+    };
+    assert_prints(
+        &update(&["--oauth2", &oauth2, "--no-basic-auth"]).await,
+        0,
+        &["relay at http"],
+    );
     for (option, value) in [
         ("--header", "hunter"),
         ("--header", "X-Key: env:NOT_SET_ANYWHERE"),
@@ -69,35 +116,66 @@ async fn options_set_keep_and_remove_credentials() {
     ] {
         assert_prints(&update(&[option, value]).await, 2, &[option]);
     }
-    update(&["--no-headers", "--no-oauth2", "--no-preserve-path"]).await.expect_success();
+    update(&["--no-headers", "--no-oauth2", "--no-preserve-path"])
+        .await
+        .expect_success();
     let shown = context.json(&["push", "show", "a"]).await.remove(0);
-    assert_eq!((&shown["encrypted_names"], &shown["preserve_path"]), (&json!([]), &json!(false)));
+    assert_eq!(
+        (&shown["encrypted_names"], &shown["preserve_path"]),
+        (&json!([]), &json!(false))
+    );
 }
 
 #[tokio::test]
 async fn preview_shows_each_result_and_sends_nothing() {
     let (context, receiver) = (TestContext::start("").await, Receiver::start().await);
     store_three(&context.relay).await;
-    let add = ["push", "add", "demo", &receiver.url("/a"), "--name", "a", "--header", "X-Key: hunter"];
+    let add = [
+        "push",
+        "add",
+        "demo",
+        &receiver.url("/a"),
+        "--name",
+        "a",
+        "--header",
+        "X-Key: hunter",
+    ];
     context.run(&add).await.expect_success();
     let script = file(&context.relay, "a.js", SCRIPT);
-    let tried = context.run(&["push", "preview", "a", "--transform", &script]).await;
+    let tried = context
+        .run(&["push", "preview", "a", "--transform", &script])
+        .await;
     assert_prints(
         &tried,
         1,
-        &[r#"{"text":"got 1"}"#, "cancelled by the script", "unlucky", "console.log: saw 2"],
+        &[
+            r#"{"text":"got 1"}"#,
+            "cancelled by the script",
+            "unlucky",
+            "console.log: saw 2",
+        ],
     );
-    assert_prints(&context.run(&["push", "update", "a", "--transform", &script]).await, 0, &["6 lines"]);
+    assert_prints(
+        &context
+            .run(&["push", "update", "a", "--transform", &script])
+            .await,
+        0,
+        &["6 lines"],
+    );
     context.relay.store("four", b"{\"n\":2}").await;
-    let newest = context.json(&["push", "preview", "a", "--limit", "1"]).await;
-    assert_eq!((newest.len(), &newest[0]["result"]["outcome"]), (1, &json!("cancel")));
+    let newest = context
+        .json(&["push", "preview", "a", "--limit", "1"])
+        .await;
+    assert_eq!(
+        (newest.len(), &newest[0]["result"]["outcome"]),
+        (1, &json!("cancel"))
+    );
     assert!(receiver.requests().is_empty());
 }
 
 #[tokio::test]
 async fn saving_warns_of_a_script_that_fails() {
-    let declared =
-        "  subscriptions:\n    a: {source: demo, url: 'http://127.0.0.1:9/', transform_file: a.js}\n";
+    let declared = "  subscriptions:\n    a: {source: demo, url: 'http://127.0.0.1:9/', transform_file: a.js}\n";
     let context = TestContext::start(declared).await;
     let write = |name: &str| {
         file(
@@ -108,12 +186,28 @@ async fn saving_warns_of_a_script_that_fails() {
     };
     let warns = async |command: &[&str], event: &str| {
         let warning = format!("the script fails for {event}");
-        assert_prints(&context.run(command).await, 0, &["warning: ", &warning, "--header"]);
+        assert_prints(
+            &context.run(command).await,
+            0,
+            &["warning: ", &warning, "--header"],
+        );
     };
     let script = write("ONE");
     warns(&["push", "apply", "--yes"], "a sample").await;
-    warns(&["push", "add", "demo", "http://127.0.0.1:9/", "--name", "b", "--transform", &script], "a sample")
-        .await;
+    warns(
+        &[
+            "push",
+            "add",
+            "demo",
+            "http://127.0.0.1:9/",
+            "--name",
+            "b",
+            "--transform",
+            &script,
+        ],
+        "a sample",
+    )
+    .await;
     context.relay.store("one", b"{}").await;
     write("TWO");
     warns(&["push", "apply", "--yes"], "demo/1").await;
@@ -137,14 +231,31 @@ async fn only_apply_needs_variables_and_files_and_its_plan_has_no_secret() {
     assert!(!unset.stderr.contains("restart"), "{unset:?}");
     let url = receiver.url("/hunter");
     let apply = async |key: &str, more: &[&str]| {
-        context.run_with(&[&["push", "apply"], more].concat(), &[("URL", &url), ("KEY", key)]).await
+        context
+            .run_with(
+                &[&["push", "apply"], more].concat(),
+                &[("URL", &url), ("KEY", key)],
+            )
+            .await
     };
-    assert_prints(&apply("hunter1", &[]).await, 1, &["push.subscriptions.a.transform_file", "a.js"]);
+    assert_prints(
+        &apply("hunter1", &[]).await,
+        1,
+        &["push.subscriptions.a.transform_file", "a.js"],
+    );
     file(&context.relay, "ca.pem", &pem);
     file(&context.relay, "a.js", "function handler(");
-    assert_prints(&apply("hunter1", &[]).await, 1, &["push.subscriptions.a.transform_file", "line 1"]);
+    assert_prints(
+        &apply("hunter1", &[]).await,
+        1,
+        &["push.subscriptions.a.transform_file", "line 1"],
+    );
     file(&context.relay, "a.js", SCRIPT);
-    assert_prints(&apply("hunter1", &["--dry-run", "--json"]).await, 1, &[r#""X-Key":"***""#]);
+    assert_prints(
+        &apply("hunter1", &["--dry-run", "--json"]).await,
+        1,
+        &[r#""X-Key":"***""#],
+    );
     assert_prints(
         &apply("hunter1", &["--yes"]).await,
         0,
@@ -156,15 +267,32 @@ async fn only_apply_needs_variables_and_files_and_its_plan_has_no_secret() {
         1,
         &[r#""patch":{"headers":{"X-Key":"***"}}"#],
     );
-    assert_prints(&apply("hunter2", &["--yes"]).await, 0, &["~ a: headers changed\n"]);
+    assert_prints(
+        &apply("hunter2", &["--yes"]).await,
+        0,
+        &["~ a: headers changed\n"],
+    );
     context.relay.store("one", b"{\"n\":1}").await;
     let sent = receiver.wait_for(1, TIMEOUT).await.remove(0);
-    assert_eq!((sent.header("x-key"), sent.json()), (Some("hunter2"), json!({"text": "got 1"})));
+    assert_eq!(
+        (sent.header("x-key"), sent.json()),
+        (Some("hunter2"), json!({"text": "got 1"}))
+    );
 
-    context.relay.config.rewrite(&yaml(&format!("{entry}      transform: 'return `${{n}}`'\n")));
-    assert_prints(&apply("", &[]).await, 1, &["push.subscriptions.a.transform:", "transform_file"]);
+    context.relay.config.rewrite(&yaml(&format!(
+        "{entry}      transform: 'return `${{n}}`'\n"
+    )));
+    assert_prints(
+        &apply("", &[]).await,
+        1,
+        &["push.subscriptions.a.transform:", "transform_file"],
+    );
     context.relay.config.rewrite(&yaml(entry));
-    assert_prints(&apply("", &["--yes"]).await, 0, &["headers removed, tls removed, transform removed"]);
+    assert_prints(
+        &apply("", &["--yes"]).await,
+        0,
+        &["headers removed, tls removed, transform removed"],
+    );
 }
 
 #[tokio::test]
@@ -172,24 +300,62 @@ async fn export_applies_without_changes_and_neither_prints_a_secret() {
     let context = TestContext::start("").await;
     context.relay.store("one", b"{}").await;
     let certificate = Certificate::self_signed(&["localhost"]);
-    let pem = file(&context.relay, "both.pem", &(certificate.pem() + &certificate.key_pem()));
-    let script = file(&context.relay, "a.js", "function handler(hunter) { return hunter; }");
-    let secrets =
-        ["--header", "X-Key: hunter", "--basic-auth", "${me}:hunter", "--transform", &script, "--cert", &pem];
-    context.add("true", "https://localhost:9/a?key=hunter", &secrets).await;
+    let pem = file(
+        &context.relay,
+        "both.pem",
+        &(certificate.pem() + &certificate.key_pem()),
+    );
+    let script = file(
+        &context.relay,
+        "a.js",
+        "function handler(hunter) { return hunter; }",
+    );
+    let secrets = [
+        "--header",
+        "X-Key: hunter",
+        "--basic-auth",
+        "${me}:hunter",
+        "--transform",
+        &script,
+        "--cert",
+        &pem,
+    ];
+    context
+        .add("true", "https://localhost:9/a?key=hunter", &secrets)
+        .await;
     let chat = "http://127.0.0.1:9/api/v1/external/slack_incoming/hunter";
-    context.add("chat", chat, &["--rate", "0.1", "--where", "type=a"]).await;
-    context.add("keyed", "http://127.0.0.2:9/hooks/hunter0123456789", &[]).await;
-    context.add("letters", "http://127.0.0.2:9/h/hunterabcdefghij", &[]).await;
+    context
+        .add("chat", chat, &["--rate", "0.1", "--where", "type=a"])
+        .await;
+    context
+        .add("keyed", "http://127.0.0.2:9/hooks/hunter0123456789", &[])
+        .await;
+    context
+        .add("letters", "http://127.0.0.2:9/h/hunterabcdefghij", &[])
+        .await;
     context.add("plain", "http://127.0.0.1:9/plain", &[]).await;
     let export = context.run(&["push", "export"]).await;
-    assert_prints(&export, 0, &["rate: 0.1\n", "url: http://127.0.0.1:9/plain\n"]);
+    assert_prints(
+        &export,
+        0,
+        &["rate: 0.1\n", "url: http://127.0.0.1:9/plain\n"],
+    );
     assert!(!export.stdout.contains("PRIVATE KEY"));
     let plan = async |old: &str, new: &str, more: &[&str]| {
-        let path = file(&context.relay, "export.yaml", &export.stdout.replace(old, new));
-        context.run(&[&["push", "apply", &path, "--dry-run"], more].concat()).await
+        let path = file(
+            &context.relay,
+            "export.yaml",
+            &export.stdout.replace(old, new),
+        );
+        context
+            .run(&[&["push", "apply", &path, "--dry-run"], more].concat())
+            .await
     };
-    assert_prints(&plan("", "", &[]).await, 0, &["nothing to do: 5 subscriptions"]);
+    assert_prints(
+        &plan("", "", &[]).await,
+        0,
+        &["nothing to do: 5 subscriptions"],
+    );
     for more in [&[][..], &["--json"]] {
         assert_prints(
             &plan("http://127.0.0.1:9/***", &format!("{chat}2"), more).await,
@@ -201,7 +367,10 @@ async fn export_applies_without_changes_and_neither_prints_a_secret() {
     assert_prints(&keyed, 1, &["rate 0.1 → null"]);
     let keyed = plan("/plain", "/plain\n      ordering_key: missing", &[]).await;
     assert_prints(&keyed, 1, &["warning: plain: "]);
-    for (old, new) in [("127.0.0.2", "127.0.0.3"), ("source: demo", "source: hooks.system")] {
+    for (old, new) in [
+        ("127.0.0.2", "127.0.0.3"),
+        ("source: demo", "source: hooks.system"),
+    ] {
         assert_prints(&plan(old, new, &[]).await, 1, &["none is stored"]);
     }
 }
@@ -209,12 +378,27 @@ async fn export_applies_without_changes_and_neither_prints_a_secret() {
 #[tokio::test]
 async fn doctor_warns_of_an_expired_certificate() {
     let context = TestContext::start("").await;
-    let valid = file(&context.relay, "valid.pem", &Certificate::self_signed(&["localhost"]).pem());
-    let expired = file(&context.relay, "expired.pem", &Certificate::expired(&["localhost"]).pem());
-    context.add("fine", "https://localhost:9/", &["--cacert", &valid]).await;
-    context.add("old", "https://localhost:9/", &["--cacert", &expired]).await;
+    let valid = file(
+        &context.relay,
+        "valid.pem",
+        &Certificate::self_signed(&["localhost"]).pem(),
+    );
+    let expired = file(
+        &context.relay,
+        "expired.pem",
+        &Certificate::expired(&["localhost"]).pem(),
+    );
+    context
+        .add("fine", "https://localhost:9/", &["--cacert", &valid])
+        .await;
+    context
+        .add("old", "https://localhost:9/", &["--cacert", &expired])
+        .await;
     let report = context.run(&["doctor", "--json"]).await.stdout;
-    assert!(report.contains("old: a CA certificate expired on 2002-01-01"), "{report}");
+    assert!(
+        report.contains("old: a CA certificate expired on 2002-01-01"),
+        "{report}"
+    );
     assert!(!report.contains("fine: a CA"), "{report}");
 }
 
@@ -224,10 +408,20 @@ async fn replay_sends_only_the_output_of_a_script() {
     store_three(&relay).await;
     let (script, to) = (file(&relay, "a.js", SCRIPT), receiver.url("/hook"));
     let replay = async |events: &str, more: &[&str]| {
-        let args = [&["replay", "-y", events, "--to", &to, "--transform", &script], more].concat();
+        let args = [
+            &["replay", "-y", events, "--to", &to, "--transform", &script],
+            more,
+        ]
+        .concat();
         relay.run_with(&args, &[("KEY", "hunter2")]).await
     };
-    let options = ["--preserve-path", "--header", "X-A: hunter1", "--header", "X-B: env:KEY"];
+    let options = [
+        "--preserve-path",
+        "--header",
+        "X-A: hunter1",
+        "--header",
+        "X-B: env:KEY",
+    ];
     let output = replay("demo/1..3", &options).await;
     let suggested = format!(
         "replay demo/3 --to {to} --header 'X-A: VALUE' --header 'X-B: env:KEY' --transform {script} --preserve-path\n"
@@ -236,37 +430,91 @@ async fn replay_sends_only_the_output_of_a_script() {
     assert_prints(
         &output,
         1,
-        &["cancelled by the script", "line 4", "console.log: saw 1", summary, &suggested],
+        &[
+            "cancelled by the script",
+            "line 4",
+            "console.log: saw 1",
+            summary,
+            &suggested,
+        ],
     );
-    let [sent] = &receiver.requests()[..] else { panic!("not one request") };
-    assert_eq!((sent.target(), sent.json()), ("/hook/eu?x=1", json!({"text": "got 1"})));
-    assert_eq!((sent.header("x-a"), sent.header("x-b")), (Some("hunter1"), Some("hunter2")));
+    let [sent] = &receiver.requests()[..] else {
+        panic!("not one request")
+    };
+    assert_eq!(
+        (sent.target(), sent.json()),
+        ("/hook/eu?x=1", json!({"text": "got 1"}))
+    );
+    assert_eq!(
+        (sent.header("x-a"), sent.header("x-b")),
+        (Some("hunter1"), Some("hunter2"))
+    );
     assert_eq!(sent.header("webhook-signature"), None);
 
     receiver.clear();
-    assert_prints(&replay("demo/2", &["--json"]).await, 0, &[r#""outcome":"cancelled""#]);
+    assert_prints(
+        &replay("demo/2", &["--json"]).await,
+        0,
+        &[r#""outcome":"cancelled""#],
+    );
     for own in ["auto", &format!("standard_webhooks:{SECRET}")] {
-        assert_says(&replay("demo/1", &["--sign-with", own]).await, 2, &["never signed as the provider"]);
+        assert_says(
+            &replay("demo/1", &["--sign-with", own]).await,
+            2,
+            &["never signed as the provider"],
+        );
     }
-    assert_prints(&replay("demo/1", &["--header", "Host: hunter"]).await, 2, &["--header", "Host"]);
+    assert_prints(
+        &replay("demo/1", &["--header", "Host: hunter"]).await,
+        2,
+        &["--header", "Host"],
+    );
     assert!(receiver.requests().is_empty());
-    replay("demo/1", &["--sign-with", "github:env:KEY"]).await.expect_success();
-    assert!(receiver.requests()[0].header("x-hub-signature-256").is_some());
+    replay("demo/1", &["--sign-with", "github:env:KEY"])
+        .await
+        .expect_success();
+    assert!(
+        receiver.requests()[0]
+            .header("x-hub-signature-256")
+            .is_some()
+    );
 }
 
 #[tokio::test]
 async fn forward_continues_after_cancelled_and_unsendable_events() {
     let (relay, receiver) = (Relay::start().await, Receiver::start().await);
     store_three(&relay).await;
-    relay.store_in("demo/..%2fadmin", "unsafe", b"{\"n\":4}").await;
+    relay
+        .store_in("demo/..%2fadmin", "unsafe", b"{\"n\":4}")
+        .await;
     relay.store("last", b"{\"n\":5}").await;
     let (script, to) = (file(&relay, "a.js", SCRIPT), receiver.url("/hook"));
-    let args = ["forward", "demo", "--to", &to, "--after", "0", "--transform", &script, "--preserve-path"];
+    let args = [
+        "forward",
+        "demo",
+        "--to",
+        &to,
+        "--after",
+        "0",
+        "--transform",
+        &script,
+        "--preserve-path",
+    ];
     let forward = relay.ctl(&args).start();
     until(TIMEOUT, "the cursor to move", async || relay.cursor_is(5)).await;
     forward.signal(Signal::Int);
     forward.wait_exit(TIMEOUT).await;
-    assert!(forward.logs().contains("2 delivered, 1 cancelled, 2 given up."), "{}", forward.logs());
-    let bodies: Vec<_> = receiver.requests().iter().map(|request| request.json()).collect();
+    assert!(
+        forward
+            .logs()
+            .contains("2 delivered, 1 cancelled, 2 given up."),
+        "{}",
+        forward.logs()
+    );
+    let bodies: Vec<_> = receiver
+        .requests()
+        .iter()
+        .map(|request| request.json())
+        .collect();
     assert_eq!(bodies, [json!({"text": "got 1"}), json!({"text": "got 5"})]);
 }

@@ -26,7 +26,10 @@ impl Project {
     }
 
     pub fn launch(&self, args: &[&str]) -> Launch {
-        Launch::binary("hooksctl").args(args.iter().copied()).dir(self.0.path()).env("LC_ALL", "C.UTF-8")
+        Launch::binary("hooksctl")
+            .args(args.iter().copied())
+            .dir(self.0.path())
+            .env("LC_ALL", "C.UTF-8")
     }
 
     fn dev(&self) -> Service {
@@ -35,7 +38,9 @@ impl Project {
 
     /// Starts `dev` and waits until it runs.
     pub async fn start(&self, more: &[&str]) -> Service {
-        let dev = self.launch(&[&["dev", "--ports", "0"], more].concat()).start();
+        let dev = self
+            .launch(&[&["dev", "--ports", "0"], more].concat())
+            .start();
         dev.wait_log("Ctrl-C stops", START).await;
         dev
     }
@@ -43,7 +48,11 @@ impl Project {
     pub async fn run(&self, args: &[&str]) -> Output {
         let service = self.launch(args).start();
         let status = service.wait_exit(TIMEOUT).await;
-        Output { status, stdout: service.stdout(), stderr: service.logs() }
+        Output {
+            status,
+            stdout: service.stdout(),
+            stderr: service.logs(),
+        }
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -61,14 +70,24 @@ impl Drop for Project {
         let hooks = self.0.path().join(".hooks");
         for file in ["processes", "pg/postmaster.pid"] {
             let text = std::fs::read_to_string(hooks.join(file)).unwrap_or_default();
-            let lines = if file == "processes" { text.lines().count() } else { 1 };
-            for pid in text.lines().take(lines).filter_map(|line| line.split(' ').next()?.parse().ok()) {
+            let lines = if file == "processes" {
+                text.lines().count()
+            } else {
+                1
+            };
+            for pid in text
+                .lines()
+                .take(lines)
+                .filter_map(|line| line.split(' ').next()?.parse().ok())
+            {
                 kill(pid);
             }
         }
         // For root, the data is the target of a link, outside the folder.
         if let Ok(data) = std::fs::read_link(self.0.path().join(".hooks/pg"))
-            && let Some(base) = data.parent().filter(|base| base.starts_with("/var/lib/hooks-dev"))
+            && let Some(base) = data
+                .parent()
+                .filter(|base| base.starts_with("/var/lib/hooks-dev"))
         {
             let _ = std::fs::remove_dir_all(base);
         }
@@ -79,7 +98,13 @@ impl Drop for Project {
 fn service_pid(project: &Project, service: &str) -> Option<u32> {
     let running = project.read(".hooks/processes")?;
     let program = format!(" hooks-{service} ");
-    running.lines().find(|line| line.contains(&program))?.split(' ').next()?.parse().ok()
+    running
+        .lines()
+        .find(|line| line.contains(&program))?
+        .split(' ')
+        .next()?
+        .parse()
+        .ok()
 }
 
 fn is_alive(pid: u32) -> bool {
@@ -107,22 +132,46 @@ async fn dev_starts_a_relay_in_an_empty_folder_and_stops_it() {
             assert!(!logs.contains(word), "{secret} shows in the output");
         }
     }
-    assert!(project.read("hooks.yaml").expect("the file").contains("\n  record_error_responses: true\n"));
+    assert!(
+        project
+            .read("hooks.yaml")
+            .expect("the file")
+            .contains("\n  record_error_responses: true\n")
+    );
     // The other commands find services, token and database automatically.
     let sent = project.run(&["send", "demo"]).await.expect_success();
     assert!(sent.stdout.contains("demo/1 accepted"), "{}", sent.stdout);
-    let tail = project.run(&["tail", "demo", "-n", "1"]).await.expect_success();
+    let tail = project
+        .run(&["tail", "demo", "-n", "1"])
+        .await
+        .expect_success();
     assert!(tail.stdout.contains("  demo/1  "), "{}", tail.stdout);
-    project.run(&["admin", "check-bodies"]).await.expect_success();
-    project.run(&["admin", "check-bodies"]).await.expect_success();
+    project
+        .run(&["admin", "check-bodies"])
+        .await
+        .expect_success();
+    project
+        .run(&["admin", "check-bodies"])
+        .await
+        .expect_success();
     check_cursor_file(&project).await;
     // The keys come from the folder, too.
-    assert_says(&project.run(&["admin", "reencrypt"]).await, 0, &["0 encrypted again"]);
+    assert_says(
+        &project.run(&["admin", "reencrypt"]).await,
+        0,
+        &["0 encrypted again"],
+    );
     check_tokens_of_the_inspector(&project).await;
 
     let second = project.run(&["dev", "--ports", "0"]).await;
     assert_eq!(second.code(), 4, "{second:?}");
-    assert!(second.stderr.contains("another `hooksctl dev` runs in this folder"), "{}", second.stderr);
+    assert!(
+        second
+            .stderr
+            .contains("another `hooksctl dev` runs in this folder"),
+        "{}",
+        second.stderr
+    );
 
     let services: Vec<u32> = ["ingest", "subscribe", "inspector", "push-worker"]
         .iter()
@@ -135,7 +184,10 @@ async fn dev_starts_a_relay_in_an_empty_folder_and_stops_it() {
     // The data and the tokens stay.
     let dev = project.dev();
     dev.wait_log(RUNNING, START).await;
-    let list = project.run(&["events", "list", "demo", "--json"]).await.expect_success();
+    let list = project
+        .run(&["events", "list", "demo", "--json"])
+        .await
+        .expect_success();
     assert_eq!(list.stdout.lines().count(), 1);
     stop(dev).await;
 
@@ -143,7 +195,14 @@ async fn dev_starts_a_relay_in_an_empty_folder_and_stops_it() {
     let old = Project::new();
     std::fs::rename(project.path(".hooks"), old.path(".hooks")).expect("move the folder");
     let dev = project.start(&[]).await;
-    assert_eq!(project.run(&["events", "list", "demo", "--json"]).await.expect_success().stdout, "");
+    assert_eq!(
+        project
+            .run(&["events", "list", "demo", "--json"])
+            .await
+            .expect_success()
+            .stdout,
+        ""
+    );
     stop(dev).await;
 }
 
@@ -153,12 +212,21 @@ async fn rebuilt_service_is_restarted() {
     let built = original.parent().expect("the folder of the programs");
     // On the same file system, so that hard links work.
     let programs = tempfile::tempdir_in(built).expect("a folder for the programs");
-    for name in ["hooksctl", "hooks-ingest", "hooks-subscribe", "hooks-inspector", "hooks-push-worker"] {
+    for name in [
+        "hooksctl",
+        "hooks-ingest",
+        "hooks-subscribe",
+        "hooks-inspector",
+        "hooks-push-worker",
+    ] {
         std::fs::hard_link(binary(name), programs.path().join(name)).expect("link a program");
     }
     let project = Project::new();
     let own = programs.path().join("hooksctl").display().to_string();
-    let dev = Launch::binary(&own).args(["dev", "--ports", "0", "--verbose"]).dir(project.0.path()).start();
+    let dev = Launch::binary(&own)
+        .args(["dev", "--ports", "0", "--verbose"])
+        .dir(project.0.path())
+        .start();
     dev.wait_log("The relay is running", START).await;
     let before = ["ingest", "subscribe"].map(|name| service_pid(&project, name));
 
@@ -171,7 +239,11 @@ async fn rebuilt_service_is_restarted() {
         pid => Err(pid),
     };
     until(TIMEOUT, "another process", restarted).await;
-    assert_eq!(service_pid(&project, "ingest"), before[0], "the others go on");
+    assert_eq!(
+        service_pid(&project, "ingest"),
+        before[0],
+        "the others go on"
+    );
     stop(dev).await;
 }
 
@@ -179,11 +251,32 @@ async fn rebuilt_service_is_restarted() {
 async fn check_cursor_file(project: &Project) {
     let receiver = Receiver::start().await;
     let forward = project
-        .launch(&["forward", "demo", "--to", &receiver.url("/"), "--after", "0", "--name", "app"])
+        .launch(&[
+            "forward",
+            "demo",
+            "--to",
+            &receiver.url("/"),
+            "--after",
+            "0",
+            "--name",
+            "app",
+        ])
         .start();
     receiver.wait_for(1, TIMEOUT).await;
-    let kept = async || project.read(".hooks/cursor-demo@app").ok_or("there is none");
-    let moved = async || kept().await.and_then(|text| if text == "1\n" { Ok(()) } else { Err("elsewhere") });
+    let kept = async || {
+        project
+            .read(".hooks/cursor-demo@app")
+            .ok_or("there is none")
+    };
+    let moved = async || {
+        kept().await.and_then(|text| {
+            if text == "1\n" {
+                Ok(())
+            } else {
+                Err("elsewhere")
+            }
+        })
+    };
     until(TIMEOUT, "the cursor", moved).await;
     forward.signal(Signal::Int);
     assert_eq!(forward.wait_exit(TIMEOUT).await.code(), Some(130));
@@ -191,19 +284,55 @@ async fn check_cursor_file(project: &Project) {
 
 /// Without HOOKS_DATABASE_URL, the inspector manages tokens. The request uses the token in `.hooks/tokens`.
 async fn check_tokens_of_the_inspector(project: &Project) {
-    let made = ["tokens", "add", "--scope", "demo", "--name", "guest", "--expires-in", "1h", "--json"];
+    let made = [
+        "tokens",
+        "add",
+        "--scope",
+        "demo",
+        "--name",
+        "guest",
+        "--expires-in",
+        "1h",
+        "--json",
+    ];
     let made = project.run(&made).await.expect_success();
     let made: serde_json::Value = serde_json::from_str(made.stdout.trim()).expect("JSON");
-    assert!(made["plaintext"].as_str().is_some_and(|token| token.starts_with("hk_")), "{made}");
+    assert!(
+        made["plaintext"]
+            .as_str()
+            .is_some_and(|token| token.starts_with("hk_")),
+        "{made}"
+    );
     let id = made["id"].as_str().expect("an id").to_owned();
     let list = project.run(&["tokens", "list"]).await.expect_success();
-    let guest = list.stdout.lines().find(|line| line.contains("guest")).expect("in the list").to_owned();
-    assert!(guest.contains(&id) && guest.contains("  20") && guest.ends_with('Z'), "{guest}");
-    assert!(project.run(&["tokens", "show", &id]).await.expect_success().stdout.contains("guest"));
-    project.run(&["tokens", "revoke", &id]).await.expect_success();
+    let guest = list
+        .stdout
+        .lines()
+        .find(|line| line.contains("guest"))
+        .expect("in the list")
+        .to_owned();
+    assert!(
+        guest.contains(&id) && guest.contains("  20") && guest.ends_with('Z'),
+        "{guest}"
+    );
+    assert!(
+        project
+            .run(&["tokens", "show", &id])
+            .await
+            .expect_success()
+            .stdout
+            .contains("guest")
+    );
+    project
+        .run(&["tokens", "revoke", &id])
+        .await
+        .expect_success();
     let list = project.run(&["tokens", "list"]).await.expect_success();
     assert!(!list.stdout.contains("guest"), "{}", list.stdout);
-    let sources = project.run(&["sources", "list", "--json"]).await.expect_success();
+    let sources = project
+        .run(&["sources", "list", "--json"])
+        .await
+        .expect_success();
     assert!(sources.stdout.contains("\"demo\""), "{}", sources.stdout);
     // Invites and tokens for an unknown source are created, with a warning.
     for made in [
@@ -211,7 +340,11 @@ async fn check_tokens_of_the_inspector(project: &Project) {
         &["tokens", "add", "--name", "t", "--scope", "dmeo"],
     ] {
         let made = project.run(made).await.expect_success();
-        assert!(made.stderr.contains("no source named dmeo;"), "{}", made.stderr);
+        assert!(
+            made.stderr.contains("no source named dmeo;"),
+            "{}",
+            made.stderr
+        );
     }
 }
 
@@ -224,11 +357,17 @@ async fn crashed_service_restarts_on_the_same_port() {
     let pid = service_pid(&project, "ingest").expect("a process");
     kill(pid);
     dev.wait_log("ingest ended (signal: 9", TIMEOUT).await;
-    until(TIMEOUT, "another ingest", async || service_pid(&project, "ingest").is_some_and(|now| now != pid))
-        .await;
+    until(TIMEOUT, "another ingest", async || {
+        service_pid(&project, "ingest").is_some_and(|now| now != pid)
+    })
+    .await;
     until(TIMEOUT, "ingest to take events", async || {
         let sent = project.run(&["send", "demo"]).await;
-        if sent.status.success() { Ok(()) } else { Err(sent.stderr) }
+        if sent.status.success() {
+            Ok(())
+        } else {
+            Err(sent.stderr)
+        }
     })
     .await;
     assert_eq!(project.read(".hooks/urls").expect("the addresses"), before);
@@ -247,16 +386,25 @@ async fn next_dev_after_a_kill_adopts_the_database_and_stops_old_services() {
         .collect();
     dev.signal(Signal::Kill);
     dev.wait_exit(TIMEOUT).await;
-    assert!(orphans.iter().all(|pid| is_alive(*pid)), "services outlive a killed dev");
+    assert!(
+        orphans.iter().all(|pid| is_alive(*pid)),
+        "services outlive a killed dev"
+    );
 
     let next = project.start(&["--verbose"]).await;
     next.wait_log("took over PostgreSQL", START).await;
     assert!(orphans.iter().all(|pid| !is_alive(*pid)), "{}", next.logs());
-    let list = project.run(&["events", "list", "demo", "--json"]).await.expect_success();
+    let list = project
+        .run(&["events", "list", "demo", "--json"])
+        .await
+        .expect_success();
     assert_eq!(list.stdout.lines().count(), 1);
     stop(next).await;
     let data = project.0.path().join(".hooks/pg");
-    assert!(!data.join("postmaster.pid").exists(), "the database that was taken over is stopped too");
+    assert!(
+        !data.join("postmaster.pid").exists(),
+        "the database that was taken over is stopped too"
+    );
 }
 
 #[tokio::test]
@@ -273,26 +421,40 @@ async fn changed_configuration_is_applied_and_an_invalid_one_is_reported() {
     dev.wait_log("has changed", TIMEOUT).await;
     until(TIMEOUT, "the new source to take events", async || {
         let sent = project.run(&["send", "more"]).await;
-        if sent.status.success() { Ok(()) } else { Err(sent.stderr) }
+        if sent.status.success() {
+            Ok(())
+        } else {
+            Err(sent.stderr)
+        }
     })
     .await;
-    project.run(&["tail", "more", "-n", "1"]).await.expect_success();
+    project
+        .run(&["tail", "more", "-n", "1"])
+        .await
+        .expect_success();
     let api_key = "\n  more:\n    verifier: stripe\n    secret: sk_test_0123456789abcdef\n";
     std::fs::write(&path, format!("{first}{api_key}")).expect("write");
-    dev.wait_log("sources.more.secret: looks like an API key", TIMEOUT).await;
+    dev.wait_log("sources.more.secret: looks like an API key", TIMEOUT)
+        .await;
     std::fs::write(&path, first).expect("write");
-    dev.wait_log("source more is no longer configured", TIMEOUT).await;
+    dev.wait_log("source more is no longer configured", TIMEOUT)
+        .await;
     stop(dev).await;
 }
 
 #[tokio::test]
 async fn missing_postgresql_taken_port_and_invalid_configuration_fail_early() {
     let project = Project::new();
-    let none = project.launch(&["dev", "--ports", "0"]).env("HOOKS_PG_BINDIR", "/nowhere").start();
+    let none = project
+        .launch(&["dev", "--ports", "0"])
+        .env("HOOKS_PG_BINDIR", "/nowhere")
+        .start();
     assert_eq!(none.wait_exit(TIMEOUT).await.code(), Some(1));
     let said = none.logs();
     assert!(
-        said.contains("is not installed") && said.contains("install") && said.contains("HOOKS_DATABASE_URL"),
+        said.contains("is not installed")
+            && said.contains("install")
+            && said.contains("HOOKS_DATABASE_URL"),
         "{said}"
     );
 
@@ -306,12 +468,19 @@ async fn missing_postgresql_taken_port_and_invalid_configuration_fail_early() {
         output.stderr
     );
 
-    std::fs::write(project.0.path().join("hooks.yaml"), "sources:\n  a: {verifier: nosuch, secret: x}\n")
-        .expect("write");
+    std::fs::write(
+        project.0.path().join("hooks.yaml"),
+        "sources:\n  a: {verifier: nosuch, secret: x}\n",
+    )
+    .expect("write");
     let output = project.run(&["dev", "--ports", "0"]).await;
     assert_eq!(output.code(), 1, "{output:?}");
     assert!(output.stderr.contains("sources.a"), "{}", output.stderr);
-    assert!(!output.stderr.contains("started (process"), "{}", output.stderr);
+    assert!(
+        !output.stderr.contains("started (process"),
+        "{}",
+        output.stderr
+    );
 }
 
 /// Another relay may use the default ports.
@@ -320,18 +489,37 @@ async fn commands_wait_for_a_starting_dev_and_fail_without_one() {
     let project = Project::new();
     let dev = project.dev();
     until(TIMEOUT, "the lock", async || {
-        project.read(".hooks/lock").filter(|pid| !pid.is_empty()).ok_or("not held")
+        project
+            .read(".hooks/lock")
+            .filter(|pid| !pid.is_empty())
+            .ok_or("not held")
     })
     .await;
     let send = project.launch(&["send", "demo"]).start();
-    assert_eq!(send.wait_exit(START).await.code(), Some(0), "{}", send.logs());
-    assert!(send.logs().contains("Waiting for `hooksctl dev`"), "{}", send.logs());
+    assert_eq!(
+        send.wait_exit(START).await.code(),
+        Some(0),
+        "{}",
+        send.logs()
+    );
+    assert!(
+        send.logs().contains("Waiting for `hooksctl dev`"),
+        "{}",
+        send.logs()
+    );
     stop(dev).await;
-    for command in [&["send", "demo"][..], &["tail", "demo"], &["push", "list"], &["admin", "check-bodies"]] {
+    for command in [
+        &["send", "demo"][..],
+        &["tail", "demo"],
+        &["push", "list"],
+        &["admin", "check-bodies"],
+    ] {
         assert_says(
             &project.run(command).await,
             5,
-            &["error: the relay is not running\n  start it:          hooksctl dev\n  or use another:    "],
+            &[
+                "error: the relay is not running\n  start it:          hooksctl dev\n  or use another:    ",
+            ],
         );
     }
     let doctor = project.run(&["doctor"]).await;
@@ -355,7 +543,9 @@ async fn existing_database_is_used_and_left_running() {
         .start();
     dev.wait_log(RUNNING, START).await;
     project.run(&["send", "demo"]).await.expect_success();
-    let row = db.query_one("select count(*) from events where source = 'demo'", &[]).await;
+    let row = db
+        .query_one("select count(*) from events where source = 'demo'", &[])
+        .await;
     assert_eq!(row.get::<_, i64>(0), 1);
     assert!(!project.0.path().join(".hooks/pg").exists());
     stop(dev).await;
@@ -367,17 +557,29 @@ async fn missing_programs_are_listed_with_the_build_command() {
     let (project, elsewhere) = (Project::new(), tempfile::tempdir().expect("a folder"));
     let alone: PathBuf = elsewhere.path().join("hooksctl");
     // If this process wrote the file, another test's child could inherit it, and starting it would fail.
-    let copied = std::process::Command::new("cp").arg(binary("hooksctl")).arg(&alone).status();
+    let copied = std::process::Command::new("cp")
+        .arg(binary("hooksctl"))
+        .arg(&alone)
+        .status();
     assert!(copied.expect("run cp").success());
-    let output = tokio::process::Command::new(alone).arg("dev").current_dir(project.0.path()).output().await;
+    let output = tokio::process::Command::new(alone)
+        .arg("dev")
+        .current_dir(project.0.path())
+        .output()
+        .await;
     let output = output.expect("run it");
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("hooks-ingest") && said.contains("cargo build"), "{said}");
+    assert!(
+        said.contains("hooks-ingest") && said.contains("cargo build"),
+        "{said}"
+    );
 }
 
 fn kill(pid: u32) {
-    let _ = std::process::Command::new("kill").args(["-9", &pid.to_string()]).status();
+    let _ = std::process::Command::new("kill")
+        .args(["-9", &pid.to_string()])
+        .status();
 }
 
 /// A free port, and a listener that occupies the port after it.

@@ -18,14 +18,21 @@ fn findings(output: &Output) -> std::collections::BTreeMap<String, (String, Stri
         .stdout
         .lines()
         .map(|line| serde_json::from_str::<Value>(line).expect(line))
-        .map(|finding| (text(&finding["check"]), (text(&finding["state"]), text(&finding["detail"]))))
+        .map(|finding| {
+            (
+                text(&finding["check"]),
+                (text(&finding["state"]), text(&finding["detail"])),
+            )
+        })
         .collect()
 }
 
 async fn doctor(relay: &Relay, args: &[&str], more: &[(&str, &str)]) -> Output {
     let url = relay.db.url();
     let more = [&[("HOOKS_DATABASE_URL", url.as_str())][..], more].concat();
-    relay.run_with(&[&["doctor", "--json"], args].concat(), &more).await
+    relay
+        .run_with(&[&["doctor", "--json"], args].concat(), &more)
+        .await
 }
 
 #[tokio::test]
@@ -47,7 +54,11 @@ async fn healthy_relay_has_no_problems() {
         "clock: ingest",
         "subscribe",
     ] {
-        assert_eq!(found.get(name).map(|(state, _)| state.as_str()), Some("ok"), "{name}: {output:?}");
+        assert_eq!(
+            found.get(name).map(|(state, _)| state.as_str()),
+            Some("ok"),
+            "{name}: {output:?}"
+        );
     }
     assert_eq!(found["stream"].0, "ok", "{output:?}");
     assert_eq!(found["same config"].0, "ok", "{output:?}");
@@ -62,8 +73,14 @@ async fn old_snapshot_of_another_role_is_named() {
     let cluster = Cluster::start(Options::default()).await;
     let db = TestDb::on(&cluster).await;
     let backup = db.client().await;
-    backup.batch_execute("set application_name = pg_dump").await.expect("a name");
-    backup.batch_execute("begin isolation level repeatable read; select 1").await.expect("a snapshot");
+    backup
+        .batch_execute("set application_name = pg_dump")
+        .await
+        .expect("a name");
+    backup
+        .batch_execute("begin isolation level repeatable read; select 1")
+        .await
+        .expect("a snapshot");
     let url = db.url_for("maintenance");
     let finding = async || {
         let env = [("HOOKS_DATABASE_URL", url.as_str())];
@@ -71,8 +88,13 @@ async fn old_snapshot_of_another_role_is_named() {
             .remove("old transaction")
     };
     assert_eq!(finding().await, None);
-    let traffic = "do $$ begin for n in 1..10000 loop perform pg_current_xact_id(); commit; end loop; end $$";
-    db.client().await.batch_execute(traffic).await.expect("transactions");
+    let traffic =
+        "do $$ begin for n in 1..10000 loop perform pg_current_xact_id(); commit; end loop; end $$";
+    db.client()
+        .await
+        .batch_execute(traffic)
+        .await
+        .expect("transactions");
     let (state, detail) = finding().await.expect("a finding");
     assert!(state == "warn" && detail.contains("`pg_dump`"), "{detail}");
 }
@@ -80,7 +102,12 @@ async fn old_snapshot_of_another_role_is_named() {
 #[tokio::test]
 async fn empty_source_is_checked_by_its_keepalive() {
     let relay = Relay::start().await;
-    let output = doctor(&relay, &["--source", "demo"], &[("HOOKS_INSPECTOR", &relay.ingest_url)]).await;
+    let output = doctor(
+        &relay,
+        &["--source", "demo"],
+        &[("HOOKS_INSPECTOR", &relay.ingest_url)],
+    )
+    .await;
     assert_eq!(findings(&output)["stream"].0, "ok", "{output:?}");
 }
 
@@ -91,10 +118,19 @@ async fn unreachable_server_exits_with_5_and_other_problems_with_1() {
     let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &nowhere)]).await;
     assert_eq!(findings(&output)["inspector"].0, "away");
     assert_eq!(output.code(), 5, "{output:?}");
-    relay.db.execute("insert into schema_versions (version, oldest_build) values (1000, 1000)", &[]).await;
+    relay
+        .db
+        .execute(
+            "insert into schema_versions (version, oldest_build) values (1000, 1000)",
+            &[],
+        )
+        .await;
     let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &relay.ingest_url)]).await;
     let (state, detail) = &findings(&output)["schema"];
-    assert!(state == "bad" && detail.contains("newer build"), "{output:?}");
+    assert!(
+        state == "bad" && detail.contains("newer build"),
+        "{output:?}"
+    );
     assert_eq!(output.code(), 1);
 }
 
@@ -102,28 +138,52 @@ async fn unreachable_server_exits_with_5_and_other_problems_with_1() {
 async fn read_only_database_and_promotion_are_reported() {
     let relay = Relay::start().await;
     let database = relay.db.name();
-    relay.db.execute("update log_state set timeline = '000000FF'", &[]).await;
+    relay
+        .db
+        .execute("update log_state set timeline = '000000FF'", &[])
+        .await;
     let set = format!("alter database {database} set default_transaction_read_only = on");
     relay.db.execute(&set, &[]).await;
     let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &relay.ingest_url)]).await;
     let found = findings(&output);
     assert_eq!(found["writable"].0, "bad", "{output:?}");
     assert_eq!(found["timeline"].0, "warn", "{output:?}");
-    assert!(found["timeline"].1.contains("--after-failover"), "{output:?}");
+    assert!(
+        found["timeline"].1.contains("--after-failover"),
+        "{output:?}"
+    );
 }
 
 #[tokio::test]
 async fn after_failover_raises_every_sequence() {
     let relay = Relay::start().await;
     relay.store("one", b"1").await;
-    let output = doctor(&relay, &["--after-failover"], &[("HOOKS_INSPECTOR", &relay.ingest_url)]).await;
+    let output = doctor(
+        &relay,
+        &["--after-failover"],
+        &[("HOOKS_INSPECTOR", &relay.ingest_url)],
+    )
+    .await;
     assert_eq!(output.code(), 0, "{output:?}");
-    assert!(findings(&output)["numbers"].1.contains("were raised"), "{output:?}");
+    assert!(
+        findings(&output)["numbers"].1.contains("were raised"),
+        "{output:?}"
+    );
     assert!(relay.store("two", b"2").await > 1_000_001);
     // The summary says it too, although the database has a warning.
     let url = relay.db.url();
-    let summary = relay.run_with(&["doctor", "--after-restore"], &[("HOOKS_DATABASE_URL", &url)]).await;
-    assert!(summary.stdout.contains("every source's numbers were raised"), "{summary:?}");
+    let summary = relay
+        .run_with(
+            &["doctor", "--after-restore"],
+            &[("HOOKS_DATABASE_URL", &url)],
+        )
+        .await;
+    assert!(
+        summary
+            .stdout
+            .contains("every source's numbers were raised"),
+        "{summary:?}"
+    );
 }
 
 #[tokio::test]
@@ -167,7 +227,12 @@ async fn summary_names_failing_deliveries_and_rejected_requests() {
     stage.relay.store("one", b"1").await;
     stage.wait_for("shop", "pending", 1, 1).await;
     let post = request("POST", "/ingest/demo", &[("Connection", "close")], b"x");
-    assert_eq!(exchange(stage.relay.ingest.address().await, &post).await.status, 401);
+    assert_eq!(
+        exchange(stage.relay.ingest.address().await, &post)
+            .await
+            .status,
+        401
+    );
     let expected = [
         "! Deliveries      shop: 1 pending, connection refused\n                    hooksctl deliveries show demo/1\n",
         "! Requests        demo: 1 rejected in the last hour. Header webhook-signature is missing or empty.\n\
@@ -175,7 +240,11 @@ async fn summary_names_failing_deliveries_and_rejected_requests() {
     ];
     until(TIMEOUT, "both warnings", async || {
         let output = stage.run_with(&["doctor"], &more).await.expect_success();
-        if expected.iter().all(|part| output.stdout.contains(part)) { Ok(()) } else { Err(output.stdout) }
+        if expected.iter().all(|part| output.stdout.contains(part)) {
+            Ok(())
+        } else {
+            Err(output.stdout)
+        }
     })
     .await;
 }
@@ -183,7 +252,9 @@ async fn summary_names_failing_deliveries_and_rejected_requests() {
 /// Responds to every request with `other`. A stream gets `stream` and then nothing.
 async fn fake_server(other: String, stream: &'static str) -> String {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
+        .await
+        .expect("a free port");
     let address = listener.local_addr().expect("an address");
     tokio::spawn(async move {
         let mut held = Vec::new();
@@ -223,8 +294,10 @@ async fn buffering_proxy(target: std::net::SocketAddr) -> String {
             tokio::spawn(async move {
                 let mut bytes = vec![0; 65_536];
                 while let Ok(read @ 1..) = from_client.read(&mut bytes).await {
-                    asked
-                        .store(String::from_utf8_lossy(&bytes[..read]).contains("?since="), Ordering::SeqCst);
+                    asked.store(
+                        String::from_utf8_lossy(&bytes[..read]).contains("?since="),
+                        Ordering::SeqCst,
+                    );
                     let _ = to_server.write_all(&bytes[..read]).await;
                 }
             });
@@ -232,8 +305,9 @@ async fn buffering_proxy(target: std::net::SocketAddr) -> String {
                 let (mut bytes, mut held) = (vec![0; 65_536], Vec::new());
                 while let Ok(read @ 1..) = from_server.read(&mut bytes).await {
                     held.extend_from_slice(&bytes[..read]);
-                    let head =
-                        held.starts_with(b"HTTP/1.1").then(|| held.windows(4).position(|w| w == b"\r\n\r\n"));
+                    let head = held
+                        .starts_with(b"HTTP/1.1")
+                        .then(|| held.windows(4).position(|w| w == b"\r\n\r\n"));
                     let ready = match head.flatten() {
                         _ if !streams.load(Ordering::SeqCst) => held.len(),
                         Some(end) => end + 4,
@@ -255,7 +329,10 @@ async fn buffering_proxy_is_detected_despite_a_backlog() {
         relay.store(id, &[b'x'; 10_000]).await;
     }
     let server = buffering_proxy(relay.subscribe.address().await).await;
-    let more = [("HOOKS_INSPECTOR", relay.ingest_url.as_str()), ("HOOKS_SERVER", &server)];
+    let more = [
+        ("HOOKS_INSPECTOR", relay.ingest_url.as_str()),
+        ("HOOKS_SERVER", &server),
+    ];
     let output = doctor(&relay, &["--source", "demo"], &more).await;
     let (state, detail) = &findings(&output)["stream"];
     assert!(state == "bad" && detail.contains("buffer"), "{output:?}");
@@ -272,20 +349,32 @@ async fn stream_that_lags_behind_the_log_is_detected() {
     let stream = "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\n\
                   id:7\nevent:demo\ndata:a whole event, and the next is still in the buffer\n\n";
     let server = fake_server(list, stream).await;
-    let more = [("HOOKS_INSPECTOR", relay.ingest_url.as_str()), ("HOOKS_SERVER", &server)];
+    let more = [
+        ("HOOKS_INSPECTOR", relay.ingest_url.as_str()),
+        ("HOOKS_SERVER", &server),
+    ];
     let output = doctor(&relay, &["--source", "demo"], &more).await;
     let (state, detail) = &findings(&output)["stream"];
-    assert!(state == "bad" && detail.contains("event 8 was stored"), "{output:?}");
+    assert!(
+        state == "bad" && detail.contains("event 8 was stored"),
+        "{output:?}"
+    );
 }
 
 #[tokio::test]
 async fn wrong_clock_of_ingest_is_detected() {
     let relay = Relay::start().await;
     let server = fake_server(response("X-Hooks-Time: 2026-05-09T14:00:00.5Z", "ok\n"), "").await;
-    let more = [("HOOKS_INSPECTOR", relay.ingest_url.as_str()), ("HOOKS_INGEST", &server)];
+    let more = [
+        ("HOOKS_INSPECTOR", relay.ingest_url.as_str()),
+        ("HOOKS_INGEST", &server),
+    ];
     let output = doctor(&relay, &[], &more).await;
     let found = findings(&output);
-    assert!(found["clock: ingest"].0 == "bad" && found["clock: ingest"].1.contains("webhooks"), "{output:?}");
+    assert!(
+        found["clock: ingest"].0 == "bad" && found["clock: ingest"].1.contains("webhooks"),
+        "{output:?}"
+    );
     assert_eq!(found["clock"].0, "ok", "{output:?}");
 }
 
@@ -300,18 +389,32 @@ async fn removed_source_with_push_subscriptions_is_reported() {
         ("HOOKS_SERVER", &stage.relay.subscribe_url),
         ("HOOKS_INGEST", &stage.relay.ingest_url),
     ];
-    let listed = stage.run_with(&["sources", "list"], &more).await.expect_success();
+    let listed = stage
+        .run_with(&["sources", "list"], &more)
+        .await
+        .expect_success();
     assert!(!listed.stdout.contains("hooks.yaml"), "{}", listed.stdout);
-    stage.relay.config.rewrite("sources:\n  other: {verifier: github, secret: a-secret-of-the-tests}\n");
-    let listed = stage.run_with(&["sources", "list"], &more).await.expect_success();
+    stage
+        .relay
+        .config
+        .rewrite("sources:\n  other: {verifier: github, secret: a-secret-of-the-tests}\n");
+    let listed = stage
+        .run_with(&["sources", "list"], &more)
+        .await
+        .expect_success();
     assert!(
-        listed.stdout.contains("not in hooks.yaml, but its events still go to 1 push subscription"),
+        listed
+            .stdout
+            .contains("not in hooks.yaml, but its events still go to 1 push subscription"),
         "{}",
         listed.stdout
     );
     let output = stage.run_with(&["doctor", "--json"], &more).await;
     let (state, detail) = &findings(&output)["removed source"];
-    assert!(state == "warn" && detail.contains("hooksctl push list --source demo"), "{output:?}");
+    assert!(
+        state == "warn" && detail.contains("hooksctl push list --source demo"),
+        "{output:?}"
+    );
 }
 
 #[tokio::test]
@@ -321,7 +424,10 @@ async fn different_configurations_are_reported() {
     relay.db.execute(other, &[]).await;
     let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &relay.ingest_url)]).await;
     let (state, detail) = &findings(&output)["same config"];
-    assert!(state == "warn" && detail.contains("ingest other"), "{output:?}");
+    assert!(
+        state == "warn" && detail.contains("ingest other"),
+        "{output:?}"
+    );
 }
 
 #[tokio::test]
@@ -335,13 +441,19 @@ sources: {{billing: {{verifier: publish}}}}",
     ))
     .await;
     until(TIMEOUT, "both reports", async || {
-        relay.db.query_one("select count(*) from outboxes", &[]).await.get::<_, i64>(0) == 2
+        relay
+            .db
+            .query_one("select count(*) from outboxes", &[])
+            .await
+            .get::<_, i64>(0)
+            == 2
     })
     .await;
     let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &relay.ingest_url)]).await;
-    for (state, detail) in
-        [("ok", "near: events are moved"), ("bad", "far: cannot connect: error connecting")]
-    {
+    for (state, detail) in [
+        ("ok", "near: events are moved"),
+        ("bad", "far: cannot connect: error connecting"),
+    ] {
         let line = output.stdout.lines().find(|line| line.contains(detail));
         assert!(line.is_some_and(|line| line.contains(state)), "{output:?}");
     }

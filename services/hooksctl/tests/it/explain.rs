@@ -21,7 +21,9 @@ fn explain(record: &Value, options: &[&str]) -> Output {
         .spawn()
         .expect("start hooksctl");
     let mut stdin = child.stdin.take().expect("the pipe just asked for");
-    stdin.write_all(record.to_string().as_bytes()).expect("hooksctl reads its input");
+    stdin
+        .write_all(record.to_string().as_bytes())
+        .expect("hooksctl reads its input");
     drop(stdin);
     child.wait_with_output().expect("hooksctl ends")
 }
@@ -35,7 +37,9 @@ fn bare(vector: &Value) -> Value {
 }
 
 fn vector(provider: &str, name: &str) -> Value {
-    let found = vectors().into_iter().find(|v| v["provider"] == provider && v["name"] == name);
+    let found = vectors()
+        .into_iter()
+        .find(|v| v["provider"] == provider && v["name"] == name);
     found.unwrap_or_else(|| panic!("no vector {provider} / {name}"))
 }
 
@@ -46,12 +50,21 @@ fn every_recorded_request_gets_its_verdict_and_exit_code() {
         let said: Value = serde_json::from_slice(&output.stdout).unwrap();
         let verdict = &said["verdict"];
         let also = vector["also_ok"].as_array().cloned().unwrap_or_default();
-        assert!(*verdict == vector["expect"] || also.contains(verdict), "{vector}: {said}");
+        assert!(
+            *verdict == vector["expect"] || also.contains(verdict),
+            "{vector}: {said}"
+        );
         let code = i32::from(*verdict != "ok" && *verdict != "challenge");
         assert_eq!(output.status.code(), Some(code), "{vector}");
         if *verdict == "challenge" {
-            assert_eq!(said["response"]["status"], vector["response"]["status"], "{vector}");
-            assert_eq!(said["response"]["body"], vector["response"]["body"], "{vector}");
+            assert_eq!(
+                said["response"]["status"], vector["response"]["status"],
+                "{vector}"
+            );
+            assert_eq!(
+                said["response"]["body"], vector["response"]["body"],
+                "{vector}"
+            );
         }
     }
 }
@@ -60,25 +73,51 @@ fn every_recorded_request_gets_its_verdict_and_exit_code() {
 fn verdict_comes_first_and_the_reason_follows() {
     let mut vector = vector("github", "empty body");
     let output = explain(&vector, &[]);
-    assert!(String::from_utf8(output.stdout).unwrap().starts_with("ok\n"));
+    assert!(
+        String::from_utf8(output.stdout)
+            .unwrap()
+            .starts_with("ok\n")
+    );
     let secret = format!("{}\n", vector["secret"].as_str().unwrap());
     vector["secret"] = Value::from(secret);
     let output = explain(&vector, &[]);
     let said = String::from_utf8(output.stdout).unwrap();
-    assert!(said.starts_with("bad_signature\n") && said.contains("line break"), "{said}");
+    assert!(
+        said.starts_with("bad_signature\n") && said.contains("line break"),
+        "{said}"
+    );
     assert_eq!((output.status.code(), output.stderr.len()), (Some(1), 0));
 }
 
 #[test]
 fn options_complete_the_record() {
     let vector = vector("stripe", "v1 before t");
-    let options = ["--verifier", "stripe", "--secret", "whsec_test_secret", "--now", "1492774577"];
+    let options = [
+        "--verifier",
+        "stripe",
+        "--secret",
+        "whsec_test_secret",
+        "--now",
+        "1492774577",
+    ];
     let output = explain(&bare(&vector), &options);
     assert_eq!(output.status.code(), Some(0), "{output:?}");
-    let wrong =
-        explain(&bare(&vector), &["--verifier", "stripe", "--secret", "other", "--now", "1492774577"]);
+    let wrong = explain(
+        &bare(&vector),
+        &[
+            "--verifier",
+            "stripe",
+            "--secret",
+            "other",
+            "--now",
+            "1492774577",
+        ],
+    );
     assert_eq!(wrong.status.code(), Some(1));
-    let late = explain(&bare(&vector), &["--verifier", "stripe", "--secret", "whsec_test_secret"]);
+    let late = explain(
+        &bare(&vector),
+        &["--verifier", "stripe", "--secret", "whsec_test_secret"],
+    );
     assert!(late.stdout.starts_with(b"stale\n"), "{late:?}");
 }
 
@@ -88,7 +127,11 @@ fn secret_and_verifier_are_read_from_files() {
     let secret = folder.path().join("secret");
     let verifier = folder.path().join("verifier.yaml");
     std::fs::write(&secret, "whsec_test_secret\n").unwrap();
-    std::fs::write(&verifier, "verifier: {preset: stripe, timestamp: {max_age: null}}\n").unwrap();
+    std::fs::write(
+        &verifier,
+        "verifier: {preset: stripe, timestamp: {max_age: null}}\n",
+    )
+    .unwrap();
     let at = |path: &std::path::Path| format!("@{}", path.display());
     let options = ["--verifier", &at(&verifier), "--secret", &at(&secret)];
     let output = explain(&bare(&vector("stripe", "v1 before t")), &options);
@@ -98,12 +141,29 @@ fn secret_and_verifier_are_read_from_files() {
 #[test]
 fn usage_errors_exit_with_2() {
     let record = bare(&vector("github", "empty body"));
-    for options in
-        [&[][..], &["--verifier", "nobody"], &["--verifier", "@/nowhere"], &["--secret", "@/nowhere"]]
-    {
-        assert_eq!(explain(&record, options).status.code(), Some(2), "{options:?}");
+    for options in [
+        &[][..],
+        &["--verifier", "nobody"],
+        &["--verifier", "@/nowhere"],
+        &["--secret", "@/nowhere"],
+    ] {
+        assert_eq!(
+            explain(&record, options).status.code(),
+            Some(2),
+            "{options:?}"
+        );
     }
-    assert_eq!(explain(&json!("no record"), &["--verifier", "github"]).status.code(), Some(2));
+    assert_eq!(
+        explain(&json!("no record"), &["--verifier", "github"])
+            .status
+            .code(),
+        Some(2)
+    );
     let not_base64 = json!({"headers": [], "body_base64": "%"});
-    assert_eq!(explain(&not_base64, &["--verifier", "github"]).status.code(), Some(2));
+    assert_eq!(
+        explain(&not_base64, &["--verifier", "github"])
+            .status
+            .code(),
+        Some(2)
+    );
 }

@@ -30,7 +30,13 @@ async fn fill(relay: &Relay, count: i64) {
                 else convert_to(format(E'{"n": %s,\r\n "é": "%s"}\n', n, repeat(md5(n::text), 20)), 'UTF8') end) c (content)"#;
     relay.db.execute(copy, &[&count]).await;
     relay.db.execute("analyze events", &[]).await;
-    relay.db.execute("update source_heads set last_sequence = $1 where source = 'demo'", &[&count]).await;
+    relay
+        .db
+        .execute(
+            "update source_heads set last_sequence = $1 where source = 'demo'",
+            &[&count],
+        )
+        .await;
 }
 
 fn lines(file: &Path) -> impl Iterator<Item = Value> + use<> {
@@ -39,37 +45,76 @@ fn lines(file: &Path) -> impl Iterator<Item = Value> + use<> {
 }
 
 fn parsed(stdout: &str) -> Vec<Value> {
-    stdout.lines().map(|line| serde_json::from_str(line).expect(line)).collect()
+    stdout
+        .lines()
+        .map(|line| serde_json::from_str(line).expect(line))
+        .collect()
 }
 
 fn sequences(stdout: &str) -> Vec<i64> {
-    parsed(stdout).iter().filter_map(|line| line["sequence"].as_i64()).collect()
+    parsed(stdout)
+        .iter()
+        .filter_map(|line| line["sequence"].as_i64())
+        .collect()
 }
 
 #[tokio::test]
 async fn export_has_the_stored_hashes_across_an_interruption() {
-    let count = std::env::var("HOOKS_TEST_EXPORTED").map_or(EVENTS, |text| text.parse().expect("a number"));
+    let count =
+        std::env::var("HOOKS_TEST_EXPORTED").map_or(EVENTS, |text| text.parse().expect("a number"));
     let relay = Relay::start().await;
     fill(&relay, count).await;
-    relay.db.execute("select erase_events(array['demo', 'demo'], array[5, $1]::bigint[])", &[&count]).await;
+    relay
+        .db
+        .execute(
+            "select erase_events(array['demo', 'demo'], array[5, $1]::bigint[])",
+            &[&count],
+        )
+        .await;
     let file = relay.config.dir().join("demo.jsonl");
-    let export = ["events", "export", "demo", "--since", "1h", "--output", "demo.jsonl"];
+    let export = [
+        "events",
+        "export",
+        "demo",
+        "--since",
+        "1h",
+        "--output",
+        "demo.jsonl",
+    ];
 
     let proxy = Proxy::to(relay.subscribe.address().await).await;
     let is_page = |bytes: &[u8]| bytes.starts_with(b"GET /subscribe/demo/export");
     let third_page = proxy.hold_when(At::bytes(is_page).nth(3), Gate::closed());
-    let running = relay.ctl(&export).args(["--server", &format!("http://{}", proxy.addr())]).start();
+    let running = relay
+        .ctl(&export)
+        .args(["--server", &format!("http://{}", proxy.addr())])
+        .start();
     third_page.wait(4 * TIMEOUT).await;
-    let second = ["events", "export", "demo", "--continue", "-o", file.to_str().expect("UTF-8")];
+    let second = [
+        "events",
+        "export",
+        "demo",
+        "--continue",
+        "-o",
+        file.to_str().expect("UTF-8"),
+    ];
     assert_says(&relay.run(&second).await, 2, &["in use by another export"]);
     running.signal(Signal::Kill);
     running.wait_exit(TIMEOUT).await;
     let written = std::fs::read_to_string(&file).expect("a part");
-    assert!(written.lines().count() > 1 && !written.ends_with('\n') && !written.contains("\"last\":true"));
+    assert!(
+        written.lines().count() > 1
+            && !written.ends_with('\n')
+            && !written.contains("\"last\":true")
+    );
     std::fs::write(&file, &written.as_bytes()[..written.len() - 200]).expect("half a line");
 
     let continued = relay.ctl(&export).arg("--continue").start();
-    assert!(continued.wait_exit(20 * TIMEOUT).await.success(), "{}", continued.logs());
+    assert!(
+        continued.wait_exit(20 * TIMEOUT).await.success(),
+        "{}",
+        continued.logs()
+    );
     let stored = "select sequence, encode(body_sha256, 'hex') from events where erased_at is null order by 1";
     let (stored, mut lines) = (relay.db.query(stored, &[]).await, lines(&file));
     assert_eq!(stored.len() as i64, count - 2);
@@ -82,7 +127,12 @@ async fn export_has_the_stored_hashes_across_an_interruption() {
             _ => panic!("{line}"),
         };
         assert_eq!(
-            json!([line["sequence"], line["body_sha256"], hex::encode(Sha256::digest(body)), line["last"]]),
+            json!([
+                line["sequence"],
+                line["body_sha256"],
+                hex::encode(Sha256::digest(body)),
+                line["last"]
+            ]),
             json!([sequence, hash, hash, sequence == count - 1])
         );
     }
@@ -95,23 +145,43 @@ async fn continuing_adds_new_events_and_changes_no_other_file() {
     relay.store("one", b"1").await;
     relay.store("two", &vec![b'x'; 5 << 20]).await;
     let file = relay.config.dir().join("demo.jsonl");
-    let export = ["events", "export", "demo", "-o", file.to_str().expect("UTF-8")];
+    let export = [
+        "events",
+        "export",
+        "demo",
+        "-o",
+        file.to_str().expect("UTF-8"),
+    ];
     let again = [&export[..], &["--continue"]].concat();
-    assert_says(&relay.run(&["events", "export", "demo", "-o", "-"]).await, 2, &["omit the option"]);
+    assert_says(
+        &relay.run(&["events", "export", "demo", "-o", "-"]).await,
+        2,
+        &["omit the option"],
+    );
     std::fs::write(&file, "{\"sour").expect("half a line");
-    assert_says(&relay.run(&export).await, 2, &["already exists", "--continue"]);
+    assert_says(
+        &relay.run(&export).await,
+        2,
+        &["already exists", "--continue"],
+    );
     assert_says(&relay.run(&again).await, 0, &["Exported 2 events"]);
     assert_says(&relay.run(&again).await, 0, &["Exported 0 events"]);
     relay.store("three", b"").await;
     assert_says(&relay.run(&again).await, 0, &["Exported 1 event "]);
-    let found: Vec<Value> = lines(&file).map(|line| json!([line["sequence"], line["last"]])).collect();
+    let found: Vec<Value> = lines(&file)
+        .map(|line| json!([line["sequence"], line["last"]]))
+        .collect();
     assert_eq!(json!(found), json!([[1, false], [2, false], [3, true]]));
 
-    let line =
-        |source, sequence| format!("{{\"source\":\"{source}\",\"sequence\":{sequence},\"last\":false}}\n");
-    for other in
-        ["notes".to_owned(), "notes\n".to_owned(), line("stripe", 1), line("demo", 2) + &line("demo", 1)]
-    {
+    let line = |source, sequence| {
+        format!("{{\"source\":\"{source}\",\"sequence\":{sequence},\"last\":false}}\n")
+    };
+    for other in [
+        "notes".to_owned(),
+        "notes\n".to_owned(),
+        line("stripe", 1),
+        line("demo", 2) + &line("demo", 1),
+    ] {
         std::fs::write(&file, &other).expect("another file");
         assert_says(&relay.run(&again).await, 2, &["was not written by"]);
         assert_eq!(std::fs::read_to_string(&file).expect("the file"), other);
@@ -126,24 +196,57 @@ async fn credentials_are_masked_in_exports_and_match_no_search() {
     )
     .await;
     let own = "the-sources-own-key";
-    let headers = [("x-TWICE", "a"), ("X-Pass", own), ("Authorization", "in-header"), ("X-Twice", "b")];
+    let headers = [
+        ("x-TWICE", "a"),
+        ("X-Pass", own),
+        ("Authorization", "in-header"),
+        ("X-Twice", "b"),
+    ];
     let body = json!({"pin": own, "password": "in-body", "to": ["ada@example.com"]}).to_string();
     let target = format!("/ingest/stripe?pass={own}&token=in-query&tenant=acme");
-    let response =
-        exchange(relay.ingest.address().await, &request("POST", &target, &headers, body.as_bytes())).await;
+    let response = exchange(
+        relay.ingest.address().await,
+        &request("POST", &target, &headers, body.as_bytes()),
+    )
+    .await;
     assert_eq!(response.status, 202, "{}", response.text());
 
-    let export =
-        relay.run(&["events", "export", "stripe", "--where", "ada@example.com"]).await.expect_success();
-    let [line] = &parsed(&export.stdout)[..] else { panic!("{export:?}") };
-    assert_eq!(line["path"], "/ingest/stripe?pass=***&token=***&tenant=acme");
+    let export = relay
+        .run(&["events", "export", "stripe", "--where", "ada@example.com"])
+        .await
+        .expect_success();
+    let [line] = &parsed(&export.stdout)[..] else {
+        panic!("{export:?}")
+    };
+    assert_eq!(
+        line["path"],
+        "/ingest/stripe?pass=***&token=***&tenant=acme"
+    );
     let masked = r#"["x-TWICE","a"],["X-Pass","***"],["Authorization","***"],["X-Twice","b"]"#;
     assert!(line["headers"].to_string().contains(masked), "{line}");
     assert_eq!(line["body"], body);
-    let found = ["ada@example.com", "acme", "b", line["event_id"].as_str().expect("an id")];
-    for search in found.into_iter().chain([own, "in-header", "in-query", "in-body", "headers.x-pass^=the"]) {
-        let list = relay.run(&["events", "list", "stripe", search, "--json"]).await.expect_success();
-        assert_eq!(sequences(&list.stdout).len(), usize::from(found.contains(&search)), "{search}");
+    let found = [
+        "ada@example.com",
+        "acme",
+        "b",
+        line["event_id"].as_str().expect("an id"),
+    ];
+    for search in found.into_iter().chain([
+        own,
+        "in-header",
+        "in-query",
+        "in-body",
+        "headers.x-pass^=the",
+    ]) {
+        let list = relay
+            .run(&["events", "list", "stripe", search, "--json"])
+            .await
+            .expect_success();
+        assert_eq!(
+            sequences(&list.stdout).len(),
+            usize::from(found.contains(&search)),
+            "{search}"
+        );
     }
 }
 
@@ -152,19 +255,34 @@ async fn search_with_a_listeners_token_scans_and_says_how_far_it_got() {
     let context = TestContext::start("").await;
     fill(&context.relay, 2_010).await;
     let as_listener = async |more: &[&str]| {
-        let running = context.ctl(&[&["events", "list", "demo", "--json", "--token", TOKEN], more].concat());
+        let running = context.ctl(
+            &[
+                &["events", "list", "demo", "--json", "--token", TOKEN],
+                more,
+            ]
+            .concat(),
+        );
         let running = running.start();
-        assert!(running.wait_exit(10 * TIMEOUT).await.success(), "{}", running.logs());
+        assert!(
+            running.wait_exit(10 * TIMEOUT).await.success(),
+            "{}",
+            running.logs()
+        );
         (sequences(&running.stdout()), running.logs())
     };
     // The command stops after 20 pages, which have at most 100 events that match.
     let (found, logs) = as_listener(&["method=POST", "--limit", "5000"]).await;
     let end = found.last().expect("an event");
     assert!(
-        logs.contains(&format!("Searched up to demo/{end}. Continue there with --before {end}.")),
+        logs.contains(&format!(
+            "Searched up to demo/{end}. Continue there with --before {end}."
+        )),
         "{logs}"
     );
-    assert_eq!(as_listener(&["3", "--before", &end.to_string()]).await.0, [3]);
+    assert_eq!(
+        as_listener(&["3", "--before", &end.to_string()]).await.0,
+        [3]
+    );
 }
 
 #[tokio::test]
@@ -172,17 +290,40 @@ async fn index_and_scan_print_the_same() {
     let context = TestContext::start("").await;
     let relay = &context.relay;
     relay.store("one", b"{\"to\": \"ada\"}").await;
-    relay.db.execute("update events set target = '/ingest/demo?token=hidden&a=1'", &[]).await;
+    relay
+        .db
+        .execute(
+            "update events set target = '/ingest/demo?token=hidden&a=1'",
+            &[],
+        )
+        .await;
     let search = ["events", "list", "demo", "ada", "--json", "--token"];
-    let scanned = relay.run(&[&search[..], &[TOKEN]].concat()).await.expect_success();
-    assert_eq!(parsed(&scanned.stdout)[0]["path"], "/ingest/demo?token=***&a=1");
+    let scanned = relay
+        .run(&[&search[..], &[TOKEN]].concat())
+        .await
+        .expect_success();
+    assert_eq!(
+        parsed(&scanned.stdout)[0]["path"],
+        "/ingest/demo?token=***&a=1"
+    );
     assert_says(
-        &context.run(&["events", "list", "dmeo", "ada", "--server", &relay.subscribe.url("").await]).await,
+        &context
+            .run(&[
+                "events",
+                "list",
+                "dmeo",
+                "ada",
+                "--server",
+                &relay.subscribe.url("").await,
+            ])
+            .await,
         3,
         &["dmeo"],
     );
     // Only the inspector can respond to this one.
-    let indexed = context.run(&[&search[..], &[ADMIN, "--server", "http://127.0.0.1:1"]].concat()).await;
+    let indexed = context
+        .run(&[&search[..], &[ADMIN, "--server", "http://127.0.0.1:1"]].concat())
+        .await;
     assert_eq!(indexed.expect_success().stdout, scanned.stdout);
 }
 
@@ -191,11 +332,24 @@ async fn token_for_another_source_finds_and_exports_nothing() {
     const OTHER: &str = "hk_listener_of_another_source_000000000000000";
     let context = TestContext::start("").await;
     context.relay.store("one", b"{\"to\": \"ada\"}").await;
-    context.relay.make_token(OTHER, "listener", &["other"]).await;
-    for command in [&["list"][..], &["export"], &["export", "--output", "demo.jsonl"]] {
-        let running =
-            context.ctl(&[&["events"], command, &["demo", "ada", "--token", OTHER]].concat()).start();
-        assert_eq!(running.wait_exit(TIMEOUT).await.code(), Some(4), "{}", running.logs());
+    context
+        .relay
+        .make_token(OTHER, "listener", &["other"])
+        .await;
+    for command in [
+        &["list"][..],
+        &["export"],
+        &["export", "--output", "demo.jsonl"],
+    ] {
+        let running = context
+            .ctl(&[&["events"], command, &["demo", "ada", "--token", OTHER]].concat())
+            .start();
+        assert_eq!(
+            running.wait_exit(TIMEOUT).await.code(),
+            Some(4),
+            "{}",
+            running.logs()
+        );
         assert_eq!(running.stdout(), "");
     }
     assert!(
@@ -208,6 +362,12 @@ async fn token_for_another_source_finds_and_exports_nothing() {
 async fn export_refuses_a_file_that_would_be_deleted_with_its_container() {
     let relay = Relay::start().await;
     let export = ["events", "export", "demo", "--output", "/demo.jsonl"];
-    let output = relay.run_with(&export, &[("HOOKS_COMPOSE_BIND", "127.0.0.1")]).await;
-    assert_says(&output, 2, &["--output", "deleted with this container", "> FILE"]);
+    let output = relay
+        .run_with(&export, &[("HOOKS_COMPOSE_BIND", "127.0.0.1")])
+        .await;
+    assert_says(
+        &output,
+        2,
+        &["--output", "deleted with this container", "> FILE"],
+    );
 }

@@ -6,7 +6,13 @@ use serde_json::Value;
 use crate::support::assert_says;
 
 async fn test(input: &[u8], args: &[&str]) -> Output {
-    run("hooksctl", &[&["filters", "test"], args].concat(), &[], input).await
+    run(
+        "hooksctl",
+        &[&["filters", "test"], args].concat(),
+        &[],
+        input,
+    )
+    .await
 }
 
 #[tokio::test]
@@ -15,7 +21,10 @@ async fn every_vector_has_the_expected_result() {
     let cases: Vec<Value> = serde_json::from_str(text).expect("cases");
     let expected: Vec<String> = cases.iter().map(|case| case["match"].to_string()).collect();
     // One case per line, with its brackets and commas removed. Parsing would round large numbers.
-    let lines = text.lines().filter(|line| line.starts_with('{')).map(|line| line.trim_end_matches(','));
+    let lines = text
+        .lines()
+        .filter(|line| line.starts_with('{'))
+        .map(|line| line.trim_end_matches(','));
     let input = lines.collect::<Vec<_>>().join("\n");
     let output = test(input.as_bytes(), &[]).await.expect_success();
     assert_eq!(output.stdout.lines().collect::<Vec<_>>(), expected);
@@ -49,14 +58,29 @@ async fn every_line_has_one_result() {
     for (line, start) in lines.iter().zip(starts) {
         assert!(line.starts_with(start), "{line}");
     }
-    let output = test(b"{\"document\": 5, \"where\": 5}\n[]\n", &["--json", "-"]).await.expect_success();
-    assert!(output.stdout.starts_with("{\"match\":true}\n{\"error\":\""), "{}", output.stdout);
+    let output = test(b"{\"document\": 5, \"where\": 5}\n[]\n", &["--json", "-"])
+        .await
+        .expect_success();
+    assert!(
+        output.stdout.starts_with("{\"match\":true}\n{\"error\":\""),
+        "{}",
+        output.stdout
+    );
 }
 
 #[tokio::test]
 async fn short_form_is_printed_as_json() {
-    let output = test(b"", &["--print-where", "type=push amount>=1000"]).await.expect_success();
-    assert_eq!(output.stdout, "{\"type\":\"push\",\"body\":{\"amount\":{\"$gte\":1000}}}\n");
-    assert_says(&test(b"", &["--print-where", "type="]).await, 2, &["at character 6: expected a value"]);
+    let output = test(b"", &["--print-where", "type=push amount>=1000"])
+        .await
+        .expect_success();
+    assert_eq!(
+        output.stdout,
+        "{\"type\":\"push\",\"body\":{\"amount\":{\"$gte\":1000}}}\n"
+    );
+    assert_says(
+        &test(b"", &["--print-where", "type="]).await,
+        2,
+        &["at character 6: expected a value"],
+    );
     assert_says(&test(b"", &["/nonexistent"]).await, 2, &["/nonexistent: "]);
 }

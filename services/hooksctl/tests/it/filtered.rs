@@ -10,13 +10,26 @@ use crate::support::{Relay, TIMEOUT, assert_says};
 /// Stores one event per amount.
 async fn store(relay: &Relay, amounts: &[u32]) {
     for amount in amounts {
-        relay.store(&format!("id-{amount}"), format!("{{\"amount\":{amount}}}").as_bytes()).await;
+        relay
+            .store(
+                &format!("id-{amount}"),
+                format!("{{\"amount\":{amount}}}").as_bytes(),
+            )
+            .await;
     }
 }
 
 fn amounts(receiver: &Receiver) -> Vec<String> {
-    let body = |body: &[u8]| String::from_utf8_lossy(body).replace("{\"amount\":", "").replace('}', "");
-    receiver.requests().iter().map(|request| body(&request.body)).collect()
+    let body = |body: &[u8]| {
+        String::from_utf8_lossy(body)
+            .replace("{\"amount\":", "")
+            .replace('}', "")
+    };
+    receiver
+        .requests()
+        .iter()
+        .map(|request| body(&request.body))
+        .collect()
 }
 
 #[tokio::test]
@@ -32,7 +45,10 @@ async fn forward_stores_its_position_behind_events_that_do_not_match() {
     first.signal(Signal::Int);
     assert_eq!(first.wait_exit(TIMEOUT).await.code(), Some(130));
     let logs = first.logs();
-    assert!(logs.contains("1 delivered. The next run continues after demo/5."), "{logs}");
+    assert!(
+        logs.contains("1 delivered. The next run continues after demo/5."),
+        "{logs}"
+    );
     assert!(!logs.contains("left out"), "{logs}");
     store(&relay, &[5, 20]).await;
     let _second = relay.ctl(&args).start();
@@ -47,9 +63,24 @@ async fn forward_reports_only_matching_events_as_too_old() {
     relay.age_everything().await;
     store(&relay, &[4, 11]).await;
     let to = receiver.url("/hook");
-    let forward =
-        relay.ctl(&["forward", "demo", "--to", &to, "--after", "0", "--where", "amount>=10"]).start();
-    forward.wait_log("demo/2 left out: older than the source's skew window", TIMEOUT).await;
+    let forward = relay
+        .ctl(&[
+            "forward",
+            "demo",
+            "--to",
+            &to,
+            "--after",
+            "0",
+            "--where",
+            "amount>=10",
+        ])
+        .start();
+    forward
+        .wait_log(
+            "demo/2 left out: older than the source's skew window",
+            TIMEOUT,
+        )
+        .await;
     forward.wait_log("replay demo/2 --to", TIMEOUT).await;
     let filter = "--where '{\"body\":{\"amount\":{\"$gte\":10}}}'";
     forward.wait_log(filter, TIMEOUT).await;
@@ -62,8 +93,18 @@ async fn forward_that_signs_again_applies_the_filter_to_old_events() {
     store(&relay, &[1, 10, 2]).await;
     relay.age_everything().await;
     let to = receiver.url("/hook");
-    let args =
-        ["forward", "demo", "--to", &to, "--after", "0", "--sign-with", "auto", "--where", "amount=10"];
+    let args = [
+        "forward",
+        "demo",
+        "--to",
+        &to,
+        "--after",
+        "0",
+        "--sign-with",
+        "auto",
+        "--where",
+        "amount=10",
+    ];
     let _forward = relay.ctl(&args).start();
     until(TIMEOUT, "the cursor", async || relay.cursor_is(3)).await;
     assert_eq!(amounts(&receiver), ["10"]);
@@ -73,22 +114,59 @@ async fn forward_that_signs_again_applies_the_filter_to_old_events() {
 async fn tail_list_and_replay_use_matching_events() {
     let (relay, receiver) = (Relay::start().await, Receiver::start().await);
     store(&relay, &[1, 10, 2, 11]).await;
-    let tail = relay.run(&["tail", "demo", "-n", "2", "--where", "amount>=10"]).await.expect_success();
-    assert!(tail.stdout.contains("demo/2") && tail.stdout.contains("demo/4"), "{}", tail.stdout);
-    relay.run(&["tail", "demo", "-n", "1", "--where", "amount!=é\x7f"]).await.expect_success();
-    let list = relay.run(&["events", "list", "demo", "--where", "amount>=10"]).await.expect_success();
-    assert!(list.stdout.contains("id-10") && list.stdout.contains("id-11"), "{}", list.stdout);
+    let tail = relay
+        .run(&["tail", "demo", "-n", "2", "--where", "amount>=10"])
+        .await
+        .expect_success();
+    assert!(
+        tail.stdout.contains("demo/2") && tail.stdout.contains("demo/4"),
+        "{}",
+        tail.stdout
+    );
+    relay
+        .run(&["tail", "demo", "-n", "1", "--where", "amount!=é\x7f"])
+        .await
+        .expect_success();
+    let list = relay
+        .run(&["events", "list", "demo", "--where", "amount>=10"])
+        .await
+        .expect_success();
+    assert!(
+        list.stdout.contains("id-10") && list.stdout.contains("id-11"),
+        "{}",
+        list.stdout
+    );
     assert_eq!(list.stdout.matches("demo/").count(), 2);
     let to = receiver.url("/hook");
     let replay = ["replay", "-y", "demo/1..3", "--to", &to, "--where"];
-    relay.run(&[&replay[..], &["amount>=10"]].concat()).await.expect_success();
+    relay
+        .run(&[&replay[..], &["amount>=10"]].concat())
+        .await
+        .expect_success();
     assert_eq!(amounts(&receiver), ["10"]);
     let none = relay.run(&[&replay[..], &["amount>=99"]].concat()).await;
-    assert_says(&none, 3, &["none of these events of demo matches the filter"]);
-    let none = relay.run(&["events", "list", "demo", "--where", "amount>=99"]).await.expect_success();
-    assert!(none.stderr.contains("No events of demo match `amount>=99`"), "{}", none.stderr);
-    let invalid = relay.run(&["tail", "demo", "--where", r#"{"type":{"$gt":true}}"#]).await;
-    assert_says(&invalid, 2, &["--where", "where.type.$gt: expected a number or a string"]);
+    assert_says(
+        &none,
+        3,
+        &["none of these events of demo matches the filter"],
+    );
+    let none = relay
+        .run(&["events", "list", "demo", "--where", "amount>=99"])
+        .await
+        .expect_success();
+    assert!(
+        none.stderr.contains("No events of demo match `amount>=99`"),
+        "{}",
+        none.stderr
+    );
+    let invalid = relay
+        .run(&["tail", "demo", "--where", r#"{"type":{"$gt":true}}"#])
+        .await;
+    assert_says(
+        &invalid,
+        2,
+        &["--where", "where.type.$gt: expected a number or a string"],
+    );
 }
 
 #[tokio::test]
@@ -97,9 +175,24 @@ async fn relay_replays_matching_events() {
     store(&context.relay, &[1, 10, 2]).await;
     let large = format!("{{\"text\":\"{}\",\"amount\":11}}", "x".repeat(1_100_000));
     context.relay.store("large", large.as_bytes()).await;
-    let replay = ["replay", "-y", "demo/1..9", "--listeners", "--where", "amount>=10"];
+    let replay = [
+        "replay",
+        "-y",
+        "demo/1..9",
+        "--listeners",
+        "--where",
+        "amount>=10",
+    ];
     let sent = context.json(&replay).await;
     assert_eq!(sent.len(), 2, "{sent:?}");
     let requests = "select array_agg(sequence order by number) from replay_requests";
-    assert_eq!(context.relay.db.query_one(requests, &[]).await.get::<_, Vec<i64>>(0), [2, 4]);
+    assert_eq!(
+        context
+            .relay
+            .db
+            .query_one(requests, &[])
+            .await
+            .get::<_, Vec<i64>>(0),
+        [2, 4]
+    );
 }

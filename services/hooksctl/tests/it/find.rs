@@ -11,15 +11,31 @@ const KEY: &str = "key-of-the-removed-source";
 
 /// Three events of `demo`, and between them one of `old`, which is then removed from `hooks.yaml`.
 async fn start() -> TestContext {
-    let old =
-        format!("sources:\n  old: {{verifier: {{type: token, from: 'header:X-Door'}}, secret: {KEY}}}\n");
+    let old = format!(
+        "sources:\n  old: {{verifier: {{type: token, from: 'header:X-Door'}}, secret: {KEY}}}\n"
+    );
     let context = TestContext::configured(&yaml("").replace("sources:\n", &old), &[]).await;
     let relay = &context.relay;
     relay.store("one", br#"{"to": "ada@example.com"}"#).await;
-    let post = request("POST", "/ingest/old", &[("X-Door", KEY)], br#"{"to": "Ada@Example.com"}"#);
-    assert_eq!(exchange(relay.ingest.address().await, &post).await.status, 202);
-    relay.store("two", br#"{"to": "bob@example.com", "id": "wamid.HBgLMTU1NTAxMjM0NQ=="}"#).await;
-    relay.store("three", br#"{"to": "Ada <ADA\u0040example.com>"}"#).await;
+    let post = request(
+        "POST",
+        "/ingest/old",
+        &[("X-Door", KEY)],
+        br#"{"to": "Ada@Example.com"}"#,
+    );
+    assert_eq!(
+        exchange(relay.ingest.address().await, &post).await.status,
+        202
+    );
+    relay
+        .store(
+            "two",
+            br#"{"to": "bob@example.com", "id": "wamid.HBgLMTU1NTAxMjM0NQ=="}"#,
+        )
+        .await;
+    relay
+        .store("three", br#"{"to": "Ada <ADA\u0040example.com>"}"#)
+        .await;
     relay.config.rewrite(&yaml(""));
     for service in [&relay.ingest, &relay.subscribe, &context.inspector] {
         service.signal(Signal::Hup);
@@ -33,8 +49,13 @@ async fn start() -> TestContext {
 }
 
 async fn events(context: &TestContext, token: &str, command: &str) -> Output {
-    let args: Vec<_> = ["events", "--json", "--token", token].into_iter().chain(command.split(' ')).collect();
-    context.run_with(&args, &[("HOOKS_SERVER", &context.relay.subscribe_url)]).await
+    let args: Vec<_> = ["events", "--json", "--token", token]
+        .into_iter()
+        .chain(command.split(' '))
+        .collect();
+    context
+        .run_with(&args, &[("HOOKS_SERVER", &context.relay.subscribe_url)])
+        .await
 }
 
 /// The names of the printed events. A full stop marks the end of a complete export.
@@ -42,16 +63,28 @@ fn names(output: &Output) -> String {
     let name = |line: &str| {
         let event: Value = serde_json::from_str(line).expect(line);
         let end = if event["last"] == true { "." } else { "" };
-        format!("{}/{}{end}", event["source"].as_str().expect(line), event["sequence"])
+        format!(
+            "{}/{}{end}",
+            event["source"].as_str().expect(line),
+            event["sequence"]
+        )
     };
-    output.stdout.lines().map(name).collect::<Vec<_>>().join(" ")
+    output
+        .stdout
+        .lines()
+        .map(name)
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 #[tokio::test]
 async fn list_and_export_search_all_sources_including_removed_ones() {
     const OF_BOTH: &str = "hk_listener_of_both_sources_00000000000000000";
     let context = start().await;
-    context.relay.make_token(OF_BOTH, "listener", &["demo", "old"]).await;
+    context
+        .relay
+        .make_token(OF_BOTH, "listener", &["demo", "old"])
+        .await;
     for (command, code, expected, says) in [
         ("list -n 3", 0, "demo/3 demo/2 old/1", "There are more"),
         ("list --asc -n 2", 0, "demo/1 old/1", "There are more"),
@@ -65,7 +98,12 @@ async fn list_and_export_search_all_sources_including_removed_ones() {
         ("list --after 1", 2, "", "need a source"),
         ("export", 0, "demo/1 demo/2 demo/3 old/1.", "the 2 sources"),
         ("export old", 0, "old/1.", ""),
-        ("export ada@example.com", 0, "demo/1 old/1.", "use --containing"),
+        (
+            "export ada@example.com",
+            0,
+            "demo/1 old/1.",
+            "use --containing",
+        ),
         ("export to=", 0, "", "expected a value"),
         ("export cus_123", 3, "", "--where cus_123"),
         ("export --continue -o all.jsonl", 2, "", "needs a source"),
@@ -78,9 +116,19 @@ async fn list_and_export_search_all_sources_including_removed_ones() {
             assert!(!output.stdout.contains(KEY), "{command}");
         }
     }
-    assert_eq!(names(&events(&context, TOKEN, "export ada@example.com").await), "demo/1.");
+    assert_eq!(
+        names(&events(&context, TOKEN, "export ada@example.com").await),
+        "demo/1."
+    );
     assert_says(&events(&context, TOKEN, "export old").await, 3, &[]);
-    let add = ["push", "add", "demo", "http://127.0.0.1:9/", "--where", "wamid.NQ=="];
+    let add = [
+        "push",
+        "add",
+        "demo",
+        "http://127.0.0.1:9/",
+        "--where",
+        "wamid.NQ==",
+    ];
     assert_says(&context.run(&add).await, 2, &["expected a value"]);
 }
 
@@ -99,9 +147,17 @@ async fn containing_finds_what_erase_finds_and_only_for_administrators() {
         assert_eq!(names(&output), expected, "{command}");
         assert!(!output.stdout.contains(KEY), "{command}");
         let rejected = events(&context, TOKEN, &command).await;
-        assert_eq!((rejected.code(), rejected.stdout.as_str()), (4, ""), "{command}");
+        assert_eq!(
+            (rejected.code(), rejected.stdout.as_str()),
+            (4, ""),
+            "{command}"
+        );
     }
-    assert_says(&events(&context, ADMIN, "list a=1 --containing ada").await, 2, &["only one of"]);
+    assert_says(
+        &events(&context, ADMIN, "list a=1 --containing ada").await,
+        2,
+        &["only one of"],
+    );
 }
 
 #[tokio::test]
@@ -110,8 +166,12 @@ async fn export_that_may_lack_an_event_is_not_marked_as_complete() {
     let other = Relay::start().await;
     other.make_token(ADMIN, "pat", &["admin"]).await;
     other.store("one", b"of somebody else").await;
-    let mixed =
-        events(&context, ADMIN, &format!("export --containing ada@ --server {}", other.subscribe_url)).await;
+    let mixed = events(
+        &context,
+        ADMIN,
+        &format!("export --containing ada@ --server {}", other.subscribe_url),
+    )
+    .await;
     assert_says(&mixed, 1, &["demo/1 is missing"]);
     assert_eq!(mixed.stdout, "");
 
@@ -127,10 +187,16 @@ async fn rows_have_the_summary_and_a_brief_delivery_state() {
     let context = TestContext::configured(&yaml("").replace("sources:\n", &github), &[]).await;
     let not_tls = context.inspector_url.replace("http:", "https:");
     context
-        .run(&["push", "add", "github", &not_tls, "--name", "shop", "--retry", "1h,2h"])
+        .run(&[
+            "push", "add", "github", &not_tls, "--name", "shop", "--retry", "1h,2h",
+        ])
         .await
         .expect_success();
-    context.relay.run(&["send", "github"]).await.expect_success();
+    context
+        .relay
+        .run(&["send", "github"])
+        .await
+        .expect_success();
     context.wait_for("shop", "pending", 1, 1).await;
     for (args, part) in [
         (&["events", "list", "github"][..], " · "),

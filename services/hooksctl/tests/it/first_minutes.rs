@@ -9,23 +9,39 @@ use hooks_testkit::until;
 use std::net::SocketAddr;
 
 fn socket_address(url: &str) -> SocketAddr {
-    let port = url.rsplit(':').next().and_then(|rest| rest.split('/').next()).expect("a port");
+    let port = url
+        .rsplit(':')
+        .next()
+        .and_then(|rest| rest.split('/').next())
+        .expect("a port");
     ([127, 0, 0, 1], port.parse().expect("a number")).into()
 }
 
 /// The URL in a line of the output, after its label.
 fn url_after(dev: &Service, label: &str) -> String {
     let logs = dev.logs();
-    let line =
-        logs.lines().find(|line| line.trim_start().starts_with(label) && line.contains("http")).expect(label);
-    line.split_whitespace().find(|word| word.starts_with("http")).expect("a URL").to_owned()
+    let line = logs
+        .lines()
+        .find(|line| line.trim_start().starts_with(label) && line.contains("http"))
+        .expect(label);
+    line.split_whitespace()
+        .find(|word| word.starts_with("http"))
+        .expect("a URL")
+        .to_owned()
 }
 
 async fn send(url: &str, method: &str, headers: &[(&str, &str)], body: &[u8]) -> RawResponse {
-    let (address, path) = (socket_address(url), url.splitn(4, '/').nth(3).unwrap_or_default());
+    let (address, path) = (
+        socket_address(url),
+        url.splitn(4, '/').nth(3).unwrap_or_default(),
+    );
     let host = format!("localhost:{}", address.port());
     let headers = [&[("Host", host.as_str()), ("Connection", "close")], headers].concat();
-    exchange(address, &request(method, &format!("/{path}"), &headers, body)).await
+    exchange(
+        address,
+        &request(method, &format!("/{path}"), &headers, body),
+    )
+    .await
 }
 
 /// Opens a sign-in link and presses the button.
@@ -55,9 +71,18 @@ async fn dev_says_how_to_begin_and_shows_what_happens() {
     let project = Project::new();
     let dev = project.start(&[]).await;
     let logs = dev.logs();
-    let ports: Vec<&str> = logs.split("localhost:").skip(1).map(|rest| &rest[..5]).collect();
-    assert!(ports.iter().all(|port| port.parse::<u16>().is_ok()), "five digits: {logs}");
-    let own = hooks_testkit::process::binary("hooksctl").display().to_string();
+    let ports: Vec<&str> = logs
+        .split("localhost:")
+        .skip(1)
+        .map(|rest| &rest[..5])
+        .collect();
+    assert!(
+        ports.iter().all(|port| port.parse::<u16>().is_ok()),
+        "five digits: {logs}"
+    );
+    let own = hooks_testkit::process::binary("hooksctl")
+        .display()
+        .to_string();
     let text = masked(&logs.replace(&own, "hooksctl"));
     let expected = "
   Open       http://localhost:00000/enter?code=CODE         signs you in (works once)
@@ -70,8 +95,15 @@ Try it in another terminal:
 
 Ctrl-C stops everything. Your data stays in .hooks/.";
     let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
-    let versions = masked(concat!("hooks ", env!("CARGO_PKG_VERSION"), ", PostgreSQL 15"));
-    assert!(lines[0].starts_with("✓ Ready in ") && lines[0].ends_with(&versions), "{text}");
+    let versions = masked(concat!(
+        "hooks ",
+        env!("CARGO_PKG_VERSION"),
+        ", PostgreSQL 15"
+    ));
+    assert!(
+        lines[0].starts_with("✓ Ready in ") && lines[0].ends_with(&versions),
+        "{text}"
+    );
     assert!(lines.join("\n").contains(expected), "{text}");
 
     // Any request is accepted, also twice.
@@ -80,13 +112,25 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
         assert_eq!(send(&to, method, &[], body).await.status, 202, "{method}");
     }
     dev.wait_log("try/3", TIMEOUT).await;
-    project.run(&["push", "add", "demo", "http://127.0.0.1:9/", "--name", "shop"]).await.expect_success();
+    project
+        .run(&[
+            "push",
+            "add",
+            "demo",
+            "http://127.0.0.1:9/",
+            "--name",
+            "shop",
+        ])
+        .await
+        .expect_success();
     project.run(&["send", "demo"]).await.expect_success();
     dev.wait_log("demo.greeting", TIMEOUT).await;
-    dev.wait_log("connection refused, next attempt in", TIMEOUT).await;
+    dev.wait_log("connection refused, next attempt in", TIMEOUT)
+        .await;
     let demo = to.replace("/try?", "/demo?");
     assert_eq!(send(&demo, "POST", &[], b"{}").await.status, 401);
-    dev.wait_log("rejected: header webhook-signature is missing", TIMEOUT).await;
+    dev.wait_log("rejected: header webhook-signature is missing", TIMEOUT)
+        .await;
     dev.wait_log("hooksctl sources explain demo", TIMEOUT).await;
 
     // A saved file and a normal end are no reason for warnings.
@@ -95,7 +139,11 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
     dev.wait_log("the configuration has changed", TIMEOUT).await;
     until(TIMEOUT, "events after the change", async || {
         let sent = project.run(&["send", "demo"]).await;
-        if sent.status.success() { Ok(()) } else { Err(sent.stderr) }
+        if sent.status.success() {
+            Ok(())
+        } else {
+            Err(sent.stderr)
+        }
     })
     .await;
     let (before, _) = (dev.logs(), dev.wait_log("demo/2", TIMEOUT).await);
@@ -107,9 +155,14 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
 #[tokio::test]
 async fn first_commands_fit_into_80_columns() {
     let project = Project::new();
-    let dev = project.launch(&["dev", "--ports", "0"]).terminal(COLUMNS).start();
+    let dev = project
+        .launch(&["dev", "--ports", "0"])
+        .terminal(COLUMNS)
+        .start();
     dev.wait_log("Ctrl-C stops", START).await;
-    let own = hooks_testkit::process::binary("hooksctl").display().to_string();
+    let own = hooks_testkit::process::binary("hooksctl")
+        .display()
+        .to_string();
     // Text on the right stays in its column, however long the version is.
     let version = env!("CARGO_PKG_VERSION");
     let first = screen::shown(&dev).replace(&own, "hooksctl").replace(
@@ -131,9 +184,17 @@ Try it in another terminal:
 Ctrl-C stops everything. Your data stays in .hooks/.";
     assert_eq!(first, expected.trim_start(), "\n{first}\n");
     let (code, help) = screen::run(project.launch(&["--help"])).await;
-    assert_eq!((code, help.as_str()), (0, include_str!("first_minutes_help.txt").trim_end()), "\n{help}\n");
+    assert_eq!(
+        (code, help.as_str()),
+        (0, include_str!("first_minutes_help.txt").trim_end()),
+        "\n{help}\n"
+    );
     until(TIMEOUT, "the first run of maintenance", async || {
-        !project.run(&["doctor"]).await.stdout.contains("Maintenance")
+        !project
+            .run(&["doctor"])
+            .await
+            .stdout
+            .contains("Maintenance")
     })
     .await;
     let (code, summary) = screen::run(project.launch(&["doctor"])).await;
@@ -146,7 +207,11 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
 ✓ Deliveries      no push subscriptions
 ✓ Requests        none rejected in the last hour
 No problems found.";
-    assert_eq!((code, summary.as_str()), (0, expected.trim_start()), "\n{summary}\n");
+    assert_eq!(
+        (code, summary.as_str()),
+        (0, expected.trim_start()),
+        "\n{summary}\n"
+    );
     stop(dev).await;
 
     let (code, refusal) = screen::run(project.launch(&["send", "demo"])).await;
@@ -154,14 +219,22 @@ No problems found.";
 error: the relay is not running
   start it:          hooksctl dev
   or use another:    hooksctl send demo --ingest https://…";
-    assert_eq!((code, refusal.as_str()), (5, expected.trim_start()), "\n{refusal}\n");
+    assert_eq!(
+        (code, refusal.as_str()),
+        (5, expected.trim_start()),
+        "\n{refusal}\n"
+    );
     let (code, summary) = screen::run(project.launch(&["doctor"])).await;
     let expected = "
 ✓ Configuration   hooks.yaml, 2 sources
 ✕ Services        not running
                     hooksctl dev
 1 problem";
-    assert_eq!((code, summary.as_str()), (5, expected.trim_start()), "\n{summary}\n");
+    assert_eq!(
+        (code, summary.as_str()),
+        (5, expected.trim_start()),
+        "\n{summary}\n"
+    );
 }
 
 #[tokio::test]
@@ -170,14 +243,25 @@ async fn command_of_the_first_page_sends_the_first_event() {
     let dev = project.start(&[]).await;
     let link = url_after(&dev, "Open");
     let signed_in = enter(&link).await;
-    let cookie =
-        signed_in.header("set-cookie").and_then(|cookie| cookie.split(';').next()).expect("a cookie");
+    let cookie = signed_in
+        .header("set-cookie")
+        .and_then(|cookie| cookie.split(';').next())
+        .expect("a cookie");
     let home = link.split("enter?").next().expect("an address");
     let page = send(home, "GET", &[("Cookie", cookie)], b"").await.text();
-    let (_, rest) = page.split_once("<code id=\"send\">").unwrap_or_else(|| panic!("{page}"));
-    let command = rest.split("</code>").next().expect("an end").replace("&quot;", "\"").replace("&amp;", "&");
+    let (_, rest) = page
+        .split_once("<code id=\"send\">")
+        .unwrap_or_else(|| panic!("{page}"));
+    let command = rest
+        .split("</code>")
+        .next()
+        .expect("an end")
+        .replace("&quot;", "\"")
+        .replace("&amp;", "&");
     assert!(command.starts_with("curl "), "{command}");
-    let run = std::process::Command::new("sh").args(["-c", &format!("{command} --silent --fail")]).status();
+    let run = std::process::Command::new("sh")
+        .args(["-c", &format!("{command} --silent --fail")])
+        .status();
     assert!(run.expect("a shell").success(), "{command}");
     dev.wait_log("try/1", TIMEOUT).await;
     stop(dev).await;
@@ -189,7 +273,12 @@ async fn link_of_dev_signs_in_once_and_is_in_no_log() {
     let dev = project.start(&["--verbose"]).await;
     let first = url_after(&dev, "inspector  ");
     let response = enter(&first).await;
-    assert_eq!((response.status, response.header("location")), (303, Some("/")), "{}", response.text());
+    assert_eq!(
+        (response.status, response.header("location")),
+        (303, Some("/")),
+        "{}",
+        response.text()
+    );
     assert_eq!(send(&first, "GET", &[], b"").await.status, 410);
     let open = project.run(&["open"]).await.expect_success();
     let second = open.stdout.trim().to_owned();
@@ -197,9 +286,17 @@ async fn link_of_dev_signs_in_once_and_is_in_no_log() {
     assert_eq!(enter(&second).await.status, 303);
     let logs = stop(dev).await;
     let code = |link: &str| link.split_once("code=").expect("a code").1.to_owned();
-    assert_eq!(logs.matches(&code(&first)).count(), 1, "only the greeting has it: {logs}");
+    assert_eq!(
+        logs.matches(&code(&first)).count(),
+        1,
+        "only the greeting has it: {logs}"
+    );
     assert!(!logs.contains(&code(&second)), "{logs}");
-    assert_says(&project.run(&["open"]).await, 5, &["the relay is not running", "hooksctl dev"]);
+    assert_says(
+        &project.run(&["open"]).await,
+        5,
+        &["the relay is not running", "hooksctl dev"],
+    );
 }
 
 #[tokio::test]
@@ -217,13 +314,33 @@ async fn key_of_try_is_masked_wherever_events_are_shown() {
         &["tail", "try", "-n", "1", "--json"],
     ] {
         let output = project.run(command).await.expect_success();
-        assert!(!output.stdout.contains(key), "{command:?}: {}", output.stdout);
+        assert!(
+            !output.stdout.contains(key),
+            "{command:?}: {}",
+            output.stdout
+        );
     }
-    assert_eq!(send(&to, "POST", &[("X-Original-Uri", to.as_str())], b"[]").await.status, 202);
-    let shown = project.run(&["events", "show", "try/2"]).await.expect_success().stdout;
-    assert!(!shown.contains(key) && shown.matches("key=***").count() == 2, "{shown}");
+    assert_eq!(
+        send(&to, "POST", &[("X-Original-Uri", to.as_str())], b"[]")
+            .await
+            .status,
+        202
+    );
+    let shown = project
+        .run(&["events", "show", "try/2"])
+        .await
+        .expect_success()
+        .stdout;
+    assert!(
+        !shown.contains(key) && shown.matches("key=***").count() == 2,
+        "{shown}"
+    );
     let logs = stop(dev).await;
-    assert_eq!(logs.matches(key).count(), 2, "the address and the curl command: {logs}");
+    assert_eq!(
+        logs.matches(key).count(),
+        2,
+        "the address and the curl command: {logs}"
+    );
 }
 
 #[tokio::test]
@@ -233,9 +350,18 @@ async fn existing_configuration_is_kept_and_its_first_source_is_shown() {
     std::fs::write(project.path("hooks.yaml"), yaml).expect("write");
     let dev = project.start(&[]).await;
     let logs = dev.logs();
-    assert!(url_after(&dev, "Send to").ends_with("/ingest/github"), "{logs}");
-    assert!(logs.contains("send github") && logs.contains("forward github --to 3000"), "{logs}");
-    assert!(!logs.contains("(created)") && !logs.contains("curl"), "{logs}");
+    assert!(
+        url_after(&dev, "Send to").ends_with("/ingest/github"),
+        "{logs}"
+    );
+    assert!(
+        logs.contains("send github") && logs.contains("forward github --to 3000"),
+        "{logs}"
+    );
+    assert!(
+        !logs.contains("(created)") && !logs.contains("curl"),
+        "{logs}"
+    );
     assert_eq!(project.read("hooks.yaml").as_deref(), Some(yaml));
     stop(dev).await;
 }

@@ -9,7 +9,9 @@ use crate::support::{Relay, SECRET, TIMEOUT, TOKEN, assert_says};
 /// Forwards all stored events to `/hook` of the receiver.
 fn forward(relay: &Relay, receiver: &Receiver, more: &[&str]) -> Service {
     let to = receiver.url("/hook");
-    relay.ctl(&[&["forward", "demo", "--to", &to, "--after", "0"], more].concat()).start()
+    relay
+        .ctl(&[&["forward", "demo", "--to", &to, "--after", "0"], more].concat())
+        .start()
 }
 
 async fn interrupt(forward: Service) -> String {
@@ -19,15 +21,27 @@ async fn interrupt(forward: Service) -> String {
 }
 
 fn bodies(receiver: &Receiver) -> Vec<String> {
-    receiver.requests().iter().map(|request| String::from_utf8_lossy(&request.body).into_owned()).collect()
+    receiver
+        .requests()
+        .iter()
+        .map(|request| String::from_utf8_lossy(&request.body).into_owned())
+        .collect()
 }
 
 #[tokio::test]
 async fn events_arrive_with_their_headers_and_the_next_run_continues() {
     let (relay, receiver) = (Relay::start().await, Receiver::start().await);
     relay.store("one", b"{\"n\":1}").await;
-    let first_run =
-        relay.ctl(&["forward", "demo", "--to", &receiver.url("/hook?x=1"), "--after", "0"]).start();
+    let first_run = relay
+        .ctl(&[
+            "forward",
+            "demo",
+            "--to",
+            &receiver.url("/hook?x=1"),
+            "--after",
+            "0",
+        ])
+        .start();
     let first = receiver.wait_for(1, TIMEOUT).await.remove(0);
     assert_eq!(
         (first.method(), first.target(), first.body.as_slice()),
@@ -43,10 +57,15 @@ async fn events_arrive_with_their_headers_and_the_next_run_continues() {
     receiver.wait_for(2, TIMEOUT).await;
     until(TIMEOUT, "the cursor to move", async || relay.cursor_is(2)).await;
     let logs = interrupt(first_run).await;
-    assert!(logs.contains("2 delivered. The next run continues after demo/2."), "{logs}");
+    assert!(
+        logs.contains("2 delivered. The next run continues after demo/2."),
+        "{logs}"
+    );
     // An event that arrives in between. The next run continues after the last one.
     relay.store("three", b"3").await;
-    let _again = relay.ctl(&["forward", "demo", "--to", &receiver.url("/hook?x=1")]).start();
+    let _again = relay
+        .ctl(&["forward", "demo", "--to", &receiver.url("/hook?x=1")])
+        .start();
     receiver.wait_for(3, TIMEOUT).await;
     assert_eq!(bodies(&receiver), ["{\"n\":1}", "2", "3"]);
 }
@@ -58,7 +77,12 @@ async fn first_run_starts_with_new_events_and_the_next_one_where_it_began() {
     relay.store("two", b"2").await;
     let args = ["forward", "demo", "--to", &receiver.url("/hook")];
     let first = relay.ctl(&args).start();
-    first.wait_log("starting with new events; 2 earlier ones: --after 0", TIMEOUT).await;
+    first
+        .wait_log(
+            "starting with new events; 2 earlier ones: --after 0",
+            TIMEOUT,
+        )
+        .await;
     until(TIMEOUT, "the cursor", async || relay.cursor_is(2)).await;
     interrupt(first).await;
     relay.store("three", b"3").await;
@@ -74,9 +98,13 @@ async fn every_target_has_its_own_cursor() {
     let forwards_only = async |sequence: &str, path: &str, more: &[&str]| {
         receiver.clear();
         let to = receiver.url(path);
-        let forward = relay.ctl(&[&["forward", "demo", "--to", &to], more].concat()).start();
+        let forward = relay
+            .ctl(&[&["forward", "demo", "--to", &to], more].concat())
+            .start();
         // The request alone is not enough: the cursor moves only when `forward` has read the response.
-        forward.wait_log(&format!("  demo/{sequence}  "), TIMEOUT).await;
+        forward
+            .wait_log(&format!("  demo/{sequence}  "), TIMEOUT)
+            .await;
         interrupt(forward).await;
         assert_eq!(bodies(&receiver), [sequence], "{path}");
     };
@@ -99,8 +127,13 @@ async fn event_that_is_interrupted_before_its_response_is_sent_again() {
     let first = forward(&relay, &receiver, &[]);
     receiver.wait_for(1, TIMEOUT).await;
     let logs = interrupt(first).await;
-    assert!(logs.contains("0 delivered. The next run continues after demo/0."), "{logs}");
-    let _second = relay.ctl(&["forward", "demo", "--to", &receiver.url("/hook")]).start();
+    assert!(
+        logs.contains("0 delivered. The next run continues after demo/0."),
+        "{logs}"
+    );
+    let _second = relay
+        .ctl(&["forward", "demo", "--to", &receiver.url("/hook")])
+        .start();
     receiver.wait_for(2, TIMEOUT).await;
     assert_eq!(bodies(&receiver), ["1", "1"]);
 }
@@ -116,38 +149,69 @@ async fn rejected_events_do_not_hold_back_the_next() {
     ];
     receiver.respond_in_turn("/hook", scripts);
     for n in 1..=4 {
-        relay.store(&format!("id-{n}"), n.to_string().as_bytes()).await;
+        relay
+            .store(&format!("id-{n}"), n.to_string().as_bytes())
+            .await;
     }
     let forward = forward(&relay, &receiver, &["--json", "--attempt-timeout", "4s"]);
-    until(TIMEOUT, "the cursor to pass all", async || relay.cursor_is(4)).await;
+    until(TIMEOUT, "the cursor to pass all", async || {
+        relay.cursor_is(4)
+    })
+    .await;
     let logs = interrupt(forward).await;
     assert_eq!(bodies(&receiver), ["1", "2", "3", "4"]);
-    let lines: Vec<serde_json::Value> =
-        logs.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    let lines: Vec<serde_json::Value> = logs
+        .lines()
+        .filter_map(|line| serde_json::from_str(line).ok())
+        .collect();
     let statuses: Vec<_> = lines.iter().map(|line| line["status"].as_u64()).collect();
     assert_eq!(statuses, [Some(400), Some(302), None, Some(204)]);
-    let outcomes: Vec<_> = lines.iter().filter_map(|line| line["outcome"].as_str()).collect();
+    let outcomes: Vec<_> = lines
+        .iter()
+        .filter_map(|line| line["outcome"].as_str())
+        .collect();
     assert_eq!(outcomes, ["given_up", "given_up", "given_up", "delivered"]);
     assert_eq!(lines[0]["error"], "Message timestamp too old");
-    assert!(lines[1]["error"].as_str().is_some_and(|text| text.contains("/elsewhere")), "{}", lines[1]);
+    assert!(
+        lines[1]["error"]
+            .as_str()
+            .is_some_and(|text| text.contains("/elsewhere")),
+        "{}",
+        lines[1]
+    );
     for n in 1..=3 {
-        assert!(logs.contains(&format!("hooksctl replay demo/{n} --to {}", receiver.url("/hook"))), "{logs}");
+        assert!(
+            logs.contains(&format!(
+                "hooksctl replay demo/{n} --to {}",
+                receiver.url("/hook")
+            )),
+            "{logs}"
+        );
     }
-    assert!(logs.contains("1 delivered, 3 given up. The next run continues after demo/4."), "{logs}");
+    assert!(
+        logs.contains("1 delivered, 3 given up. The next run continues after demo/4."),
+        "{logs}"
+    );
 }
 
 #[tokio::test]
 async fn event_with_5xx_is_retried_and_then_skipped() {
     let (relay, receiver) = (Relay::start().await, Receiver::start().await);
-    receiver
-        .respond_with("/hook", |request| Script::status(if request.body == b"poison" { 500 } else { 200 }));
+    receiver.respond_with("/hook", |request| {
+        Script::status(if request.body == b"poison" { 500 } else { 200 })
+    });
     relay.store("one", b"poison").await;
     relay.store("two", b"fine").await;
     let forward = forward(&relay, &receiver, &["--max-attempts", "2"]);
-    until(TIMEOUT, "the cursor to pass both", async || relay.cursor_is(2)).await;
+    until(TIMEOUT, "the cursor to pass both", async || {
+        relay.cursor_is(2)
+    })
+    .await;
     assert_eq!(bodies(&receiver), ["poison", "poison", "fine"]);
     forward.wait_log("gave up after 2 attempts", TIMEOUT).await;
-    forward.wait_log("hooksctl replay demo/1 --to", TIMEOUT).await;
+    forward
+        .wait_log("hooksctl replay demo/1 --to", TIMEOUT)
+        .await;
 }
 
 #[tokio::test]
@@ -156,8 +220,26 @@ async fn exit_on_error_exits_with_1_after_the_first_failure() {
     receiver.respond("/hook", Script::status(503).body("later"));
     relay.store("one", b"1").await;
     let to = receiver.url("/hook");
-    let output = relay.run(&["forward", "demo", "--to", &to, "--after", "0", "--exit-on-error"]).await;
-    assert_says(&output, 1, &["demo/1 got status 503", "later", "The next run continues after demo/0"]);
+    let output = relay
+        .run(&[
+            "forward",
+            "demo",
+            "--to",
+            &to,
+            "--after",
+            "0",
+            "--exit-on-error",
+        ])
+        .await;
+    assert_says(
+        &output,
+        1,
+        &[
+            "demo/1 got status 503",
+            "later",
+            "The next run continues after demo/0",
+        ],
+    );
     assert_eq!(receiver.requests().len(), 1);
 }
 
@@ -167,8 +249,12 @@ async fn unreachable_target_is_reported_once_and_gets_the_event_later() {
     let free = port::free();
     relay.store("one", b"1").await;
     let to = format!("127.0.0.1:{free}/hook?token=hunter2");
-    let forward = relay.ctl(&["forward", "demo", "--to", &to, "--after", "0"]).start();
-    forward.wait_log(&format!("nothing is listening on port {free}"), TIMEOUT).await;
+    let forward = relay
+        .ctl(&["forward", "demo", "--to", &to, "--after", "0"])
+        .start();
+    forward
+        .wait_log(&format!("nothing is listening on port {free}"), TIMEOUT)
+        .await;
     let receiver = Receiver::start_on(([127, 0, 0, 1], free).into()).await;
     let request = receiver.wait_for(1, TIMEOUT).await.remove(0);
     assert_eq!(request.target(), "/hook?token=hunter2");
@@ -181,7 +267,10 @@ async fn unreachable_target_is_reported_once_and_gets_the_event_later() {
 #[tokio::test]
 async fn event_is_sent_again_after_a_closed_connection() {
     let (relay, receiver) = (Relay::start().await, Receiver::start().await);
-    receiver.respond_in_turn("/hook", [Script::close(), Script::reset(), Script::status(200)]);
+    receiver.respond_in_turn(
+        "/hook",
+        [Script::close(), Script::reset(), Script::status(200)],
+    );
     relay.store("one", b"1").await;
     let forward = forward(&relay, &receiver, &[]);
     until(TIMEOUT, "the cursor to move", async || relay.cursor_is(1)).await;
@@ -196,12 +285,15 @@ async fn replayed_event_is_sent_once() {
     let forward = forward(&relay, &receiver, &[]);
     until(TIMEOUT, "the cursor to move", async || relay.cursor_is(1)).await;
     receiver.respond("/hook", Script::status(500));
-    let replay = "with head as (update replay_head set last_number = last_number + 1 returning last_number)
+    let replay =
+        "with head as (update replay_head set last_number = last_number + 1 returning last_number)
         insert into replay_requests (number, source, sequence, received_at, requested_by)
         select last_number, source, sequence, received_at, 'tester' from events, head";
     relay.db.execute(replay, &[]).await;
     relay.db.execute("notify hooks, '!replay'", &[]).await;
-    forward.wait_log("hooksctl replay demo/1 --to", TIMEOUT).await;
+    forward
+        .wait_log("hooksctl replay demo/1 --to", TIMEOUT)
+        .await;
     // A retry would come before the next event.
     receiver.respond("/hook", Script::status(200));
     relay.store("two", b"2").await;
@@ -219,7 +311,10 @@ async fn event_that_crashes_the_application_does_not_hold_back_the_next() {
     relay.store("one", b"poison").await;
     relay.store("two", b"fine").await;
     let _forward = forward(&relay, &receiver, &[]);
-    until(TIMEOUT, "the cursor to pass both", async || relay.cursor_is(2)).await;
+    until(TIMEOUT, "the cursor to pass both", async || {
+        relay.cursor_is(2)
+    })
+    .await;
     assert_eq!(bodies(&receiver), ["poison", "poison", "poison", "fine"]);
 }
 
@@ -231,8 +326,15 @@ async fn large_body_is_fetched_separately() {
     let _forward = forward(&relay, &receiver, &[]);
     let request = receiver.wait_for(1, TIMEOUT).await.remove(0);
     assert!(request.body == body, "{} bytes came", request.body.len());
-    let output = relay.run(&["events", "show", "demo", "1"]).await.expect_success();
-    assert!(output.stdout.contains("2.9 MiB") && output.stdout.contains("--body"), "{}", output.stdout);
+    let output = relay
+        .run(&["events", "show", "demo", "1"])
+        .await
+        .expect_success();
+    assert!(
+        output.stdout.contains("2.9 MiB") && output.stdout.contains("--body"),
+        "{}",
+        output.stdout
+    );
 }
 
 /// An application that checks signatures as the providers' libraries do. It rejects old or wrong ones with 401.
@@ -240,11 +342,19 @@ async fn strict(secret: &'static str) -> Receiver {
     let receiver = Receiver::start().await;
     receiver.respond_with("/hook", move |request| {
         let id = request.header("webhook-id").unwrap_or_default();
-        let at = request.header("webhook-timestamp").and_then(|text| text.parse().ok()).unwrap_or(0);
+        let at = request
+            .header("webhook-timestamp")
+            .and_then(|text| text.parse().ok())
+            .unwrap_or(0);
         let expected = sign::standard_webhooks(secret, id, at, &request.body);
-        let is_signed =
-            expected.iter().all(|(name, value)| request.head.header_all(name) == [value.as_bytes()]);
-        Script::status(if is_signed && sign::now() - at < 300 { 200 } else { 401 })
+        let is_signed = expected
+            .iter()
+            .all(|(name, value)| request.head.header_all(name) == [value.as_bytes()]);
+        Script::status(if is_signed && sign::now() - at < 300 {
+            200
+        } else {
+            401
+        })
     });
     receiver
 }
@@ -253,11 +363,23 @@ async fn strict(secret: &'static str) -> Receiver {
 async fn events_show_lists_duplicates() {
     let relay = Relay::start().await;
     relay.store("one", b"1").await;
-    let show = async || relay.run(&["events", "show", "demo", "1"]).await.expect_success().stdout;
+    let show = async || {
+        relay
+            .run(&["events", "show", "demo", "1"])
+            .await
+            .expect_success()
+            .stdout
+    };
     assert!(!show().await.contains("Duplicates"));
-    relay.db.query("select record_duplicate('demo', 1, null)", &[]).await;
+    relay
+        .db
+        .query("select record_duplicate('demo', 1, null)", &[])
+        .await;
     let shown = show().await;
-    assert!(shown.contains("Duplicates     1, received at 20"), "{shown}");
+    assert!(
+        shown.contains("Duplicates     1, received at 20"),
+        "{shown}"
+    );
 }
 
 #[tokio::test]
@@ -266,7 +388,9 @@ async fn sign_with_delivers_events_of_any_age() {
     let (relay, receiver) = (Relay::start().await, strict(LOCAL).await);
     let file = relay.config.add_file("local-secret", format!("{LOCAL}\n"));
     for n in 1..=3 {
-        relay.store(&format!("id-{n}"), n.to_string().as_bytes()).await;
+        relay
+            .store(&format!("id-{n}"), n.to_string().as_bytes())
+            .await;
     }
     relay.age_everything().await;
     relay.store("id-4", b"4").await;
@@ -283,7 +407,9 @@ async fn sign_with_delivers_events_of_any_age() {
 async fn suggested_command_delivers_skipped_events_to_a_strict_receiver() {
     let (relay, receiver) = (Relay::start().await, strict(SECRET).await);
     for n in 1..=5 {
-        relay.store(&format!("id-{n}"), n.to_string().as_bytes()).await;
+        relay
+            .store(&format!("id-{n}"), n.to_string().as_bytes())
+            .await;
     }
     // One in between is still fresh.
     let age = "update events set provider_timestamp = now() - interval '1 day' where sequence in (1, 2, 4)";
@@ -295,7 +421,10 @@ async fn suggested_command_delivers_skipped_events_to_a_strict_receiver() {
     assert_eq!(bodies(&receiver), ["3", "5"]);
 
     let command = &line[line.find("hooksctl").expect("a command")..];
-    assert!(command.starts_with("hooksctl replay demo/1..2,4 --to http://"), "{command}");
+    assert!(
+        command.starts_with("hooksctl replay demo/1..2,4 --to http://"),
+        "{command}"
+    );
     let words: Vec<&str> = command.split(' ').skip(1).chain(["--yes"]).collect();
     relay.run(&words).await.expect_success();
     assert_eq!(bodies(&receiver), ["3", "5", "1", "2", "4"]);
@@ -317,22 +446,40 @@ async fn numbers_skipped_by_a_failover_are_not_reported_as_events() {
 async fn events_deleted_by_retention_are_reported() {
     let (relay, receiver) = (Relay::start().await, Receiver::start().await);
     for n in 1..=6 {
-        relay.store(&format!("id-{n}"), n.to_string().as_bytes()).await;
+        relay
+            .store(&format!("id-{n}"), n.to_string().as_bytes())
+            .await;
     }
-    relay.db.execute("delete from events where sequence between 3 and 5", &[]).await;
+    relay
+        .db
+        .execute("delete from events where sequence between 3 and 5", &[])
+        .await;
     let file = relay.config.add_file("local-secret", SECRET);
     let with = format!("standard-webhooks:@{}", file.display());
     for (runs, signed) in [(1, &[][..]), (2, &["--sign-with", &with])] {
         let to = receiver.url("/hook");
         let args = [&["forward", "demo", "--to", &to, "--after", "2"], signed].concat();
         let forward = relay.ctl(&args).start();
-        forward.wait_log("retention deleted 3 events before they were delivered: demo/3..5", TIMEOUT).await;
+        forward
+            .wait_log(
+                "retention deleted 3 events before they were delivered: demo/3..5",
+                TIMEOUT,
+            )
+            .await;
         assert_eq!(receiver.wait_for(runs, TIMEOUT).await[runs - 1].body, b"6");
         until(TIMEOUT, "the cursor to move", async || relay.cursor_is(6)).await;
         assert!(!interrupt(forward).await.contains("left out"));
     }
-    let tail = relay.run(&["tail", "demo", "--after", "2", "-n", "1"]).await.expect_success();
-    assert!(tail.stderr.contains("retention deleted 3 events in between: demo/3..5"), "{}", tail.stderr);
+    let tail = relay
+        .run(&["tail", "demo", "--after", "2", "-n", "1"])
+        .await
+        .expect_success();
+    assert!(
+        tail.stderr
+            .contains("retention deleted 3 events in between: demo/3..5"),
+        "{}",
+        tail.stderr
+    );
 }
 
 #[tokio::test]
@@ -341,11 +488,17 @@ async fn revoked_token_ends_forward_with_an_explanation() {
     relay.store("one", b"1").await;
     let forward = forward(&relay, &receiver, &[]);
     receiver.wait_for(1, TIMEOUT).await;
-    relay.db.execute("update tokens set revoked_at = now()", &[]).await;
+    relay
+        .db
+        .execute("update tokens set revoked_at = now()", &[])
+        .await;
     let status = forward.wait_exit(TIMEOUT).await;
     assert_eq!(status.code(), Some(4), "{}", forward.logs());
     let logs = forward.logs();
-    assert!(logs.contains("expired or revoked") && !logs.contains(TOKEN) && !logs.contains(SECRET), "{logs}");
+    assert!(
+        logs.contains("expired or revoked") && !logs.contains(TOKEN) && !logs.contains(SECRET),
+        "{logs}"
+    );
 }
 
 #[tokio::test]
@@ -360,14 +513,24 @@ async fn forward_reconnects_after_a_server_restart() {
     relay.store("one", b"1").await;
     let (name, value) = relay.db.env_for("subscribe");
     let _again = hooks_testkit::process::Launch::binary("hooks-subscribe")
-        .args(["--listen", &address.to_string(), "--admin-listen", "127.0.0.1:0"])
+        .args([
+            "--listen",
+            &address.to_string(),
+            "--admin-listen",
+            "127.0.0.1:0",
+        ])
         .config(relay.config.path())
         .env(name, value)
         .start_ready(TIMEOUT)
         .await;
     receiver.wait_for(1, TIMEOUT).await;
     forward.wait_log("connected again", TIMEOUT).await;
-    assert_eq!(forward.logs().matches("reconnecting").count(), 1, "{}", forward.logs());
+    assert_eq!(
+        forward.logs().matches("reconnecting").count(),
+        1,
+        "{}",
+        forward.logs()
+    );
 }
 
 /// A self-signed certificate is rejected unless an option accepts it.
@@ -375,22 +538,50 @@ async fn forward_reconnects_after_a_server_restart() {
 async fn self_signed_certificate_is_accepted_with_an_option() {
     let relay = Relay::start().await;
     let certificate = Certificate::from_openssl();
-    let pem = relay.config.add_file("target.pem", certificate.pem()).display().to_string();
-    let other = relay.config.add_file("other.pem", Certificate::from_openssl().pem()).display().to_string();
+    let pem = relay
+        .config
+        .add_file("target.pem", certificate.pem())
+        .display()
+        .to_string();
+    let other = relay
+        .config
+        .add_file("other.pem", Certificate::from_openssl().pem())
+        .display()
+        .to_string();
     let receiver = Receiver::start_tls(certificate).await;
     relay.store("one", b"1").await;
     let to = receiver.url("/hook");
-    let args = ["forward", "demo", "--to", &to, "--after", "0", "--exit-on-error"];
-    assert_says(&relay.run(&args).await, 1, &["TLS", "--cacert FILE", "--insecure"]);
-    let output = relay.run(&[&args[..], &["--cacert", &other]].concat()).await;
+    let args = [
+        "forward",
+        "demo",
+        "--to",
+        &to,
+        "--after",
+        "0",
+        "--exit-on-error",
+    ];
+    assert_says(
+        &relay.run(&args).await,
+        1,
+        &["TLS", "--cacert FILE", "--insecure"],
+    );
+    let output = relay
+        .run(&[&args[..], &["--cacert", &other]].concat())
+        .await;
     assert_says(&output, 1, &["TLS"]);
     assert!(receiver.requests().is_empty());
     for trust in [&["--cacert", pem.as_str()][..], &["--insecure"]] {
         receiver.clear();
-        relay.run(&[&["replay", "demo/1", "--to", &to], trust].concat()).await.expect_success();
+        relay
+            .run(&[&["replay", "demo/1", "--to", &to], trust].concat())
+            .await
+            .expect_success();
         let forward = forward(&relay, &receiver, trust);
         let requests = receiver.wait_for(2, TIMEOUT).await;
-        assert!(requests.iter().all(|request| request.body == b"1"), "{trust:?}");
+        assert!(
+            requests.iter().all(|request| request.body == b"1"),
+            "{trust:?}"
+        );
         interrupt(forward).await;
     }
 }

@@ -19,7 +19,10 @@ async fn removed_spelling_names_the_new_one() {
         ("push rotate-secret shop", "hooksctl push set-secret"),
         ("secrets reencrypt", "hooksctl admin reencrypt"),
         ("signature explain demo", "hooksctl sources explain"),
-        ("sources renew-secret task", "hooksctl sources set-secret --from-provider"),
+        (
+            "sources renew-secret task",
+            "hooksctl sources set-secret --from-provider",
+        ),
         ("subscriptions list", "hooksctl push"),
         ("--token user --json token create", "hooksctl tokens add"),
         ("verify --help", "hooksctl admin check-bodies"),
@@ -39,16 +42,31 @@ async fn removed_spelling_names_the_new_one() {
 
 #[tokio::test]
 async fn after_asks_for_an_event_number() {
-    for args in [&["events", "list", "--after", "latest"][..], &["tail", "--since", "2h"]] {
-        assert_says(&run("hooksctl", args, &[], b"").await, 2, &["an event number"]);
+    for args in [
+        &["events", "list", "--after", "latest"][..],
+        &["tail", "--since", "2h"],
+    ] {
+        assert_says(
+            &run("hooksctl", args, &[], b"").await,
+            2,
+            &["an event number"],
+        );
     }
 }
 
 #[tokio::test]
 async fn every_resource_has_list_and_show() {
-    for noun in
-        ["audit", "deliveries", "events", "profiles", "push", "sources", "tokens", "users", "users invites"]
-    {
+    for noun in [
+        "audit",
+        "deliveries",
+        "events",
+        "profiles",
+        "push",
+        "sources",
+        "tokens",
+        "users",
+        "users invites",
+    ] {
         let text = format!("`hooksctl {noun} list` `hooksctl {noun} show`");
         assert_eq!(problems(&[("a.md".into(), text)]).await, [""; 0]);
     }
@@ -56,9 +74,20 @@ async fn every_resource_has_list_and_show() {
 
 #[tokio::test]
 async fn every_suggested_command_parses() {
-    let places =
-        [".ci", "README.md", "deploy", "docker-compose.yml", "migrations", "services", "shared", "tests"];
-    let files: Vec<_> = places.iter().flat_map(|place| text_files(&Path::new("../..").join(place))).collect();
+    let places = [
+        ".ci",
+        "README.md",
+        "deploy",
+        "docker-compose.yml",
+        "migrations",
+        "services",
+        "shared",
+        "tests",
+    ];
+    let files: Vec<_> = places
+        .iter()
+        .flat_map(|place| text_files(&Path::new("../..").join(place)))
+        .collect();
     assert!(files.len() > 500, "only {} files", files.len());
     let problems = problems(&files).await;
     assert!(problems.is_empty(), "\n{}", problems.join("\n"));
@@ -71,35 +100,70 @@ async fn wrong_suggestions_are_found() {
         ("a.md", "Run `hooksctl push\nlsit`."),
         ("a.md", "Use `push add --wrong`."),
         ("a.md", "```sh\nhooksctl psuh\n```"),
-        ("a.md", "hooksctl tokens add --name \"a b\" \\\n  --expires-in 5"),
-        ("a.rs", r#"format!("hooksctl tokens add --expires-in {time} --wrong")"#),
-        ("a.rs", r#"code { "hooksctl forward " (source) " --wrong" }"#),
-        ("a.yml", "Run hooksctl signature explain {{ $labels.source }} to see why."),
+        (
+            "a.md",
+            "hooksctl tokens add --name \"a b\" \\\n  --expires-in 5",
+        ),
+        (
+            "a.rs",
+            r#"format!("hooksctl tokens add --expires-in {time} --wrong")"#,
+        ),
+        (
+            "a.rs",
+            r#"code { "hooksctl forward " (source) " --wrong" }"#,
+        ),
+        (
+            "a.yml",
+            "Run hooksctl signature explain {{ $labels.source }} to see why.",
+        ),
     ] {
-        assert_eq!(problems(&[(file.into(), text.to_owned())]).await.len(), 1, "{text}");
+        assert_eq!(
+            problems(&[(file.into(), text.to_owned())]).await.len(),
+            1,
+            "{text}"
+        );
     }
 }
 
 /// Leaves out the integration tests, which misuse commands on purpose.
 fn text_files(path: &Path) -> Vec<(PathBuf, String)> {
-    if ["tests/it", "node_modules", "target", ".venv"].iter().any(|name| path.ends_with(name)) {
+    if ["tests/it", "node_modules", "target", ".venv"]
+        .iter()
+        .any(|name| path.ends_with(name))
+    {
         return Vec::new();
     }
     match std::fs::read_dir(path) {
-        Ok(entries) => entries.flat_map(|entry| text_files(&entry.expect("an entry").path())).collect(),
-        Err(_) => std::fs::read_to_string(path).into_iter().map(|text| (path.to_owned(), text)).collect(),
+        Ok(entries) => entries
+            .flat_map(|entry| text_files(&entry.expect("an entry").path()))
+            .collect(),
+        Err(_) => std::fs::read_to_string(path)
+            .into_iter()
+            .map(|text| (path.to_owned(), text))
+            .collect(),
     }
 }
 
 async fn problems(files: &[(PathBuf, String)]) -> Vec<String> {
     let mut distinct = BTreeMap::new();
-    for (path, text) in files.iter().filter(|(_, text)| text.contains("hooksctl") || text.contains(" --")) {
-        distinct.extend(suggestions(path, text).into_iter().map(|suggestion| (suggestion, path)));
+    for (path, text) in files
+        .iter()
+        .filter(|(_, text)| text.contains("hooksctl") || text.contains(" --"))
+    {
+        distinct.extend(
+            suggestions(path, text)
+                .into_iter()
+                .map(|suggestion| (suggestion, path)),
+        );
     }
     let mut problems = Vec::new();
     for (suggestion, path) in distinct {
         if let Some(error) = suggestion.error().await {
-            problems.push(format!("{}: {}: {error}", path.display(), suggestion.words.join(" ")));
+            problems.push(format!(
+                "{}: {}: {error}",
+                path.display(),
+                suggestion.words.join(" ")
+            ));
         }
     }
     problems
@@ -126,20 +190,34 @@ fn suggestions(path: &Path, text: &str) -> Vec<Suggestion> {
         if before.ends_with('`') {
             let code = after.split('`').next().unwrap_or_default();
             let line = regex!(r"\n *(//[/!]? |-- |# )?").replace_all(code, " ");
-            found.push(Suggestion { words: words(&line, is_rust), may_be_prose: false });
+            found.push(Suggestion {
+                words: words(&line, is_rust),
+                may_be_prose: false,
+            });
         } else {
-            let is_shell = before.rsplit_once("```").is_some_and(|(_, block)| block.starts_with("sh"));
+            let is_shell = before
+                .rsplit_once("```")
+                .is_some_and(|(_, block)| block.starts_with("sh"));
             let may_be_prose = !(is_shell && before.ends_with('\n'));
-            found.push(Suggestion { words: words(after, is_rust), may_be_prose });
+            found.push(Suggestion {
+                words: words(after, is_rust),
+                may_be_prose,
+            });
         }
     }
     for code in regex!(r"`([a-z]+ ([^`\n]+ )?--[a-z][^`\n]*)`").captures_iter(&text) {
         if !code[1].contains("hooksctl") {
-            found.push(Suggestion { words: words(&format!(" {}", &code[1]), is_rust), may_be_prose: true });
+            found.push(Suggestion {
+                words: words(&format!(" {}", &code[1]), is_rust),
+                may_be_prose: true,
+            });
         }
     }
     found.retain(|found| {
-        found.words.first().is_some_and(|word| !found.may_be_prose || !word.starts_with('-'))
+        found
+            .words
+            .first()
+            .is_some_and(|word| !found.may_be_prose || !word.starts_with('-'))
     });
     found
 }
@@ -152,12 +230,21 @@ fn words(mut text: &str, is_rust: bool) -> Vec<String> {
     {
         let word = found.as_str().trim_start();
         text = &text[found.end()..];
-        if ["to", "shows"].contains(&word) || text.starts_with('>') || is_rust && word.starts_with('"') {
+        if ["to", "shows"].contains(&word)
+            || text.starts_with('>')
+            || is_rust && word.starts_with('"')
+        {
             break;
         }
-        let value = word.trim_end_matches(['.', ',', ':']).trim_matches(['\'', '"']);
+        let value = word
+            .trim_end_matches(['.', ',', ':'])
+            .trim_matches(['\'', '"']);
         let is_placeholder = regex!(r"\{[a-zA-Z_]*\}|[$%…]|^@?[A-Z][A-Z_/:=]*$").is_match(value);
-        words.push(if is_placeholder { format!("{{{}}}", words.len()) } else { value.to_owned() });
+        words.push(if is_placeholder {
+            format!("{{{}}}", words.len())
+        } else {
+            value.to_owned()
+        });
         if word.ends_with(['.', ',', ':']) {
             break;
         }
@@ -179,7 +266,13 @@ impl Suggestion {
         let mut words: Vec<&str> = self.words.iter().map(String::as_str).collect();
         loop {
             // An option may take the first `--help` as its value.
-            let output = run("hooksctl", &[&words[..], &["--help", "--help"]].concat(), &[], b"").await;
+            let output = run(
+                "hooksctl",
+                &[&words[..], &["--help", "--help"]].concat(),
+                &[],
+                b"",
+            )
+            .await;
             let error = output.stderr.lines().next()?;
             let is_about = |word: &str| error.contains(&format!("'{word}'"));
             let is_unknown = error.contains("unrecognized subcommand");
@@ -188,7 +281,10 @@ impl Suggestion {
                 return None;
             }
             // Drop a placeholder that does not fit, and check the rest.
-            match words.iter().position(|word| regex!(r"^\{[0-9]+\}$").is_match(word) && is_about(word)) {
+            match words
+                .iter()
+                .position(|word| regex!(r"^\{[0-9]+\}$").is_match(word) && is_about(word))
+            {
                 None => return Some(error.to_owned()),
                 Some(_) if is_unknown => return None,
                 Some(at) => words.drain(at - usize::from(words[at - 1].starts_with('-'))..=at),

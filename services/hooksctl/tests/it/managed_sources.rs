@@ -20,7 +20,11 @@ async fn ctl(project: &Project, command: &str) -> Output {
 /// The value of `name` in a file of `.hooks`.
 fn stored(project: &Project, file: &str, name: &str) -> String {
     let text = project.read(&format!(".hooks/{file}")).expect(file);
-    text.lines().find_map(|line| line.strip_prefix(name)).expect(name).trim().to_owned()
+    text.lines()
+        .find_map(|line| line.strip_prefix(name))
+        .expect(name)
+        .trim()
+        .to_owned()
 }
 
 /// Runs a command outside the folder: with addresses and a token, but without file, database and keys.
@@ -31,8 +35,17 @@ async fn elsewhere(project: &Project, command: &str, input: &str) -> Output {
         ("HOOKS_INSPECTOR", stored(project, "urls", "inspector")),
         ("HOOKS_TOKEN", stored(project, "tokens", "admin")),
     ];
-    let env: Vec<_> = values.iter().map(|(name, value)| (*name, value.as_str())).collect();
-    run("hooksctl", &command.split(' ').collect::<Vec<_>>(), &env, input.as_bytes()).await
+    let env: Vec<_> = values
+        .iter()
+        .map(|(name, value)| (*name, value.as_str()))
+        .collect();
+    run(
+        "hooksctl",
+        &command.split(' ').collect::<Vec<_>>(),
+        &env,
+        input.as_bytes(),
+    )
+    .await
 }
 
 fn assert_prints(output: &Output, part: &str) {
@@ -43,12 +56,17 @@ fn assert_prints(output: &Output, part: &str) {
 async fn listed(project: &Project, name: &str) -> String {
     let find = |output: Output| {
         let lines = output.expect_success().stdout;
-        let mut sources = lines.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
+        let mut sources = lines
+            .lines()
+            .map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
         let source = sources.find(|source| source["name"] == name).expect(name);
         format!("{} {}", source["status"], source["managed_by"]).replace('"', "")
     };
     let found = find(ctl(project, "sources list --json").await);
-    assert_eq!(found, find(elsewhere(project, "sources list --json", "").await));
+    assert_eq!(
+        found,
+        find(elsewhere(project, "sources list --json", "").await)
+    );
     found
 }
 
@@ -56,65 +74,146 @@ async fn listed(project: &Project, name: &str) -> String {
 async fn source_is_added_used_rotated_and_deleted_without_a_reload() {
     let project = Project::new();
     let dev = project.start(&[]).await;
-    let added = ctl(&project, "sources add billing --verifier stripe --retention 7d").await;
+    let added = ctl(
+        &project,
+        "sources add billing --verifier stripe --retention 7d",
+    )
+    .await;
     assert_says(
         &added,
         0,
-        &["503 until it has a secret", "/ingest/billing", "Stripe Dashboard", "set-secret"],
+        &[
+            "503 until it has a secret",
+            "/ingest/billing",
+            "Stripe Dashboard",
+            "set-secret",
+        ],
     );
     assert!(!added.stderr.contains("do not use it yet"), "{added:?}");
     assert_eq!(listed(&project, "billing").await, "needs_secret api");
     assert_eq!(listed(&project, "demo").await, "active file");
-    assert_says(&ctl(&project, "send billing").await, 2, &["no secret yet", "set-secret billing"]);
+    assert_says(
+        &ctl(&project, "send billing").await,
+        2,
+        &["no secret yet", "set-secret billing"],
+    );
     assert_prints(&ctl(&project, "doctor").await, "billing has no secret");
-    assert_prints(&elsewhere(&project, "doctor", "").await, "billing has no secret");
+    assert_prints(
+        &elsewhere(&project, "doctor", "").await,
+        "billing has no secret",
+    );
 
     let set_secret = "sources set-secret billing --secret-file -";
     let mistaken = elsewhere(&project, set_secret, "sk_test_0123456789abcdef\n").await;
     assert_says(&mistaken, 0, &["looks like an API key"]);
     assert!(!mistaken.stderr.contains("0123456789"), "{mistaken:?}");
-    assert_says(&elsewhere(&project, set_secret, SECRET).await, 0, &["previous secret stays valid"]);
+    assert_says(
+        &elsewhere(&project, set_secret, SECRET).await,
+        0,
+        &["previous secret stays valid"],
+    );
     assert_prints(&ctl(&project, "send billing").await, "billing/1 accepted");
-    assert_prints(&ctl(&project, "tail billing --after 0 --limit 1").await, "billing");
+    assert_prints(
+        &ctl(&project, "tail billing --after 0 --limit 1").await,
+        "billing",
+    );
     assert_prints(&ctl(&project, "sources check billing").await, "7 days");
     assert_prints(&ctl(&project, "sources check").await, "billing");
     sign_for_a_receiver(&project).await;
 
-    assert_says(&elsewhere(&project, "send billing", "").await, 2, &["--secret-file"]);
-    assert_prints(&elsewhere(&project, "sources check billing", "").await, "7 days");
-    assert_prints(&elsewhere(&project, "sources show billing", "").await, r#"retention="7d""#);
+    assert_says(
+        &elsewhere(&project, "send billing", "").await,
+        2,
+        &["--secret-file"],
+    );
+    assert_prints(
+        &elsewhere(&project, "sources check billing", "").await,
+        "7 days",
+    );
+    assert_prints(
+        &elsewhere(&project, "sources show billing", "").await,
+        r#"retention="7d""#,
+    );
     let send = "send billing --secret-file -";
-    assert_prints(&elsewhere(&project, send, SECRET).await, "billing/2 accepted");
-    let rotated = ctl(&project, "sources set-secret billing --generate-secret --now").await.expect_success();
-    assert_prints(&elsewhere(&project, send, &rotated.stdout).await, "billing/3 accepted");
-    assert_says(&elsewhere(&project, send, SECRET).await, 4, &["no longer valid"]);
+    assert_prints(
+        &elsewhere(&project, send, SECRET).await,
+        "billing/2 accepted",
+    );
+    let rotated = ctl(
+        &project,
+        "sources set-secret billing --generate-secret --now",
+    )
+    .await
+    .expect_success();
+    assert_prints(
+        &elsewhere(&project, send, &rotated.stdout).await,
+        "billing/3 accepted",
+    );
+    assert_says(
+        &elsewhere(&project, send, SECRET).await,
+        4,
+        &["no longer valid"],
+    );
     let explain = "sources explain billing";
-    let is_explained =
-        async || ctl(&project, explain).await.stdout.contains("current secret it still does not");
+    let is_explained = async || {
+        ctl(&project, explain)
+            .await
+            .stdout
+            .contains("current secret it still does not")
+    };
     until(TIMEOUT, "the rejected request", is_explained).await;
     assert_prints(&elsewhere(&project, explain, "").await, "add --secret-file");
     let with_secret = elsewhere(&project, &format!("{explain} --secret-file -"), SECRET).await;
     assert_prints(&with_secret, "With this secret it verifies");
 
-    ctl(&project, "sources update billing --unset retention --set dedupe_window=1h").await.expect_success();
+    ctl(
+        &project,
+        "sources update billing --unset retention --set dedupe_window=1h",
+    )
+    .await
+    .expect_success();
     let checked = ctl(&project, "sources check billing").await;
     assert_prints(&checked, "30 days");
     assert_prints(&checked, "within 1 hour");
-    assert_says(&ctl(&project, "sources update demo --retention 1d").await, 4, &["hooks.yaml"]);
-    assert_says(&ctl(&project, "sources update billing --set colour=red").await, 2, &["colour"]);
+    assert_says(
+        &ctl(&project, "sources update demo --retention 1d").await,
+        4,
+        &["hooks.yaml"],
+    );
+    assert_says(
+        &ctl(&project, "sources update billing --set colour=red").await,
+        2,
+        &["colour"],
+    );
     assert_says(&ctl(&project, "sources rm billing").await, 2, &["--yes"]);
-    assert_says(&ctl(&project, "sources rm billing --yes").await, 0, &["Deleted billing"]);
+    assert_says(
+        &ctl(&project, "sources rm billing --yes").await,
+        0,
+        &["Deleted billing"],
+    );
     assert_eq!(listed(&project, "billing").await, "deleted api");
     let add = "sources add billing --verifier github --generate-secret";
     assert_says(&ctl(&project, add).await, 4, &["--restore"]);
-    ctl(&project, &format!("{add} --restore")).await.expect_success();
+    ctl(&project, &format!("{add} --restore"))
+        .await
+        .expect_success();
     assert_prints(&ctl(&project, "send billing").await, "billing/4 accepted");
-    assert_says(&ctl(&project, "send biling").await, 3, &["hooksctl sources list"]);
+    assert_says(
+        &ctl(&project, "send biling").await,
+        3,
+        &["hooksctl sources list"],
+    );
 
     let file = project.read("hooks.yaml").expect("hooks.yaml");
     std::fs::write(project.path("off.yaml"), file + "managed_sources: false\n").expect("write");
-    assert_prints(&ctl(&project, "sources list --config off.yaml").await, "managed_sources: false");
-    assert_prints(&ctl(&project, "doctor --config off.yaml").await, "billing responds with 404");
+    assert_prints(
+        &ctl(&project, "sources list --config off.yaml").await,
+        "managed_sources: false",
+    );
+    assert_prints(
+        &ctl(&project, "doctor --config off.yaml").await,
+        "billing responds with 404",
+    );
     stop(dev).await;
 }
 
@@ -122,13 +221,23 @@ async fn source_is_added_used_rotated_and_deleted_without_a_reload() {
 async fn sign_for_a_receiver(project: &Project) {
     let receiver = Receiver::start().await;
     let replay = format!("replay billing/1 --to {}", receiver.url("/"));
-    ctl(project, &format!("{replay} --sign-with auto")).await.expect_success();
-    assert!(receiver.wait_for(1, TIMEOUT).await[0].header("stripe-signature").is_some());
+    ctl(project, &format!("{replay} --sign-with auto"))
+        .await
+        .expect_success();
+    assert!(
+        receiver.wait_for(1, TIMEOUT).await[0]
+            .header("stripe-signature")
+            .is_some()
+    );
     let refused = elsewhere(project, &format!("{replay} --sign-with auto"), "").await;
     assert_says(&refused, 2, &["--sign-with PRESET:@FILE"]);
     std::fs::write(project.path("script.js"), "").expect("write");
     for with in ["auto", &format!("stripe:{SECRET}")] {
-        let output = ctl(project, &format!("{replay} --transform script.js --sign-with {with}")).await;
+        let output = ctl(
+            project,
+            &format!("{replay} --transform script.js --sign-with {with}"),
+        )
+        .await;
         assert_says(&output, 2, &["never signed as the provider"]);
     }
 }
@@ -137,58 +246,112 @@ async fn sign_for_a_receiver(project: &Project) {
 async fn file_refers_to_managed_sources_and_doctor_reports_their_problems() {
     let project = Project::new();
     let dev = project.start(&[]).await;
-    ctl(&project, "sources add orders --verifier publish").await.expect_success();
+    ctl(&project, "sources add orders --verifier publish")
+        .await
+        .expect_success();
     assert_prints(&ctl(&project, "publish orders test {}").await, "orders/1");
     let declare = |source: &str| {
-        let yaml =
-            format!("push:\n  subscriptions:\n    shop: {{source: {source}, url: 'http://127.0.0.1:1/'}}\n");
+        let yaml = format!(
+            "push:\n  subscriptions:\n    shop: {{source: {source}, url: 'http://127.0.0.1:1/'}}\n"
+        );
         std::fs::write(project.path("push.yaml"), yaml).expect("write");
     };
     declare("orders");
-    ctl(&project, "push apply push.yaml --yes").await.expect_success();
+    ctl(&project, "push apply push.yaml --yes")
+        .await
+        .expect_success();
     declare("ordres");
-    assert_says(&ctl(&project, "push apply push.yaml --yes").await, 1, &["no source `ordres`"]);
-    assert_prints(&ctl(&project, "push show shop --json").await, r#""signing":"standard_webhooks""#);
+    assert_says(
+        &ctl(&project, "push apply push.yaml --yes").await,
+        1,
+        &["no source `ordres`"],
+    );
+    assert_prints(
+        &ctl(&project, "push show shop --json").await,
+        r#""signing":"standard_webhooks""#,
+    );
 
     for name in ["code", "broken"] {
-        ctl(&project, &format!("sources add {name} --verifier github --generate-secret"))
-            .await
-            .expect_success();
+        ctl(
+            &project,
+            &format!("sources add {name} --verifier github --generate-secret"),
+        )
+        .await
+        .expect_success();
     }
     let file = project.read("hooks.yaml").expect("hooks.yaml");
-    std::fs::write(project.path("hooks.yaml"), file + "  code: {verifier: github, secret: of-the-file}\n")
-        .expect("write");
+    std::fs::write(
+        project.path("hooks.yaml"),
+        file + "  code: {verifier: github, secret: of-the-file}\n",
+    )
+    .expect("write");
     let client = database(&project).await;
     let tamper = r#"update hooks_relay.sources set verifier = '"gitlab"' where name = 'broken';
         insert into hooks_relay.service_instances (id, service, version, config_hash, revision, started_at, seen_at)
         values (gen_random_uuid(), 'subscribe', '0', 'old', 0, now(), now() + interval '1 hour')"#;
     client.batch_execute(tamper).await.expect("tamper");
-    let expected = ["broken is invalid", "code: hooks.yaml overrides", "not applied by subscribe"];
+    let expected = [
+        "broken is invalid",
+        "code: hooks.yaml overrides",
+        "not applied by subscribe",
+    ];
     until(TIMEOUT, "all findings", async || {
         let report = ctl(&project, "doctor").await.stdout;
-        if expected.iter().all(|part| report.contains(part)) { Ok(()) } else { Err(report) }
+        if expected.iter().all(|part| report.contains(part)) {
+            Ok(())
+        } else {
+            Err(report)
+        }
     })
     .await;
-    assert_says(&ctl(&project, "sources check broken").await, 1, &["`broken` is invalid"]);
+    assert_says(
+        &ctl(&project, "sources check broken").await,
+        1,
+        &["`broken` is invalid"],
+    );
 
-    assert_says(&ctl(&project, "sources update orders --retention 1d").await, 0, &["do not use it yet"]);
+    assert_says(
+        &ctl(&project, "sources update orders --retention 1d").await,
+        0,
+        &["do not use it yet"],
+    );
 
     client
         .batch_execute("delete from hooks_relay.service_instances where version = '0'")
         .await
         .expect("deleted");
-    let is_overridden = async || elsewhere(&project, "sources list", "").await.stdout.contains("overrides");
+    let is_overridden = async || {
+        elsewhere(&project, "sources list", "")
+            .await
+            .stdout
+            .contains("overrides")
+    };
     until(TIMEOUT, "the inspector's reload", is_overridden).await;
-    assert_says(&ctl(&project, "sources rm code").await, 2, &["continues unchanged", "--yes"]);
-    assert_says(&ctl(&project, "sources rm code --yes").await, 0, &["Deleted the overridden source code"]);
-    assert!(!ctl(&project, "sources list").await.stdout.contains("overrides"));
+    assert_says(
+        &ctl(&project, "sources rm code").await,
+        2,
+        &["continues unchanged", "--yes"],
+    );
+    assert_says(
+        &ctl(&project, "sources rm code --yes").await,
+        0,
+        &["Deleted the overridden source code"],
+    );
+    assert!(
+        !ctl(&project, "sources list")
+            .await
+            .stdout
+            .contains("overrides")
+    );
     assert_eq!(listed(&project, "code").await, "active file");
     stop(dev).await;
 }
 
 async fn database(project: &Project) -> tokio_postgres::Client {
     let url = stored(project, "urls", "database");
-    let (client, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.expect("connect");
+    let (client, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls)
+        .await
+        .expect("connect");
     tokio::spawn(connection);
     client
 }
@@ -217,11 +380,17 @@ async fn stripe(project: &Project) -> Receiver {
     let certificate = Certificate::self_signed(&["api.stripe.com"]);
     std::fs::write(project.path("stripe.pem"), certificate.pem()).expect("write");
     let api = Receiver::start_tls(certificate).await;
-    let list = |item: Value| Script::status(200).body(json!({"data": [item], "has_more": false}).to_string());
-    let endpoint = json!({"id": "we_1", "url": "https://a.example/ingest/pay", "enabled_events": ["*"]});
+    let list = |item: Value| {
+        Script::status(200).body(json!({"data": [item], "has_more": false}).to_string())
+    };
+    let endpoint =
+        json!({"id": "we_1", "url": "https://a.example/ingest/pay", "enabled_events": ["*"]});
     api.respond("/v1/webhook_endpoints", list(endpoint));
     let created = hooks_testkit::sign::now() - 3600;
-    api.respond("/v1/events", list(json!({"id": "evt_1", "type": "invoice.paid", "created": created})));
+    api.respond(
+        "/v1/events",
+        list(json!({"id": "evt_1", "type": "invoice.paid", "created": created})),
+    );
     api
 }
 
@@ -229,29 +398,75 @@ async fn stripe(project: &Project) -> Receiver {
 async fn managed_source_recovers_only_with_the_settings_that_its_secret_was_entered_for() {
     let project = Project::new();
     let api = stripe(&project).await;
-    let launch = project.launch(&["dev", "--ports", "0"]).env("HTTPS_PROXY", proxy_to(api.address()).await);
-    let dev = launch.env("SSL_CERT_FILE", project.path("stripe.pem").display().to_string()).start();
+    let launch = project
+        .launch(&["dev", "--ports", "0"])
+        .env("HTTPS_PROXY", proxy_to(api.address()).await);
+    let dev = launch
+        .env(
+            "SSL_CERT_FILE",
+            project.path("stripe.pem").display().to_string(),
+        )
+        .start();
     dev.wait_log("Ctrl-C stops", crate::dev::START).await;
-    ctl(&project, "sources add pay --verifier stripe --generate-secret").await.expect_success();
-    assert_says(&elsewhere(&project, "sources recover pay", "").await, 4, &["has no `recover`"]);
+    ctl(
+        &project,
+        "sources add pay --verifier stripe --generate-secret",
+    )
+    .await
+    .expect_success();
+    assert_says(
+        &elsewhere(&project, "sources recover pay", "").await,
+        4,
+        &["has no `recover`"],
+    );
     let turn_on = "sources update pay --recover stripe --recover-key rk_test_private";
     assert_says(&ctl(&project, turn_on).await, 2, &["--secret-file"]);
-    elsewhere(&project, &format!("{turn_on} --secret-file -"), SECRET).await.expect_success();
-    assert_eq!(api.wait_for(1, TIMEOUT).await[0].header("authorization"), Some("Bearer rk_test_private"));
+    elsewhere(&project, &format!("{turn_on} --secret-file -"), SECRET)
+        .await
+        .expect_success();
+    assert_eq!(
+        api.wait_for(1, TIMEOUT).await[0].header("authorization"),
+        Some("Bearer rk_test_private")
+    );
 
     // Neither of these changes needs the key.
-    ctl(&project, "sources set-secret pay --generate-secret").await.expect_success();
-    ctl(&project, "sources update pay --retention 7d").await.expect_success();
-    assert_prints(&elsewhere(&project, "sources recover pay", "").await, "1 sent, 0 in the log, 1 fetched");
-    assert_prints(&elsewhere(&project, "send pay --secret-file -", SECRET).await, "pay/2 accepted");
+    ctl(&project, "sources set-secret pay --generate-secret")
+        .await
+        .expect_success();
+    ctl(&project, "sources update pay --retention 7d")
+        .await
+        .expect_success();
+    assert_prints(
+        &elsewhere(&project, "sources recover pay", "").await,
+        "1 sent, 0 in the log, 1 fetched",
+    );
+    assert_prints(
+        &elsewhere(&project, "send pay --secret-file -", SECRET).await,
+        "pay/2 accepted",
+    );
     assert!(!dev.logs().contains("rk_test_private"));
 
     let tamper = r#"update hooks_relay.sources set settings = jsonb_set(settings, '{recover,key}', '"sha256:0"')
         where name = 'pay'"#;
-    database(&project).await.batch_execute(tamper).await.expect("tamper");
-    let is_invalid = async || ctl(&project, "sources list").await.stdout.contains("cannot be decrypted");
+    database(&project)
+        .await
+        .batch_execute(tamper)
+        .await
+        .expect("tamper");
+    let is_invalid = async || {
+        ctl(&project, "sources list")
+            .await
+            .stdout
+            .contains("cannot be decrypted")
+    };
     until(TIMEOUT, "the invalid source", is_invalid).await;
-    elsewhere(&project, "sources update pay --unset recover --secret-file -", SECRET).await.expect_success();
+    elsewhere(
+        &project,
+        "sources update pay --unset recover --secret-file -",
+        SECRET,
+    )
+    .await
+    .expect_success();
     assert_prints(&ctl(&project, "send pay").await, "pay/3 accepted");
     stop(dev).await;
 }

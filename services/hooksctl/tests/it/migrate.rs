@@ -23,7 +23,8 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Tables of an application, with names that the relay uses too.
-const APPLICATION: &str = "create table public.users (name text); insert into public.users values ('theirs');
+const APPLICATION: &str =
+    "create table public.users (name text); insert into public.users values ('theirs');
     create function public.counted(text) returns int return 1;";
 
 async fn empty_database() -> TestDb {
@@ -36,16 +37,28 @@ fn role_prefix(db: &TestDb) -> String {
 }
 
 async fn execute(db: &TestDb, sql: &str) {
-    db.client().await.batch_execute(sql).await.unwrap_or_else(|error| panic!("{error:?}"));
+    db.client()
+        .await
+        .batch_execute(sql)
+        .await
+        .unwrap_or_else(|error| panic!("{error:?}"));
 }
 
 async fn text(db: &TestDb, expression: &str) -> String {
-    db.query_one(&format!("select ({expression})::text"), &[]).await.get(0)
+    db.query_one(&format!("select ({expression})::text"), &[])
+        .await
+        .get(0)
 }
 
 async fn ctl(db: &TestDb, args: &[&str]) -> Output {
     let (url, prefix) = (db.url(), role_prefix(db));
-    run("hooksctl", args, &[("HOOKS_DATABASE_URL", &url), ("HOOKS_ROLE_PREFIX", &prefix)], b"").await
+    run(
+        "hooksctl",
+        args,
+        &[("HOOKS_DATABASE_URL", &url), ("HOOKS_ROLE_PREFIX", &prefix)],
+        b"",
+    )
+    .await
 }
 
 async fn migrate(db: &TestDb) -> Output {
@@ -72,16 +85,33 @@ async fn change_files(db: &TestDb) {
 /// The lines of `pg_dump`, without those that differ between any two runs or installations.
 async fn dump(db: &TestDb, args: &[&str]) -> Vec<String> {
     let mut command = tokio::process::Command::new(pg::bindir().join("pg_dump"));
-    let output = command.args(args).arg(db.url()).output().await.expect("pg_dump starts");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let output = command
+        .args(args)
+        .arg(db.url())
+        .output()
+        .await
+        .expect("pg_dump starts");
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     let sql = String::from_utf8_lossy(&output.stdout).replace(&role_prefix(db), "hooks");
-    sql.lines().filter(|line| !line.contains("restrict ")).map(str::to_owned).collect()
+    sql.lines()
+        .filter(|line| !line.contains("restrict "))
+        .map(str::to_owned)
+        .collect()
 }
 
 fn assert_same(left: &[String], right: &[String]) {
     if let Some(line) = (0..left.len().max(right.len())).find(|&n| left.get(n) != right.get(n)) {
-        let context = |lines: &[String]| lines[line.saturating_sub(5)..lines.len().min(line + 5)].join("\n");
-        panic!("the dumps differ:\n{}\n=====\n{}", context(left), context(right));
+        let context =
+            |lines: &[String]| lines[line.saturating_sub(5)..lines.len().min(line + 5)].join("\n");
+        panic!(
+            "the dumps differ:\n{}\n=====\n{}",
+            context(left),
+            context(right)
+        );
     }
 }
 
@@ -92,13 +122,22 @@ async fn changed_files_and_grants_apply_together_and_let_services_use_the_tables
     change_files(&db).await;
     let changed = dump(&db, &["--schema-only"]).await;
     let check = ctl(&db, &["migrate", "--check"]).await;
-    assert_eq!(check.stdout, "missing: repeatable/log.sql\nmissing: repeatable/push.sql\n");
+    assert_eq!(
+        check.stdout,
+        "missing: repeatable/log.sql\nmissing: repeatable/push.sql\n"
+    );
 
     let reader = db.client().await;
-    reader.batch_execute("begin; select from subscription_capacity").await.expect("a long transaction");
+    reader
+        .batch_execute("begin; select from subscription_capacity")
+        .await
+        .expect("a long transaction");
     let meanwhile = async {
         let waits = "exists (select from pg_locks where relation = 'subscription_capacity'::regclass and not granted)";
-        until(TIMEOUT, "migrate waits", async || text(&db, waits).await == "true").await;
+        until(TIMEOUT, "migrate waits", async || {
+            text(&db, waits).await == "true"
+        })
+        .await;
         // The first file needs the table, and the second one the view. This is the lock timeout of a service.
         let service = "set lock_timeout = '2s'; update source_heads set last_sequence = 0;
             select from subscription_capacity";
@@ -118,15 +157,25 @@ async fn changed_files_and_grants_apply_together_and_let_services_use_the_tables
 #[tokio::test]
 async fn schema_is_not_ready_until_its_files_and_grants_are_applied() {
     let db = migrated_database().await;
-    execute(&db, &format!("update schema_versions set completed_at = null where version = {SCHEMA_VERSION}"))
-        .await;
-    assert_eq!(ctl(&db, &["migrate", "--check"]).await.stdout, "missing: grants.sql\n");
+    execute(
+        &db,
+        &format!("update schema_versions set completed_at = null where version = {SCHEMA_VERSION}"),
+    )
+    .await;
+    assert_eq!(
+        ctl(&db, &["migrate", "--check"]).await.stdout,
+        "missing: grants.sql\n"
+    );
     change_files(&db).await;
     execute(&db, "alter table samples rename to hidden").await;
     let before = dump(&db, &[]).await;
     assert_says(&migrate(&db).await, 1, &["samples", "unchanged"]);
     assert_same(&before, &dump(&db, &[]).await);
-    assert_says(&ctl(&db, &["tokens", "list"]).await, 1, &["run `hooksctl migrate`"]);
+    assert_says(
+        &ctl(&db, &["tokens", "list"]).await,
+        1,
+        &["run `hooksctl migrate`"],
+    );
     execute(&db, "alter table hidden rename to samples").await;
     migrate(&db).await.expect_success();
     ctl(&db, &["tokens", "list"]).await.expect_success();
@@ -147,7 +196,9 @@ async fn unchanged_files_take_no_lock_and_grants_and_outbox_block_no_service() {
     end $$";
     let holder = db.client().await;
     holder.batch_execute(lock_all).await.expect("the locks");
-    let output = tokio::time::timeout(TIMEOUT, migrate(&db)).await.expect("migrate waits for no lock");
+    let output = tokio::time::timeout(TIMEOUT, migrate(&db))
+        .await
+        .expect("migrate waits for no lock");
     assert_eq!(output.expect_success().stdout, "the schema is up to date\n");
 }
 
@@ -176,29 +227,71 @@ async fn every_program_rejects_a_database_of_an_earlier_build_and_leaves_it_unto
     let in_public = empty_database().await;
     let versions = "create table public.schema_versions as select 18 as version, 1 as oldest_build";
     execute(&in_public, versions).await;
-    let (config, keys) =
-        (ConfigFile::write("sources: {demo: {verifier: github, secret: hunter2}}"), Keyring::mint("k"));
+    let (config, keys) = (
+        ConfigFile::write("sources: {demo: {verifier: github, secret: hunter2}}"),
+        Keyring::mint("k"),
+    );
     let path = config.path().display().to_string();
-    let advice = ["earlier build", "drop the database", "docker compose down --volumes"];
+    let advice = [
+        "earlier build",
+        "drop the database",
+        "docker compose down --volumes",
+    ];
     for db in [with_own_schema, in_public] {
         let before = dump(&db, &[]).await;
-        for command in
-            [&["migrate"][..], &["migrate", "--check"], &["tokens", "list"], &["admin", "check-bodies"]]
-        {
+        for command in [
+            &["migrate"][..],
+            &["migrate", "--check"],
+            &["tokens", "list"],
+            &["admin", "check-bodies"],
+        ] {
             assert_says(&ctl(&db, command).await, 4, &advice);
         }
         let url = db.url();
-        let env = [("HOOKS_DATABASE_URL", url.as_str()), (KEYS_VARIABLE, keys.expose_secret())];
-        let maintenance = run("hooks-push-worker", &["--config", &path, "--maintain-once"], &env, b"").await;
+        let env = [
+            ("HOOKS_DATABASE_URL", url.as_str()),
+            (KEYS_VARIABLE, keys.expose_secret()),
+        ];
+        let maintenance = run(
+            "hooks-push-worker",
+            &["--config", &path, "--maintain-once"],
+            &env,
+            b"",
+        )
+        .await;
         assert_says(&maintenance, 1, &advice);
-        let services = ["hooks-ingest", "hooks-subscribe", "hooks-push-worker", "hooks-inspector"]
-            .map(|name| Launch::service(name).config(config.path()).envs(env).start());
+        let services = [
+            "hooks-ingest",
+            "hooks-subscribe",
+            "hooks-push-worker",
+            "hooks-inspector",
+        ]
+        .map(|name| {
+            Launch::service(name)
+                .config(config.path())
+                .envs(env)
+                .start()
+        });
         for service in &services {
-            service.wait_log("docker compose down --volumes", TIMEOUT).await;
-            assert_eq!(hooks_testkit::http::get(service.admin().await, "/readyz", &[]).await.status, 503);
+            service
+                .wait_log("docker compose down --volumes", TIMEOUT)
+                .await;
+            assert_eq!(
+                hooks_testkit::http::get(service.admin().await, "/readyz", &[])
+                    .await
+                    .status,
+                503
+            );
         }
         assert_same(&before, &dump(&db, &[]).await);
-        assert_eq!(text(&db, &format!("to_regrole('{}_owner') is null", role_prefix(&db))).await, "true");
+        assert_eq!(
+            text(
+                &db,
+                &format!("to_regrole('{}_owner') is null", role_prefix(&db))
+            )
+            .await,
+            "true"
+        );
     }
 }
 
@@ -206,24 +299,54 @@ async fn every_program_rejects_a_database_of_an_earlier_build_and_leaves_it_unto
 async fn database_with_another_version_of_a_migration_is_not_migrated() {
     let db = migrated_database().await;
     change_files(&db).await;
-    execute(&db, "update migration_history set checksum = '1' where version = 2").await;
+    execute(
+        &db,
+        "update migration_history set checksum = '1' where version = 2",
+    )
+    .await;
     let before = dump(&db, &[]).await;
     let output = migrate(&db).await;
-    assert_says(&output, 4, &["create_sources differs", "use an official build"]);
-    assert!(!output.stderr.contains("--volumes"), "a released database is worth keeping: {}", output.stderr);
+    assert_says(
+        &output,
+        4,
+        &["create_sources differs", "use an official build"],
+    );
+    assert!(
+        !output.stderr.contains("--volumes"),
+        "a released database is worth keeping: {}",
+        output.stderr
+    );
     assert_same(&before, &dump(&db, &[]).await);
 }
 
 #[tokio::test]
 async fn migrate_leaves_an_application_in_public_alone() {
     let db = empty_database().await;
-    let tables = ["events", "sessions", "schema_versions", "refinery_schema_history"];
-    execute(&db, &tables.map(|name| format!("create table {name} as select 1 as id;")).concat()).await;
+    let tables = [
+        "events",
+        "sessions",
+        "schema_versions",
+        "refinery_schema_history",
+    ];
+    execute(
+        &db,
+        &tables
+            .map(|name| format!("create table {name} as select 1 as id;"))
+            .concat(),
+    )
+    .await;
     execute(&db, APPLICATION).await;
     let before = dump(&db, &["--schema=public"]).await;
     migrate(&db).await.expect_success();
     assert_same(&before, &dump(&db, &["--schema=public"]).await);
-    assert_eq!(text(&db, "has_schema_privilege('public', 'hooks_relay', 'usage')").await, "false");
+    assert_eq!(
+        text(
+            &db,
+            "has_schema_privilege('public', 'hooks_relay', 'usage')"
+        )
+        .await,
+        "false"
+    );
 }
 
 #[tokio::test]
@@ -244,10 +367,18 @@ async fn enums_have_the_values_of_their_check_constraints() {
         ("subscription_tests", "outcome", values!(Outcome)),
         ("subscription_tests", "error_kind", values!(ErrorKind)),
         ("subscription_cursors", "state", values!(SubscriptionState)),
-        ("subscription_cursors", "window_reason", values!(WindowReason)),
+        (
+            "subscription_cursors",
+            "window_reason",
+            values!(WindowReason),
+        ),
         ("push_subscriptions", "on_failure", values!(OnFailure)),
         ("push_subscriptions", "format", values!(AlertFormat)),
-        ("push_subscriptions", "encrypted_names", values!(EncryptedSetting)),
+        (
+            "push_subscriptions",
+            "encrypted_names",
+            values!(EncryptedSetting),
+        ),
         ("users", "role", values!(Role)),
         ("invites", "role", values!(Role)),
         ("tokens", "kind", values!(TokenKind)),

@@ -15,8 +15,17 @@ impl User {
     }
 
     async fn run(&self, command: &str, env: &[(&str, &str)]) -> Output {
-        let (home, args) = (self.0.path().display().to_string(), command.split(' ').collect::<Vec<_>>());
-        run("hooksctl", &args, &[env, &[("XDG_CONFIG_HOME", home.as_str())]].concat(), b"").await
+        let (home, args) = (
+            self.0.path().display().to_string(),
+            command.split(' ').collect::<Vec<_>>(),
+        );
+        run(
+            "hooksctl",
+            &args,
+            &[env, &[("XDG_CONFIG_HOME", home.as_str())]].concat(),
+            b"",
+        )
+        .await
     }
 }
 
@@ -26,14 +35,23 @@ fn offer(inspector: &Receiver, token: &str, subscribe: &str) {
         "device_code": "d", "user_code": "u", "verification_uri": "", "verification_uri_complete": "",
         "interval": 1, "expires_in": 60, "subscribe_url": subscribe,
     });
-    inspector.respond("/api/auth/device/start", Script::status(200).body(codes.to_string()));
-    inspector.respond("/api/auth/device/poll", Script::status(200).body(json!({"token": token}).to_string()));
+    inspector.respond(
+        "/api/auth/device/start",
+        Script::status(200).body(codes.to_string()),
+    );
+    inspector.respond(
+        "/api/auth/device/poll",
+        Script::status(200).body(json!({"token": token}).to_string()),
+    );
 }
 
 fn tokens(server: &Receiver) -> Vec<String> {
     let requests = server.requests();
-    let mut all: Vec<_> =
-        requests.iter().filter_map(|sent| sent.header("authorization")).map(str::to_owned).collect();
+    let mut all: Vec<_> = requests
+        .iter()
+        .filter_map(|sent| sent.header("authorization"))
+        .map(str::to_owned)
+        .collect();
     all.dedup();
     all
 }
@@ -46,16 +64,39 @@ async fn login_asks_about_another_host_and_never_goes_from_https_to_http() {
     let inspector = Receiver::start_tls(certificate).await;
     let login = async |subscribe: &str, more: &str| {
         offer(&inspector, "hk_a", subscribe);
-        user.run(&format!("login {}{more}", inspector.url("")), &[("SSL_CERT_FILE", &trusted)]).await
+        user.run(
+            &format!("login {}{more}", inspector.url("")),
+            &[("SSL_CERT_FILE", &trusted)],
+        )
+        .await
     };
-    assert_says(&login("http://localhost:9", " --yes").await, 4, &["uses HTTP"]);
-    assert_says(&login("https://localhost:9", " --yes --ingest http://localhost:9").await, 4, &["uses HTTP"]);
-    assert_says(&login("https://localhost@evil.example", " --yes").await, 4, &["not a plain"]);
-    assert_says(&login("https://evil.example", "").await, 2, &["https://evil.example", "--yes"]);
+    assert_says(
+        &login("http://localhost:9", " --yes").await,
+        4,
+        &["uses HTTP"],
+    );
+    assert_says(
+        &login("https://localhost:9", " --yes --ingest http://localhost:9").await,
+        4,
+        &["uses HTTP"],
+    );
+    assert_says(
+        &login("https://localhost@evil.example", " --yes").await,
+        4,
+        &["not a plain"],
+    );
+    assert_says(
+        &login("https://evil.example", "").await,
+        2,
+        &["https://evil.example", "--yes"],
+    );
     assert_says(&user.run("profiles list", &[]).await, 0, &["No profiles"]);
     login("https://stream.example", " --yes --profile a").await;
     let shown = user.run("profiles show a --json", &[]).await.stdout;
-    assert!(shown.contains("https://stream.example") && !shown.contains("hk_"), "{shown}");
+    assert!(
+        shown.contains("https://stream.example") && !shown.contains("hk_"),
+        "{shown}"
+    );
 }
 
 #[tokio::test]
@@ -65,11 +106,26 @@ async fn token_goes_only_to_the_addresses_that_were_saved_with_it() {
     let (subscribe, stranger) = (Receiver::start().await, Receiver::start().await);
     offer(&production, "hk_production", &subscribe.url(""));
     offer(&staging, "hk_staging", &staging.url(""));
-    user.run(&format!("login {} --profile production", production.url("")), &[]).await;
-    user.run(&format!("login {} --profile staging", staging.url("")), &[]).await;
-    assert_says(&user.run("push pause sub_1", &[]).await, 0, &["Profile: staging"]);
-    assert_says(&user.run("push pause sub_1 --profile production", &[]).await, 0, &["Profile: production"]);
-    user.run("profiles use production", &[]).await.expect_success();
+    user.run(
+        &format!("login {} --profile production", production.url("")),
+        &[],
+    )
+    .await;
+    user.run(&format!("login {} --profile staging", staging.url("")), &[])
+        .await;
+    assert_says(
+        &user.run("push pause sub_1", &[]).await,
+        0,
+        &["Profile: staging"],
+    );
+    assert_says(
+        &user.run("push pause sub_1 --profile production", &[]).await,
+        0,
+        &["Profile: production"],
+    );
+    user.run("profiles use production", &[])
+        .await
+        .expect_success();
 
     for (command, flag, variable, saved) in [
         ("push list", "--inspector", "HOOKS_INSPECTOR", &production),
@@ -77,27 +133,57 @@ async fn token_goes_only_to_the_addresses_that_were_saved_with_it() {
         ("tail demo", "--server", "HOOKS_SERVER", &subscribe),
     ] {
         for url in [stranger.url(""), saved.url("/other")] {
-            assert_says(&user.run(&format!("{command} {flag} {url}"), &[]).await, 2, &["no token"]);
-            assert_says(&user.run(command, &[(variable, &url)]).await, 2, &["no token"]);
+            assert_says(
+                &user.run(&format!("{command} {flag} {url}"), &[]).await,
+                2,
+                &["no token"],
+            );
+            assert_says(
+                &user.run(command, &[(variable, &url)]).await,
+                2,
+                &["no token"],
+            );
             let named = [(variable, url.as_str()), ("HOOKS_PROFILE", "production")];
             assert_says(&user.run(command, &named).await, 2, &[variable]);
         }
         saved.respond_elsewhere(Script::redirect(stranger.url("/")));
         assert_says(&user.run(command, &[]).await, 1, &["redirects"]);
     }
-    let publish = user.run("publish demo test {} --profile staging", &[]).await;
-    assert_says(&publish, 2, &["no token", "hooksctl --profile staging tokens add"]);
+    let publish = user
+        .run("publish demo test {} --profile staging", &[])
+        .await;
+    assert_says(
+        &publish,
+        2,
+        &["no token", "hooksctl --profile staging tokens add"],
+    );
     assert_eq!(stranger.connections(), 0);
-    user.run(&format!("events list demo --server {} --token hk_own", stranger.url("")), &[]).await;
-    for (server, token) in
-        [(&staging, "staging"), (&production, "production"), (&subscribe, "production"), (&stranger, "own")]
-    {
+    user.run(
+        &format!(
+            "events list demo --server {} --token hk_own",
+            stranger.url("")
+        ),
+        &[],
+    )
+    .await;
+    for (server, token) in [
+        (&staging, "staging"),
+        (&production, "production"),
+        (&subscribe, "production"),
+        (&stranger, "own"),
+    ] {
         assert_eq!(tokens(server), [format!("Bearer hk_{token}")]);
     }
 
-    user.run("profiles rm production", &[]).await.expect_success();
+    user.run("profiles rm production", &[])
+        .await
+        .expect_success();
     assert_says(&user.run("push list", &[]).await, 2, &["no token"]);
-    assert_says(&user.run("push list --profile production", &[]).await, 3, &["profiles list"]);
+    assert_says(
+        &user.run("push list --profile production", &[]).await,
+        3,
+        &["profiles list"],
+    );
 }
 
 #[tokio::test]
@@ -105,10 +191,23 @@ async fn commands_say_which_relay_they_use_or_miss() {
     let (user, relay) = (User::new(), Receiver::start().await);
     let pause = "--server https://other.example --token hk_own push pause sub_1";
     assert_says(&user.run(pause, &[]).await, 2, &["--inspector"]);
-    assert_says(&user.run("--profile dev push list", &[]).await, 2, &["hooksctl login http"]);
+    assert_says(
+        &user.run("--profile dev push list", &[]).await,
+        2,
+        &["hooksctl login http"],
+    );
     offer(&relay, "hk_a", &relay.url(""));
-    user.run(&format!("login {} --profile a", relay.url("")), &[]).await;
+    user.run(&format!("login {} --profile a", relay.url("")), &[])
+        .await;
     assert_says(&user.run(pause, &[]).await, 2, &["--inspector"]);
-    assert!(user.run("push list --token hk_own", &[]).await.stderr.contains("Profile: a"));
-    assert_eq!(user.run("open", &[]).await.expect_success().stdout.trim(), relay.url("/"));
+    assert!(
+        user.run("push list --token hk_own", &[])
+            .await
+            .stderr
+            .contains("Profile: a")
+    );
+    assert_eq!(
+        user.run("open", &[]).await.expect_success().stdout.trim(),
+        relay.url("/")
+    );
 }

@@ -8,20 +8,62 @@ async fn published_event_is_stored_and_named() {
     let token = "hk_publisher_of_the_tests";
     relay.make_token(token, "publish", &["billing"]).await;
     let env = [("HOOKS_TOKEN", token)];
-    let publish = async |args: &[&str]| relay.run_with(&[&["publish", "billing"], args].concat(), &env).await;
-    let paid = ["invoice.paid", r#"{"id": 42}"#, "--key", "inv-42", "-H", "X-Region: eu"];
+    let publish = async |args: &[&str]| {
+        relay
+            .run_with(&[&["publish", "billing"], args].concat(), &env)
+            .await
+    };
+    let paid = [
+        "invoice.paid",
+        r#"{"id": 42}"#,
+        "--key",
+        "inv-42",
+        "-H",
+        "X-Region: eu",
+    ];
     assert_eq!(publish(&paid).await.expect_success().stdout, "billing/1\n");
     let again = publish(&paid).await.expect_success();
-    assert!(again.stdout == "billing/1\n" && again.stderr.contains("already there"), "{again:?}");
-    let row =
-        relay.db.query_one("select event_type, body, convert_from(headers, 'UTF8') from events", &[]).await;
-    assert_eq!((row.get::<_, &str>(0), row.get::<_, &[u8]>(1)), ("invoice.paid", &br#"{"id": 42}"#[..]));
+    assert!(
+        again.stdout == "billing/1\n" && again.stderr.contains("already there"),
+        "{again:?}"
+    );
+    let row = relay
+        .db
+        .query_one(
+            "select event_type, body, convert_from(headers, 'UTF8') from events",
+            &[],
+        )
+        .await;
+    assert_eq!(
+        (row.get::<_, &str>(0), row.get::<_, &[u8]>(1)),
+        ("invoice.paid", &br#"{"id": 42}"#[..])
+    );
     assert!(row.get::<_, &str>(2).contains("X-Region:eu"));
-    assert_says(&publish(&["invoice.paid", "{id: 42}"]).await, 2, &["DATA is not JSON"]);
-    assert_says(&publish(&["a", "1", "-H", "X-Region"]).await, 2, &["no colon"]);
-    assert_says(&publish(&["a", "1", "-H", "Host: x"]).await, 2, &["Host is reserved"]);
-    assert_says(&relay.run(&["send", "billing"]).await, 2, &["hooksctl publish billing"]);
-    let checked = relay.run(&["sources", "check"]).await.expect_success().stdout;
+    assert_says(
+        &publish(&["invoice.paid", "{id: 42}"]).await,
+        2,
+        &["DATA is not JSON"],
+    );
+    assert_says(
+        &publish(&["a", "1", "-H", "X-Region"]).await,
+        2,
+        &["no colon"],
+    );
+    assert_says(
+        &publish(&["a", "1", "-H", "Host: x"]).await,
+        2,
+        &["Host is reserved"],
+    );
+    assert_says(
+        &relay.run(&["send", "billing"]).await,
+        2,
+        &["hooksctl publish billing"],
+    );
+    let checked = relay
+        .run(&["sources", "check"])
+        .await
+        .expect_success()
+        .stdout;
     assert!(checked.contains("/publish/billing"), "{checked}");
     // A listener's token cannot publish.
     let output = relay.run(&["publish", "billing", "a", "1"]).await;

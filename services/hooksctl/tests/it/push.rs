@@ -12,21 +12,36 @@ use crate::support::{TIMEOUT, assert_says};
 /// The receiver is down, the user finds out why nothing arrives, the receiver starts, and the event arrives.
 #[tokio::test]
 async fn receiver_gets_its_events_after_an_outage() {
-    let context =
-        TestContext::start(&format!("  retry: {{schedule: [{}]}}\n", ["500ms"; 99].join(", "))).await;
+    let context = TestContext::start(&format!(
+        "  retry: {{schedule: [{}]}}\n",
+        ["500ms"; 99].join(", ")
+    ))
+    .await;
     let address = format!("127.0.0.1:{}", port::free());
-    let secret = context.add("shop", &format!("http://{address}/hook"), &[]).await;
+    let secret = context
+        .add("shop", &format!("http://{address}/hook"), &[])
+        .await;
     assert!(secret.starts_with("whsec_"), "{secret}");
     context.relay.store("one", b"{\"n\":1}").await;
     let id = context.wait_for("shop", "pending", 1, 1).await.remove(0);
     // Wait for the pause between two attempts.
     let waiting = async || {
         let why = context.why(&id).await;
-        if why.contains("Next attempt in") { Ok(why) } else { Err(why) }
+        if why.contains("Next attempt in") {
+            Ok(why)
+        } else {
+            Err(why)
+        }
     };
     let why = until(TIMEOUT, "the next attempt to be awaited", waiting).await;
     let refused = format!("Connection refused by {address}.");
-    for part in [&id, "demo/1 → shop", "Retrying", &refused, "hooksctl deliveries retry"] {
+    for part in [
+        &id,
+        "demo/1 → shop",
+        "Retrying",
+        &refused,
+        "hooksctl deliveries retry",
+    ] {
         assert!(why.contains(part), "no {part:?} in: {why}");
     }
     assert!(!why.contains('\u{1b}'), "{why:?}");
@@ -43,103 +58,258 @@ async fn subscription_is_created_paused_changed_and_deleted() {
     let context = TestContext::start("").await;
     let receiver = Receiver::start().await;
     let url = receiver.url("/a");
-    let secret = context.add("a", &url, &["--max-in-flight", "3", "--rate", "50"]).await;
+    let secret = context
+        .add("a", &url, &["--max-in-flight", "3", "--rate", "50"])
+        .await;
     let list = context.run(&["push", "list"]).await.expect_success().stdout;
-    assert!(list.starts_with("Name ") && list.contains("Active") && list.contains(&url), "{list}");
+    assert!(
+        list.starts_with("Name ") && list.contains("Active") && list.contains(&url),
+        "{list}"
+    );
     let made = context.json(&["push", "show", "a"]).await.remove(0);
-    assert_eq!((&made["max_in_flight"], &made["rate"]), (&json!(3), &json!(50.0)));
-    context.run(&["push", "pause", "a", "--reason", "moving house"]).await.expect_success();
-    let shown = context.run(&["push", "show", "a"]).await.expect_success().stdout;
-    assert!(shown.contains("Paused with the token") && shown.contains("moving house"), "{shown}");
-    let switches = ["--preserve-method", "--forward-credentials", "--keep-proxy-headers"];
-    context.run(&[&["push", "update", "a"][..], &switches[..]].concat()).await.expect_success();
-    let switched = context.run(&["push", "show", "a"]).await.expect_success().stdout;
+    assert_eq!(
+        (&made["max_in_flight"], &made["rate"]),
+        (&json!(3), &json!(50.0))
+    );
+    context
+        .run(&["push", "pause", "a", "--reason", "moving house"])
+        .await
+        .expect_success();
+    let shown = context
+        .run(&["push", "show", "a"])
+        .await
+        .expect_success()
+        .stdout;
+    assert!(
+        shown.contains("Paused with the token") && shown.contains("moving house"),
+        "{shown}"
+    );
+    let switches = [
+        "--preserve-method",
+        "--forward-credentials",
+        "--keep-proxy-headers",
+    ];
+    context
+        .run(&[&["push", "update", "a"][..], &switches[..]].concat())
+        .await
+        .expect_success();
+    let switched = context
+        .run(&["push", "show", "a"])
+        .await
+        .expect_success()
+        .stdout;
     for label in ["\nMethod ", "\nCredentials ", "\nProxy headers "] {
-        assert!(!shown.contains(label) && switched.contains(label), "{label:?}: {shown}{switched}");
+        assert!(
+            !shown.contains(label) && switched.contains(label),
+            "{label:?}: {shown}{switched}"
+        );
     }
-    let args = ["push", "update", "a", "--name", "b", "--no-rate", "--ordered"];
+    let args = [
+        "push",
+        "update",
+        "a",
+        "--name",
+        "b",
+        "--no-rate",
+        "--ordered",
+    ];
     context.run(&args).await.expect_success();
     let changed = context.json(&["push", "show", "b"]).await.remove(0);
-    assert_eq!((&changed["rate"], &changed["ordered"]), (&json!(null), &json!(true)));
-    let rotated = context.run(&["push", "set-secret", "b", "--generate-secret"]).await.expect_success();
-    assert!(rotated.stdout.starts_with("whsec_") && rotated.stdout.trim() != secret, "{rotated:?}");
+    assert_eq!(
+        (&changed["rate"], &changed["ordered"]),
+        (&json!(null), &json!(true))
+    );
+    let rotated = context
+        .run(&["push", "set-secret", "b", "--generate-secret"])
+        .await
+        .expect_success();
+    assert!(
+        rotated.stdout.starts_with("whsec_") && rotated.stdout.trim() != secret,
+        "{rotated:?}"
+    );
     assert!(!rotated.stderr.contains("whsec_"), "{rotated:?}");
-    assert!(rotated.stderr.contains("both secrets sign until 20"), "{rotated:?}");
-    let shown = context.run(&["push", "show", "b"]).await.expect_success().stdout;
+    assert!(
+        rotated.stderr.contains("both secrets sign until 20"),
+        "{rotated:?}"
+    );
+    let shown = context
+        .run(&["push", "show", "b"])
+        .await
+        .expect_success()
+        .stdout;
     assert!(shown.contains("both secrets sign until 20"), "{shown}");
     assert_says(
-        &context.run(&["push", "set-secret", "b", "--generate-secret", "--now"]).await,
+        &context
+            .run(&["push", "set-secret", "b", "--generate-secret", "--now"])
+            .await,
         0,
         &["only the new secret signs"],
     );
     context.run(&["push", "resume", "b"]).await.expect_success();
-    let tested = context.run(&["push", "test", "b"]).await.expect_success().stdout;
+    let tested = context
+        .run(&["push", "test", "b"])
+        .await
+        .expect_success()
+        .stdout;
     assert!(tested.contains("200 OK"), "{tested}");
     let arrived = receiver.wait_for(1, TIMEOUT).await;
     assert_eq!(arrived[0].header("x-hooks-source"), Some("demo"));
     assert_eq!(arrived[0].header("x-hooks-event-type"), Some("hooks.test"));
-    assert_says(&context.run(&["push", "rm", "b"]).await, 2, &["nothing was done", "--yes"]);
-    context.run(&["push", "rm", "b", "--yes"]).await.expect_success();
+    assert_says(
+        &context.run(&["push", "rm", "b"]).await,
+        2,
+        &["nothing was done", "--yes"],
+    );
+    context
+        .run(&["push", "rm", "b", "--yes"])
+        .await
+        .expect_success();
     let none = context.run(&["push", "list"]).await.expect_success();
-    assert!(none.stdout.is_empty() && none.stderr.contains("push add"), "{none:?}");
+    assert!(
+        none.stdout.is_empty() && none.stderr.contains("push add"),
+        "{none:?}"
+    );
     let logs = context.inspector.logs();
-    assert!(!logs.contains("whsec_") && !logs.contains(ADMIN), "a secret is logged");
+    assert!(
+        !logs.contains("whsec_") && !logs.contains(ADMIN),
+        "a secret is logged"
+    );
 }
 
 #[tokio::test]
 async fn filters_route_events_to_subscriptions() {
     let context = TestContext::start("").await;
     let receiver = Receiver::start().await;
-    context.add("large", &receiver.url("/large"), &["--where", "amount>=1000"]).await;
     context
-        .add("small", &receiver.url("/small"), &["--where", r#"{"body": {"amount": {"$lt": 1000}}}"#])
+        .add(
+            "large",
+            &receiver.url("/large"),
+            &["--where", "amount>=1000"],
+        )
+        .await;
+    context
+        .add(
+            "small",
+            &receiver.url("/small"),
+            &["--where", r#"{"body": {"amount": {"$lt": 1000}}}"#],
+        )
         .await;
     for amount in [5, 1000, 7] {
-        context.relay.store("one", format!("{{\"amount\":{amount}}}").as_bytes()).await;
+        context
+            .relay
+            .store("one", format!("{{\"amount\":{amount}}}").as_bytes())
+            .await;
     }
     let arrived = receiver.wait_for(3, TIMEOUT).await;
-    let paths: Vec<_> = arrived.iter().map(|request| (request.path(), request.body.len())).collect();
-    assert_eq!(paths.iter().filter(|path| **path == ("/large", 15)).count(), 1, "{paths:?}");
-    assert_eq!(paths.iter().filter(|path| **path == ("/small", 12)).count(), 2, "{paths:?}");
+    let paths: Vec<_> = arrived
+        .iter()
+        .map(|request| (request.path(), request.body.len()))
+        .collect();
+    assert_eq!(
+        paths.iter().filter(|path| **path == ("/large", 15)).count(),
+        1,
+        "{paths:?}"
+    );
+    assert_eq!(
+        paths.iter().filter(|path| **path == ("/small", 12)).count(),
+        2,
+        "{paths:?}"
+    );
     let list = context.run(&["push", "list"]).await.expect_success().stdout;
     for part in [" amount>=1000 ", r#" {"body":{"amount":{"$lt":1000}}} "#] {
         assert!(list.contains(part), "{list}");
     }
-    let tried =
-        context.run(&["filters", "try", "demo", "--where", "amount>=1000"]).await.expect_success().stdout;
+    let tried = context
+        .run(&["filters", "try", "demo", "--where", "amount>=1000"])
+        .await
+        .expect_success()
+        .stdout;
     let excluded = "2 excluded by body.amount: {\"$gte\":1000}: demo/3, demo/1\n";
-    assert_eq!(tried, format!("1 of the last 3 events match: demo/2\n{excluded}"));
-    let printed = context.json(&["filters", "try", "demo", "--where", "type=a", "--print-where"]).await;
+    assert_eq!(
+        tried,
+        format!("1 of the last 3 events match: demo/2\n{excluded}")
+    );
+    let printed = context
+        .json(&[
+            "filters",
+            "try",
+            "demo",
+            "--where",
+            "type=a",
+            "--print-where",
+        ])
+        .await;
     assert_eq!(printed, [json!({"type": "a"})]);
     let busy = "select count(*) from deliveries where state <> 'delivered'";
     hooks_testkit::until(TIMEOUT, "the results", async || {
         context.relay.db.query_one(busy, &[]).await.get::<_, i64>(0) == 0
     })
     .await;
-    let replayed = context.run(&["replay", "demo/1", "--subscription", "all"]).await;
-    assert_says(&replayed, 0, &["excludes demo/1", "to all matching subscriptions"]);
-    let newest =
-        context.json(&["filters", "try", "demo", "--where", "amount=7", "--limit", "1"]).await.remove(0);
-    assert_eq!((&newest["checked"], &newest["matching"]), (&json!(1), &json!(1)));
-    let nosuch = context.run(&["filters", "try", "nosuch", "--where", "amount=7"]).await;
+    let replayed = context
+        .run(&["replay", "demo/1", "--subscription", "all"])
+        .await;
+    assert_says(
+        &replayed,
+        0,
+        &["excludes demo/1", "to all matching subscriptions"],
+    );
+    let newest = context
+        .json(&[
+            "filters", "try", "demo", "--where", "amount=7", "--limit", "1",
+        ])
+        .await
+        .remove(0);
+    assert_eq!(
+        (&newest["checked"], &newest["matching"]),
+        (&json!(1), &json!(1))
+    );
+    let nosuch = context
+        .run(&["filters", "try", "nosuch", "--where", "amount=7"])
+        .await;
     assert_says(&nosuch, 3, &["nosuch"]);
-    let wrong =
-        context.run(&["push", "update", "large", "--where", r#"{"body": {"a": {"$gt": true}}}"#]).await;
-    assert_says(&wrong, 2, &["--where", "where.body.a.$gt: expected a number or a string"]);
-    context.run(&["push", "update", "large", "--no-where"]).await.expect_success();
-    assert_eq!(context.json(&["push", "show", "large"]).await[0]["where"], json!(null));
+    let wrong = context
+        .run(&[
+            "push",
+            "update",
+            "large",
+            "--where",
+            r#"{"body": {"a": {"$gt": true}}}"#,
+        ])
+        .await;
+    assert_says(
+        &wrong,
+        2,
+        &["--where", "where.body.a.$gt: expected a number or a string"],
+    );
+    context
+        .run(&["push", "update", "large", "--no-where"])
+        .await
+        .expect_success();
+    assert_eq!(
+        context.json(&["push", "show", "large"]).await[0]["where"],
+        json!(null)
+    );
     let declare = |filter: &str| {
         let url = receiver.url("/small");
-        let declared =
-            format!("  subscriptions:\n    small: {{source: demo, url: '{url}', where: {filter}}}\n");
+        let declared = format!(
+            "  subscriptions:\n    small: {{source: demo, url: '{url}', where: {filter}}}\n"
+        );
         context.relay.config.rewrite(&yaml(&declared));
     };
     declare("{body: {amount: {$lt: 1000}}}");
-    assert_says(&context.run(&["push", "apply"]).await, 0, &["nothing to do"]);
+    assert_says(
+        &context.run(&["push", "apply"]).await,
+        0,
+        &["nothing to do"],
+    );
     declare("amount<1000");
-    let done = context.run(&["push", "apply", "--yes"]).await.expect_success();
+    let done = context
+        .run(&["push", "apply", "--yes"])
+        .await
+        .expect_success();
     assert!(
-        done.stdout.contains(r#"~ small: where {"body":{"amount":{"$lt":1000}}} → "amount<1000""#),
+        done.stdout
+            .contains(r#"~ small: where {"body":{"amount":{"$lt":1000}}} → "amount<1000""#),
         "{}",
         done.stdout
     );
@@ -154,31 +324,75 @@ async fn errors_name_the_cause_and_have_their_own_exit_codes() {
     let url = "http://127.0.0.1:9/hook";
     context.add("a", url, &[]).await;
     assert_says(
-        &context.run(&["push", "add", "demo", url, "--name", "a"]).await,
+        &context
+            .run(&["push", "add", "demo", url, "--name", "a"])
+            .await,
         4,
         &["already has this name"],
     );
-    assert_says(&context.run(&["push", "add", "nosuch", url]).await, 2, &["nosuch"]);
-    assert_says(&context.run(&["push", "add", "demo", "http://10.0.0.1/"]).await, 2, &["url", "private"]);
-    assert_says(&context.run(&["push", "add", "demo", "http://169.254.169.254/"]).await, 2, &["url"]);
     assert_says(
-        &context.run(&["push", "add", "demo", url, "--signing", "morse"]).await,
+        &context.run(&["push", "add", "nosuch", url]).await,
+        2,
+        &["nosuch"],
+    );
+    assert_says(
+        &context
+            .run(&["push", "add", "demo", "http://10.0.0.1/"])
+            .await,
+        2,
+        &["url", "private"],
+    );
+    assert_says(
+        &context
+            .run(&["push", "add", "demo", "http://169.254.169.254/"])
+            .await,
+        2,
+        &["url"],
+    );
+    assert_says(
+        &context
+            .run(&["push", "add", "demo", url, "--signing", "morse"])
+            .await,
         2,
         &["signing", "morse"],
     );
     assert_says(
-        &context.run(&["push", "add", "demo", url, "--retry", "soon"]).await,
+        &context
+            .run(&["push", "add", "demo", url, "--retry", "soon"])
+            .await,
         2,
         &["--retry", "not a duration"],
     );
-    assert_says(&context.run(&["push", "update", "a"]).await, 2, &["nothing to change"]);
-    assert_says(&context.run(&["push", "show", "nosuch"]).await, 3, &["nosuch", "push list"]);
-    assert_says(&context.run(&["push", "pause", "sub_00000000000000000000000000"]).await, 3, &["sub_0000"]);
-    assert_says(&context.run(&["deliveries", "show", "dlv_nosuch"]).await, 3, &["dlv_nosuch"]);
-    let nobody = context.run_with(&["push", "list"], &[("HOOKS_TOKEN", "hk_wrong")]).await;
+    assert_says(
+        &context.run(&["push", "update", "a"]).await,
+        2,
+        &["nothing to change"],
+    );
+    assert_says(
+        &context.run(&["push", "show", "nosuch"]).await,
+        3,
+        &["nosuch", "push list"],
+    );
+    assert_says(
+        &context
+            .run(&["push", "pause", "sub_00000000000000000000000000"])
+            .await,
+        3,
+        &["sub_0000"],
+    );
+    assert_says(
+        &context.run(&["deliveries", "show", "dlv_nosuch"]).await,
+        3,
+        &["dlv_nosuch"],
+    );
+    let nobody = context
+        .run_with(&["push", "list"], &[("HOOKS_TOKEN", "hk_wrong")])
+        .await;
     assert_says(&nobody, 4, &["401", "scope admin"]);
     let away = format!("http://127.0.0.1:{}", port::free());
-    let away = context.run_with(&["push", "list"], &[("HOOKS_INSPECTOR", &away)]).await;
+    let away = context
+        .run_with(&["push", "list"], &[("HOOKS_INSPECTOR", &away)])
+        .await;
     assert_says(&away, 5, &["inspector", "push list --inspector"]);
 }
 
@@ -193,7 +407,10 @@ async fn apply_plans_and_creates_declared_subscriptions() {
              b: {{source: demo, url: '{b}', secret: '${{B_SECRET:-a-secret-of-sixteen}}'}}\n"
         );
         // This command must not need the secret of a provider.
-        context.relay.config.rewrite(&yaml(&two).replace("secret: whsec", "secret: ${NOT_SET_HERE} # whsec"));
+        context
+            .relay
+            .config
+            .rewrite(&yaml(&two).replace("secret: whsec", "secret: ${NOT_SET_HERE} # whsec"));
     };
     context.add("old", &receiver.url("/old"), &[]).await;
     declare("");
@@ -202,27 +419,77 @@ async fn apply_plans_and_creates_declared_subscriptions() {
     for part in ["+ a: demo to", "+ b: demo to", "old", "not changed"] {
         assert!(plan.stdout.contains(part), "no {part:?} in {}", plan.stdout);
     }
-    assert_says(&context.run(&["push", "apply"]).await, 2, &["nothing was done", "--yes"]);
-    let done = context.run(&["push", "apply", "--yes"]).await.expect_success();
-    assert_eq!(done.stdout.matches("whsec_").count(), 1, "only the secret that was made: {}", done.stdout);
-    assert!(!done.stdout.contains("sixteen") && !done.stderr.contains("sixteen"), "{done:?}");
-    assert_says(&context.run(&["push", "apply"]).await, 0, &["nothing to do", "keep their signing secrets"]);
+    assert_says(
+        &context.run(&["push", "apply"]).await,
+        2,
+        &["nothing was done", "--yes"],
+    );
+    let done = context
+        .run(&["push", "apply", "--yes"])
+        .await
+        .expect_success();
+    assert_eq!(
+        done.stdout.matches("whsec_").count(),
+        1,
+        "only the secret that was made: {}",
+        done.stdout
+    );
+    assert!(
+        !done.stdout.contains("sixteen") && !done.stderr.contains("sixteen"),
+        "{done:?}"
+    );
+    assert_says(
+        &context.run(&["push", "apply"]).await,
+        0,
+        &["nothing to do", "keep their signing secrets"],
+    );
     declare(", max_in_flight: '${MOST:-2}'");
-    let done = context.run(&["push", "apply", "--yes", "--prune"]).await.expect_success();
-    assert!(done.stdout.contains("~ a: max_in_flight 256 → 2"), "{}", done.stdout);
+    let done = context
+        .run(&["push", "apply", "--yes", "--prune"])
+        .await
+        .expect_success();
+    assert!(
+        done.stdout.contains("~ a: max_in_flight 256 → 2"),
+        "{}",
+        done.stdout
+    );
     let all = context.json(&["push", "list"]).await;
-    let names: Vec<_> = all.iter().map(|push| (&push["name"], &push["max_in_flight"])).collect();
-    assert_eq!(names, [(&json!("a"), &json!(2)), (&json!("b"), &json!(256)), (&json!("old"), &json!(256))]);
+    let names: Vec<_> = all
+        .iter()
+        .map(|push| (&push["name"], &push["max_in_flight"]))
+        .collect();
+    assert_eq!(
+        names,
+        [
+            (&json!("a"), &json!(2)),
+            (&json!("b"), &json!(256)),
+            (&json!("old"), &json!(256))
+        ]
+    );
     for missing in ["", "  subscriptions:\n"] {
         context.relay.config.rewrite(&yaml(missing));
-        assert_says(&context.run(&["push", "apply", "--yes", "--prune"]).await, 1, &["`{}`"]);
+        assert_says(
+            &context.run(&["push", "apply", "--yes", "--prune"]).await,
+            1,
+            &["`{}`"],
+        );
     }
     context.relay.config.rewrite(&yaml("  subscriptions: {}\n"));
-    assert_says(&context.run(&["push", "apply", "--yes", "--prune"]).await, 0, &["has not created"]);
+    assert_says(
+        &context.run(&["push", "apply", "--yes", "--prune"]).await,
+        0,
+        &["has not created"],
+    );
     let left = context.json(&["push", "list"]).await;
     assert_eq!((left.len(), &left[0]["name"]), (1, &json!("old")));
-    context.relay.config.rewrite(&yaml("  subscriptions:\n    c: {source: demo, url: x, speed: 9}\n"));
-    assert_says(&context.run(&["push", "apply"]).await, 1, &["push.subscriptions.c", "speed"]);
+    context.relay.config.rewrite(&yaml(
+        "  subscriptions:\n    c: {source: demo, url: x, speed: 9}\n",
+    ));
+    assert_says(
+        &context.run(&["push", "apply"]).await,
+        1,
+        &["push.subscriptions.c", "speed"],
+    );
 }
 
 #[tokio::test]
@@ -233,7 +500,10 @@ async fn signing_secrets_are_encrypted_with_a_new_key() {
     let both = format!("k2:ICEiIyQlJicoKSorLC0uLzAxMjM0NTY3ODk6Ozw9Pj8=,{KEYS}");
     let url = context.relay.db.url();
     let reencrypt = async |keys: &str| {
-        let env = [("HOOKS_DATABASE_URL", url.as_str()), ("HOOKS_SECRET_KEYS", keys)];
+        let env = [
+            ("HOOKS_DATABASE_URL", url.as_str()),
+            ("HOOKS_SECRET_KEYS", keys),
+        ];
         run("hooksctl", &["admin", "reencrypt"], &env, b"").await
     };
     assert_says(&reencrypt("").await, 2, &["HOOKS_SECRET_KEYS"]);
@@ -251,9 +521,14 @@ async fn stored_filter_keeps_every_digit() {
     let context = TestContext::start("").await;
     let receiver = Receiver::start().await;
     let filter = r#"{"body": {"id": {"$in": [100000000000000000000001, 1e999]}}}"#;
-    context.add("one", &receiver.url("/"), &["--where", filter, "--ordered"]).await;
+    context
+        .add("one", &receiver.url("/"), &["--where", filter, "--ordered"])
+        .await;
     let wanted = br#"{"id":100000000000000000000001}"#;
-    context.relay.store("rounded", br#"{"id":100000000000000000000000}"#).await;
+    context
+        .relay
+        .store("rounded", br#"{"id":100000000000000000000000}"#)
+        .await;
     context.relay.store("exact", wanted).await;
     assert_eq!(receiver.wait_for(1, TIMEOUT).await[0].body[..], wanted[..]);
 }
@@ -266,10 +541,18 @@ async fn disabled_subscription_shows_how_to_resume_it() {
     context.add("shop", &receiver.url("/"), &[]).await;
     context.relay.store("one", b"{}").await;
     let disabled = async || {
-        let shown = context.run(&["push", "show", "shop"]).await.expect_success().stdout;
+        let shown = context
+            .run(&["push", "show", "shop"])
+            .await
+            .expect_success()
+            .stdout;
         // The heading has the state. The note below it can be a moment ahead.
         let heading = shown.lines().next().unwrap_or_default();
-        if heading.contains("Disabled") { Ok(shown) } else { Err(shown) }
+        if heading.contains("Disabled") {
+            Ok(shown)
+        } else {
+            Err(shown)
+        }
     };
     let shown = until(TIMEOUT, "the subscription to be disabled", disabled).await;
     assert!(shown.contains("hooksctl push resume shop"), "{shown}");
@@ -280,25 +563,68 @@ async fn blocked_ordering_key_is_shown_until_the_setting_is_removed() {
     let context = TestContext::start("").await;
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::status(400));
-    context.add("shop", &receiver.url("/"), &["--ordering-key", "customer", "--retry", "1h"]).await;
-    context.relay.store("one", br#"{"customer": "cus_1"}"#).await;
-    context.relay.store("two", br#"{"customer": "cus_1"}"#).await;
+    context
+        .add(
+            "shop",
+            &receiver.url("/"),
+            &["--ordering-key", "customer", "--retry", "1h"],
+        )
+        .await;
+    context
+        .relay
+        .store("one", br#"{"customer": "cus_1"}"#)
+        .await;
+    context
+        .relay
+        .store("two", br#"{"customer": "cus_1"}"#)
+        .await;
     let blocked = async || {
-        let shown = context.run(&["push", "show", "shop"]).await.expect_success().stdout;
-        if shown.contains("blocks 1 event") { Ok(()) } else { Err(shown) }
+        let shown = context
+            .run(&["push", "show", "shop"])
+            .await
+            .expect_success()
+            .stdout;
+        if shown.contains("blocks 1 event") {
+            Ok(())
+        } else {
+            Err(shown)
+        }
     };
     until(TIMEOUT, "a blocked key", blocked).await;
     let doctor = context.run(&["doctor"]).await.stdout;
     assert!(doctor.contains("blocks 1 event"), "{doctor}");
-    for command in [&["deliveries", "retry", "demo/2"][..], &["replay", "demo/2", "--subscription", "shop"]] {
+    for command in [
+        &["deliveries", "retry", "demo/2"][..],
+        &["replay", "demo/2", "--subscription", "shop"],
+    ] {
         let said = context.run(command).await.expect_success().stderr;
-        assert!(said.contains("is not sent yet. Waiting for demo/1"), "{said}");
-        assert!(!said.contains("retried") && !said.contains("being delivered"), "{said}");
+        assert!(
+            said.contains("is not sent yet. Waiting for demo/1"),
+            "{said}"
+        );
+        assert!(
+            !said.contains("retried") && !said.contains("being delivered"),
+            "{said}"
+        );
     }
-    let update = ["push", "update", "shop", "--ordering-key", "customer", "--ordering-key", "typo"];
+    let update = [
+        "push",
+        "update",
+        "shop",
+        "--ordering-key",
+        "customer",
+        "--ordering-key",
+        "typo",
+    ];
     let said = context.run(&update).await.expect_success().stderr;
-    assert!(said.contains("2 of the last 2 events have a key") && said.contains("`typo`"), "{said}");
-    context.run(&["push", "update", "shop", "--no-ordering-key"]).await.expect_success();
+    assert!(
+        said.contains("2 of the last 2 events have a key") && said.contains("`typo`"),
+        "{said}"
+    );
+    context
+        .run(&["push", "update", "shop", "--no-ordering-key"])
+        .await
+        .expect_success();
     receiver.wait_for(2, TIMEOUT).await;
 }
 
@@ -310,10 +636,17 @@ async fn advice_for_a_stopped_subscription_keeps_the_order() {
     for (name, order) in [("keyed", "--ordering-key=a"), ("ordered", "--ordered")] {
         let receiver = Receiver::start().await;
         receiver.respond_in_turn("/", [400, 400, 204].map(Script::status));
-        context.add(name, &receiver.url("/"), &[order, "--on-failure=stop", "--retry", "100ms"]).await;
+        context
+            .add(
+                name,
+                &receiver.url("/"),
+                &[order, "--on-failure=stop", "--retry", "100ms"],
+            )
+            .await;
         let id = context.wait_for(name, "failed", 1, 2).await.remove(0);
-        let advice =
-            format!("hooksctl deliveries retry -s {name} --state failed && hooksctl push resume {name}");
+        let advice = format!(
+            "hooksctl deliveries retry -s {name} --state failed && hooksctl push resume {name}"
+        );
         for command in [
             &["doctor"][..],
             &["push", "show", name],
@@ -325,13 +658,27 @@ async fn advice_for_a_stopped_subscription_keeps_the_order() {
             assert!(said.contains(&advice), "{said}");
         }
         context
-            .run(&["deliveries", "retry", "-s", name, "--state", "failed", "--yes"])
+            .run(&[
+                "deliveries",
+                "retry",
+                "-s",
+                name,
+                "--state",
+                "failed",
+                "--yes",
+            ])
             .await
             .expect_success();
-        context.run(&["push", "resume", name]).await.expect_success();
+        context
+            .run(&["push", "resume", name])
+            .await
+            .expect_success();
         let requests = receiver.wait_for(4, TIMEOUT).await;
         assert_eq!(
-            requests.iter().map(|request| request.json()["n"].clone()).collect::<Vec<_>>(),
+            requests
+                .iter()
+                .map(|request| request.json()["n"].clone())
+                .collect::<Vec<_>>(),
             [1, 1, 1, 2]
         );
     }
@@ -346,19 +693,38 @@ async fn apply_replaces_only_its_own_subscriptions_and_loses_none() {
         context.run(&["push", "apply", "--yes", "--prune"]).await
     };
     let listed = async |field: &str| -> Vec<_> {
-        context.json(&["push", "list"]).await.iter().map(|push| push[field].clone()).collect()
+        context
+            .json(&["push", "list"])
+            .await
+            .iter()
+            .map(|push| push[field].clone())
+            .collect()
     };
     context.add("manual", url, &[]).await;
     apply("a", "demo", url).await.expect_success();
     let before = listed("id").await;
     for name in ["a", "b"] {
         let rejected = apply(name, "hooks.system", "https://169.254.169.254/").await;
-        assert!(rejected.code() != 0 && rejected.stdout.contains("hooks.system to"), "{rejected:?}");
+        assert!(
+            rejected.code() != 0 && rejected.stdout.contains("hooks.system to"),
+            "{rejected:?}"
+        );
     }
-    assert_says(&apply("manual", "hooks.system", url).await, 1, &["hooksctl push rm"]);
+    assert_says(
+        &apply("manual", "hooks.system", url).await,
+        1,
+        &["hooksctl push rm"],
+    );
     assert_eq!(listed("id").await, before);
     apply("a", "hooks.system", url).await.expect_success();
     assert_eq!(listed("id").await.len(), 2);
-    let shown = context.run(&["push", "show", "a"]).await.expect_success().stdout;
-    assert!(shown.contains("hooks.system") && shown.contains("with the token “test”"), "{shown}");
+    let shown = context
+        .run(&["push", "show", "a"])
+        .await
+        .expect_success()
+        .stdout;
+    assert!(
+        shown.contains("hooks.system") && shown.contains("with the token “test”"),
+        "{shown}"
+    );
 }

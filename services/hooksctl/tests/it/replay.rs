@@ -8,14 +8,20 @@ use crate::support::{Relay, assert_says};
 async fn with_old_events(count: usize) -> (Relay, Receiver) {
     let (relay, receiver) = (Relay::start().await, Receiver::start().await);
     for n in 1..=count {
-        relay.store(&format!("id-{n}"), n.to_string().as_bytes()).await;
+        relay
+            .store(&format!("id-{n}"), n.to_string().as_bytes())
+            .await;
     }
     relay.age_everything().await;
     (relay, receiver)
 }
 
 fn bodies(receiver: &Receiver) -> Vec<String> {
-    receiver.requests().iter().map(|request| String::from_utf8_lossy(&request.body).into_owned()).collect()
+    receiver
+        .requests()
+        .iter()
+        .map(|request| String::from_utf8_lossy(&request.body).into_owned())
+        .collect()
 }
 
 #[tokio::test]
@@ -35,15 +41,27 @@ async fn events_are_selected_by_number_range_time_and_provider_id() {
     assert_eq!(replay(&["--since", "1h"]).await, ["1", "2", "3", "4", "5"]);
     assert_eq!(replay(&["--provider-id", "id-2"]).await, ["2"]);
     receiver.clear();
-    relay.run(&["replay", "-y", "demo/2..3", "--to", &to]).await.expect_success();
+    relay
+        .run(&["replay", "-y", "demo/2..3", "--to", &to])
+        .await
+        .expect_success();
     assert_eq!(bodies(&receiver), ["2", "3"]);
 }
 
 #[tokio::test]
 async fn long_range_is_fetched_page_by_page() {
     let (relay, receiver) = with_old_events(120).await;
-    let output =
-        relay.run(&["replay", "-y", "demo", "1..120", "--to", &receiver.url("/hook"), "--json"]).await;
+    let output = relay
+        .run(&[
+            "replay",
+            "-y",
+            "demo",
+            "1..120",
+            "--to",
+            &receiver.url("/hook"),
+            "--json",
+        ])
+        .await;
     let output = output.expect_success();
     assert_eq!(output.stdout.lines().count(), 120);
     let expected: Vec<String> = (1..=120).map(|n| n.to_string()).collect();
@@ -55,36 +73,94 @@ async fn long_range_is_fetched_page_by_page() {
 async fn missing_events_exit_with_3() {
     let (relay, receiver) = with_old_events(1).await;
     let to = receiver.url("/hook");
-    assert_says(&relay.run(&["replay", "demo", "9", "--to", &to]).await, 3, &["no event demo/9"]);
     assert_says(
-        &relay.run(&["replay", "-y", "demo", "7..9", "--to", &to]).await,
+        &relay.run(&["replay", "demo", "9", "--to", &to]).await,
+        3,
+        &["no event demo/9"],
+    );
+    assert_says(
+        &relay
+            .run(&["replay", "-y", "demo", "7..9", "--to", &to])
+            .await,
         3,
         &["no events demo/7..9"],
     );
-    let output = relay.run(&["replay", "-y", "demo", "--provider-id", "gone", "--to", &to]).await;
+    let output = relay
+        .run(&["replay", "-y", "demo", "--provider-id", "gone", "--to", &to])
+        .await;
     assert_says(&output, 3, &["provider's id gone"]);
-    assert_says(&relay.run(&["replay", "nosuch", "1", "--to", &to]).await, 3, &["nosuch"]);
+    assert_says(
+        &relay.run(&["replay", "nosuch", "1", "--to", &to]).await,
+        3,
+        &["nosuch"],
+    );
     assert!(receiver.requests().is_empty());
 }
 
 #[tokio::test]
 async fn rejected_events_are_listed_and_the_rest_is_sent() {
     let (relay, receiver) = with_old_events(3).await;
-    receiver.respond_with("/hook", |request| Script::status(if request.body == b"2" { 422 } else { 200 }));
+    receiver.respond_with("/hook", |request| {
+        Script::status(if request.body == b"2" { 422 } else { 200 })
+    });
     let to = receiver.url("/hook");
-    let output = relay.run(&["replay", "-y", "demo", "1..3", "--to", &to, "--max-attempts", "2"]).await;
-    assert_says(&output, 1, &["2 delivered, not accepted: demo/2", "replay demo/2 --to"]);
+    let output = relay
+        .run(&[
+            "replay",
+            "-y",
+            "demo",
+            "1..3",
+            "--to",
+            &to,
+            "--max-attempts",
+            "2",
+        ])
+        .await;
+    assert_says(
+        &output,
+        1,
+        &["2 delivered, not accepted: demo/2", "replay demo/2 --to"],
+    );
     assert_eq!(bodies(&receiver), ["1", "2", "3"]);
     let output = relay
-        .run(&["replay", "-y", "demo", "1..3", "--to", &to, "--max-attempts", "1", "--exit-on-error"])
+        .run(&[
+            "replay",
+            "-y",
+            "demo",
+            "1..3",
+            "--to",
+            &to,
+            "--max-attempts",
+            "1",
+            "--exit-on-error",
+        ])
         .await;
-    assert_says(&output, 1, &["demo/2 was not accepted", "replay demo/2..3 --to"]);
+    assert_says(
+        &output,
+        1,
+        &["demo/2 was not accepted", "replay demo/2..3 --to"],
+    );
 }
 
 #[tokio::test]
 async fn unreachable_target_stops_replay_and_the_rest_is_listed() {
     let (relay, _receiver) = with_old_events(3).await;
     let to = format!("http://127.0.0.1:{}/hook", port::free());
-    let output = relay.run(&["replay", "-y", "demo", "1..3", "--to", &to, "--max-attempts", "2"]).await;
-    assert_says(&output, 5, &["nothing is listening on port", "replay demo/1..3 --to"]);
+    let output = relay
+        .run(&[
+            "replay",
+            "-y",
+            "demo",
+            "1..3",
+            "--to",
+            &to,
+            "--max-attempts",
+            "2",
+        ])
+        .await;
+    assert_says(
+        &output,
+        5,
+        &["nothing is listening on port", "replay demo/1..3 --to"],
+    );
 }

@@ -10,21 +10,31 @@ pub const COLUMNS: u16 = 80;
 /// Runs a command in a terminal to its end. Returns the exit code and what the terminal shows.
 pub async fn run(launch: Launch) -> (i32, String) {
     let running = launch.env("TZ", noon()).terminal(COLUMNS).start();
-    let code = running.wait_exit(TIMEOUT).await.code().expect("an exit code");
+    let code = running
+        .wait_exit(TIMEOUT)
+        .await
+        .code()
+        .expect("an exit code");
     (code, shown(&running))
 }
 
 /// A time zone in which it is about noon, so that the times of the test are all on one day.
 fn noon() -> String {
     // POSIX counts hours to the west.
-    format!("<noon>{}", i32::from(time::OffsetDateTime::now_utc().hour()) - 12)
+    format!(
+        "<noon>{}",
+        i32::from(time::OffsetDateTime::now_utc().hour()) - 12
+    )
 }
 
 /// What the terminal of a running command shows. Panics if a line is wider than the terminal.
 pub fn shown(running: &Service) -> String {
     let screen = running.logs();
     for line in screen.lines() {
-        assert!(line.chars().count() <= usize::from(COLUMNS), "this line wraps: {line}\n{screen}");
+        assert!(
+            line.chars().count() <= usize::from(COLUMNS),
+            "this line wraps: {line}\n{screen}"
+        );
     }
     masked(&screen)
 }
@@ -46,10 +56,14 @@ fn masked(screen: &str) -> String {
     ];
     // Text on the right stays in its column, also after ten seconds.
     let column = Regex::new(r"in (\d+\.\d) s( {2,})").expect("a pattern");
-    let as_short = |found: &Captures<'_>| format!("in 1.0 s{:1$}", "", found[1].len() + found[2].len() - 3);
+    let as_short =
+        |found: &Captures<'_>| format!("in 1.0 s{:1$}", "", found[1].len() + found[2].len() - 3);
     let mut text = column.replace_all(screen.trim_end(), as_short).into_owned();
     for (pattern, mask) in masks {
-        text = Regex::new(pattern).expect(pattern).replace_all(&text, mask).into_owned();
+        text = Regex::new(pattern)
+            .expect(pattern)
+            .replace_all(&text, mask)
+            .into_owned();
     }
     // Durations are aligned on the right.
     let duration = Regex::new(r" +<?\d+(\.\d)? m?s\b").expect("a pattern");

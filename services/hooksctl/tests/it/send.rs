@@ -18,29 +18,41 @@ fn config_with(presets: &[&str]) -> String {
         let (verifier, secret) = match *preset {
             "adyen" | "adyen_platform" | "contentful" => (*preset, "0123456789abcdef".repeat(4)),
             "postmark" | "generic_basic" => (*preset, "hook:a-long-enough-password".to_owned()),
-            "braintree" => {
-                ("{preset: braintree, public_key: pub}", "a-private-key-of-some-length".to_owned())
-            }
+            "braintree" => (
+                "{preset: braintree, public_key: pub}",
+                "a-private-key-of-some-length".to_owned(),
+            ),
             _ => (*preset, SECRET.to_owned()),
         };
         format!("  {preset}: {{verifier: {verifier}, secret: '{secret}'}}\n")
     };
-    format!("public_url: https://relay.example\nsources:\n{}", presets.iter().map(source).collect::<String>())
+    format!(
+        "public_url: https://relay.example\nsources:\n{}",
+        presets.iter().map(source).collect::<String>()
+    )
 }
 
 /// The preset and the event type of each file in `samples`, and of the presets that share a file.
 fn sample_types() -> BTreeMap<String, String> {
     let mut types = BTreeMap::new();
-    for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/samples")).expect("the folder") {
+    for file in
+        std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/samples")).expect("the folder")
+    {
         let path = file.expect("a file").path();
-        let sample: Value = serde_json::from_slice(&std::fs::read(&path).expect("readable")).expect("JSON");
-        let preset =
-            path.file_stem().expect("a name").to_string_lossy().replace("generic", "standard_webhooks");
+        let sample: Value =
+            serde_json::from_slice(&std::fs::read(&path).expect("readable")).expect("JSON");
+        let preset = path
+            .file_stem()
+            .expect("a name")
+            .to_string_lossy()
+            .replace("generic", "standard_webhooks");
         types.insert(preset, sample["type"].as_str().expect("a type").to_owned());
     }
-    for (preset, file) in
-        [("forgejo", "gitea"), ("gitlab_signing_token", "gitlab"), ("hubspot_legacy", "hubspot")]
-    {
+    for (preset, file) in [
+        ("forgejo", "gitea"),
+        ("gitlab_signing_token", "gitlab"),
+        ("hubspot_legacy", "hubspot"),
+    ] {
         types.insert(preset.to_owned(), types[file].clone());
     }
     types
@@ -53,14 +65,30 @@ async fn each_sample_sent_twice_is_two_events_of_its_type() {
     assert!(presets.len() > 30, "{presets:?}");
     let relay = Relay::configured(&config_with(&presets)).await;
     for (preset, event_type) in &types {
-        let sent = relay.run(&["send", preset, "--count", "2"]).await.expect_success();
-        assert!(!sent.stderr.contains("no sample"), "{preset}: {}", sent.stderr);
-        let rows = relay.db.query("select event_type, body from events where source = $1", &[preset]).await;
+        let sent = relay
+            .run(&["send", preset, "--count", "2"])
+            .await
+            .expect_success();
+        assert!(
+            !sent.stderr.contains("no sample"),
+            "{preset}: {}",
+            sent.stderr
+        );
+        let rows = relay
+            .db
+            .query(
+                "select event_type, body from events where source = $1",
+                &[preset],
+            )
+            .await;
         let stored: Vec<Option<&str>> = rows.iter().map(|row| row.get("event_type")).collect();
         assert_eq!(stored, [Some(event_type.as_str()); 2], "{preset}");
         let [first, second] = [0, 1].map(|at| String::from_utf8_lossy(rows[at].get("body")));
         assert_ne!(first, second, "{preset}");
-        assert!(!first.contains("{{") && !first.contains("%7B"), "an unknown placeholder: {first}");
+        assert!(
+            !first.contains("{{") && !first.contains("%7B"),
+            "an unknown placeholder: {first}"
+        );
     }
 }
 
@@ -68,7 +96,10 @@ async fn each_sample_sent_twice_is_two_events_of_its_type() {
 async fn samples_have_the_headers_and_encoding_of_their_provider() {
     let relay = Relay::configured(&config_with(&["shopify", "twilio"])).await;
     let stored = async |args: &[&str], sequence: i64| {
-        relay.run(&[&["send"], args].concat()).await.expect_success();
+        relay
+            .run(&[&["send"], args].concat())
+            .await
+            .expect_success();
         let sql = "select headers, body from events where source = $1 and sequence = $2";
         let row = relay.db.query_one(sql, &[&args[0], &sequence]).await;
         ["headers", "body"].map(|column| String::from_utf8_lossy(row.get(column)).into_owned())
@@ -76,20 +107,36 @@ async fn samples_have_the_headers_and_encoding_of_their_provider() {
     let [headers, body] = stored(&["shopify", "--type", "orders/paid"], 1).await;
     assert!(headers.contains("X-Shopify-Topic:orders/paid"), "{headers}");
     let order: Value = serde_json::from_str(&body).expect("JSON");
-    assert_eq!(order["admin_graphql_api_id"], format!("gid://shopify/Order/{}", order["id"]));
+    assert_eq!(
+        order["admin_graphql_api_id"],
+        format!("gid://shopify/Order/{}", order["id"])
+    );
     let [headers, body] = stored(&["twilio"], 1).await;
-    assert!(headers.contains("Content-Type:application/x-www-form-urlencoded"), "{headers}");
+    assert!(
+        headers.contains("Content-Type:application/x-www-form-urlencoded"),
+        "{headers}"
+    );
     assert!(body.contains("&From=%2B1202"), "{body}");
     let [headers, _] = stored(&["twilio", "--data", "{}"], 2).await;
-    assert!(headers.contains("Content-Type:application/json"), "{headers}");
+    assert!(
+        headers.contains("Content-Type:application/json"),
+        "{headers}"
+    );
 }
 
 #[tokio::test]
 async fn missing_sample_and_missing_key_are_explained() {
     let paypal = "  paypal: {verifier: {preset: paypal, webhook_id: WH1}}\n";
     let relay = Relay::configured(&(config_with(&["dropbox"]) + paypal)).await;
-    assert_says(&relay.run(&["send", "dropbox"]).await, 0, &["no sample for Dropbox", "--data"]);
-    let own = relay.run(&["send", "dropbox", "--data", "{}"]).await.expect_success();
+    assert_says(
+        &relay.run(&["send", "dropbox"]).await,
+        0,
+        &["no sample for Dropbox", "--data"],
+    );
+    let own = relay
+        .run(&["send", "dropbox", "--data", "{}"])
+        .await
+        .expect_success();
     assert!(!own.stderr.contains("no sample"), "{}", own.stderr);
     assert_says(
         &relay.run(&["send", "paypal"]).await,
@@ -112,12 +159,22 @@ async fn sample_of_every_preset_with_a_shared_secret_is_accepted() {
     assert!(presets.len() > 50, "{presets:?}");
     let relay = Relay::configured(&config_with(&presets)).await;
     for preset in &presets {
-        let sent = relay.run(&["send", preset, "--json"]).await.expect_success();
+        let sent = relay
+            .run(&["send", preset, "--json"])
+            .await
+            .expect_success();
         let sent: Value = serde_json::from_str(sent.stdout.trim()).expect("JSON");
         assert_eq!(sent["sequence"], 1, "{preset}");
     }
-    let stored: i64 = relay.db.query_one("select count(*) from events", &[]).await.get(0);
-    assert_eq!(stored, i64::try_from(presets.len()).expect("a small number"));
+    let stored: i64 = relay
+        .db
+        .query_one("select count(*) from events", &[])
+        .await
+        .get(0);
+    assert_eq!(
+        stored,
+        i64::try_from(presets.len()).expect("a small number")
+    );
 }
 
 /// The URL in the verifier takes precedence over all others, and its query is part of each request.
@@ -131,7 +188,11 @@ async fn signed_url_is_that_of_the_verifier() {
     let sources = [
         source("square", "https://pub.example/in/square", ""),
         source("twilio", "https://pub.example/in/twilio?account=1", ""),
-        source("hubspot", "https://pub.example/in/hubspot", ", public_url: 'https://other.example/in'"),
+        source(
+            "hubspot",
+            "https://pub.example/in/hubspot",
+            ", public_url: 'https://other.example/in'",
+        ),
     ];
     let relay = Relay::configured(&format!("sources:\n{}", sources.concat())).await;
     for preset in ["square", "twilio", "hubspot"] {
@@ -142,15 +203,32 @@ async fn signed_url_is_that_of_the_verifier() {
 #[tokio::test]
 async fn options_set_body_type_and_id_and_duplicates_are_stored_once() {
     let relay = Relay::with(OTHERS).await;
-    let file = relay.config.add_file("body.json", "{\"from\":\"a file\"}\n");
+    let file = relay
+        .config
+        .add_file("body.json", "{\"from\":\"a file\"}\n");
     let data = format!("@{}", file.display());
-    let send = async |args: &[&str]| relay.run(&[&["send", "github"], args].concat()).await.expect_success();
+    let send = async |args: &[&str]| {
+        relay
+            .run(&[&["send", "github"], args].concat())
+            .await
+            .expect_success()
+    };
     let first = send(&["--data", &data, "--type", "issues", "--id", "d-1"]).await;
-    assert!(first.stdout.contains("github/1 accepted"), "{}", first.stdout);
+    assert!(
+        first.stdout.contains("github/1 accepted"),
+        "{}",
+        first.stdout
+    );
     let again = send(&["--data", &data, "--type", "issues", "--id", "d-1"]).await;
-    assert!(again.stdout.contains("github/1 was already there"), "{}", again.stdout);
-    let row =
-        relay.db.query_one("select event_type, provider_id, body from events where source = 'github'", &[]);
+    assert!(
+        again.stdout.contains("github/1 was already there"),
+        "{}",
+        again.stdout
+    );
+    let row = relay.db.query_one(
+        "select event_type, provider_id, body from events where source = 'github'",
+        &[],
+    );
     let row = row.await;
     assert_eq!(row.get::<_, &str>("event_type"), "issues");
     assert_eq!(row.get::<_, &str>("provider_id"), "d-1");
@@ -162,11 +240,19 @@ async fn options_set_body_type_and_id_and_duplicates_are_stored_once() {
 #[tokio::test]
 async fn errors_name_the_cause() {
     let relay = Relay::with(OTHERS).await;
-    assert_says(&relay.run(&["send", "nosuch"]).await, 3, &["nosuch", "demo"]);
+    assert_says(
+        &relay.run(&["send", "nosuch"]).await,
+        3,
+        &["nosuch", "demo"],
+    );
     let nowhere = format!("http://127.0.0.1:{}", port::free());
-    let output = relay.run_with(&["send", "demo"], &[("HOOKS_INGEST", &nowhere)]).await;
+    let output = relay
+        .run_with(&["send", "demo"], &[("HOOKS_INGEST", &nowhere)])
+        .await;
     assert_says(&output, 5, &["nothing is listening", "--ingest"]);
-    let output = relay.run(&["send", "demo", "--data", "@/nowhere/body"]).await;
+    let output = relay
+        .run(&["send", "demo", "--data", "@/nowhere/body"])
+        .await;
     assert_says(&output, 2, &["--data", "/nowhere/body"]);
     // Ingest has another secret.
     let other = relay.config.add_file(
@@ -177,10 +263,20 @@ async fn errors_name_the_cause() {
     let other = other.display().to_string();
     let output = relay.run(&["send", "demo", "--config", &other]).await;
     assert_says(&output, 4, &["bad_signature", "SIGHUP"]);
-    assert_says(&relay.run(&["send", "new", "--config", &other]).await, 3, &["`new`", "SIGHUP"]);
+    assert_says(
+        &relay.run(&["send", "new", "--config", &other]).await,
+        3,
+        &["`new`", "SIGHUP"],
+    );
     let waiting = relay.run(&["send", "waiting", "--config", &other]).await;
     assert_says(&waiting, 2, &["sources.waiting.secrets", "needed to sign"]);
-    assert_says(&relay.run(&["send", "demo", "--config", "/nowhere.yaml"]).await, 2, &["/nowhere.yaml"]);
+    assert_says(
+        &relay
+            .run(&["send", "demo", "--config", "/nowhere.yaml"])
+            .await,
+        2,
+        &["/nowhere.yaml"],
+    );
 }
 
 #[tokio::test]
@@ -190,8 +286,19 @@ async fn errors_of_another_source_do_not_prevent_sending() {
         "sources:\n  demo:\n    verifier: standard_webhooks\n    secret: {SECRET}\n  other:\n    verifier: github\n    \
          secret: ${{HOOKS_TEST_NOT_SET_HERE}}\n"
     );
-    let file = relay.config.add_file("partial.yaml", yaml).display().to_string();
-    relay.run(&["send", "demo", "--config", &file]).await.expect_success();
+    let file = relay
+        .config
+        .add_file("partial.yaml", yaml)
+        .display()
+        .to_string();
+    relay
+        .run(&["send", "demo", "--config", &file])
+        .await
+        .expect_success();
     let output = relay.run(&["send", "other", "--config", &file]).await;
-    assert_says(&output, 2, &["sources.other.secret", "HOOKS_TEST_NOT_SET_HERE"]);
+    assert_says(
+        &output,
+        2,
+        &["sources.other.secret", "HOOKS_TEST_NOT_SET_HERE"],
+    );
 }

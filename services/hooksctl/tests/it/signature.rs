@@ -13,9 +13,18 @@ async fn rejected_request_is_explained() {
     let stage = TestContext::start("").await;
     let none = stage.run(&["sources", "explain", "demo"]).await;
     assert_says(&none, 3, &["demo has rejected no request in the last day"]);
-    assert_says(&stage.run(&["sources", "explain", "dmeo"]).await, 3, &["no source `dmeo`", "demo"]);
+    assert_says(
+        &stage.run(&["sources", "explain", "dmeo"]).await,
+        3,
+        &["no source `dmeo`", "demo"],
+    );
     let headers = sign::standard_webhooks(SECRET, "msg_1", sign::now(), b"{ \"a\": 1 }");
-    let post = request("POST", "/ingest/demo", &sign::borrowed(&headers), b"{\"a\":1}");
+    let post = request(
+        "POST",
+        "/ingest/demo",
+        &sign::borrowed(&headers),
+        b"{\"a\":1}",
+    );
     let response = exchange(stage.relay.ingest.address().await, &post).await;
     assert_eq!(response.status, 401, "{}", response.text());
     let kept = "select id from rejected_requests where source = 'demo'";
@@ -25,25 +34,67 @@ async fn rejected_request_is_explained() {
     })
     .await;
     for which in [&[][..], &[id.to_string().as_str()]] {
-        let output = stage.run(&[&["sources", "explain", "demo"], which].concat()).await;
-        assert_eq!((output.code(), output.stderr.as_str()), (1, ""), "{output:?}");
-        assert!(output.stdout.starts_with("bad_signature\n"), "{}", output.stdout);
-        assert!(output.stdout.contains("webhook-id: msg_1"), "{}", output.stdout);
+        let output = stage
+            .run(&[&["sources", "explain", "demo"], which].concat())
+            .await;
+        assert_eq!(
+            (output.code(), output.stderr.as_str()),
+            (1, ""),
+            "{output:?}"
+        );
+        assert!(
+            output.stdout.starts_with("bad_signature\n"),
+            "{}",
+            output.stdout
+        );
+        assert!(
+            output.stdout.contains("webhook-id: msg_1"),
+            "{}",
+            output.stdout
+        );
         assert!(!output.stdout.contains(SECRET), "a secret is shown");
     }
     // A file that happens to have the source's name is not read instead.
     stage.relay.config.add_file("demo", "not a request");
-    let here = Launch::binary("hooksctl").args(["sources", "explain", "demo"]).dir(stage.relay.config.dir());
-    let here = here.env("HOOKS_INSPECTOR", &stage.inspector_url).env("HOOKS_TOKEN", ADMIN).start();
-    assert_eq!(here.wait_exit(TIMEOUT).await.code(), Some(1), "{}", here.logs());
-    assert!(here.stdout().starts_with("bad_signature\n"), "{}", here.logs());
-    assert!(here.stdout().contains("hooks.yaml it still does not verify."), "{}", here.logs());
+    let here = Launch::binary("hooksctl")
+        .args(["sources", "explain", "demo"])
+        .dir(stage.relay.config.dir());
+    let here = here
+        .env("HOOKS_INSPECTOR", &stage.inspector_url)
+        .env("HOOKS_TOKEN", ADMIN)
+        .start();
+    assert_eq!(
+        here.wait_exit(TIMEOUT).await.code(),
+        Some(1),
+        "{}",
+        here.logs()
+    );
+    assert!(
+        here.stdout().starts_with("bad_signature\n"),
+        "{}",
+        here.logs()
+    );
+    assert!(
+        here.stdout()
+            .contains("hooks.yaml it still does not verify."),
+        "{}",
+        here.logs()
+    );
     let output = stage.run(&["sources", "explain", "demo", "--json"]).await;
     let said: Value = serde_json::from_str(&output.stdout).expect("JSON");
-    assert_eq!((&said["verdict"], &said["id"]), (&Value::from("bad_signature"), &Value::from(id)));
-    let other = stage.run_with(&["sources", "explain", "demo"], &[("HOOKS_TOKEN", TOKEN)]).await;
+    assert_eq!(
+        (&said["verdict"], &said["id"]),
+        (&Value::from("bad_signature"), &Value::from(id))
+    );
+    let other = stage
+        .run_with(&["sources", "explain", "demo"], &[("HOOKS_TOKEN", TOKEN)])
+        .await;
     assert_says(&other, 4, &["admin", "rejects the request (403)"]);
-    assert_says(&stage.run(&["sources", "explain", "demo", "0"]).await, 3, &["0"]);
+    assert_says(
+        &stage.run(&["sources", "explain", "demo", "0"]).await,
+        3,
+        &["0"],
+    );
 }
 
 #[tokio::test]
@@ -52,14 +103,33 @@ async fn rejected_request_is_verified_again_with_the_current_secret() {
     let new = "whsec_QUJDREVGR0hJSktMTU5PUFFSU1RVVldY";
     let headers = sign::standard_webhooks(new, "msg_1", sign::now(), b"{}");
     let post = request("POST", "/ingest/demo", &sign::borrowed(&headers), b"{}");
-    assert_eq!(exchange(stage.relay.ingest.address().await, &post).await.status, 401);
+    assert_eq!(
+        exchange(stage.relay.ingest.address().await, &post)
+            .await
+            .status,
+        401
+    );
     let changed = format!("sources:\n  demo: {{verifier: standard_webhooks, secret: {new}}}\n");
     let changed = stage.relay.config.add_file("changed.yaml", changed);
-    let args = ["sources", "explain", "demo", "--config", changed.to_str().expect("a path")];
-    until(TIMEOUT, "the request verifies with the new secret", async || {
-        let output = stage.run(&args).await;
-        assert!(!output.stdout.contains(new), "a secret is shown");
-        output.stdout.contains("changed.yaml it verifies. Ask the provider").then_some(()).ok_or(output)
-    })
+    let args = [
+        "sources",
+        "explain",
+        "demo",
+        "--config",
+        changed.to_str().expect("a path"),
+    ];
+    until(
+        TIMEOUT,
+        "the request verifies with the new secret",
+        async || {
+            let output = stage.run(&args).await;
+            assert!(!output.stdout.contains(new), "a secret is shown");
+            output
+                .stdout
+                .contains("changed.yaml it verifies. Ask the provider")
+                .then_some(())
+                .ok_or(output)
+        },
+    )
     .await;
 }

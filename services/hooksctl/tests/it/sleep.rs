@@ -18,8 +18,10 @@ async fn dead_connection_is_detected_and_skipped_events_are_reported() {
     let server = format!("http://{}", proxy.addr());
     relay.store("seen", b"seen").await;
     let to = receiver.url("/hook");
-    let forward =
-        relay.ctl(&["forward", "demo", "--to", &to, "--after", "0"]).env("HOOKS_SERVER", &server).start();
+    let forward = relay
+        .ctl(&["forward", "demo", "--to", &to, "--after", "0"])
+        .env("HOOKS_SERVER", &server)
+        .start();
     receiver.wait_for(1, TIMEOUT).await;
     until(TIMEOUT, "the cursor to move", async || relay.cursor_is(1)).await;
 
@@ -30,24 +32,42 @@ async fn dead_connection_is_detected_and_skipped_events_are_reported() {
     forward.wait_log("nothing came for", TIMEOUT).await;
 
     until(TIMEOUT, "the missed events to be stale", async || {
-        let stale = "select count(*) from events where provider_timestamp < now() - interval '9 seconds'";
+        let stale =
+            "select count(*) from events where provider_timestamp < now() - interval '9 seconds'";
         let row = relay.db.query_one(stale, &[]).await;
         row.get::<_, i64>(0) == 3
     })
     .await;
     let fresh = relay.store("fresh", b"fresh").await;
     proxy.pass().await;
-    forward.wait_log("connected again, 3 events behind", TIMEOUT).await;
+    forward
+        .wait_log("connected again, 3 events behind", TIMEOUT)
+        .await;
     let hint = format!("hooksctl replay demo/2..3 --to {to}");
     forward.wait_log(&hint, TIMEOUT).await;
     receiver.wait_for(2, TIMEOUT).await;
-    until(TIMEOUT, "the cursor to arrive", async || relay.cursor_is(fresh)).await;
-    let bodies: Vec<_> = receiver.requests().into_iter().map(|request| request.body).collect();
+    until(TIMEOUT, "the cursor to arrive", async || {
+        relay.cursor_is(fresh)
+    })
+    .await;
+    let bodies: Vec<_> = receiver
+        .requests()
+        .into_iter()
+        .map(|request| request.body)
+        .collect();
     assert_eq!(bodies, [&b"seen"[..], b"fresh"]);
 
     // The suggested command delivers the skipped events.
-    relay.run(&["replay", "-y", "demo/2..3", "--to", &to]).await.expect_success();
-    let bodies: Vec<_> = receiver.requests().into_iter().map(|request| request.body).skip(2).collect();
+    relay
+        .run(&["replay", "-y", "demo/2..3", "--to", &to])
+        .await
+        .expect_success();
+    let bodies: Vec<_> = receiver
+        .requests()
+        .into_iter()
+        .map(|request| request.body)
+        .skip(2)
+        .collect();
     assert_eq!(bodies, [&b"missed 1"[..], b"missed 2"]);
 }
 
@@ -60,15 +80,23 @@ async fn events_that_wait_behind_a_breakpoint_are_not_skipped() {
     .await;
     let receiver = Receiver::start().await;
     let gate = hooks_testkit::gate::Gate::closed();
-    receiver.respond("/hook", hooks_testkit::receiver::Script::status(200).after(gate.clone()));
-    let forward = relay.ctl(&["forward", "demo", "--to", &receiver.url("/hook")]).start();
+    receiver.respond(
+        "/hook",
+        hooks_testkit::receiver::Script::status(200).after(gate.clone()),
+    );
+    let forward = relay
+        .ctl(&["forward", "demo", "--to", &receiver.url("/hook")])
+        .start();
     forward.wait_log("waiting for events", TIMEOUT).await;
     for n in 1..=20 {
-        relay.store(&format!("id-{n}"), n.to_string().as_bytes()).await;
+        relay
+            .store(&format!("id-{n}"), n.to_string().as_bytes())
+            .await;
     }
     // Longer than the skew window, and longer than the server tolerates a client that reads nothing.
     until(TIMEOUT, "all to be stale", async || {
-        let stale = "select count(*) from events where provider_timestamp < now() - interval '8 seconds'";
+        let stale =
+            "select count(*) from events where provider_timestamp < now() - interval '8 seconds'";
         relay.db.query_one(stale, &[]).await.get::<_, i64>(0) == 20
     })
     .await;

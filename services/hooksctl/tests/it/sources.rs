@@ -63,13 +63,21 @@ async fn check(arguments: &[&str]) -> Output {
 /// The lines of one source, with white space collapsed.
 fn of<'t>(text: &'t str, source: &str) -> Vec<String> {
     let own = |line: &&'t str| line.starts_with("  ");
-    let mut lines = text.lines().skip_while(|line| line.split(' ').next() != Some(source));
-    let head = lines.next().unwrap_or_else(|| panic!("no {source} in {text}"));
+    let mut lines = text
+        .lines()
+        .skip_while(|line| line.split(' ').next() != Some(source));
+    let head = lines
+        .next()
+        .unwrap_or_else(|| panic!("no {source} in {text}"));
     let squeezed = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
-    std::iter::once(head).chain(lines.take_while(own)).map(squeezed).collect()
+    std::iter::once(head)
+        .chain(lines.take_while(own))
+        .map(squeezed)
+        .collect()
 }
 
-const UNTIMED: &str = "not protected the time (no timestamp is signed: a copy can be sent again at any time)";
+const UNTIMED: &str =
+    "not protected the time (no timestamp is signed: a copy can be sent again at any time)";
 const BARE: &str = "not protected the body (it could be changed on the way); \
                     the time (no timestamp is signed: a copy can be sent again at any time)";
 
@@ -79,7 +87,10 @@ async fn check_lists_what_each_source_protects_and_what_not() {
     let expected: [(&str, &[&str]); 11] = [
         ("both", &["rule all 2 must hold", UNTIMED]),
         ("either", &["rule any one of 2 is enough", UNTIMED, BARE]),
-        ("fenced", &["checked the sender's address", "not protected nothing"]),
+        (
+            "fenced",
+            &["checked the sender's address", "not protected nothing"],
+        ),
         ("till", &["address https://pub.example/in/till"]),
         (
             "store",
@@ -141,7 +152,10 @@ async fn check_lists_what_each_source_protects_and_what_not() {
     for (source, wanted) in expected {
         let lines = of(&text, source);
         for line in wanted {
-            assert!(lines.iter().any(|own| own == line), "{source}: no {line:?} in {lines:#?}");
+            assert!(
+                lines.iter().any(|own| own == line),
+                "{source}: no {line:?} in {lines:#?}"
+            );
         }
     }
 }
@@ -151,33 +165,57 @@ async fn check_of_a_name_shows_only_this_source() {
     let config = ConfigFile::write(YAML);
     let path = config.path().display().to_string();
     let check = ["sources", "check", "shop", "--config", &path];
-    let text = run("hooksctl", &check, &[], b"").await.expect_success().stdout;
-    assert!(text.lines().filter(|line| !line.starts_with(' ')).eq(["shop"]), "{text}");
+    let text = run("hooksctl", &check, &[], b"")
+        .await
+        .expect_success()
+        .stdout;
+    assert!(
+        text.lines()
+            .filter(|line| !line.starts_with(' '))
+            .eq(["shop"]),
+        "{text}"
+    );
 }
 
 #[tokio::test]
 async fn check_says_how_to_connect_the_provider_and_warns_about_an_api_key() {
-    let config =
-        ConfigFile::write("sources:\n  shop: {verifier: stripe, secret: sk_test_0123456789abcdef}\n");
+    let config = ConfigFile::write(
+        "sources:\n  shop: {verifier: stripe, secret: sk_test_0123456789abcdef}\n",
+    );
     let path = config.path().display().to_string();
-    let output = run("hooksctl", &["sources", "check", &path], &[], b"").await.expect_success();
+    let output = run("hooksctl", &["sources", "check", &path], &[], b"")
+        .await
+        .expect_success();
     assert!(
-        output.stderr.contains("warning: sources.shop: secret looks like an API key"),
+        output
+            .stderr
+            .contains("warning: sources.shop: secret looks like an API key"),
         "{}",
         output.stderr
     );
     let lines = of(&output.stdout, "shop");
-    for start in
-        ["setup In the Stripe", "secret Open", "retries In live", "documentation https://docs.stripe"]
-    {
-        assert!(lines.iter().any(|line| line.starts_with(start)), "no {start:?} in {lines:#?}");
+    for start in [
+        "setup In the Stripe",
+        "secret Open",
+        "retries In live",
+        "documentation https://docs.stripe",
+    ] {
+        assert!(
+            lines.iter().any(|line| line.starts_with(start)),
+            "no {start:?} in {lines:#?}"
+        );
     }
     assert!(!output.stdout.contains("0123456789") && !output.stderr.contains("0123456789"));
 }
 
 /// The content of the YAML block that starts with this comment.
 fn snippet<'p>(page: &'p str, comment: &str) -> Option<&'p str> {
-    Some(page.split_once(&format!("```yaml\n{comment}\n"))?.1.split_once("```")?.0)
+    Some(
+        page.split_once(&format!("```yaml\n{comment}\n"))?
+            .1
+            .split_once("```")?
+            .0,
+    )
 }
 
 #[tokio::test]
@@ -185,8 +223,9 @@ async fn snippet_of_every_provider_page_compiles_to_its_preset() {
     const SENDGRID_KEY: &str = "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEQ4LIFtWztlsF7skFqOncjD1lun4H5w8XOhyOArHW9RcIx/\
                                 FfEzx6cikC/yPfUvwaX/JScE7Fc9CJD2afQ9Ok3Q==";
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/docs/providers");
-    let documented: Vec<_> =
-        presets().filter(|preset| preset.setup.is_some() && !preset.is_synonym).collect();
+    let documented: Vec<_> = presets()
+        .filter(|preset| preset.setup.is_some() && !preset.is_synonym)
+        .collect();
     assert!(documented.len() >= 20);
     for Preset { name, .. } in documented {
         let page = std::fs::read_to_string(folder.join(format!("{name}.md"))).expect(name);
@@ -194,20 +233,42 @@ async fn snippet_of_every_provider_page_compiles_to_its_preset() {
         let top = snippet(&page, "# hooks.yaml").unwrap_or_default();
         let config = ConfigFile::write(&format!("{top}sources:\n{source}"));
         std::fs::create_dir(config.path().with_file_name(".hooks")).expect("create a folder");
-        let secret = if name == "sendgrid" { SENDGRID_KEY } else { "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw" };
-        config.add_file(&format!(".hooks/{}-secret", name.replace('_', "-")), format!("{secret}\n"));
+        let secret = if name == "sendgrid" {
+            SENDGRID_KEY
+        } else {
+            "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
+        };
+        config.add_file(
+            &format!(".hooks/{}-secret", name.replace('_', "-")),
+            format!("{secret}\n"),
+        );
         let path = config.path().display().to_string();
-        let output = run("hooksctl", &["sources", "check", &path, "--json"], &[], b"").await.expect_success();
-        assert_eq!(serde_json::from_str::<Value>(&output.stdout).expect(name)["preset"], name);
-        assert!(!output.stderr.contains("is not set"), "{name}: {}", output.stderr);
+        let output = run("hooksctl", &["sources", "check", &path, "--json"], &[], b"")
+            .await
+            .expect_success();
+        assert_eq!(
+            serde_json::from_str::<Value>(&output.stdout).expect(name)["preset"],
+            name
+        );
+        assert!(
+            !output.stderr.contains("is not set"),
+            "{name}: {}",
+            output.stderr
+        );
     }
 }
 
 #[tokio::test]
 async fn check_prints_json() {
     let text = check(&["--json"]).await.stdout;
-    let sources: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    let shop = sources.iter().find(|source| source["name"] == "shop").unwrap();
+    let sources: Vec<Value> = text
+        .lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect();
+    let shop = sources
+        .iter()
+        .find(|source| source["name"] == "shop")
+        .unwrap();
     assert_eq!(shop["preset"], "stripe");
     assert_eq!(shop["verification"][0]["dedupe_id"][0], "json:/id");
     assert_eq!(shop["url"], "https://relay.example/ingest/shop");
@@ -219,12 +280,21 @@ async fn check_prints_json() {
 async fn gaps_that_another_part_covers_are_not_reported() {
     let output = check(&[]).await;
     for (source, lines) in [("both", 0), ("fenced", 0), ("either", 1), ("chat", 1)] {
-        let of_body = |line: &&str| line.contains(&format!("sources.{source}:")) && line.contains("the body");
-        assert_eq!(output.stderr.lines().filter(of_body).count(), lines, "{source}: {}", output.stderr);
+        let of_body =
+            |line: &&str| line.contains(&format!("sources.{source}:")) && line.contains("the body");
+        assert_eq!(
+            output.stderr.lines().filter(of_body).count(),
+            lines,
+            "{source}: {}",
+            output.stderr
+        );
     }
     for (source, gap) in [("both", BARE), ("fenced", UNTIMED), ("fenced", BARE)] {
         let lines = of(&output.stdout, source);
-        assert!(!lines.iter().any(|line| line == gap), "{source}: {lines:#?}");
+        assert!(
+            !lines.iter().any(|line| line == gap),
+            "{source}: {lines:#?}"
+        );
     }
 }
 
@@ -233,7 +303,9 @@ async fn missing_public_url_is_explained() {
     let yaml = "sources:\n  code:\n    verifier: github\n    secret: 0123456789abcdef\n";
     let config = ConfigFile::write(yaml);
     let path = config.path().display().to_string();
-    let output = run("hooksctl", &["sources", "check", &path], &[], b"").await.expect_success();
+    let output = run("hooksctl", &["sources", "check", &path], &[], b"")
+        .await
+        .expect_success();
     let wanted = "address /ingest/code of ingest; set public_url to see the whole address";
     assert_eq!(of(&output.stdout, "code").last().unwrap(), wanted);
 }

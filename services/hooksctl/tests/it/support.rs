@@ -44,13 +44,26 @@ impl Relay {
         let config = ConfigFile::write(yaml);
         let start = async |binary: &str, role: &str| {
             let (name, value) = db.env_for(role);
-            Launch::service(binary).config(config.path()).env(name, value).start_ready(TIMEOUT).await
+            Launch::service(binary)
+                .config(config.path())
+                .env(name, value)
+                .start_ready(TIMEOUT)
+                .await
         };
         let ingest = start("hooks-ingest", "ingest").await;
         let subscribe = start("hooks-subscribe", "subscribe").await;
         let (ingest_url, subscribe_url) = (ingest.url("").await, subscribe.url("").await);
-        let relay = Self { db, config, ingest, subscribe, ingest_url, subscribe_url };
-        relay.make_token(TOKEN, "listener", &["demo", "stripe", "github", "slack"]).await;
+        let relay = Self {
+            db,
+            config,
+            ingest,
+            subscribe,
+            ingest_url,
+            subscribe_url,
+        };
+        relay
+            .make_token(TOKEN, "listener", &["demo", "stripe", "github", "slack"])
+            .await;
         relay
     }
 
@@ -85,7 +98,10 @@ impl Relay {
 
     pub async fn run_with(&self, args: &[&str], more: &[(&str, &str)]) -> Output {
         let env = self.env();
-        let mut env: Vec<(&str, &str)> = env.iter().map(|(name, value)| (*name, value.as_str())).collect();
+        let mut env: Vec<(&str, &str)> = env
+            .iter()
+            .map(|(name, value)| (*name, value.as_str()))
+            .collect();
         env.extend_from_slice(more);
         run("hooksctl", args, &env, b"").await
     }
@@ -97,10 +113,18 @@ impl Relay {
 
     pub async fn store_in(&self, source: &str, id: &str, body: &[u8]) -> i64 {
         let headers = sign::standard_webhooks(SECRET, id, sign::now(), body);
-        let post = request("POST", &format!("/ingest/{source}"), &sign::borrowed(&headers), body);
+        let post = request(
+            "POST",
+            &format!("/ingest/{source}"),
+            &sign::borrowed(&headers),
+            body,
+        );
         let response = exchange(self.ingest.address().await, &post).await;
         assert_eq!(response.status, 202, "{}", response.text());
-        response.header("x-hooks-sequence").and_then(|text| text.parse().ok()).expect("a sequence")
+        response
+            .header("x-hooks-sequence")
+            .and_then(|text| text.parse().ok())
+            .expect("a sequence")
     }
 
     /// Makes every stored event older than any skew window.
@@ -112,7 +136,10 @@ impl Relay {
     /// The cursor that the only `forward` has saved for `demo`.
     pub fn cursor(&self) -> Option<String> {
         let folder = self.config.dir().join(".local/state/hooks");
-        let mut entries = std::fs::read_dir(folder).ok()?.flatten().map(|entry| entry.path());
+        let mut entries = std::fs::read_dir(folder)
+            .ok()?
+            .flatten()
+            .map(|entry| entry.path());
         let path = entries.find(|path| path.to_string_lossy().contains("-demo@"))?;
         Some(std::fs::read_to_string(path).ok()?.trim().to_owned())
     }
@@ -131,7 +158,15 @@ impl Relay {
 pub fn assert_says(output: &Output, code: i32, parts: &[&str]) {
     assert_eq!(output.code(), code, "{output:?}");
     for part in parts {
-        assert!(output.stderr.contains(part), "no {part:?} in: {}", output.stderr);
+        assert!(
+            output.stderr.contains(part),
+            "no {part:?} in: {}",
+            output.stderr
+        );
     }
-    assert!(!output.stderr.contains(TOKEN) && !output.stderr.contains(SECRET), "a secret: {}", output.stderr);
+    assert!(
+        !output.stderr.contains(TOKEN) && !output.stderr.contains(SECRET),
+        "a secret: {}",
+        output.stderr
+    );
 }

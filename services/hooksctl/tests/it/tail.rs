@@ -10,14 +10,31 @@ async fn piped_output_is_plain_and_json_has_one_object_per_line() {
     let relay = Relay::start().await;
     relay.store("one", b"{\"type\":\"greeting\"}").await;
     relay.store("two", b"\x1b[2J\"quoted\"").await;
-    let text = relay.run(&["tail", "demo", "-n", "2"]).await.expect_success();
+    let text = relay
+        .run(&["tail", "demo", "-n", "2"])
+        .await
+        .expect_success();
     let lines: Vec<&str> = text.stdout.lines().collect();
-    assert!(lines[0].contains("Z  demo/1  ") && lines[0].ends_with(r#"{"type":"greeting"}"#), "{}", lines[0]);
+    assert!(
+        lines[0].contains("Z  demo/1  ") && lines[0].ends_with(r#"{"type":"greeting"}"#),
+        "{}",
+        lines[0]
+    );
     assert!(!text.stdout.contains('\u{1b}'), "{:?}", text.stdout);
-    assert!(text.stderr.contains("last event: demo/2"), "{}", text.stderr);
-    let json = relay.run(&["tail", "demo", "-n", "2", "--json"]).await.expect_success();
-    let events: Vec<Value> =
-        json.stdout.lines().map(|line| serde_json::from_str(line).expect(line)).collect();
+    assert!(
+        text.stderr.contains("last event: demo/2"),
+        "{}",
+        text.stderr
+    );
+    let json = relay
+        .run(&["tail", "demo", "-n", "2", "--json"])
+        .await
+        .expect_success();
+    let events: Vec<Value> = json
+        .stdout
+        .lines()
+        .map(|line| serde_json::from_str(line).expect(line))
+        .collect();
     assert_eq!(events[1]["source"], "demo");
     assert_eq!(events[1]["sequence"], 2);
     assert_eq!(events[1]["delivery_id"], "two");
@@ -29,11 +46,20 @@ async fn latest_shows_only_new_events_and_skipped_ones_are_reported() {
     let relay = Relay::start().await;
     relay.store("old", b"old").await;
     relay.age_everything().await;
-    let latest = relay.ctl(&["tail", "demo", "--after", "latest", "--json"]).start();
+    let latest = relay
+        .ctl(&["tail", "demo", "--after", "latest", "--json"])
+        .start();
     let all = relay.ctl(&["tail", "demo"]).start();
-    all.wait_log("1 event left out, older than the skew window: demo/1", TIMEOUT).await;
+    all.wait_log(
+        "1 event left out, older than the skew window: demo/1",
+        TIMEOUT,
+    )
+    .await;
     hooks_testkit::until(TIMEOUT, "both to listen", async || {
-        let row = relay.db.query_one("select count(*) from listeners where source = 'demo'", &[]).await;
+        let row = relay
+            .db
+            .query_one("select count(*) from listeners where source = 'demo'", &[])
+            .await;
         row.get::<_, i64>(0) == 2
     })
     .await;
@@ -54,29 +80,53 @@ async fn several_sources_are_followed_at_the_same_time() {
     relay.store("one", b"1").await;
     relay.store_in("stripe", "two", b"2").await;
     for sources in [&["stripe", "demo"][..], &["--all"]] {
-        let tail = relay.run(&[&["tail", "-n", "2"], sources].concat()).await.expect_success();
-        let mut lines: Vec<&str> =
-            tail.stdout.lines().filter_map(|line| line.split_whitespace().nth(1)).collect();
+        let tail = relay
+            .run(&[&["tail", "-n", "2"], sources].concat())
+            .await
+            .expect_success();
+        let mut lines: Vec<&str> = tail
+            .stdout
+            .lines()
+            .filter_map(|line| line.split_whitespace().nth(1))
+            .collect();
         lines.sort_unstable();
         assert_eq!(lines, ["demo/1", "stripe/1"]);
-        assert!(tail.stderr.contains("last event: demo/1\nlast event: stripe/1"), "{}", tail.stderr);
+        assert!(
+            tail.stderr
+                .contains("last event: demo/1\nlast event: stripe/1"),
+            "{}",
+            tail.stderr
+        );
     }
     // Live events, whichever source they are from.
     let began = std::time::SystemTime::now();
-    let tail = relay.ctl(&["tail", "demo", "stripe", "--after", "latest"]).start();
+    let tail = relay
+        .ctl(&["tail", "demo", "stripe", "--after", "latest"])
+        .start();
     hooks_testkit::until(TIMEOUT, "both to be followed", async || {
-        let row = relay.db.query_one("select count(*) from listeners where since >= $1", &[&began]).await;
+        let row = relay
+            .db
+            .query_one(
+                "select count(*) from listeners where since >= $1",
+                &[&began],
+            )
+            .await;
         row.get::<_, i64>(0) == 2
     })
     .await;
     for (source, id) in [("stripe", "three"), ("demo", "four"), ("stripe", "five")] {
         let sequence = relay.store_in(source, id, b"{}").await;
-        tail.wait_log(&format!("{source}/{sequence}"), TIMEOUT).await;
+        tail.wait_log(&format!("{source}/{sequence}"), TIMEOUT)
+            .await;
     }
     let missing = relay.run(&["tail", "demo", "nosuch"]).await;
     assert_says(&missing, 3, &["nosuch"]);
     assert_says(&relay.run(&["tail"]).await, 2, &["SOURCE"]);
-    assert_says(&relay.run(&["tail", "demo", "stripe", "--after", "5"]).await, 2, &["works with one source"]);
+    assert_says(
+        &relay.run(&["tail", "demo", "stripe", "--after", "5"]).await,
+        2,
+        &["works with one source"],
+    );
 }
 
 #[tokio::test]
@@ -87,43 +137,80 @@ async fn closed_pipe_ends_tail_quietly() {
     let script = format!("{} tail demo | head -n 1", exe.display());
     let output = tokio::task::spawn_blocking({
         let env = relay.env();
-        move || std::process::Command::new("sh").args(["-c", &script]).envs(env).output().expect("run sh")
+        move || {
+            std::process::Command::new("sh")
+                .args(["-c", &script])
+                .envs(env)
+                .output()
+                .expect("run sh")
+        }
     });
     // `head` closes the pipe after the first line, and the second event finds it closed.
     hooks_testkit::until(TIMEOUT, "tail to listen", async || {
-        let row = relay.db.query_one("select count(*) from listeners", &[]).await;
+        let row = relay
+            .db
+            .query_one("select count(*) from listeners", &[])
+            .await;
         row.get::<_, i64>(0) == 1
     })
     .await;
     relay.store("two", b"2").await;
-    let output = tokio::time::timeout(TIMEOUT, output).await.expect("it ends").expect("it ran");
+    let output = tokio::time::timeout(TIMEOUT, output)
+        .await
+        .expect("it ends")
+        .expect("it ran");
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(!said.contains("panicked") && !said.contains("Broken pipe"), "{said}");
+    assert!(
+        !said.contains("panicked") && !said.contains("Broken pipe"),
+        "{said}"
+    );
 }
 
 #[tokio::test]
 async fn stored_events_are_listed_and_shown() {
     let relay = Relay::start().await;
     for n in 1..=3 {
-        relay.store(&format!("id-{n}"), format!("{{\"n\":{n}}}").as_bytes()).await;
+        relay
+            .store(&format!("id-{n}"), format!("{{\"n\":{n}}}").as_bytes())
+            .await;
     }
     relay.age_everything().await;
-    let list = relay.run(&["events", "list", "demo"]).await.expect_success();
-    let order: Vec<usize> = ["id-3", "id-2", "id-1"].map(|id| list.stdout.find(id).expect(id)).to_vec();
+    let list = relay
+        .run(&["events", "list", "demo"])
+        .await
+        .expect_success();
+    let order: Vec<usize> = ["id-3", "id-2", "id-1"]
+        .map(|id| list.stdout.find(id).expect(id))
+        .to_vec();
     assert!(order.is_sorted(), "{}", list.stdout);
-    let some = relay.run(&["events", "list", "demo", "-n", "1", "--asc", "--json"]).await.expect_success();
+    let some = relay
+        .run(&["events", "list", "demo", "-n", "1", "--asc", "--json"])
+        .await
+        .expect_success();
     let first: Value = serde_json::from_str(some.stdout.trim()).expect("one line of JSON");
     assert_eq!(first["sequence"], 1);
     assert_eq!(
-        relay.run(&["events", "show", "demo", "2", "--body"]).await.expect_success().stdout,
+        relay
+            .run(&["events", "show", "demo", "2", "--body"])
+            .await
+            .expect_success()
+            .stdout,
         "{\"n\":2}"
     );
-    let shown = relay.run(&["events", "show", "demo/2"]).await.expect_success();
+    let shown = relay
+        .run(&["events", "show", "demo/2"])
+        .await
+        .expect_success();
     for part in ["id-2", "webhook-id: id-2", "{\"n\":2}"] {
         assert!(shown.stdout.contains(part), "no {part} in {}", shown.stdout);
     }
-    let body = relay.run(&["events", "show", "demo/2", "--body"]).await.expect_success();
+    let body = relay
+        .run(&["events", "show", "demo/2", "--body"])
+        .await
+        .expect_success();
     assert_eq!(body.stdout, "{\"n\":2}");
-    let found = relay.run(&["events", "list", "demo", "--provider-id", "id-1", "--json"]).await;
+    let found = relay
+        .run(&["events", "list", "demo", "--provider-id", "id-1", "--json"])
+        .await;
     assert_eq!(found.expect_success().stdout.lines().count(), 1);
 }

@@ -36,19 +36,38 @@ async fn plans_print_their_period_and_no_command_takes_an_empty_one() {
     let context = TestContext::start("").await;
     context.add("a", "http://127.0.0.1:9/", &[]).await;
     context.relay.store("one", b"{}").await;
-    let run = async |command: String| context.run_with(&command.split(' ').collect::<Vec<_>>(), &ZONE).await;
-    let plans =
-        ["deliveries retry", "deliveries cancel -s a", "events erase --where a=1", "replay demo --listeners"];
+    let run = async |command: String| {
+        context
+            .run_with(&command.split(' ').collect::<Vec<_>>(), &ZONE)
+            .await
+    };
+    let plans = [
+        "deliveries retry",
+        "deliveries cancel -s a",
+        "events erase --where a=1",
+        "replay demo --listeners",
+    ];
     for command in plans {
-        let plan = run(format!("{command} --dry-run --since 2025-07-09 --until 2099-01-01")).await;
+        let plan = run(format!(
+            "{command} --dry-run --since 2025-07-09 --until 2099-01-01"
+        ))
+        .await;
         assert_says(
             &plan,
             0,
             &["Period: since 2025-07-09 00:00:00 +02:00, before 2099-01-01 00:00:00 +01:00"],
         );
     }
-    for command in plans.into_iter().chain(["events list", "events export", "deliveries list", "audit list"])
-    {
-        assert_says(&run(format!("{command} --since 1h --until 2h")).await, 2, &["later than --since"]);
+    for command in plans.into_iter().chain([
+        "events list",
+        "events export",
+        "deliveries list",
+        "audit list",
+    ]) {
+        assert_says(
+            &run(format!("{command} --since 1h --until 2h")).await,
+            2,
+            &["later than --since"],
+        );
     }
 }

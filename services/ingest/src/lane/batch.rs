@@ -8,8 +8,10 @@ use time::OffsetDateTime;
 use tokio_postgres::types::ToSql;
 
 /// Those of a lane's connection.
-pub const OPTIONS: ConnectionOptions =
-    ConnectionOptions { generic_plans: true, ..ConnectionOptions::service("hooks-ingest lane") };
+pub const OPTIONS: ConnectionOptions = ConnectionOptions {
+    generic_plans: true,
+    ..ConnectionOptions::service("hooks-ingest lane")
+};
 
 #[derive(Debug, Default)]
 pub struct Columns<'a> {

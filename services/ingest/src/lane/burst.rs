@@ -20,7 +20,10 @@ pub struct Stored {
 /// none may be acknowledged.
 pub async fn burst(connection: &Connection, jobs: &[Job]) -> Result<Option<Vec<Stored>>, Error> {
     let append = connection.statement(store::APPEND).await?;
-    assign(&locked(connection, &append, &Columns::new(jobs)).await?, jobs.len())
+    assign(
+        &locked(connection, &append, &Columns::new(jobs)).await?,
+        jobs.len(),
+    )
 }
 
 /// Runs `append` in a transaction that has locked the heads, so that nobody can overtake it.
@@ -34,7 +37,10 @@ pub async fn locked(
     let parameters = columns.parameters();
     let statements = async {
         // Each future sends its message when first polled, and `join!` polls them in this order.
-        let (locked, appended) = join!(connection.query(&lock, heads), connection.query(append, &parameters));
+        let (locked, appended) = join!(
+            connection.query(&lock, heads),
+            connection.query(append, &parameters)
+        );
         locked.and(appended)
     };
     pipeline(connection, columns.bytes, statements).await
@@ -56,15 +62,26 @@ pub async fn trial(connection: &Connection, event: &NewEvent) -> Result<(), Erro
         connection.batch_execute("rollback to trial"),
         connection.batch_execute("commit"),
     );
-    begun.and(locked).and(saved).and(appended).and(undone).and(committed)
+    begun
+        .and(locked)
+        .and(saved)
+        .and(appended)
+        .and(undone)
+        .and(committed)
 }
 
 fn assign(rows: &[Row], jobs: usize) -> Result<Option<Vec<Stored>>, Error> {
     let mut stored = vec![None; jobs];
     for row in rows {
         let position: i64 = row.try_get("ordinal")?;
-        let entry = Stored { sequence: row.try_get("sequence")?, is_new: row.try_get("is_new")? };
-        if let Some(slot) = usize::try_from(position - 1).ok().and_then(|index| stored.get_mut(index)) {
+        let entry = Stored {
+            sequence: row.try_get("sequence")?,
+            is_new: row.try_get("is_new")?,
+        };
+        if let Some(slot) = usize::try_from(position - 1)
+            .ok()
+            .and_then(|index| stored.get_mut(index))
+        {
             *slot = Some(entry);
         }
     }

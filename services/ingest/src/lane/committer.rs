@@ -113,7 +113,9 @@ impl Committer {
         let connection = self.database.connection().await?;
         if jobs.iter().any(Job::is_held) {
             // This process may have been cut off while a source was deleted or a secret withdrawn.
-            let LaneSettings { sources, outages, .. } = &self.settings;
+            let LaneSettings {
+                sources, outages, ..
+            } = &self.settings;
             sources.refresh(&connection).await?;
             for job in jobs.extract_if(.., |job| job.is_held() && !job.is_still_genuine(sources)) {
                 job.count(outages, Fate::Withdrawn);
@@ -152,13 +154,18 @@ impl Committer {
         for _ in 0..=MAX_REPAIRS {
             let started = Instant::now();
             let stored = self.send(connection, jobs).await?;
-            self.settings.metrics.commit_seconds.observe(started.elapsed().as_secs_f64());
+            self.settings
+                .metrics
+                .commit_seconds
+                .observe(started.elapsed().as_secs_f64());
             match stored {
                 Some(stored) => return Ok(stored),
                 None => self.repair(connection).await?,
             }
         }
-        Err(StoreError::Unusable("append did not store the batch".to_owned()))
+        Err(StoreError::Unusable(
+            "append did not store the batch".to_owned(),
+        ))
     }
 
     async fn send(
@@ -180,8 +187,12 @@ impl Committer {
 
     /// Raises the heads if the server's timeline has changed, because append writes nothing in that case.
     async fn repair(&self, connection: &Connection) -> Result<(), StoreError> {
-        let missing = || StoreError::Unusable("log_state is empty; run `hooksctl migrate`".to_owned());
-        let row = connection.row(store::DIAGNOSE, &[]).await?.ok_or_else(missing)?;
+        let missing =
+            || StoreError::Unusable("log_state is empty; run `hooksctl migrate`".to_owned());
+        let row = connection
+            .row(store::DIAGNOSE, &[])
+            .await?
+            .ok_or_else(missing)?;
         if row.get("timeline_changed") {
             let raised = connection.row(store::RAISE_HEADS, &[]).await?;
             if raised.is_some_and(|row| row.get("raised")) {
@@ -224,7 +235,10 @@ impl Committer {
 
     fn finish_stored(&mut self, jobs: impl Iterator<Item = Job>, stored: &[Stored]) {
         self.settings.metrics.batches.inc();
-        self.settings.metrics.batch_rows.observe(stored.len() as f64);
+        self.settings
+            .metrics
+            .batch_rows
+            .observe(stored.len() as f64);
         let mut fresh: BTreeSet<Arc<str>> = BTreeSet::new();
         for (job, &Stored { sequence, is_new }) in jobs.zip(stored) {
             if is_new {
@@ -237,7 +251,9 @@ impl Committer {
         }
         self.succeeded();
         if !fresh.is_empty() {
-            self.settings.notifier.sources(fresh.iter().map(AsRef::as_ref));
+            self.settings
+                .notifier
+                .sources(fresh.iter().map(AsRef::as_ref));
         }
     }
 
@@ -252,5 +268,7 @@ impl Committer {
 
 /// Whether a batch has events of several sources.
 fn is_shared(batch: &[Job]) -> bool {
-    batch.iter().any(|job| job.event.source != batch[0].event.source)
+    batch
+        .iter()
+        .any(|job| job.event.source != batch[0].event.source)
 }

@@ -40,12 +40,19 @@ impl Direct {
         jobs: &[Job],
     ) -> Result<Option<Vec<Stored>>, Error> {
         if !std::ptr::eq(self.connection.as_ptr(), Arc::as_ptr(connection)) {
-            *self = Self { connection: Arc::downgrade(connection), ..Self::default() };
+            *self = Self {
+                connection: Arc::downgrade(connection),
+                ..Self::default()
+            };
         }
         if has_duplicates(jobs) {
             return Ok(None);
         }
-        let window = jobs.iter().map(Job::window_seconds).max().unwrap_or_default();
+        let window = jobs
+            .iter()
+            .map(Job::window_seconds)
+            .max()
+            .unwrap_or_default();
         let back = (window + DAY_SECONDS - 1).div_euclid(DAY_SECONDS).max(1);
         // After an error, the statement is prepared again: a partition may be gone.
         let prepared = match self.prepared.remove(&back) {
@@ -62,7 +69,10 @@ impl Direct {
         } else {
             pipeline(connection, columns.bytes, append()).await?
         };
-        if rows.iter().any(|row| row.get::<_, Option<i64>>("before").is_none()) {
+        if rows
+            .iter()
+            .any(|row| row.get::<_, Option<i64>>("before").is_none())
+        {
             self.overtaken_at = Some(Instant::now());
         }
         // Without any row, the day may have ended. Nothing else is worth a new plan.
@@ -76,25 +86,37 @@ impl Direct {
 impl Prepared {
     async fn new(connection: &Connection, back: i64) -> Result<Self, Error> {
         let days = days(connection, back).await?;
-        Ok(Self { statement: connection.prepare(&store::append_once(&days)).await?, days })
+        Ok(Self {
+            statement: connection.prepare(&store::append_once(&days)).await?,
+            days,
+        })
     }
 }
 
 /// Today and `back` earlier days, if they have a partition.
 async fn days(connection: &Connection, back: i64) -> Result<Vec<Day>, Error> {
-    Ok(connection.rows(store::LOG_DAYS, &[&back]).await?.iter().map(|row| row.get("day")).collect())
+    Ok(connection
+        .rows(store::LOG_DAYS, &[&back])
+        .await?
+        .iter()
+        .map(|row| row.get("day"))
+        .collect())
 }
 
 fn has_duplicates(jobs: &[Job]) -> bool {
     let mut seen = HashSet::with_capacity(jobs.len());
-    !jobs.iter().all(|Job { event, .. }| seen.insert((&event.source, &event.dedupe_key)))
+    !jobs
+        .iter()
+        .all(|Job { event, .. }| seen.insert((&event.source, &event.dedupe_key)))
 }
 
 /// The sequence number of each event, if all sources were stored.
 fn numbered(rows: &[Row], jobs: usize) -> Result<Option<Vec<Stored>>, Error> {
     let mut stored = vec![None; jobs];
     for row in rows {
-        let Some(before) = row.try_get::<_, Option<i64>>("before")? else { continue };
+        let Some(before) = row.try_get::<_, Option<i64>>("before")? else {
+            continue;
+        };
         let is_new = row.try_get("is_new")?;
         for (sequence, position) in (before + 1..).zip(row.try_get::<_, Vec<i32>>("ordinals")?) {
             stored[position as usize - 1] = Some(Stored { sequence, is_new });

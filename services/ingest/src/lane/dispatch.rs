@@ -146,7 +146,8 @@ impl Dispatcher {
 
     fn tick(&mut self) {
         self.queue.settle_overdue();
-        self.awaited.take_if(|number| self.writing[number].elapsed() >= SLOW);
+        self.awaited
+            .take_if(|number| self.writing[number].elapsed() >= SLOW);
         if self.reviewed_at.elapsed() >= REVIEW_EVERY {
             self.reviewed_at = Instant::now();
             self.review();
@@ -154,7 +155,9 @@ impl Dispatcher {
     }
 
     fn review(&mut self) {
-        let LaneSettings { outages, metrics, .. } = &self.settings;
+        let LaneSettings {
+            outages, metrics, ..
+        } = &self.settings;
         self.queue.drop_expired();
         let held = self.queue.held();
         metrics.held_events.set(held.events as i64);

@@ -24,10 +24,26 @@ impl Held {
     /// Adds a job. Of two with the same key, the first stays, as it would in the log. Only a fresher signature replaces it,
     /// because that can be held for longer.
     pub fn insert(&mut self, mut job: Job) {
-        if let Some(other) = self.numbers.get(&job.event.dedupe_key).copied().and_then(|at| self.remove(at)) {
-            let (first, retry) = if other.number < job.number { (other, job) } else { (job, other) };
+        if let Some(other) = self
+            .numbers
+            .get(&job.event.dedupe_key)
+            .copied()
+            .and_then(|at| self.remove(at))
+        {
+            let (first, retry) = if other.number < job.number {
+                (other, job)
+            } else {
+                (job, other)
+            };
             let is_fresher = retry.event.provider_timestamp > first.event.provider_timestamp;
-            job = if is_fresher { Job { number: first.number, ..retry } } else { first };
+            job = if is_fresher {
+                Job {
+                    number: first.number,
+                    ..retry
+                }
+            } else {
+                first
+            };
         }
         self.bytes += job.event.size();
         self.numbers.insert(job.event.dedupe_key, job.number);
@@ -47,8 +63,16 @@ impl Held {
     }
 
     pub fn remove_where(&mut self, select: impl Fn(&Job) -> bool) -> Vec<Job> {
-        let numbers: Vec<u64> = self.jobs.values().filter(|job| select(job)).map(|job| job.number).collect();
-        numbers.into_iter().filter_map(|number| self.remove(number)).collect()
+        let numbers: Vec<u64> = self
+            .jobs
+            .values()
+            .filter(|job| select(job))
+            .map(|job| job.number)
+            .collect();
+        numbers
+            .into_iter()
+            .filter_map(|number| self.remove(number))
+            .collect()
     }
 
     fn remove(&mut self, number: u64) -> Option<Job> {

@@ -63,7 +63,12 @@ impl Job {
     /// Releases the memory before it responds, so that a client with a response can use that memory for its next
     /// request.
     pub fn finish(self, outcome: StoreOutcome) {
-        let Self { event, memory, reply, .. } = self;
+        let Self {
+            event,
+            memory,
+            reply,
+            ..
+        } = self;
         drop(event);
         drop(memory);
         let _ = reply.send(outcome);
@@ -98,14 +103,19 @@ impl Job {
     /// Counts all of the event against the budget, not only its body.
     pub fn begin_holding(&mut self) {
         if self.held_seconds.replace(0).is_none() {
-            let unused = self.memory.bytes().saturating_sub(self.event.body.len() as u64);
+            let unused = self
+                .memory
+                .bytes()
+                .saturating_sub(self.event.body.len() as u64);
             self.memory.resize(self.event.size() as u64 + unused);
         }
     }
 
     /// Whether its source still exists, and would still accept its signature.
     pub fn is_still_genuine(&self, sources: &CurrentSources) -> bool {
-        let (Some(webhook), event) = (self.webhook(), &self.event) else { return true };
+        let (Some(webhook), event) = (self.webhook(), &self.event) else {
+            return true;
+        };
         sources.get(&event.source).is_some_and(|source| {
             Arc::ptr_eq(&source, &webhook.source) || {
                 let request = Request {
@@ -115,7 +125,10 @@ impl Job {
                     body: &event.body,
                     remote_addr: event.remote_addr,
                 };
-                matches!(source.verifier.verify(&request, webhook.verified_at), Verdict::Ok(_))
+                matches!(
+                    source.verifier.verify(&request, webhook.verified_at),
+                    Verdict::Ok(_)
+                )
             }
         })
     }

@@ -61,7 +61,11 @@ impl Lanes {
     pub fn new(settings: LaneSettings) -> (Self, impl Future<Output = ()> + use<>) {
         // Unbounded, because the memory budget already limits the jobs.
         let (queue, arriving) = mpsc::unbounded_channel();
-        let lanes = Self { queue, deadline: settings.deadline, outages: settings.outages.clone() };
+        let lanes = Self {
+            queue,
+            deadline: settings.deadline,
+            outages: settings.outages.clone(),
+        };
         (lanes, dispatch::run(settings, arriving))
     }
 
@@ -77,14 +81,24 @@ impl Lanes {
         since: Instant,
     ) -> impl Future<Output = StoreOutcome> + use<'_> {
         let (reply, result) = oneshot::channel();
-        let job =
-            Job { event, origin, memory, reply, since, number: 0, has_failed: false, held_seconds: None };
+        let job = Job {
+            event,
+            origin,
+            memory,
+            reply,
+            since,
+            number: 0,
+            has_failed: false,
+            held_seconds: None,
+        };
         // If the lanes have ended, this drops the job, and `result` ends.
         let _ = self.queue.send(job);
         async move {
             match timeout_at((since + self.deadline).into(), result).await {
                 Ok(Ok(outcome)) => outcome,
-                Ok(Err(_)) | Err(_) => StoreOutcome::Unavailable { reason: self.outages.reason() },
+                Ok(Err(_)) | Err(_) => StoreOutcome::Unavailable {
+                    reason: self.outages.reason(),
+                },
             }
         }
     }

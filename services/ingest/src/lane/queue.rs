@@ -69,16 +69,27 @@ impl Queue {
             clock: settings.clock.clone(),
             outages: settings.outages.clone(),
         };
-        Self { lines: HashMap::new(), ready: VecDeque::new(), last_number: 0, holding }
+        Self {
+            lines: HashMap::new(),
+            ready: VecDeque::new(),
+            last_number: 0,
+            holding,
+        }
     }
 
     pub fn push(&mut self, job: Job) {
-        let line = self.lines.entry(job.event.source.clone()).or_insert_with_key(|source| {
-            self.ready.push_back(source.clone());
-            Line::default()
-        });
+        let line = self
+            .lines
+            .entry(job.event.source.clone())
+            .or_insert_with_key(|source| {
+                self.ready.push_back(source.clone());
+                Line::default()
+            });
         self.last_number += 1;
-        line.waiting.push_back(Job { number: self.last_number, ..job });
+        line.waiting.push_back(Job {
+            number: self.last_number,
+            ..job
+        });
     }
 
     pub fn has_batch(&self) -> bool {
@@ -97,7 +108,11 @@ impl Queue {
     /// Takes the jobs of one source after the other, until the batch is full. It is empty if all have expired.
     pub fn take(&mut self) -> Batch {
         let (mut batch, mut bytes, now) = (Batch::default(), 0, Instant::now());
-        while let Some(line) = self.ready.front().and_then(|source| self.lines.get_mut(source)) {
+        while let Some(line) = self
+            .ready
+            .front()
+            .and_then(|source| self.lines.get_mut(source))
+        {
             // A job that is overdue and not held must not be stored: the one before it may have been given up.
             self.holding.settle_overdue(line, now);
             let before = batch.jobs.len();
@@ -105,7 +120,8 @@ impl Queue {
                 if !batch.accepts(job, bytes + job.event.size()) {
                     break;
                 }
-                let Some(mut job) = line.held.pop_oldest().or_else(|| line.waiting.pop_front()) else {
+                let Some(mut job) = line.held.pop_oldest().or_else(|| line.waiting.pop_front())
+                else {
                     break;
                 };
                 if job.is_held() {
@@ -115,8 +131,9 @@ impl Queue {
                         job.count(&self.holding.outages, Fate::Expired);
                         continue;
                     }
-                    job.held_seconds =
-                        job.webhook().map(|webhook| (now - webhook.verified_at).whole_seconds().max(0));
+                    job.held_seconds = job
+                        .webhook()
+                        .map(|webhook| (now - webhook.verified_at).whole_seconds().max(0));
                 }
                 bytes += job.event.size();
                 batch.jobs.push(job);
@@ -136,8 +153,13 @@ impl Queue {
         self.holding.total.subtract(batch.held);
         let now = Instant::now();
         for job in batch.jobs.into_iter().rev() {
-            let (line, job) =
-                (self.lines.entry(job.event.source.clone()).or_default(), Job { has_failed: true, ..job });
+            let (line, job) = (
+                self.lines.entry(job.event.source.clone()).or_default(),
+                Job {
+                    has_failed: true,
+                    ..job
+                },
+            );
             match now >= job.since + self.holding.deadline {
                 true => self.holding.settle(line, job),
                 false => line.waiting.push_front(job),
@@ -155,7 +177,9 @@ impl Queue {
     /// Holds or drops the jobs whose senders have stopped waiting, so that an outage does not fill the memory.
     pub fn settle_overdue(&mut self) {
         let now = Instant::now();
-        self.lines.values_mut().for_each(|line| self.holding.settle_overdue(line, now));
+        self.lines
+            .values_mut()
+            .for_each(|line| self.holding.settle_overdue(line, now));
         self.make_room();
         self.forget_empty();
     }
@@ -209,7 +233,10 @@ impl Line {
 
 impl Holding {
     fn settle_overdue(&mut self, line: &mut Line, now: Instant) {
-        while line.waiting.front().is_some_and(|job| now >= job.since + self.deadline)
+        while line
+            .waiting
+            .front()
+            .is_some_and(|job| now >= job.since + self.deadline)
             && let Some(job) = line.waiting.pop_front()
         {
             self.settle(line, job);
@@ -218,25 +245,36 @@ impl Holding {
 
     /// Holds or drops a job whose sender has stopped waiting.
     fn settle(&mut self, line: &mut Line, mut job: Job) {
-        if job.webhook().is_none_or(|webhook| webhook.hold_until.is_none()) {
+        if job
+            .webhook()
+            .is_none_or(|webhook| webhook.hold_until.is_none())
+        {
             return job.count(&self.outages, Fate::NotHeld);
         }
         self.outages.begin(job.since);
         job.begin_holding();
-        self.total.subtract(Amount { events: line.held.len(), bytes: line.held.bytes() });
+        self.total.subtract(Amount {
+            events: line.held.len(),
+            bytes: line.held.bytes(),
+        });
         line.held.insert(job);
         self.total.events += line.held.len();
         self.total.bytes += line.held.bytes();
     }
 
     fn drop_held(&mut self, job: &Job, fate: Fate) {
-        self.total.subtract(Amount { events: 1, bytes: job.event.size() });
+        self.total.subtract(Amount {
+            events: 1,
+            bytes: job.event.size(),
+        });
         job.count(&self.outages, fate);
     }
 }
 
 fn has_expired(job: &Job, now: OffsetDateTime) -> bool {
-    job.webhook().and_then(|webhook| webhook.hold_until).is_none_or(|until| now >= until)
+    job.webhook()
+        .and_then(|webhook| webhook.hold_until)
+        .is_none_or(|until| now >= until)
 }
 
 impl Amount {
@@ -254,8 +292,11 @@ impl Amount {
 impl Batch {
     /// `bytes` is the size of the batch with the job.
     fn accepts(&self, job: &Job, bytes: usize) -> bool {
-        let Some(first) = self.jobs.first() else { return true };
-        let may_share = first.event.source == job.event.source || !(first.has_failed || job.has_failed);
+        let Some(first) = self.jobs.first() else {
+            return true;
+        };
+        let may_share =
+            first.event.source == job.event.source || !(first.has_failed || job.has_failed);
         may_share && self.jobs.len() < MAX_ROWS && bytes <= MAX_BYTES
     }
 }

@@ -71,7 +71,9 @@ pub struct Status {
 impl State {
     /// The newest failure, unless it belongs to an earlier outage.
     fn cause(&self, since: Instant) -> Option<&Failed> {
-        self.last_failure.as_ref().filter(|failed| self.failing_since.is_some() || failed.at >= since)
+        self.last_failure
+            .as_ref()
+            .filter(|failed| self.failing_since.is_some() || failed.at >= since)
     }
 }
 
@@ -79,15 +81,24 @@ impl Outages {
     pub fn new(target: Target, metrics: Metrics, clock: Clock) -> Self {
         // Prometheus sees no increase in a series that begins with it.
         for fate in Fate::ALL {
-            drop(metrics.outage_webhooks.get_or_create(&OutcomeLabel { outcome: fate.label() }));
+            drop(metrics.outage_webhooks.get_or_create(&OutcomeLabel {
+                outcome: fate.label(),
+            }));
         }
-        Self(Arc::new(Shared { state: Mutex::default(), doubted: Notify::new(), target, metrics, clock }))
+        Self(Arc::new(Shared {
+            state: Mutex::default(),
+            doubted: Notify::new(),
+            target,
+            metrics,
+            clock,
+        }))
     }
 
     /// A lane has committed.
     pub fn succeeded(&self) {
         let mut state = self.0.state.lock();
-        (state.last_commit, state.failing_since, state.is_doubted) = (Some(Instant::now()), None, false);
+        (state.last_commit, state.failing_since, state.is_doubted) =
+            (Some(Instant::now()), None, false);
     }
 
     /// A lane could not connect, or could not store.
@@ -103,13 +114,15 @@ impl Outages {
     fn fail(&self, problem: StoreProblem, detail: String) {
         // A commit that waits for the standby also keeps its locks.
         let (problem, detail) = match problem {
-            StoreProblem::Slow | StoreProblem::Locked if self.0.target.waits_for_standby() => {
-                (StoreProblem::NoStandby, "sessions have the wait event SyncRep".to_owned())
-            }
+            StoreProblem::Slow | StoreProblem::Locked if self.0.target.waits_for_standby() => (
+                StoreProblem::NoStandby,
+                "sessions have the wait event SyncRep".to_owned(),
+            ),
             _ => (problem, detail),
         };
         let (mut state, at) = (self.0.state.lock(), Instant::now());
-        let is_known = |last: &Failed| last.problem == problem && last.at.elapsed() < Duration::from_secs(10);
+        let is_known =
+            |last: &Failed| last.problem == problem && last.at.elapsed() < Duration::from_secs(10);
         if !state.last_failure.as_ref().is_some_and(is_known) {
             log::warn!(cause = problem.as_str(); "cannot store events, trying again: {detail}");
         }
@@ -117,19 +130,26 @@ impl Outages {
             state.failing_since.get_or_insert(at);
         }
         // These two are often only the first sign of another cause.
-        let is_vague =
-            |outage: &&mut Outage| matches!(outage.problem, StoreProblem::Slow | StoreProblem::Locked);
+        let is_vague = |outage: &&mut Outage| {
+            matches!(outage.problem, StoreProblem::Slow | StoreProblem::Locked)
+        };
         if let Some(outage) = state.open.as_mut().filter(is_vague) {
             outage.problem = problem;
         }
         state.is_doubted = false;
-        state.last_failure = Some(Failed { at, problem, detail });
+        state.last_failure = Some(Failed {
+            at,
+            problem,
+            detail,
+        });
     }
 
     /// Another check has failed. Unless events show the truth, a lane makes a trial.
     fn doubt(&self) {
         let mut state = self.0.state.lock();
-        let last_attempt = state.last_commit.max(state.last_failure.as_ref().map(|failed| failed.at));
+        let last_attempt = state
+            .last_commit
+            .max(state.last_failure.as_ref().map(|failed| failed.at));
         if last_attempt.is_none_or(|at| at.elapsed() >= TRUST_COMMIT_FOR) {
             state.is_doubted = true;
             self.0.doubted.notify_one();
@@ -151,27 +171,48 @@ impl Outages {
     pub fn begin(&self, since: Instant) {
         let mut state = self.0.state.lock();
         if state.open.is_none() {
-            let problem = state.cause(since).map_or(StoreProblem::Slow, |failed| failed.problem);
+            let problem = state
+                .cause(since)
+                .map_or(StoreProblem::Slow, |failed| failed.problem);
             let began = state.failing_since.unwrap_or(since).min(since);
             state.open = Some(Outage::new(self.0.clock.now() - began.elapsed(), problem));
         }
     }
 
     /// Counts what became of an event whose sender has got a 503. `arrived_at` is None unless it is a webhook.
-    pub fn count(&self, source: &Arc<str>, since: Instant, arrived_at: Option<OffsetDateTime>, fate: Fate) {
+    pub fn count(
+        &self,
+        source: &Arc<str>,
+        since: Instant,
+        arrived_at: Option<OffsetDateTime>,
+        fate: Fate,
+    ) {
         self.begin(since);
-        let Some(outage) = &mut self.0.state.lock().open else { return };
+        let Some(outage) = &mut self.0.state.lock().open else {
+            return;
+        };
         outage.until = self.0.clock.now();
         if let Some(arrived_at) = arrived_at {
             outage.count(source, arrived_at, fate);
-            self.0.metrics.outage_webhooks.get_or_create(&OutcomeLabel { outcome: fate.label() }).inc();
+            self.0
+                .metrics
+                .outage_webhooks
+                .get_or_create(&OutcomeLabel {
+                    outcome: fate.label(),
+                })
+                .inc();
         }
     }
 
     /// A webhook got 503 before it could be verified. This counts only during an outage, which is then the likely cause.
     pub fn turned_away(&self, source: &Arc<str>) {
         if self.is_open() || self.0.state.lock().failing_since.is_some() {
-            self.count(source, Instant::now(), Some(self.0.clock.now()), Fate::NotHeld);
+            self.count(
+                source,
+                Instant::now(),
+                Some(self.0.clock.now()),
+                Fate::NotHeld,
+            );
         }
     }
 
@@ -182,7 +223,10 @@ impl Outages {
     /// Ends the outage if nothing fails any more. Call this only while nothing is held.
     pub fn end_if_over(&self) {
         let mut state = self.0.state.lock();
-        let is_quiet = state.last_failure.as_ref().is_none_or(|failed| failed.at.elapsed() >= QUIET_FOR);
+        let is_quiet = state
+            .last_failure
+            .as_ref()
+            .is_none_or(|failed| failed.at.elapsed() >= QUIET_FOR);
         if is_quiet && state.failing_since.is_none() {
             self.close(&mut state);
         }
@@ -194,7 +238,9 @@ impl Outages {
     }
 
     fn close(&self, state: &mut State) {
-        let Some(mut outage) = state.open.take() else { return };
+        let Some(mut outage) = state.open.take() else {
+            return;
+        };
         if let Some(failed) = &state.last_failure {
             outage.until = outage.until.max(self.0.clock.now() - failed.at.elapsed());
         }
@@ -208,21 +254,40 @@ impl Outages {
     /// None while events can be stored.
     pub fn status(&self) -> Option<Status> {
         let state = self.0.state.lock();
-        let failing =
-            state.failing_since.map(|since| since.elapsed()).filter(|lasted| *lasted >= REPORT_AFTER);
-        let open = state.open.as_ref().map(|outage| (self.0.clock.now() - outage.since).unsigned_abs());
+        let failing = state
+            .failing_since
+            .map(|since| since.elapsed())
+            .filter(|lasted| *lasted >= REPORT_AFTER);
+        let open = state
+            .open
+            .as_ref()
+            .map(|outage| (self.0.clock.now() - outage.since).unsigned_abs());
         let lasted = failing.max(open)?;
-        let recent = state.last_failure.as_ref().filter(|failed| failed.at.elapsed() < 2 * QUIET_FOR);
+        let recent = state
+            .last_failure
+            .as_ref()
+            .filter(|failed| failed.at.elapsed() < 2 * QUIET_FOR);
         let (problem, detail) = match state.cause(Instant::now()).or(recent) {
             Some(failed) => (failed.problem, failed.detail.clone()),
-            None => (StoreProblem::Slow, "events arrive faster than they are stored".to_owned()),
+            None => (
+                StoreProblem::Slow,
+                "events arrive faster than they are stored".to_owned(),
+            ),
         };
-        Some(Status { problem, detail, lasted, is_total: failing.is_some() })
+        Some(Status {
+            problem,
+            detail,
+            lasted,
+            is_total: failing.is_some(),
+        })
     }
 
     /// Why an event was not stored in time.
     pub fn reason(&self) -> String {
-        self.status().map_or_else(|| StoreProblem::Slow.reason().to_owned(), |status| status.detail)
+        self.status().map_or_else(
+            || StoreProblem::Slow.reason().to_owned(),
+            |status| status.detail,
+        )
     }
 }
 
@@ -234,8 +299,12 @@ fn problem(error: &StoreError) -> StoreProblem {
         (StoreError::Connect(error), _) if error.has_code(&SqlState::TOO_MANY_CONNECTIONS) => {
             StoreProblem::Exhausted
         }
-        (StoreError::Query(error), _) if error.code() == Some(&SqlState::DISK_FULL) => StoreProblem::DiskFull,
-        (StoreError::Unusable(_), _) | (_, Failure::Other | Failure::BadValue) => StoreProblem::Rejected,
+        (StoreError::Query(error), _) if error.code() == Some(&SqlState::DISK_FULL) => {
+            StoreProblem::DiskFull
+        }
+        (StoreError::Unusable(_), _) | (_, Failure::Other | Failure::BadValue) => {
+            StoreProblem::Rejected
+        }
         (_, Failure::Lost) => StoreProblem::Unreachable,
         (_, Failure::ReadOnly) => StoreProblem::ReadOnly,
         (_, Failure::Contended) => StoreProblem::Locked,

@@ -49,13 +49,16 @@ impl Reporter {
                 self.outages.doubt();
             }
             let status = self.outages.status();
-            shared
-                .metrics
-                .outage_seconds
-                .set(status.as_ref().map_or(0, |status| status.lasted.as_secs().max(1) as i64));
+            shared.metrics.outage_seconds.set(
+                status
+                    .as_ref()
+                    .map_or(0, |status| status.lasted.as_secs().max(1) as i64),
+            );
             let text = |status: &Status| format!("{}: {}", status.problem.reason(), status.detail);
-            let (total, partial) =
-                (status.as_ref().filter(|s| s.is_total), status.as_ref().filter(|s| !s.is_total));
+            let (total, partial) = (
+                status.as_ref().filter(|s| s.is_total),
+                status.as_ref().filter(|s| !s.is_total),
+            );
             match total {
                 Some(status) if status.problem == StoreProblem::LoginRejected => {
                     self.readiness.fail(STORE, text(status))
@@ -63,7 +66,10 @@ impl Reporter {
                 Some(status) => self.readiness.fail_in_outage(STORE, text(status)),
                 None => self.readiness.hold(STORE),
             }
-            self.readiness.note(STORE, partial.map(|status| format!("some events wait: {}", text(status))));
+            self.readiness.note(
+                STORE,
+                partial.map(|status| format!("some events wait: {}", text(status))),
+            );
             sleep(EVERY).await;
         }
     }
@@ -78,7 +84,9 @@ impl Reporter {
                 Some(problem) => {
                     let named = self.name(session, problem).await;
                     named
-                        .inspect_err(|error| log::debug!("cannot report the outage in the database: {error}"))
+                        .inspect_err(|error| {
+                            log::debug!("cannot report the outage in the database: {error}")
+                        })
                         .ok()
                 }
             };
@@ -93,7 +101,10 @@ impl Reporter {
     ) -> Result<Connection, StoreError> {
         let session = match session {
             Some(open) => open,
-            None => db::connect_to_report(&self.direct, &ConnectionOptions::service("hooks-ingest")).await?,
+            None => {
+                db::connect_to_report(&self.direct, &ConnectionOptions::service("hooks-ingest"))
+                    .await?
+            }
         };
         session.run(store::NAME_SESSION, &[&problem]).await?;
         Ok(session)
@@ -119,7 +130,11 @@ impl Reporter {
 
     async fn announce(&self, event_id: &str, data: &serde_json::Value) -> Result<(), StoreError> {
         let public_url = self.sources.all().snapshot.config().public_url.clone();
-        self.pool.get().await?.run(store::REPORT_OUTAGE, &[&event_id, data, &public_url]).await?;
+        self.pool
+            .get()
+            .await?
+            .run(store::REPORT_OUTAGE, &[&event_id, data, &public_url])
+            .await?;
         self.notifier.sources([SYSTEM_SOURCE]);
         Ok(())
     }

@@ -89,7 +89,15 @@ impl Lost {
 
 impl Outage {
     pub fn new(since: OffsetDateTime, problem: StoreProblem) -> Self {
-        Self { since, until: since, problem, stored: 0, dropped: 0, not_held: 0, lost: BTreeMap::new() }
+        Self {
+            since,
+            until: since,
+            problem,
+            stored: 0,
+            dropped: 0,
+            not_held: 0,
+            lost: BTreeMap::new(),
+        }
     }
 
     pub fn count(&mut self, source: &Arc<str>, arrived_at: OffsetDateTime, fate: Fate) {
@@ -98,11 +106,21 @@ impl Outage {
             Fate::NotHeld => self.not_held += 1,
             _ => self.dropped += 1,
         }
-        self.lose(source.clone(), Lost { count: 1, first_at: arrived_at, last_at: arrived_at });
+        self.lose(
+            source.clone(),
+            Lost {
+                count: 1,
+                first_at: arrived_at,
+                last_at: arrived_at,
+            },
+        );
     }
 
     fn lose(&mut self, source: Arc<str>, lost: Lost) {
-        self.lost.entry(source).and_modify(|known| *known = known.and(lost)).or_insert(lost);
+        self.lost
+            .entry(source)
+            .and_modify(|known| *known = known.and(lost))
+            .or_insert(lost);
     }
 
     /// Adds an outage that ended before this one could be reported.
@@ -111,7 +129,10 @@ impl Outage {
         self.stored += later.stored;
         self.dropped += later.dropped;
         self.not_held += later.not_held;
-        later.lost.into_iter().for_each(|(source, lost)| self.lose(source, lost));
+        later
+            .lost
+            .into_iter()
+            .for_each(|(source, lost)| self.lose(source, lost));
     }
 
     fn seconds(&self) -> i64 {
@@ -120,10 +141,23 @@ impl Outage {
 
     /// The log is the only record if the process stops before the database is back.
     pub fn log(&self) {
-        let Self { stored, dropped, not_held, .. } = *self;
+        let Self {
+            stored,
+            dropped,
+            not_held,
+            ..
+        } = *self;
         log::warn!(cause = self.problem.as_str(), stored, dropped, not_held;
             "could not store events for {} s", self.seconds());
-        for (source, Lost { count, first_at, last_at }) in &self.lost {
+        for (
+            source,
+            Lost {
+                count,
+                first_at,
+                last_at,
+            },
+        ) in &self.lost
+        {
             log::error!(source = source.as_ref(), count = *count, first_at:% = Timestamp(*first_at), last_at:% = Timestamp(*last_at);
                 "dropped webhooks; unless the provider retries, resend them from its delivery log");
         }
@@ -133,8 +167,7 @@ impl Outage {
     pub fn data(&self, instance: uuid::Uuid) -> Value {
         let mut lost: Vec<_> = self.lost.iter().collect();
         lost.sort_by_key(|(_, lost)| std::cmp::Reverse(lost.count));
-        let listed =
-            |(source, lost): &(&Arc<str>, &Lost)| json!({"source": source.as_ref(), "count": lost.count});
+        let listed = |(source, lost): &(&Arc<str>, &Lost)| json!({"source": source.as_ref(), "count": lost.count});
         let all = self.lost.values().copied().reduce(Lost::and);
         json!({
             "instance": instance, "since": Timestamp(self.since), "until": Timestamp(self.until), "seconds": self.seconds(),

@@ -58,7 +58,11 @@ impl Task {
 
 impl Movers {
     pub async fn start(ingest: Ingest, pool: Pool, config: &Config) -> Result<Self, StartError> {
-        let movers = Self { ingest, pool, tasks: Mutex::default() };
+        let movers = Self {
+            ingest,
+            pool,
+            tasks: Mutex::default(),
+        };
         movers.reload(config).await?;
         Ok(movers)
     }
@@ -69,18 +73,28 @@ impl Movers {
         let targets = targets(config)?;
         let mut tasks = self.tasks.lock().await;
         for (name, task) in std::mem::take(&mut tasks.movers) {
-            if config.outboxes.get(&name).is_some_and(|outbox| task.has_settings(outbox, config)) {
+            if config
+                .outboxes
+                .get(&name)
+                .is_some_and(|outbox| task.has_settings(outbox, config))
+            {
                 task.reloaded.notify_one();
                 tasks.movers.insert(name, task);
             } else {
                 task.stop().await;
-                self.ingest.metrics.outbox_oldest_seconds.remove(&OutboxLabel { outbox: name });
+                self.ingest
+                    .metrics
+                    .outbox_oldest_seconds
+                    .remove(&OutboxLabel { outbox: name });
             }
         }
         let listing = list(self.pool.clone(), config.outboxes.keys().cloned().collect());
         tasks.list = Some(AbortOnDropHandle::new(tokio::spawn(listing)));
         for ((name, outbox), target) in config.outboxes.iter().zip(targets) {
-            tasks.movers.entry(name.clone()).or_insert_with(|| self.spawn(name, outbox, target, config));
+            tasks
+                .movers
+                .entry(name.clone())
+                .or_insert_with(|| self.spawn(name, outbox, target, config));
         }
         Ok(())
     }
@@ -99,7 +113,12 @@ impl Movers {
             reloaded: reloaded.clone(),
         };
         let handle = AbortOnDropHandle::new(tokio::spawn(mover.run()));
-        Task { outbox: outbox.clone(), url: url(outbox, config).clone(), reloaded, handle }
+        Task {
+            outbox: outbox.clone(),
+            url: url(outbox, config).clone(),
+            reloaded,
+            handle,
+        }
     }
 
     pub async fn stop(self) {
@@ -112,7 +131,14 @@ impl Movers {
 /// Records which outboxes are configured. Retries until the database is there.
 async fn list(pool: Pool, names: Vec<String>) {
     let mut pause = Reconnect::default();
-    let write = async || Ok::<_, StoreError>(pool.get().await?.run(store::LIST_OUTBOXES, &[&names]).await?);
+    let write = async || {
+        Ok::<_, StoreError>(
+            pool.get()
+                .await?
+                .run(store::LIST_OUTBOXES, &[&names])
+                .await?,
+        )
+    };
     while let Err(reason) = write().await {
         log::debug!("cannot record the outboxes: {reason}");
         pause.wait().await;
@@ -121,7 +147,10 @@ async fn list(pool: Pool, names: Vec<String>) {
 
 /// A mover holds a lock and listens, so it bypasses a transaction pooler if it can.
 fn url<'a>(outbox: &'a Outbox, config: &'a Config) -> &'a Secret {
-    outbox.database.as_ref().unwrap_or(config.direct_database_url())
+    outbox
+        .database
+        .as_ref()
+        .unwrap_or(config.direct_database_url())
 }
 
 /// How to connect to each outbox.

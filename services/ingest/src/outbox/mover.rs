@@ -12,7 +12,9 @@ use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use hooks_api::FieldError;
 use hooks_core::backoff::Reconnect;
-use hooks_core::db::{Connection, ConnectionOptions, Hint, Pool, StoreError, Target, connect, listen};
+use hooks_core::db::{
+    Connection, ConnectionOptions, Hint, Pool, StoreError, Target, connect, listen,
+};
 use hooks_core::logging::printable;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -42,8 +44,10 @@ const ROWS_PER_PARTITION: usize = 10_000;
 /// new.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Indexes are always used, because the outbox may have grown since the statements were planned.
-const CONNECTION_OPTIONS: ConnectionOptions =
-    ConnectionOptions { generic_plans: true, ..ConnectionOptions::service("hooks-ingest outbox") };
+const CONNECTION_OPTIONS: ConnectionOptions = ConnectionOptions {
+    generic_plans: true,
+    ..ConnectionOptions::service("hooks-ingest outbox")
+};
 
 /// The position and the event id of a row.
 type RowKey = (i64, String);
@@ -58,12 +62,16 @@ pub struct Oldest {
 
 impl Oldest {
     pub fn unknown() -> Self {
-        Self { age: Duration::ZERO, read_at: Instant::now() }
+        Self {
+            age: Duration::ZERO,
+            read_at: Instant::now(),
+        }
     }
 
     /// If the outbox has not been read on time, events may have been waiting since.
     fn age(self) -> Duration {
-        self.age.saturating_add(self.read_at.elapsed().saturating_sub(2 * CHECK_INTERVAL))
+        self.age
+            .saturating_add(self.read_at.elapsed().saturating_sub(2 * CHECK_INTERVAL))
     }
 }
 
@@ -93,10 +101,14 @@ impl Mover {
         let mut last = String::new();
         loop {
             let began = Instant::now();
-            let problem = match AssertUnwindSafe(self.serve(&mut pause)).catch_unwind().await {
+            let problem = match AssertUnwindSafe(self.serve(&mut pause))
+                .catch_unwind()
+                .await
+            {
                 Ok(Err(error)) => explain(&error),
                 Err(_) => {
-                    "an internal error interrupted the mover; the log of ingest has the details".to_owned()
+                    "an internal error interrupted the mover; the log of ingest has the details"
+                        .to_owned()
                 }
             };
             // The same problem is logged once, not with each attempt.
@@ -110,11 +122,18 @@ impl Mover {
     }
 
     async fn export_age(&self) {
-        let label = OutboxLabel { outbox: self.name.clone() };
+        let label = OutboxLabel {
+            outbox: self.name.clone(),
+        };
         let mut oldest = self.oldest.subscribe();
         loop {
-            let seconds = i64::try_from(oldest.borrow_and_update().age().as_secs()).unwrap_or(i64::MAX);
-            self.ingest.metrics.outbox_oldest_seconds.get_or_create(&label).set(seconds);
+            let seconds =
+                i64::try_from(oldest.borrow_and_update().age().as_secs()).unwrap_or(i64::MAX);
+            self.ingest
+                .metrics
+                .outbox_oldest_seconds
+                .get_or_create(&label)
+                .set(seconds);
             let _ = timeout(Duration::from_secs(1), oldest.changed()).await;
         }
     }
@@ -156,10 +175,16 @@ impl Mover {
             pause.reset();
             // Only now is it known that moving works.
             if is_due {
-                self.report(self.read_state(&connection).await?.as_deref(), Duration::ZERO).await;
+                self.report(
+                    self.read_state(&connection).await?.as_deref(),
+                    Duration::ZERO,
+                )
+                .await;
             }
             if let Some(lease) = pace.count(moved, Instant::now()) {
-                connection.run(store::ANNOUNCE_LISTENING, &[&(lease.as_millis() as i64)]).await?;
+                connection
+                    .run(store::ANNOUNCE_LISTENING, &[&(lease.as_millis() as i64)])
+                    .await?;
             }
             deleted += moved;
             if deleted >= ROWS_PER_PARTITION && next_turn <= Instant::now() {
@@ -180,19 +205,31 @@ impl Mover {
         if !self.checks_role {
             return Ok(());
         }
-        let relay = self.pool.get().await?.rows(store::RELAY_IDENTITY, &[]).await?.remove(0);
-        let (cluster, database): (i64, &str) = (relay.try_get("cluster")?, relay.try_get("database")?);
+        let relay = self
+            .pool
+            .get()
+            .await?
+            .rows(store::RELAY_IDENTITY, &[])
+            .await?
+            .remove(0);
+        let (cluster, database): (i64, &str) =
+            (relay.try_get("cluster")?, relay.try_get("database")?);
         let roles: Vec<Option<&str>> = relay.try_get("roles")?;
-        let here = connection.rows(store::MOVER_ROLE, &[&cluster, &database, &roles]).await?.remove(0);
+        let here = connection
+            .rows(store::MOVER_ROLE, &[&cluster, &database, &roles])
+            .await?
+            .remove(0);
         match here.try_get::<_, Option<&str>>("powerful")? {
-            Some(powerful) if !here.try_get::<_, bool>("is_relay")? => Err(StoreError::Unusable(format!(
-                "the role {} must not move events, because the owner of this database could use the rights of {}: create \
+            Some(powerful) if !here.try_get::<_, bool>("is_relay")? => {
+                Err(StoreError::Unusable(format!(
+                    "the role {} must not move events, because the owner of this database could use the rights of {}: create \
                  a role without other rights, run `hooksctl admin install-outbox --mover ROLE`, and put it into \
                  outboxes.{}.database",
-                printable(here.try_get("role")?, 63),
-                printable(powerful, 63),
-                self.name
-            ))),
+                    printable(here.try_get("role")?, 63),
+                    printable(powerful, 63),
+                    self.name
+                )))
+            }
             _ => Ok(()),
         }
     }
@@ -200,7 +237,10 @@ impl Mover {
     /// Takes or renews the lease. False if another session has it.
     async fn lease(&self, connection: &Connection, key: i64) -> Result<bool, StoreError> {
         let last = self.last_key.load(Ordering::Relaxed);
-        let is_ours = connection.run(store::LEASE_OUTBOX, &[&key, &last, &LEASE.as_secs_f64()]).await? > 0;
+        let is_ours = connection
+            .run(store::LEASE_OUTBOX, &[&key, &last, &LEASE.as_secs_f64()])
+            .await?
+            > 0;
         if is_ours {
             self.last_key.store(key, Ordering::Relaxed);
         }
@@ -212,11 +252,19 @@ impl Mover {
         let Some(row) = connection.row(store::OUTBOX_STATE, &[]).await? else {
             return Ok(None);
         };
-        let age = row.try_get::<_, Option<f64>>("age")?.and_then(|age| Duration::try_from_secs_f64(age).ok());
-        self.oldest.send_replace(Oldest { age: age.unwrap_or_default(), read_at: Instant::now() });
+        let age = row
+            .try_get::<_, Option<f64>>("age")?
+            .and_then(|age| Duration::try_from_secs_f64(age).ok());
+        self.oldest.send_replace(Oldest {
+            age: age.unwrap_or_default(),
+            read_at: Instant::now(),
+        });
         let (held, first): (i64, Option<&str>) = (row.try_get("held")?, row.try_get("problem")?);
         Ok(first.map(|first| {
-            format!("events that cannot be moved: {held}; the first: {}", printable(first, 300))
+            format!(
+                "events that cannot be moved: {held}; the first: {}",
+                printable(first, 300)
+            )
         }))
     }
 
@@ -229,14 +277,18 @@ impl Mover {
     async fn allow_publishers(&self, connection: &Connection) -> Result<(), StoreError> {
         let (mut sources, mut roles, mut limits) = (vec![], vec![], vec![]);
         for (name, all) in &self.publish {
-            let Some(source) = self.ingest.sources.get(name) else { continue };
+            let Some(source) = self.ingest.sources.get(name) else {
+                continue;
+            };
             for role in all {
                 sources.push(name.as_str());
                 roles.push(role.as_str());
                 limits.push(self.body_limit(&source) as i64);
             }
         }
-        connection.run(store::ALLOW_PUBLISHERS, &[&sources, &roles, &limits]).await?;
+        connection
+            .run(store::ALLOW_PUBLISHERS, &[&sources, &roles, &limits])
+            .await?;
         Ok(())
     }
 
@@ -244,10 +296,18 @@ impl Mover {
     async fn move_batch(&self, connection: &Connection) -> Result<usize, StoreError> {
         let began = self.ingest.clock.now();
         let (mut keys, mut storing, mut invalid) = (vec![], vec![], vec![]);
-        let sources = self.publish.keys().filter_map(|name| self.ingest.sources.get(name));
-        let largest = sources.map(|source| self.body_limit(&source)).max().unwrap_or(0);
+        let sources = self
+            .publish
+            .keys()
+            .filter_map(|name| self.ingest.sources.get(name));
+        let largest = sources
+            .map(|source| self.body_limit(&source))
+            .max()
+            .unwrap_or(0);
         let largest = i32::try_from(largest).unwrap_or(i32::MAX);
-        let rows = connection.rows(store::TAKE_OUTBOX, &[&MAX_ROWS, &MAX_BYTES, &largest]).await?;
+        let rows = connection
+            .rows(store::TAKE_OUTBOX, &[&MAX_ROWS, &MAX_BYTES, &largest])
+            .await?;
         let since = Instant::now();
         for row in rows {
             let key: RowKey = (row.try_get("position")?, row.try_get("event_id")?);
@@ -259,9 +319,14 @@ impl Mover {
                 }
             };
             // If the memory budget is used up, the next batch takes the rest.
-            let Ok(memory) = self.ingest.budget.reserve(event.body.len() as u64) else { break };
+            let Ok(memory) = self.ingest.budget.reserve(event.body.len() as u64) else {
+                break;
+            };
             keys.push(key);
-            storing.push(self.ingest.commit(event, Origin::Retrying, memory, began, since));
+            storing.push(
+                self.ingest
+                    .commit(event, Origin::Retrying, memory, began, since),
+            );
         }
         let (mut done, mut unavailable) = (vec![], None);
         for (key, outcome) in keys.into_iter().zip(join_all(storing).await) {
@@ -273,31 +338,45 @@ impl Mover {
         }
         let (positions, ids): (Vec<_>, Vec<_>) = done.into_iter().unzip();
         // Otherwise the same rows would be read again and again, without a pause.
-        if !ids.is_empty() && connection.run(store::DELETE_MOVED, &[&positions, &ids]).await? == 0 {
-            let message =
-                "moved events cannot be deleted from hooks.outbox; remove its triggers, rules and policies";
+        if !ids.is_empty()
+            && connection
+                .run(store::DELETE_MOVED, &[&positions, &ids])
+                .await?
+                == 0
+        {
+            let message = "moved events cannot be deleted from hooks.outbox; remove its triggers, rules and policies";
             return Err(StoreError::Unusable(message.to_owned()));
         }
         // They stay in the outbox, where they do not block others.
         for ((position, id), problem) in invalid {
             let problem = printable(&problem, 300);
             log::error!(outbox = self.name.as_str(), position; "cannot move an event: {problem}");
-            connection.run(store::HOLD, &[&position, &id, &problem]).await?;
+            connection
+                .run(store::HOLD, &[&position, &id, &problem])
+                .await?;
         }
         match unavailable {
-            Some(reason) => {
-                Err(StoreError::Unusable(format!("the relay's database is unavailable: {reason}")))
-            }
+            Some(reason) => Err(StoreError::Unusable(format!(
+                "the relay's database is unavailable: {reason}"
+            ))),
             None => Ok(ids.len()),
         }
     }
 
     fn event(&self, row: &Row) -> Result<crate::event::NewEvent, FieldError> {
-        let name: &str = row.try_get("source").map_err(|error| FieldError::from(error.to_string()))?;
-        let source = self.ingest.sources.get(name).filter(|source| source.is_published);
+        let name: &str = row
+            .try_get("source")
+            .map_err(|error| FieldError::from(error.to_string()))?;
+        let source = self
+            .ingest
+            .sources
+            .get(name)
+            .filter(|source| source.is_published);
         let source = source
             .filter(|_| self.publish.contains_key(name))
-            .ok_or_else(|| FieldError::from(format!("source `{name}` takes no events from this outbox")))?;
+            .ok_or_else(|| {
+                FieldError::from(format!("source `{name}` takes no events from this outbox"))
+            })?;
         row::published(row, name, self.body_limit(&source))?.into_event(&source)
     }
 
@@ -306,7 +385,12 @@ impl Mover {
         let stored = async {
             let connection = self.pool.get().await?;
             Ok::<_, StoreError>(
-                connection.run(store::REPORT_OUTBOX, &[&self.name, &problem, &keep.as_secs_f64()]).await?,
+                connection
+                    .run(
+                        store::REPORT_OUTBOX,
+                        &[&self.name, &problem, &keep.as_secs_f64()],
+                    )
+                    .await?,
             )
         };
         if let Err(error) = stored.await {
@@ -317,10 +401,14 @@ impl Mover {
 
 /// Describes an error, with the remedy if the installation is incomplete.
 fn explain(error: &StoreError) -> String {
-    let StoreError::Query(cause) = error else { return error.to_string() };
+    let StoreError::Query(cause) = error else {
+        return error.to_string();
+    };
     match cause.code() {
         Some(
-            &SqlState::UNDEFINED_TABLE | &SqlState::UNDEFINED_COLUMN | &SqlState::INSUFFICIENT_PRIVILEGE,
+            &SqlState::UNDEFINED_TABLE
+            | &SqlState::UNDEFINED_COLUMN
+            | &SqlState::INSUFFICIENT_PRIVILEGE,
         ) => {
             format!(
                 "{error}: run `hooksctl admin install-outbox --mover ROLE` with the role as which ingest connects"

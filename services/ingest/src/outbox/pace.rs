@@ -22,7 +22,12 @@ pub struct Pace {
 
 impl Pace {
     pub fn new(now: Instant) -> Self {
-        Self { window: now, moved: 0, busy_until: now, announced: None }
+        Self {
+            window: now,
+            moved: 0,
+            busy_until: now,
+            announced: None,
+        }
     }
 
     /// Counts moved events. Returns how long publishers should keep notifying, if that needs an update.
@@ -34,7 +39,11 @@ impl Pace {
         if self.moved >= BUSY_EVENTS_PER_SECOND {
             self.busy_until = now + SECOND;
         }
-        let lease = if now < self.busy_until { Duration::ZERO } else { LEASE };
+        let lease = if now < self.busy_until {
+            Duration::ZERO
+        } else {
+            LEASE
+        };
         let is_known = self
             .announced
             .is_some_and(|(known, at)| known == lease && (lease.is_zero() || now - at < LEASE / 2));
@@ -47,7 +56,11 @@ impl Pace {
     /// How long to wait for a notification before looking anyway. Polling outlasts the load by a second, for
     /// transactions that have skipped their notification and commit later.
     pub fn poll_interval(&self, now: Instant) -> Duration {
-        if now < self.busy_until + SECOND { BUSY_POLL_INTERVAL } else { SECOND }
+        if now < self.busy_until + SECOND {
+            BUSY_POLL_INTERVAL
+        } else {
+            SECOND
+        }
     }
 }
 
@@ -61,10 +74,16 @@ mod tests {
         let at = |millis| start + Duration::from_millis(millis);
         let mut pace = Pace::new(start);
         assert_eq!(pace.count(0, at(0)), Some(LEASE));
-        assert!((1..50).all(|n| pace.count(1, at(n * 100)).is_none()), "ten events per second");
+        assert!(
+            (1..50).all(|n| pace.count(1, at(n * 100)).is_none()),
+            "ten events per second"
+        );
         assert_eq!(pace.count(1, at(5_000)), Some(LEASE), "renewed in time");
         assert_eq!(pace.poll_interval(at(5_000)), SECOND);
-        assert_eq!(pace.count(BUSY_EVENTS_PER_SECOND, at(6_500)), Some(Duration::ZERO));
+        assert_eq!(
+            pace.count(BUSY_EVENTS_PER_SECOND, at(6_500)),
+            Some(Duration::ZERO)
+        );
         assert_eq!(pace.count(BUSY_EVENTS_PER_SECOND, at(6_600)), None);
         assert_eq!(pace.count(0, at(7_600)), Some(LEASE));
         assert_eq!(

@@ -34,7 +34,13 @@ pub fn published(row: &Row, source: &str, limit: u64) -> Result<Published, Field
     let body = Bytes::from(row.try_get::<_, Vec<u8>>("body").map_err(unreadable)?);
     let age: f64 = row.try_get("age").map_err(unreadable)?;
     Ok(Published {
-        event_id: event_id(&given_id[..ID_START], seed.unwrap_or(given_id), source, &event_type, &body),
+        event_id: event_id(
+            &given_id[..ID_START],
+            seed.unwrap_or(given_id),
+            source,
+            &event_type,
+            &body,
+        ),
         event_type,
         content_type: row.try_get("content_type").map_err(unreadable)?,
         key: row.try_get("key").map_err(unreadable)?,
@@ -49,6 +55,9 @@ pub fn published(row: &Row, source: &str, limit: u64) -> Result<Published, Field
 /// have seen, so a row must not get the id of another event.
 fn event_id(start: &str, seed: &str, source: &str, event_type: &str, body: &[u8]) -> String {
     let text = [start, seed, source, event_type].join("\n");
-    let hash = Sha256::new().chain_update(text).chain_update(Sha256::digest(body)).finalize();
+    let hash = Sha256::new()
+        .chain_update(text)
+        .chain_update(Sha256::digest(body))
+        .finalize();
     format!("{start}{}", hex::encode(&hash[..8]))
 }

@@ -21,7 +21,13 @@ const MAX_TEXT_BYTES: usize = 255;
 /// Maximum bytes in all headers that the application sets.
 const MAX_HEADER_BYTES: usize = 16 * 1024;
 /// Headers that describe the body or the connection.
-const RESERVED: [&str; 5] = ["content-type", "content-length", "transfer-encoding", "host", "connection"];
+const RESERVED: [&str; 5] = [
+    "content-type",
+    "content-length",
+    "transfer-encoding",
+    "host",
+    "connection",
+];
 
 /// An event as the application published it.
 #[derive(Debug)]
@@ -48,16 +54,28 @@ impl Published {
         }
         if self.body.len() as u64 > source.body_limit {
             let (size, limit) = (self.body.len(), source.body_limit);
-            return Err(format!("the event has {size} bytes, but this source takes at most {limit}").into());
+            return Err(format!(
+                "the event has {size} bytes, but this source takes at most {limit}"
+            )
+            .into());
         }
-        let content_type = if source.envelope { "application/json" } else { &self.content_type };
+        let content_type = if source.envelope {
+            "application/json"
+        } else {
+            &self.content_type
+        };
         let headers = headers(content_type, &self.headers)?.into_iter();
-        let mut headers: Vec<Header> = headers.map(|(name, value)| (name.into(), value.into())).collect();
+        let mut headers: Vec<Header> = headers
+            .map(|(name, value)| (name.into(), value.into()))
+            .collect();
         // An application on the inspector's host may pass on the headers that it got from a browser.
         cookies::remove_reserved(&mut headers);
         // Duplicates are compared on the data, because their envelopes have different times.
         let mut body_sha256 = Sha256::digest(&self.body).into();
-        let dedupe = self.key.as_ref().map(|key| Dedupe::Ids(vec![key.clone(), self.event_type.clone()]));
+        let dedupe = self
+            .key
+            .as_ref()
+            .map(|key| Dedupe::Ids(vec![key.clone(), self.event_type.clone()]));
         let (dedupe_key, window) = identity(
             dedupe.as_ref().map(|dedupe| (dedupe, source.key_window())),
             DuplicatePolicy::SameBody,
@@ -90,17 +108,24 @@ impl Published {
 
     /// The structure that Standard Webhooks recommends ("Payload structure"). The data keeps its bytes.
     fn in_envelope(&self) -> Result<Bytes, FieldError> {
-        let is_json =
-            std::str::from_utf8(&self.body).is_ok_and(|text| serde_json::from_str::<&RawValue>(text).is_ok());
+        let is_json = std::str::from_utf8(&self.body)
+            .is_ok_and(|text| serde_json::from_str::<&RawValue>(text).is_ok());
         if !is_json {
             return Err("the data must be JSON, because the source has `envelope: true`".into());
         }
         let now = OffsetDateTime::now_utc();
-        let published = time::Duration::try_from(self.age).ok().and_then(|age| now.checked_sub(age));
-        let timestamp =
-            published.unwrap_or(now).truncate_to_millisecond().format(&Rfc3339).unwrap_or_default();
-        let start =
-            format!(r#"{{"type":{},"timestamp":"{timestamp}","data":"#, Value::from(&*self.event_type));
+        let published = time::Duration::try_from(self.age)
+            .ok()
+            .and_then(|age| now.checked_sub(age));
+        let timestamp = published
+            .unwrap_or(now)
+            .truncate_to_millisecond()
+            .format(&Rfc3339)
+            .unwrap_or_default();
+        let start = format!(
+            r#"{{"type":{},"timestamp":"{timestamp}","data":"#,
+            Value::from(&*self.event_type)
+        );
         Ok([start.as_bytes(), &self.body, b"}"].concat().into())
     }
 }
@@ -121,12 +146,18 @@ fn search_seconds(age: Duration) -> i64 {
 fn check_text(name: &str, text: &str) -> Result<(), FieldError> {
     match text.len() {
         1..=MAX_TEXT_BYTES if !text.contains(char::is_control) => Ok(()),
-        _ => Err(format!("{name} must have 1 to {MAX_TEXT_BYTES} bytes without control characters").into()),
+        _ => Err(format!(
+            "{name} must have 1 to {MAX_TEXT_BYTES} bytes without control characters"
+        )
+        .into()),
     }
 }
 
 /// All headers to store.
-fn headers(content_type: &str, given: &Map<String, Value>) -> Result<Vec<(String, String)>, FieldError> {
+fn headers(
+    content_type: &str,
+    given: &Map<String, Value>,
+) -> Result<Vec<(String, String)>, FieldError> {
     let mut headers = vec![("Content-Type".to_owned(), content_type.to_owned())];
     for (name, value) in given {
         let lower = name.to_ascii_lowercase();
@@ -136,17 +167,27 @@ fn headers(content_type: &str, given: &Map<String, Value>) -> Result<Vec<(String
         if RESERVED.contains(&lower.as_str()) || lower.starts_with("x-hooks-") {
             return Err(format!("headers: {name} is reserved").into());
         }
-        let text =
-            value.as_str().ok_or_else(|| FieldError::from(format!("headers: {name} must be a string")))?;
+        let text = value
+            .as_str()
+            .ok_or_else(|| FieldError::from(format!("headers: {name} must be a string")))?;
         headers.push((name.clone(), text.to_owned()));
     }
-    if let Some((name, _)) =
-        headers.iter().find(|(_, value)| HeaderValue::from_bytes(value.as_bytes()).is_err())
+    if let Some((name, _)) = headers
+        .iter()
+        .find(|(_, value)| HeaderValue::from_bytes(value.as_bytes()).is_err())
     {
-        return Err(format!("headers: {name} contains a line break or another control character").into());
+        return Err(
+            format!("headers: {name} contains a line break or another control character").into(),
+        );
     }
-    match headers.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() {
+    match headers
+        .iter()
+        .map(|(name, value)| name.len() + value.len())
+        .sum::<usize>()
+    {
         ..=MAX_HEADER_BYTES => Ok(headers),
-        size => Err(format!("headers: must have at most {MAX_HEADER_BYTES} bytes, not {size}").into()),
+        size => {
+            Err(format!("headers: must have at most {MAX_HEADER_BYTES} bytes, not {size}").into())
+        }
     }
 }

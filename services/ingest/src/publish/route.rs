@@ -23,7 +23,12 @@ const MAX_EVENTS: usize = 1_000;
 pub async fn publish(request: HttpRequest, payload: Payload, ingest: Data<Ingest>) -> HttpResponse {
     let name = request.match_info().get("source").unwrap_or_default();
     let result = ingest.publish(&request, payload, name).await;
-    ingest.respond(&request, name, server::take_head(&request).as_deref(), result)
+    ingest.respond(
+        &request,
+        name,
+        server::take_head(&request).as_deref(),
+        result,
+    )
 }
 
 impl Ingest {
@@ -33,31 +38,50 @@ impl Ingest {
         mut payload: Payload,
         name: &str,
     ) -> Result<HttpResponse, IngestError> {
-        let authorization = request.headers().get(AUTHORIZATION).map(|value| value.as_bytes());
-        let token = authorization.and_then(token::from_authorization).ok_or(IngestError::NoToken)?;
+        let authorization = request
+            .headers()
+            .get(AUTHORIZATION)
+            .map(|value| value.as_bytes());
+        let token = authorization
+            .and_then(token::from_authorization)
+            .ok_or(IngestError::NoToken)?;
         let scopes = self.tokens.scopes(token).await.map_err(|reason| {
             log::warn!("cannot check a publish token: {reason}");
             IngestError::Unavailable
         })?;
-        if !scopes.ok_or(IngestError::NoToken)?.iter().any(|scope| scope == name) {
+        if !scopes
+            .ok_or(IngestError::NoToken)?
+            .iter()
+            .any(|scope| scope == name)
+        {
             return Err(IngestError::OtherToken);
         }
         server::trust(request);
         let source = self.sources.find(name)?;
         if !source.is_published {
-            let message = "this source takes webhooks; publish to a source with `verifier: publish`";
+            let message =
+                "this source takes webhooks; publish to a source with `verifier: publish`";
             return Err(IngestError::BadEvent(message.into()));
         }
         let (mut memory, cut) = self.budget.register(None);
-        let reading = body::read(&mut payload, content_length(request), source.body_limit, &memory);
-        let body = Abortable::new(reading, cut).await.unwrap_or(Err(BodyError::Cut))?;
+        let reading = body::read(
+            &mut payload,
+            content_length(request),
+            source.body_limit,
+            &memory,
+        );
+        let body = Abortable::new(reading, cut)
+            .await
+            .unwrap_or(Err(BodyError::Cut))?;
         memory.protect().map_err(BodyError::from)?;
         let events = self.read(request, &source, &body)?;
         let results = self.store_published(&source, events).await?;
         // Strings and numbers cannot fail to serialise.
         let line = |result| serde_json::to_string(result).unwrap_or_default() + "\n";
         let lines: String = results.iter().map(line).collect();
-        Ok(HttpResponse::Ok().content_type("application/json").body(lines))
+        Ok(HttpResponse::Ok()
+            .content_type("application/json")
+            .body(lines))
     }
 
     /// Reads all events before the first one is stored, so that a request with an error stores nothing.
@@ -67,9 +91,17 @@ impl Ingest {
         source: &ReadySource,
         body: &Bytes,
     ) -> Result<Vec<Published>, IngestError> {
-        let idempotency_key = match request.headers().get("idempotency-key").map(|value| value.to_str()) {
+        let idempotency_key = match request
+            .headers()
+            .get("idempotency-key")
+            .map(|value| value.to_str())
+        {
             Some(Ok(key)) => Some(key),
-            Some(Err(_)) => return Err(IngestError::BadEvent("Idempotency-Key must be ASCII".into())),
+            Some(Err(_)) => {
+                return Err(IngestError::BadEvent(
+                    "Idempotency-Key must be ASCII".into(),
+                ));
+            }
             None => None,
         };
         let lines = serde_json::Deserializer::from_slice(body).into_iter::<PublishRequest<'_>>();
@@ -99,7 +131,11 @@ impl Ingest {
         }
         match events.is_empty() {
             true => Err(IngestError::BadEvent(
-                format!("the body is empty; send {{\"type\": …, \"data\": …}} to {}", source.name).into(),
+                format!(
+                    "the body is empty; send {{\"type\": …, \"data\": …}} to {}",
+                    source.name
+                )
+                .into(),
             )),
             false => Ok(events),
         }
@@ -141,12 +177,20 @@ impl Ingest {
                 IngestError::Unavailable
             })?;
         let result = |(id, outcome)| match outcome {
-            StoreOutcome::Stored { sequence } => Ok(PublishResponse { id, sequence, duplicate: false }),
+            StoreOutcome::Stored { sequence } => Ok(PublishResponse {
+                id,
+                sequence,
+                duplicate: false,
+            }),
             StoreOutcome::Duplicate { sequence } => {
                 self.side_tasks.duplicates.enqueue(&source.name, sequence);
                 // Retention may have just deleted the event. Then a retry stores it.
                 let id = first_ids.get(&sequence).ok_or(IngestError::Unavailable)?;
-                Ok(PublishResponse { id: id.clone(), sequence, duplicate: true })
+                Ok(PublishResponse {
+                    id: id.clone(),
+                    sequence,
+                    duplicate: true,
+                })
             }
             StoreOutcome::NotStorable { .. } => Err(IngestError::NotStorable),
             StoreOutcome::Unavailable { .. } => Err(IngestError::Unavailable),

@@ -87,7 +87,13 @@ pub struct ApiResponse {
 impl Api {
     pub fn new(client: reqwest::Client, recover: &Recover, token: String) -> Self {
         let until = Instant::now() + MAX_TIME;
-        Self { client, base: recover.api_url.clone(), token, left: MAX_REQUESTS, until }
+        Self {
+            client,
+            base: recover.api_url.clone(),
+            token,
+            left: MAX_REQUESTS,
+            until,
+        }
     }
 
     /// How many requests this run may still send.
@@ -105,7 +111,10 @@ impl Api {
             return Err(Stop::BudgetExhausted);
         }
         self.left -= 1;
-        let mut request = self.client.request(method.clone(), format!("{}/{path}", self.base)).query(query);
+        let mut request = self
+            .client
+            .request(method.clone(), format!("{}/{path}", self.base))
+            .query(query);
         // The library omits the length of an empty body, and servers may respond with 411.
         if method == Method::POST {
             request = request.header(CONTENT_LENGTH, 0);
@@ -115,25 +124,47 @@ impl Api {
         let mut body = Vec::new();
         while let Some(piece) = response.chunk().await? {
             if body.len() + piece.len() > MAX_RESPONSE_BYTES {
-                return Err(Stop::Failed(format!("a response is longer than {MAX_RESPONSE_BYTES} bytes")));
+                return Err(Stop::Failed(format!(
+                    "a response is longer than {MAX_RESPONSE_BYTES} bytes"
+                )));
             }
             body.extend_from_slice(&piece);
         }
         if status.is_success() {
             return Ok(ApiResponse { body, headers });
         }
-        Err(classify_failure(status, &headers, &body, OffsetDateTime::now_utc()))
+        Err(classify_failure(
+            status,
+            &headers,
+            &body,
+            OffsetDateTime::now_utc(),
+        ))
     }
 }
 
-fn classify_failure(status: StatusCode, headers: &HeaderMap, body: &[u8], now: OffsetDateTime) -> Stop {
+fn classify_failure(
+    status: StatusCode,
+    headers: &HeaderMap,
+    body: &[u8],
+    now: OffsetDateTime,
+) -> Stop {
     let header = |name: &str| headers.get(name)?.to_str().ok();
     let number = |name: &str| header(name)?.trim().parse::<i64>().ok();
-    let until = |at: i64| Duration::from_secs(at.saturating_sub(now.unix_timestamp()).max(0).unsigned_abs());
+    let until = |at: i64| {
+        Duration::from_secs(
+            at.saturating_sub(now.unix_timestamp())
+                .max(0)
+                .unsigned_abs(),
+        )
+    };
     let limits = matches!(status.as_u16(), 403 | 429 | 503);
     let wait = if let Some(value) = retry_after::value(status.as_u16(), header) {
-        let date = OffsetDateTime::parse(value, &Rfc2822).ok().map(OffsetDateTime::unix_timestamp);
-        retry_after::seconds(value).or(date.map(until)).or(Some(DEFAULT_WAIT))
+        let date = OffsetDateTime::parse(value, &Rfc2822)
+            .ok()
+            .map(OffsetDateTime::unix_timestamp);
+        retry_after::seconds(value)
+            .or(date.map(until))
+            .or(Some(DEFAULT_WAIT))
     } else if number("x-ratelimit-remaining") == Some(0) {
         number("x-ratelimit-reset").map(until)
     } else {
@@ -159,12 +190,20 @@ mod tests {
 
     fn stop(status: u16, headers: &[(&'static str, &str)], body: &str) -> String {
         let headers = headers.iter().map(|(name, value)| {
-            (reqwest::header::HeaderName::from_static(name), value.parse().expect("a value"))
+            (
+                reqwest::header::HeaderName::from_static(name),
+                value.parse().expect("a value"),
+            )
         });
         let status = StatusCode::from_u16(status).expect("a status");
         format!(
             "{:?}",
-            classify_failure(status, &headers.collect(), body.as_bytes(), datetime!(2026-01-01 00:00 UTC))
+            classify_failure(
+                status,
+                &headers.collect(),
+                body.as_bytes(),
+                datetime!(2026-01-01 00:00 UTC)
+            )
         )
     }
 
@@ -172,12 +211,24 @@ mod tests {
     fn rate_limits_are_not_taken_for_missing_permissions() {
         assert_eq!(stop(429, &[("retry-after", "7")], ""), "RateLimited(7s)");
         assert_eq!(stop(503, &[("retry-after", "7")], ""), "RateLimited(7s)");
-        assert_eq!(stop(403, &[("retry-after", "Thu, 01 Jan 2026 00:10:00 GMT")], ""), "RateLimited(600s)");
-        assert_eq!(stop(403, &[("retry-after", "soon")], ""), "RateLimited(60s)");
-        assert_eq!(stop(429, &[("retry-after", "60.5")], ""), "RateLimited(60.5s)");
+        assert_eq!(
+            stop(403, &[("retry-after", "Thu, 01 Jan 2026 00:10:00 GMT")], ""),
+            "RateLimited(600s)"
+        );
+        assert_eq!(
+            stop(403, &[("retry-after", "soon")], ""),
+            "RateLimited(60s)"
+        );
+        assert_eq!(
+            stop(429, &[("retry-after", "60.5")], ""),
+            "RateLimited(60.5s)"
+        );
         let both = [("retry-after", "1876"), ("x-ratelimit-reset-after", "2")];
         assert_eq!(stop(429, &both, ""), "RateLimited(2s)");
-        let used = [("x-ratelimit-remaining", "0"), ("x-ratelimit-reset", "1767225630")];
+        let used = [
+            ("x-ratelimit-remaining", "0"),
+            ("x-ratelimit-reset", "1767225630"),
+        ];
         assert_eq!(stop(403, &used, ""), "RateLimited(30s)");
         assert_eq!(
             stop(403, &[], "You have exceeded a secondary rate limit"),
@@ -185,12 +236,28 @@ mod tests {
             "GitHub names no time"
         );
         assert_eq!(stop(429, &[], ""), "RateLimited(60s)");
-        assert_eq!(stop(429, &[("retry-after", "99999999")], ""), "RateLimited(21600s)");
-        assert_eq!(stop(403, &[("x-ratelimit-remaining", "4999")], "Resource not accessible"), "Denied(403)");
-        assert_eq!(stop(401, &[("x-ratelimit-remaining", "0")], ""), "Denied(401)");
+        assert_eq!(
+            stop(429, &[("retry-after", "99999999")], ""),
+            "RateLimited(21600s)"
+        );
+        assert_eq!(
+            stop(
+                403,
+                &[("x-ratelimit-remaining", "4999")],
+                "Resource not accessible"
+            ),
+            "Denied(403)"
+        );
+        assert_eq!(
+            stop(401, &[("x-ratelimit-remaining", "0")], ""),
+            "Denied(401)"
+        );
         assert_eq!(stop(422, &[], ""), "Rejected(422)");
         let moved = stop(301, &[("location", "https://example.com/a?key=k")], "");
-        assert!(moved.ends_with("redirects to https://example.com\")"), "{moved}");
+        assert!(
+            moved.ends_with("redirects to https://example.com\")"),
+            "{moved}"
+        );
         assert!(stop(502, &[], "").starts_with("Failed"));
     }
 }

@@ -21,19 +21,45 @@ impl Ingest {
     ///
     /// # Errors
     /// `NotStorable` and `Rejected` are permanent. After any other error, a later attempt may succeed.
-    pub async fn store_fetched(&self, source: &ReadySource, body: Bytes) -> Result<bool, IngestError> {
+    pub async fn store_fetched(
+        &self,
+        source: &ReadySource,
+        body: Bytes,
+    ) -> Result<bool, IngestError> {
         let now = self.clock.now();
         let target = format!("/ingest/{}", source.name);
         let url = format!("https://localhost{target}");
-        let message = Message { method: "POST", url: &url, body: &body, id: "", event_type: None, now };
-        let signer = Signer::from_settings(&source.settings).map_err(|_| IngestError::NotStorable)?;
-        let signed = signer.sign(&message).map_err(|_| IngestError::NotStorable)?;
-        let own = [("content-type", "application/json; charset=utf-8"), (RECOVERED, "1")];
+        let message = Message {
+            method: "POST",
+            url: &url,
+            body: &body,
+            id: "",
+            event_type: None,
+            now,
+        };
+        let signer =
+            Signer::from_settings(&source.settings).map_err(|_| IngestError::NotStorable)?;
+        let signed = signer
+            .sign(&message)
+            .map_err(|_| IngestError::NotStorable)?;
+        let own = [
+            ("content-type", "application/json; charset=utf-8"),
+            (RECOVERED, "1"),
+        ];
         let mut headers: Vec<Header> = own.map(|(name, value)| (name.into(), value.into())).into();
         headers.extend(
-            signed.headers.into_iter().map(|(name, value)| (name.to_ascii_lowercase().into(), value.into())),
+            signed
+                .headers
+                .into_iter()
+                .map(|(name, value)| (name.to_ascii_lowercase().into(), value.into())),
         );
-        let incoming = Incoming { method: "POST".to_owned(), target, headers, body, remote_addr: None };
+        let incoming = Incoming {
+            method: "POST".to_owned(),
+            target,
+            headers,
+            body,
+            remote_addr: None,
+        };
         let checked = check(source, incoming, now);
         let verified = match &checked.verdict {
             Verdict::Ok(verified) => verified.clone(),
@@ -46,7 +72,11 @@ impl Ingest {
             .and_then(|()| memory.protect())
             .map_err(BodyError::from)?;
         let event = self.event(source, checked, verified, None);
-        match self.lanes.store(event, Origin::Retrying, memory, Instant::now()).await {
+        match self
+            .lanes
+            .store(event, Origin::Retrying, memory, Instant::now())
+            .await
+        {
             StoreOutcome::Stored { .. } => Ok(true),
             StoreOutcome::Duplicate { .. } => Ok(false),
             StoreOutcome::NotStorable { .. } => Err(IngestError::NotStorable),

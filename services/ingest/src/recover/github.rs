@@ -26,35 +26,55 @@ struct Delivery {
 pub async fn page(api: &mut Api, hook: &str, cursor: Option<&str>) -> Result<DeliveryPage, Stop> {
     let mut query = vec![("per_page", "100")];
     query.extend(cursor.map(|cursor| ("cursor", cursor)));
-    let response = api.call(Method::GET, &format!("{hook}/deliveries"), &query).await?;
-    let deliveries: Vec<Delivery> = serde_json::from_slice(&response.body)
-        .map_err(|error| Stop::Failed(format!("its list of deliveries is not as documented: {error}")))?;
+    let response = api
+        .call(Method::GET, &format!("{hook}/deliveries"), &query)
+        .await?;
+    let deliveries: Vec<Delivery> = serde_json::from_slice(&response.body).map_err(|error| {
+        Stop::Failed(format!(
+            "its list of deliveries is not as documented: {error}"
+        ))
+    })?;
     let sent = deliveries.into_iter().map(|delivery| ProviderDelivery {
         id: delivery.guid,
         at: delivery.delivered_at,
         status: u16::try_from(delivery.status_code).ok(),
         content: delivery.id.to_string(),
     });
-    Ok(DeliveryPage { sent: sent.collect(), next: next_cursor(&response.headers) })
+    Ok(DeliveryPage {
+        sent: sent.collect(),
+        next: next_cursor(&response.headers),
+    })
 }
 
 /// Requests another delivery of the event. GitHub sends it shortly afterwards.
 pub async fn redeliver(api: &mut Api, hook: &str, attempt: &str) -> Result<(), Stop> {
-    api.call(Method::POST, &format!("{hook}/deliveries/{attempt}/attempts"), &[]).await.map(drop)
+    api.call(
+        Method::POST,
+        &format!("{hook}/deliveries/{attempt}/attempts"),
+        &[],
+    )
+    .await
+    .map(drop)
 }
 
 /// Takes the cursor from the `Link` header, and ignores the rest of the URL.
 fn next_cursor(headers: &HeaderMap) -> Option<String> {
     let links = headers.get(LINK)?.to_str().ok()?;
-    let next = links.split(',').find(|link| link.contains("rel=\"next\""))?;
+    let next = links
+        .split(',')
+        .find(|link| link.contains("rel=\"next\""))?;
     let url = reqwest::Url::parse(next.split_once('<')?.1.split_once('>')?.0).ok()?;
-    url.query_pairs().find(|(name, _)| name == "cursor").map(|(_, cursor)| cursor.into_owned())
+    url.query_pairs()
+        .find(|(name, _)| name == "cursor")
+        .map(|(_, cursor)| cursor.into_owned())
 }
 
 /// A token for the requests of an app, signed with its private key. Valid for nine minutes.
 pub fn app_token(app: &str, key: &Secret, now: OffsetDateTime) -> Result<String, Stop> {
-    let unusable = |_| Stop::Setup("`key` is not the private key of the app in PEM format".to_owned());
-    let der = PrivateKeyDer::from_pem_slice(key.expose_secret().as_bytes()).map_err(|_| unusable(()))?;
+    let unusable =
+        |_| Stop::Setup("`key` is not the private key of the app in PEM format".to_owned());
+    let der =
+        PrivateKeyDer::from_pem_slice(key.expose_secret().as_bytes()).map_err(|_| unusable(()))?;
     let pair = match &der {
         PrivateKeyDer::Pkcs1(der) => RsaKeyPair::from_der(der.secret_pkcs1_der()),
         other => RsaKeyPair::from_pkcs8(other.secret_der()),
@@ -63,11 +83,19 @@ pub fn app_token(app: &str, key: &Secret, now: OffsetDateTime) -> Result<String,
     let now = now.unix_timestamp();
     let claims = json!({"iat": now - 60, "exp": now + 540, "iss": app});
     let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
-    let signed =
-        format!("{}.{}", encode(br#"{"alg":"RS256","typ":"JWT"}"#), encode(claims.to_string().as_bytes()));
+    let signed = format!(
+        "{}.{}",
+        encode(br#"{"alg":"RS256","typ":"JWT"}"#),
+        encode(claims.to_string().as_bytes())
+    );
     let mut signature = vec![0; pair.public().modulus_len()];
-    pair.sign(&RSA_PKCS1_SHA256, &ring::rand::SystemRandom::new(), signed.as_bytes(), &mut signature)
-        .map_err(|_| unusable(()))?;
+    pair.sign(
+        &RSA_PKCS1_SHA256,
+        &ring::rand::SystemRandom::new(),
+        signed.as_bytes(),
+        &mut signature,
+    )
+    .map_err(|_| unusable(()))?;
     Ok(format!("{signed}.{}", encode(&signature)))
 }
 
@@ -82,9 +110,14 @@ mod tests {
         let now = time::macros::datetime!(2026-01-01 00:00 UTC);
         let token = app_token("Iv1.abc", &Secret::from(pem), now).expect("a token");
         let (signed, signature) = token.rsplit_once('.').expect("three parts");
-        let claims = URL_SAFE_NO_PAD.decode(signed.split_once('.').expect("two parts").1).expect("base64");
+        let claims = URL_SAFE_NO_PAD
+            .decode(signed.split_once('.').expect("two parts").1)
+            .expect("base64");
         let claims: serde_json::Value = serde_json::from_slice(&claims).expect("JSON");
-        assert_eq!(claims, json!({"iat": 1_767_225_540, "exp": 1_767_226_140, "iss": "Iv1.abc"}));
+        assert_eq!(
+            claims,
+            json!({"iat": 1_767_225_540, "exp": 1_767_226_140, "iss": "Iv1.abc"})
+        );
         let der = PrivateKeyDer::from_pem_slice(pem.as_bytes()).expect("a key");
         let pair = RsaKeyPair::from_der(der.secret_der()).expect("a key");
         let key = ring::signature::UnparsedPublicKey::new(
@@ -92,19 +125,31 @@ mod tests {
             pair.public().as_ref(),
         );
         let signature = URL_SAFE_NO_PAD.decode(signature).expect("base64");
-        key.verify(signed.as_bytes(), &signature).expect("a valid signature");
-        let error = app_token("1", &Secret::from("ghp_token"), now).expect_err("no key").to_string();
-        assert!(error.contains("PEM") && !error.contains("ghp_token"), "{error}");
+        key.verify(signed.as_bytes(), &signature)
+            .expect("a valid signature");
+        let error = app_token("1", &Secret::from("ghp_token"), now)
+            .expect_err("no key")
+            .to_string();
+        assert!(
+            error.contains("PEM") && !error.contains("ghp_token"),
+            "{error}"
+        );
     }
 
     #[test]
     fn cursor_comes_from_the_next_link() {
         let links = |value: &'static str| {
-            next_cursor(&HeaderMap::from_iter([(LINK, reqwest::header::HeaderValue::from_static(value))]))
+            next_cursor(&HeaderMap::from_iter([(
+                LINK,
+                reqwest::header::HeaderValue::from_static(value),
+            )]))
         };
         let next = "<https://api.github.com/repositories/1/hooks/2/deliveries?per_page=100&cursor=v1_3%3D>; rel=\"next\"";
         assert_eq!(links(next), Some("v1_3=".to_owned()));
-        assert_eq!(links("<https://api.github.com/x?cursor=v1_3>; rel=\"prev\""), None);
+        assert_eq!(
+            links("<https://api.github.com/x?cursor=v1_3>; rel=\"prev\""),
+            None
+        );
         assert_eq!(links("nonsense; rel=\"next\""), None);
     }
 }

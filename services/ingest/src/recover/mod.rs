@@ -43,7 +43,11 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 ///
 /// # Errors
 /// The HTTP client cannot be created.
-pub fn start(target: Target, ingest: Ingest, stopping: CancellationToken) -> Result<(), StartError> {
+pub fn start(
+    target: Target,
+    ingest: Ingest,
+    stopping: CancellationToken,
+) -> Result<(), StartError> {
     let build = |builder: reqwest::ClientBuilder| {
         builder
             .user_agent(concat!("hooks/", env!("CARGO_PKG_VERSION")))
@@ -52,9 +56,16 @@ pub fn start(target: Target, ingest: Ingest, stopping: CancellationToken) -> Res
             .build()
             .map_err(|error| format!("cannot create the HTTP client for providers' APIs: {error}"))
     };
-    let (client, local_client) =
-        (build(reqwest::Client::builder())?, build(reqwest::Client::builder().no_proxy())?);
-    let recovery = Recovery { target, ingest, client, local_client };
+    let (client, local_client) = (
+        build(reqwest::Client::builder())?,
+        build(reqwest::Client::builder().no_proxy())?,
+    );
+    let recovery = Recovery {
+        target,
+        ingest,
+        client,
+        local_client,
+    };
     tokio::spawn(async move {
         tokio::select! {
             () = recovery.watch() => {}
@@ -93,11 +104,13 @@ struct RequestedRun {
 
 impl State {
     fn from_row(row: &Row) -> Self {
-        let request = row.get::<_, Option<String>>("request_id").map(|id| RequestedRun {
-            id,
-            since: row.get("request_since"),
-            dry_run: row.get("request_dry_run"),
-        });
+        let request = row
+            .get::<_, Option<String>>("request_id")
+            .map(|id| RequestedRun {
+                id,
+                since: row.get("request_since"),
+                dry_run: row.get("request_dry_run"),
+            });
         Self {
             source: row.get("source"),
             now: row.get("now"),
@@ -143,7 +156,9 @@ impl Recovery {
     fn sources(&self) -> HashMap<String, Arc<ReadySource>> {
         let all = self.ingest.sources.all();
         let recovering = all.entries().filter_map(|(name, served)| match served {
-            Served::Ready(source) if source.recover.is_some() && !source.verifier.needs_secret() => {
+            Served::Ready(source)
+                if source.recover.is_some() && !source.verifier.needs_secret() =>
+            {
                 Some((name.to_owned(), source.clone()))
             }
             _ => None,
@@ -174,11 +189,19 @@ impl Recovery {
                     continue;
                 };
                 // A change of a managed source may have corrected its key.
-                let version = source.definition.managed.as_ref().map(|managed| managed.version);
+                let version = source
+                    .definition
+                    .managed
+                    .as_ref()
+                    .map(|managed| managed.version);
                 let was_down = checked.get(&state.source) != Some(&version);
-                let due = source.recover.as_ref().is_some_and(|recover| state.is_due(recover, was_down));
+                let due = source
+                    .recover
+                    .as_ref()
+                    .is_some_and(|recover| state.is_due(recover, was_down));
                 if due && running.len() < MAX_RUNS && running.insert(state.source) {
-                    let (this, connection, source) = (self.clone(), connection.clone(), source.clone());
+                    let (this, connection, source) =
+                        (self.clone(), connection.clone(), source.clone());
                     runs.spawn(async move {
                         let done = this.run_locked(&connection, &source, was_down).await;
                         (source.name.to_string(), version, done)
@@ -187,7 +210,8 @@ impl Recovery {
             }
             tokio::time::sleep(TICK).await;
             while let Some(ended) = runs.try_join_next() {
-                let (name, version, done) = ended.map_err(|error| StoreError::Unusable(error.to_string()))?;
+                let (name, version, done) =
+                    ended.map_err(|error| StoreError::Unusable(error.to_string()))?;
                 running.remove(&name);
                 if done? {
                     checked.insert(name, version);
@@ -204,12 +228,19 @@ impl Recovery {
         was_down: bool,
     ) -> Result<bool, StoreError> {
         let name = source.name.as_ref();
-        let locked = connection.row(store::LOCK, &[&name]).await?.is_some_and(|row| row.get("locked"));
+        let locked = connection
+            .row(store::LOCK, &[&name])
+            .await?
+            .is_some_and(|row| row.get("locked"));
         if !locked {
             return Ok(false);
         }
         // The process that had the lock before may have changed the state.
-        let state = connection.row(store::STATES, &[&vec![name]]).await?.as_ref().map(State::from_row);
+        let state = connection
+            .row(store::STATES, &[&vec![name]])
+            .await?
+            .as_ref()
+            .map(State::from_row);
         let done = match (state, &source.recover) {
             (Some(state), Some(recover)) if state.is_due(recover, was_down) => {
                 self.run(connection, source, recover, state).await
@@ -230,19 +261,36 @@ impl Recovery {
         let name = source.name.as_ref();
         let mut dry_run = false;
         if let Some(request) = &state.request {
-            connection.run(store::TAKE_REQUEST, &[&name, &request.id]).await?;
+            connection
+                .run(store::TAKE_REQUEST, &[&name, &request.id])
+                .await?;
             dry_run = request.dry_run;
-            let until = if dry_run { request.since } else { request.since.min(state.pass.until) };
-            state.pass =
-                Pass { until, began_at: None, cursor: None, is_manual: true, unstored_pages: Vec::new() };
+            let until = if dry_run {
+                request.since
+            } else {
+                request.since.min(state.pass.until)
+            };
+            state.pass = Pass {
+                until,
+                began_at: None,
+                cursor: None,
+                is_manual: true,
+                unstored_pages: Vec::new(),
+            };
         }
         // A manual run respects rate limits, but skips the pause after a failure.
-        let (report, stop) = match state.not_before.filter(|_| state.must_wait() && state.problem.is_none()) {
+        let (report, stop) = match state
+            .not_before
+            .filter(|_| state.must_wait() && state.problem.is_none())
+        {
             Some(at) => {
                 let wait = (at - state.now).try_into().unwrap_or(RETRY);
                 (RecoveryReport::default(), Some(Stop::RateLimited(wait)))
             }
-            None => self.check(connection, source, recover, &mut state, dry_run).await,
+            None => {
+                self.check(connection, source, recover, &mut state, dry_run)
+                    .await
+            }
         };
         match stop {
             Some(Stop::Store(reason)) if connection.is_broken() => return Err(reason),
@@ -250,12 +298,22 @@ impl Recovery {
         }
         let problem = stop.as_ref().and_then(|stop| problem(&recover.with, stop));
         let continues = stop.is_some() && problem.is_none();
-        let stopped = problem.clone().or_else(|| stop.as_ref().map(Stop::to_string));
-        let report = RecoveryReport { dry_run, stopped, continues, ..report };
+        let stopped = problem
+            .clone()
+            .or_else(|| stop.as_ref().map(Stop::to_string));
+        let report = RecoveryReport {
+            dry_run,
+            stopped,
+            continues,
+            ..report
+        };
         let result = json!(report);
         if !dry_run {
-            connection.run(store::SAVE_REPORT, &[&name, &result]).await?;
-            self.save(connection, name, &state, stop.as_ref(), problem.as_deref()).await?;
+            connection
+                .run(store::SAVE_REPORT, &[&name, &result])
+                .await?;
+            self.save(connection, name, &state, stop.as_ref(), problem.as_deref())
+                .await?;
         }
         let recovered = report.requested + report.fetched;
         if recovered > 0 {
@@ -263,17 +321,26 @@ impl Recovery {
             self.ingest
                 .metrics
                 .recovered
-                .get_or_create(&SourceLabel { source: name.to_owned() })
+                .get_or_create(&SourceLabel {
+                    source: name.to_owned(),
+                })
                 .inc_by(recovered as u64);
         }
         if let Some(request) = &state.request {
-            connection.run(store::STORE_RESULT, &[&name, &request.id, &result]).await?;
+            connection
+                .run(store::STORE_RESULT, &[&name, &request.id, &result])
+                .await?;
         } else if report.rejected + report.expired + report.abandoned > 0 {
-            let RecoveryReport { rejected, expired, abandoned, .. } = report;
+            let RecoveryReport {
+                rejected,
+                expired,
+                abandoned,
+                ..
+            } = report;
             log::warn!(source = name, rejected, expired, abandoned; "some missing events are not recovered; to ask for them anyway, run `hooksctl sources recover {name}`");
-            let details =
-                json!({"source": name, "rejected": rejected, "expired": expired, "abandoned": abandoned});
-            self.announce(connection, &state, "recovery.skipped", details).await?;
+            let details = json!({"source": name, "rejected": rejected, "expired": expired, "abandoned": abandoned});
+            self.announce(connection, &state, "recovery.skipped", details)
+                .await?;
         }
         Ok(!dry_run)
     }
@@ -287,9 +354,9 @@ impl Recovery {
         dry_run: bool,
     ) -> (RecoveryReport, Option<Stop>) {
         let token = match &recover.with {
-            _ if recover.credential.expose_secret().is_empty() => {
-                Err(Stop::Setup("the stored key cannot be read: set `recover` again".to_owned()))
-            }
+            _ if recover.credential.expose_secret().is_empty() => Err(Stop::Setup(
+                "the stored key cannot be read: set `recover` again".to_owned(),
+            )),
             Provider::GitHub { app: Some(app), .. } => {
                 github::app_token(app, &recover.credential, OffsetDateTime::now_utc())
             }
@@ -299,8 +366,13 @@ impl Recovery {
             Ok(token) => token,
             Err(stop) => return (RecoveryReport::default(), Some(stop)),
         };
-        let is_local = reqwest::Url::parse(recover.api_url.as_str()).is_ok_and(|url| is_loopback(&url));
-        let client = if is_local { &self.local_client } else { &self.client };
+        let is_local =
+            reqwest::Url::parse(recover.api_url.as_str()).is_ok_and(|url| is_loopback(&url));
+        let client = if is_local {
+            &self.local_client
+        } else {
+            &self.client
+        };
         let mut run = Run {
             connection,
             ingest: &self.ingest,
@@ -326,25 +398,47 @@ impl Recovery {
         stop: Option<&Stop>,
         problem: Option<&str>,
     ) -> Result<(), StoreError> {
-        let Pass { until, began_at, cursor, is_manual, unstored_pages } = &state.pass;
+        let Pass {
+            until,
+            began_at,
+            cursor,
+            is_manual,
+            unstored_pages,
+        } = &state.pass;
         // The provider may no longer know the cursor.
         let keeps_cursor = !matches!(stop, Some(Stop::Rejected(_)));
-        let (began_at, cursor) =
-            (began_at.filter(|_| keeps_cursor), cursor.as_ref().filter(|_| keeps_cursor));
-        let pages = if keeps_cursor { unstored_pages.as_slice() } else { &[] };
+        let (began_at, cursor) = (
+            began_at.filter(|_| keeps_cursor),
+            cursor.as_ref().filter(|_| keeps_cursor),
+        );
+        let pages = if keeps_cursor {
+            unstored_pages.as_slice()
+        } else {
+            &[]
+        };
         let wait = match stop {
             Some(Stop::RateLimited(wait)) => Some(wait.as_secs_f64()),
             Some(Stop::Failed(_) | Stop::Store(_)) => Some(RETRY.as_secs_f64()),
             _ => None,
         };
         connection
-            .run(store::SAVE, &[&name, until, &began_at, &cursor, &problem, &wait, is_manual, &pages])
+            .run(
+                store::SAVE,
+                &[
+                    &name, until, &began_at, &cursor, &problem, &wait, is_manual, &pages,
+                ],
+            )
             .await?;
         connection.run(store::PURGE, &[&name]).await?;
         if let Some(problem) = problem.filter(|problem| state.problem.as_deref() != Some(problem)) {
             log::error!(source = name; "cannot recover events: {problem}");
-            self.announce(connection, state, "recovery.failed", json!({"source": name, "problem": problem}))
-                .await?;
+            self.announce(
+                connection,
+                state,
+                "recovery.failed",
+                json!({"source": name, "problem": problem}),
+            )
+            .await?;
         }
         Ok(())
     }
@@ -357,10 +451,22 @@ impl Recovery {
         kind: &str,
         details: Value,
     ) -> Result<(), StoreError> {
-        let public_url =
-            self.ingest.sources.get(&state.source).and_then(|source| source.settings.base_url.clone());
+        let public_url = self
+            .ingest
+            .sources
+            .get(&state.source)
+            .and_then(|source| source.settings.base_url.clone());
         connection
-            .row(store::ANNOUNCE, &[&state.source, &kind, &ids::event_id(state.now), &details, &public_url])
+            .row(
+                store::ANNOUNCE,
+                &[
+                    &state.source,
+                    &kind,
+                    &ids::event_id(state.now),
+                    &details,
+                    &public_url,
+                ],
+            )
             .await?;
         notify_once(connection, SYSTEM_SOURCE).await;
         Ok(())

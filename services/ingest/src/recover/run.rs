@@ -61,7 +61,8 @@ impl Run<'_> {
     pub async fn execute(&mut self, pass: &mut Pass) -> Result<(), Stop> {
         let began_at = *pass.began_at.get_or_insert(self.now);
         if let Provider::Stripe { hook } = self.provider {
-            self.types = stripe::enabled_types(&mut self.api, hook.as_deref(), &self.source.name).await?;
+            self.types =
+                stripe::enabled_types(&mut self.api, hook.as_deref(), &self.source.name).await?;
         }
         let mut is_listed = pass.cursor.is_none() && !pass.unstored_pages.is_empty();
         while !is_listed && (self.dry_run || self.api.left() > RESERVED_REQUESTS) {
@@ -71,7 +72,9 @@ impl Run<'_> {
                 _ if self.dry_run || missing.is_empty() => {}
                 Provider::GitHub { .. } => self.remember(&missing, pass.is_manual).await?,
                 Provider::Stripe { .. } if page.next.is_none() => self.store(missing).await?,
-                Provider::Stripe { .. } => pass.unstored_pages.push(pass.cursor.clone().unwrap_or_default()),
+                Provider::Stripe { .. } => pass
+                    .unstored_pages
+                    .push(pass.cursor.clone().unwrap_or_default()),
             }
             is_listed = page.next.is_none();
             pass.cursor = page.next;
@@ -85,7 +88,11 @@ impl Run<'_> {
             return Ok(());
         }
         self.request_redeliveries().await?;
-        if is_listed { Ok(()) } else { Err(Stop::BudgetExhausted) }
+        if is_listed {
+            Ok(())
+        } else {
+            Err(Stop::BudgetExhausted)
+        }
     }
 
     /// The page at a cursor, without what is older than the pass.
@@ -98,10 +105,23 @@ impl Run<'_> {
         let mut page = match self.provider {
             Provider::GitHub { hook, .. } => github::page(&mut self.api, hook, cursor).await?,
             Provider::Stripe { .. } => {
-                stripe::page(&mut self.api, &self.types, pass.until, began_at, cursor, pass.is_manual).await?
+                stripe::page(
+                    &mut self.api,
+                    &self.types,
+                    pass.until,
+                    began_at,
+                    cursor,
+                    pass.is_manual,
+                )
+                .await?
             }
         };
-        if page.sent.extract_if(.., |sent| sent.at < pass.until).count() > 0 {
+        if page
+            .sent
+            .extract_if(.., |sent| sent.at < pass.until)
+            .count()
+            > 0
+        {
             page.next = None;
         }
         Ok(page)
@@ -119,17 +139,25 @@ impl Run<'_> {
         sent.retain(|delivery| !stored.contains(&delivery.id));
         self.report.stored += stored.len();
         let oldest = self.oldest();
-        self.report.expired += sent.extract_if(.., |delivery| delivery.at <= oldest).count();
+        self.report.expired += sent
+            .extract_if(.., |delivery| delivery.at <= oldest)
+            .count();
         if !is_manual && !sent.is_empty() {
             let ids: Vec<&str> = sent.iter().map(|delivery| delivery.id.as_str()).collect();
-            let rows = self.connection.rows(store::ABANDONED, &[&self.source.name.as_ref(), &ids]).await?;
+            let rows = self
+                .connection
+                .rows(store::ABANDONED, &[&self.source.name.as_ref(), &ids])
+                .await?;
             let abandoned: HashSet<&str> = rows.iter().map(|row| row.get("provider_id")).collect();
             let rejected = sent
-                .extract_if(.., |delivery| delivery.status.is_some_and(|status| self.rejects(status)))
+                .extract_if(.., |delivery| {
+                    delivery.status.is_some_and(|status| self.rejects(status))
+                })
                 .count();
             self.report.rejected += rejected;
-            self.report.abandoned +=
-                sent.extract_if(.., |delivery| abandoned.contains(delivery.id.as_str())).count();
+            self.report.abandoned += sent
+                .extract_if(.., |delivery| abandoned.contains(delivery.id.as_str()))
+                .count();
         }
         self.report.missing += sent.len();
         Ok(sent)
@@ -151,10 +179,15 @@ impl Run<'_> {
     }
 
     async fn in_log(&self, sent: &[ProviderDelivery]) -> Result<HashSet<String>, Stop> {
-        let Some(first) = sent.iter().map(|delivery| delivery.at).min() else { return Ok(HashSet::new()) };
+        let Some(first) = sent.iter().map(|delivery| delivery.at).min() else {
+            return Ok(HashSet::new());
+        };
         let ids: Vec<&str> = sent.iter().map(|delivery| delivery.id.as_str()).collect();
         let since = first - ARRIVED_BEFORE;
-        let rows = self.connection.rows(store::IN_LOG, &[&self.source.name.as_ref(), &ids, &since]).await?;
+        let rows = self
+            .connection
+            .rows(store::IN_LOG, &[&self.source.name.as_ref(), &ids, &since])
+            .await?;
         Ok(rows.iter().map(|row| row.get("provider_id")).collect())
     }
 
@@ -174,7 +207,11 @@ impl Run<'_> {
     /// Stores events of one of Stripe's pages, oldest first.
     async fn store(&mut self, missing: Vec<ProviderDelivery>) -> Result<(), Stop> {
         for delivery in missing.into_iter().rev() {
-            match self.ingest.store_fetched(self.source, delivery.content.into()).await {
+            match self
+                .ingest
+                .store_fetched(self.source, delivery.content.into())
+                .await
+            {
                 Ok(is_new) => self.report.fetched += usize::from(is_new),
                 Err(error @ (IngestError::NotStorable | IngestError::Rejected { .. })) => {
                     let source = self.source.name.as_ref();
@@ -182,7 +219,11 @@ impl Run<'_> {
                     self.report.rejected += 1;
                 }
                 Err(error) => {
-                    return Err(Stop::Failed(format!("{} is not stored: {}", delivery.id, error.detail())));
+                    return Err(Stop::Failed(format!(
+                        "{} is not stored: {}",
+                        delivery.id,
+                        error.detail()
+                    )));
                 }
             }
         }
@@ -191,22 +232,42 @@ impl Run<'_> {
 
     /// Remembers what to request from GitHub.
     async fn remember(&self, missing: &[ProviderDelivery], is_manual: bool) -> Result<(), Stop> {
-        let ids: Vec<&str> = missing.iter().map(|delivery| delivery.id.as_str()).collect();
-        let attempts: Vec<&str> = missing.iter().map(|delivery| delivery.content.as_str()).collect();
+        let ids: Vec<&str> = missing
+            .iter()
+            .map(|delivery| delivery.id.as_str())
+            .collect();
+        let attempts: Vec<&str> = missing
+            .iter()
+            .map(|delivery| delivery.content.as_str())
+            .collect();
         let times: Vec<OffsetDateTime> = missing.iter().map(|delivery| delivery.at).collect();
         self.connection
-            .run(store::ADD, &[&self.source.name.as_ref(), &ids, &attempts, &times, &is_manual])
+            .run(
+                store::ADD,
+                &[
+                    &self.source.name.as_ref(),
+                    &ids,
+                    &attempts,
+                    &times,
+                    &is_manual,
+                ],
+            )
             .await?;
         Ok(())
     }
 
     /// Requests missing deliveries, oldest first, also those of earlier runs that have not arrived.
     async fn request_redeliveries(&mut self) -> Result<(), Stop> {
-        let Provider::GitHub { hook, .. } = self.provider else { return Ok(()) };
+        let Provider::GitHub { hook, .. } = self.provider else {
+            return Ok(());
+        };
         let source = self.source.name.as_ref();
         let mut result = Ok(());
         loop {
-            let rows = self.connection.rows(store::OPEN, &[&source, &self.oldest(), &self.manual]).await?;
+            let rows = self
+                .connection
+                .rows(store::OPEN, &[&source, &self.oldest(), &self.manual])
+                .await?;
             let open = rows.iter().map(|row| ProviderDelivery {
                 id: row.get("provider_id"),
                 at: row.get("delivered_at"),
@@ -219,14 +280,25 @@ impl Run<'_> {
             }
             let arrived = self.in_log(&open).await?;
             let ids: Vec<&String> = arrived.iter().collect();
-            self.connection.run(store::ARRIVED, &[&source, &ids]).await?;
-            for delivery in open.iter().filter(|delivery| !arrived.contains(&delivery.id)) {
-                self.connection.run(store::COUNT, &[&source, &delivery.id, &1i32, &true]).await?;
+            self.connection
+                .run(store::ARRIVED, &[&source, &ids])
+                .await?;
+            for delivery in open
+                .iter()
+                .filter(|delivery| !arrived.contains(&delivery.id))
+            {
+                self.connection
+                    .run(store::COUNT, &[&source, &delivery.id, &1i32, &true])
+                    .await?;
                 match github::redeliver(&mut self.api, hook, &delivery.content).await {
                     Ok(()) => self.report.requested += 1,
                     // GitHub also responds with 404 if a token may read deliveries, but not request them.
-                    Err(Stop::Rejected(StatusCode::NOT_FOUND)) if self.now - delivery.at < STILL_LISTED => {
-                        self.connection.run(store::COUNT, &[&source, &delivery.id, &-1i32, &true]).await?;
+                    Err(Stop::Rejected(StatusCode::NOT_FOUND))
+                        if self.now - delivery.at < STILL_LISTED =>
+                    {
+                        self.connection
+                            .run(store::COUNT, &[&source, &delivery.id, &-1i32, &true])
+                            .await?;
                         result = Err(Stop::Denied(StatusCode::NOT_FOUND));
                     }
                     Err(Stop::Rejected(status)) => {

@@ -35,12 +35,20 @@ struct Event {
 }
 
 /// The event types that the webhook gets; `*` stands for all. Without `hook`, finds the webhook by its URL.
-pub async fn enabled_types(api: &mut Api, hook: Option<&str>, source: &str) -> Result<Vec<String>, Stop> {
+pub async fn enabled_types(
+    api: &mut Api,
+    hook: Option<&str>,
+    source: &str,
+) -> Result<Vec<String>, Stop> {
     let list: List<Endpoint> = get(api, "v1/webhook_endpoints", &[("limit", "100")]).await?;
     let path = format!("/ingest/{source}");
     let is_ours = |endpoint: &Endpoint| match hook {
         Some(id) => endpoint.id == id,
-        None => endpoint.url.split(['?', '#']).next().is_some_and(|url| url.ends_with(&path)),
+        None => endpoint
+            .url
+            .split(['?', '#'])
+            .next()
+            .is_some_and(|url| url.ends_with(&path)),
     };
     // Staging and production often differ only in the host, and in their event types.
     let found: Vec<Endpoint> = list.data.into_iter().filter(is_ours).collect();
@@ -65,8 +73,11 @@ pub async fn page(
 ) -> Result<DeliveryPage, Stop> {
     let since = until.unix_timestamp().to_string();
     let before = (now - FIRST_ATTEMPT).unix_timestamp().to_string();
-    let mut query =
-        vec![("limit", "100"), ("created[gte]", since.as_str()), ("created[lte]", before.as_str())];
+    let mut query = vec![
+        ("limit", "100"),
+        ("created[gte]", since.as_str()),
+        ("created[lte]", before.as_str()),
+    ];
     query.extend((!delivered_too).then_some(("delivery_success", "false")));
     query.extend(cursor.map(|cursor| ("starting_after", cursor)));
     let all = types.iter().any(|kind| kind == "*");
@@ -87,10 +98,17 @@ pub async fn page(
             });
         }
     }
-    Ok(DeliveryPage { sent, next: last.filter(|_| list.has_more) })
+    Ok(DeliveryPage {
+        sent,
+        next: last.filter(|_| list.has_more),
+    })
 }
 
-async fn get<T: DeserializeOwned>(api: &mut Api, path: &str, query: &[(&str, &str)]) -> Result<T, Stop> {
+async fn get<T: DeserializeOwned>(
+    api: &mut Api,
+    path: &str,
+    query: &[(&str, &str)],
+) -> Result<T, Stop> {
     serde_json::from_slice(&api.call(Method::GET, path, query).await?.body).map_err(unexpected)
 }
 

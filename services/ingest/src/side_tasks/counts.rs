@@ -60,7 +60,15 @@ impl Counts {
     pub fn rejected(&self, source: &Arc<str>, status: u16, reason: &'static str) {
         let rejected = &mut self.lock().rejected;
         let requests = rejected.get(source).map_or(0, |known| known.requests) + 1;
-        rejected.insert(source.clone(), Rejections { requests, at: Instant::now(), status, reason });
+        rejected.insert(
+            source.clone(),
+            Rejections {
+                requests,
+                at: Instant::now(),
+                status,
+                reason,
+            },
+        );
     }
 
     /// Counts a request for an unknown source. Returns the name as it is safe to show.
@@ -76,15 +84,31 @@ impl Counts {
 
     async fn write(&self, pool: &Pool) -> Result<(), StoreError> {
         let Unwritten { unknown, rejected } = std::mem::take(&mut *self.lock());
-        for (source, Rejections { requests, at, status, reason }) in rejected {
+        for (
+            source,
+            Rejections {
+                requests,
+                at,
+                status,
+                reason,
+            },
+        ) in rejected
+        {
             let (connection, status) = (pool.get().await?, i32::from(status));
             let age = at.elapsed().as_secs_f64();
-            connection.run(store::COUNT_REJECTIONS, &[&&*source, &requests, &age, &status, &reason]).await?;
+            connection
+                .run(
+                    store::COUNT_REJECTIONS,
+                    &[&&*source, &requests, &age, &status, &reason],
+                )
+                .await?;
         }
         if !unknown.is_empty() {
             let (names, requests): (Vec<_>, Vec<_>) = unknown.into_iter().unzip();
             let connection = pool.get().await?;
-            connection.run(store::COUNT_UNKNOWN, &[&names, &requests]).await?;
+            connection
+                .run(store::COUNT_UNKNOWN, &[&names, &requests])
+                .await?;
             connection.run(store::PURGE_UNKNOWN, &[]).await?;
         }
         Ok(())

@@ -21,7 +21,10 @@ pub struct Duplicates {
 impl Duplicates {
     pub fn start(pool: Pool) -> Self {
         let (queue, mut waiting) = mpsc::channel::<(Arc<str>, i64)>(QUEUE_CAPACITY);
-        let duplicates = Self { pool: pool.clone(), queue };
+        let duplicates = Self {
+            pool: pool.clone(),
+            queue,
+        };
         tokio::spawn(async move {
             while let Some((source, sequence)) = waiting.recv().await {
                 if let Err(reason) = record(&pool, &source, sequence, None, None).await {
@@ -49,8 +52,16 @@ impl Duplicates {
         if sequences.is_empty() {
             return Ok(HashMap::new());
         }
-        let rows = self.pool.get().await?.rows(store::EVENT_IDS, &[&source, &sequences]).await?;
-        Ok(rows.iter().map(|row| (row.get("sequence"), row.get("event_id"))).collect())
+        let rows = self
+            .pool
+            .get()
+            .await?
+            .rows(store::EVENT_IDS, &[&source, &sequences])
+            .await?;
+        Ok(rows
+            .iter()
+            .map(|row| (row.get("sequence"), row.get("event_id")))
+            .collect())
     }
 
     /// Redelivers the event to listeners and push subscriptions. The audit log names the provider.
@@ -76,7 +87,12 @@ async fn record(
     provider_id: Option<&str>,
 ) -> Result<Redelivery, StoreError> {
     let connection = pool.get().await?;
-    let row = connection.row(store::RECORD_DUPLICATE, &[&source, &sequence, &provider, &provider_id]).await?;
+    let row = connection
+        .row(
+            store::RECORD_DUPLICATE,
+            &[&source, &sequence, &provider, &provider_id],
+        )
+        .await?;
     let redelivery = match row.and_then(|row| row.get("redelivered")) {
         None => Redelivery::NotRequested,
         Some(true) => Redelivery::Started,

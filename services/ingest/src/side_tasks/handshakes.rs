@@ -53,12 +53,19 @@ impl HandshakeLog {
             });
             queue
         };
-        Self { to_confirm: start(pool.clone(), fetch.clone()), others: start(pool, fetch) }
+        Self {
+            to_confirm: start(pool.clone(), fetch.clone()),
+            others: start(pool, fetch),
+        }
     }
 
     /// Never waits.
     pub fn enqueue(&self, handshake: Handshake) {
-        let queue = if handshake.confirm.is_some() { &self.to_confirm } else { &self.others };
+        let queue = if handshake.confirm.is_some() {
+            &self.to_confirm
+        } else {
+            &self.others
+        };
         let _ = queue.try_send(handshake);
     }
 }
@@ -74,8 +81,16 @@ async fn write(pool: &Pool, fetch: &dyn Fetch, handshake: Handshake) {
     .to_string();
     let source = handshake.source.as_ref();
     log::info!(source, kind = handshake.kind, outcome = outcome.as_str(); "received a handshake");
-    let Ok(connection) = pool.get().await else { return };
-    if let Err(error) = connection.run(store::INSERT_HANDSHAKE, &[&source, &handshake.kind, &outcome]).await {
+    let Ok(connection) = pool.get().await else {
+        return;
+    };
+    if let Err(error) = connection
+        .run(
+            store::INSERT_HANDSHAKE,
+            &[&source, &handshake.kind, &outcome],
+        )
+        .await
+    {
         log::debug!(source; "cannot record a handshake: {}", describe(&error));
     }
 }

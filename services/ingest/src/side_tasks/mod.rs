@@ -59,21 +59,35 @@ impl SideTasks {
             handshakes: HandshakeLog::start(pool.clone(), fetch),
             duplicates: Duplicates::start(pool.clone()),
             counts: Counts::start(pool.clone(), stopping.clone()),
-            recorder: Recorder::start(pool, sources.clone(), dependencies.clock.clone(), stopping.clone()),
+            recorder: Recorder::start(
+                pool,
+                sources.clone(),
+                dependencies.clock.clone(),
+                stopping.clone(),
+            ),
         };
         tokio::spawn(vault::watch(vault, sources.clone(), stopping.clone()));
         Ok(side_tasks)
     }
 
     /// Fetches the key that a request refers to, unless it is cached.
-    pub async fn fetch_key(&self, source: &ReadySource, request: &Request<'_>, now: OffsetDateTime) {
+    pub async fn fetch_key(
+        &self,
+        source: &ReadySource,
+        request: &Request<'_>,
+        now: OffsetDateTime,
+    ) {
         let keys = self.sources.keys();
-        if let Some(wanted) =
-            source.verifier.required_key(request).filter(|wanted| !keys.is_fresh(wanted, now))
+        if let Some(wanted) = source
+            .verifier
+            .required_key(request)
+            .filter(|wanted| !keys.is_fresh(wanted, now))
         {
             // Other requests may be waiting for the same key, so the fetch goes on if this one is cut.
             let (keys, fetch, sender) = (keys.clone(), self.fetch.clone(), request.remote_addr);
-            let _ = tokio::spawn(async move { keys.fill(&wanted, sender, fetch.as_ref(), now).await }).await;
+            let _ =
+                tokio::spawn(async move { keys.fill(&wanted, sender, fetch.as_ref(), now).await })
+                    .await;
         }
     }
 
@@ -90,8 +104,9 @@ impl SideTasks {
             match self.vault.store(&source.name, secret).await {
                 Ok(Capture::Stored) => self.sources.use_secret(source, secret.clone()),
                 Ok(Capture::TooLate) => {
-                    let outcome =
-                        HandshakeOutcome::Rejected("the time for a first handshake is over".to_owned());
+                    let outcome = HandshakeOutcome::Rejected(
+                        "the time for a first handshake is over".to_owned(),
+                    );
                     self.record_handshake(source, challenge, outcome);
                     return Err(IngestError::LateHandshake(source.name.clone()));
                 }
@@ -145,15 +160,33 @@ impl SideTasks {
         body_bytes: usize,
         now: OffsetDateTime,
     ) {
-        self.counts.rejected(&source.name, cause.status(source), cause.label());
+        self.counts
+            .rejected(&source.name, cause.status(source), cause.label());
         if !self.recorder.wants(source, cause.label(), now) {
             return;
         }
-        if let Cause::Verification(Rejection { handshake: Some(kind), detail, .. }) = &cause {
+        if let Cause::Verification(Rejection {
+            handshake: Some(kind),
+            detail,
+            ..
+        }) = &cause
+        {
             let outcome = HandshakeOutcome::Rejected(detail.clone());
-            self.handshakes.enqueue(Handshake { source: source.name.clone(), kind, outcome, confirm: None });
+            self.handshakes.enqueue(Handshake {
+                source: source.name.clone(),
+                kind,
+                outcome,
+                confirm: None,
+            });
         }
         let (request, head) = request();
-        self.recorder.offer(Rejected { source: source.clone(), request, head, cause, body_bytes, at: now });
+        self.recorder.offer(Rejected {
+            source: source.clone(),
+            request,
+            head,
+            cause,
+            body_bytes,
+            at: now,
+        });
     }
 }

@@ -34,7 +34,11 @@ pub enum Cause {
     /// The doctor looks for the reason.
     Verification(Rejection),
     /// The reason is known. The request is stored without its body.
-    Known { label: &'static str, status: u16, advice: String },
+    Known {
+        label: &'static str,
+        status: u16,
+        advice: String,
+    },
 }
 
 impl Cause {
@@ -80,10 +84,18 @@ pub struct Recorder {
 
 impl Recorder {
     /// Starts the task that examines and stores the requests.
-    pub fn start(pool: Pool, sources: CurrentSources, clock: Clock, shutdown: CancellationToken) -> Self {
+    pub fn start(
+        pool: Pool,
+        sources: CurrentSources,
+        clock: Clock,
+        shutdown: CancellationToken,
+    ) -> Self {
         let (queue, waiting) = mpsc::channel(QUEUE_CAPACITY);
         tokio::spawn(work(pool, sources, clock, waiting, shutdown));
-        Self { queue, last: Arc::default() }
+        Self {
+            queue,
+            last: Arc::default(),
+        }
     }
 
     /// Whether a request of this source may be stored now. Call this before copying the request.
@@ -93,7 +105,9 @@ impl Recorder {
         }
         let mut last = self.last.lock();
         let key = (source.name.clone(), cause);
-        let due = last.get(&key).is_none_or(|at| now - *at >= MIN_INTERVAL || now < *at);
+        let due = last
+            .get(&key)
+            .is_none_or(|at| now - *at >= MIN_INTERVAL || now < *at);
         if due {
             last.insert(key, now);
         }
@@ -136,17 +150,30 @@ async fn examine(pool: &Pool, sources: &CurrentSources, clock: &Clock, rejected:
         let mut rejected = rejected;
         let (settings, request) = (&rejected.source.settings, &rejected.request);
         let diagnosis = match &rejected.cause {
-            Cause::Known { label, advice, .. } => {
-                Diagnosis { verdict: label, reasons: vec![advice.clone()], certain: true, response: None }
-            }
+            Cause::Known { label, advice, .. } => Diagnosis {
+                verdict: label,
+                reasons: vec![advice.clone()],
+                certain: true,
+                response: None,
+            },
             Cause::Verification(rejection) if rejected.body_bytes > request.body.len() => {
                 diagnose_truncated(rejection)
             }
-            Cause::Verification(_) => doctor::examine(&Case { settings, request, now, others: &others }),
+            Cause::Verification(_) => doctor::examine(&Case {
+                settings,
+                request,
+                now,
+                others: &others,
+            }),
         };
         rejected.request.headers = std::mem::take(&mut rejected.head.headers);
         rejected.request.target = String::from_utf8_lossy(&rejected.head.target).into_owned();
-        mask::credentials(&mut rejected.request, &rejected.source.settings, &secrets, MAX_STORED_BYTES);
+        mask::credentials(
+            &mut rejected.request,
+            &rejected.source.settings,
+            &secrets,
+            MAX_STORED_BYTES,
+        );
         (rejected, diagnosis)
     });
     match examined.await {
@@ -168,7 +195,10 @@ fn diagnose_truncated(rejection: &Rejection) -> Diagnosis {
     );
     Diagnosis {
         verdict: rejection.reason.as_str(),
-        reasons: vec![format!("The request was rejected: {}.", rejection.detail), beyond],
+        reasons: vec![
+            format!("The request was rejected: {}.", rejection.detail),
+            beyond,
+        ],
         certain: false,
         response: None,
     }
@@ -202,7 +232,9 @@ async fn insert(pool: &Pool, rejected: &Rejected, diagnosis: &Diagnosis) -> Resu
 }
 
 async fn purge(pool: &Pool) {
-    let Ok(connection) = pool.get().await else { return };
+    let Ok(connection) = pool.get().await else {
+        return;
+    };
     if let Err(error) = connection.run(store::PURGE_REJECTED, &[]).await {
         log::debug!("cannot delete old rejected requests: {}", describe(&error));
     }

@@ -48,10 +48,20 @@ pub struct InvalidSource {
 }
 
 impl InvalidSource {
-    fn served(name: &str, version: Option<Uuid>, reason: &str, definition: Option<Arc<Source>>) -> Served {
+    fn served(
+        name: &str,
+        version: Option<Uuid>,
+        reason: &str,
+        definition: Option<Arc<Source>>,
+    ) -> Served {
         let reason = printable(reason, MAX_REASON_CHARACTERS);
         log::error!(source = name; "the source is invalid and responds with 503: {reason}");
-        Served::Invalid(Arc::new(Self { name: name.into(), version, reason, definition }))
+        Served::Invalid(Arc::new(Self {
+            name: name.into(),
+            version,
+            reason,
+            definition,
+        }))
     }
 }
 
@@ -67,7 +77,11 @@ pub struct Sources {
 impl Sources {
     /// No sources yet.
     pub(super) fn empty(snapshot: Arc<Snapshot>) -> Self {
-        Self { served: HashMap::new(), snapshot, configured_at: Instant::now() }
+        Self {
+            served: HashMap::new(),
+            snapshot,
+            configured_at: Instant::now(),
+        }
     }
 
     pub fn served(&self, name: &str) -> Option<&Served> {
@@ -75,15 +89,21 @@ impl Sources {
     }
 
     pub fn entries(&self) -> impl Iterator<Item = (&str, &Served)> {
-        self.served.iter().map(|(name, served)| (name.as_str(), served))
+        self.served
+            .iter()
+            .map(|(name, served)| (name.as_str(), served))
     }
 
     /// The sources of `hooks.yaml`, sorted by name.
     pub fn of_file(&self) -> impl Iterator<Item = &Arc<ReadySource>> {
-        self.snapshot.config().file_sources().keys().filter_map(|name| match self.served.get(name) {
-            Some(Served::Ready(source)) => Some(source),
-            _ => None,
-        })
+        self.snapshot
+            .config()
+            .file_sources()
+            .keys()
+            .filter_map(|name| match self.served.get(name) {
+                Some(Served::Ready(source)) => Some(source),
+                _ => None,
+            })
     }
 
     /// The secrets that an explanation for `source` tries besides its own, each with the name of its source. Managed
@@ -94,15 +114,23 @@ impl Sources {
         }
         let mut pairs = Vec::new();
         for other in self.of_file().filter(|other| other.name != source.name) {
-            pairs
-                .extend(other.settings.secrets.iter().map(|secret| (other.name.to_string(), secret.clone())));
+            pairs.extend(
+                other
+                    .settings
+                    .secrets
+                    .iter()
+                    .map(|secret| (other.name.to_string(), secret.clone())),
+            );
         }
         pairs
     }
 
     /// The secrets of all sources of `hooks.yaml`, without duplicates.
     pub fn file_secrets(&self) -> Vec<Secret> {
-        let mut all: Vec<Secret> = self.of_file().flat_map(|source| source.settings.all_secrets()).collect();
+        let mut all: Vec<Secret> = self
+            .of_file()
+            .flat_map(|source| source.settings.all_secrets())
+            .collect();
         all.sort_by(|a, b| a.expose_secret().cmp(b.expose_secret()));
         all.dedup_by(|a, b| a.expose_secret() == b.expose_secret());
         all
@@ -126,8 +154,12 @@ impl CurrentSources {
     /// Compiles the sources of the current snapshot.
     pub fn new(live: LiveSources) -> Self {
         let sources = RwLock::new(Arc::new(Sources::empty(live.current())));
-        let current =
-            Self(Arc::new(Shared { sources, live, keys: Arc::default(), captured: Mutex::default() }));
+        let current = Self(Arc::new(Shared {
+            sources,
+            live,
+            keys: Arc::default(),
+            captured: Mutex::default(),
+        }));
         current.update();
         current
     }
@@ -170,7 +202,10 @@ impl CurrentSources {
     /// # Errors
     /// The sources cannot be read.
     pub async fn refresh(&self, connection: &Connection) -> Result<(), StoreError> {
-        if !Arc::ptr_eq(&self.0.live.reload_on(connection).await?, &self.all().snapshot) {
+        if !Arc::ptr_eq(
+            &self.0.live.reload_on(connection).await?,
+            &self.all().snapshot,
+        ) {
             self.update();
         }
         Ok(())
@@ -189,7 +224,14 @@ impl CurrentSources {
     pub fn use_secret(&self, source: &ReadySource, secret: Secret) {
         let verifier = Some(source.definition.verifier.clone());
         let mut known = self.0.captured.lock();
-        known.insert(source.name.to_string(), CapturedSecret { secret, renewable_until: None, verifier });
+        known.insert(
+            source.name.to_string(),
+            CapturedSecret {
+                secret,
+                renewable_until: None,
+                verifier,
+            },
+        );
         self.rebuild(&mut known);
     }
 
@@ -199,9 +241,13 @@ impl CurrentSources {
         let serve = |(name, entry): (&str, &Entry)| {
             let known = before.served(name);
             let served = match entry {
-                Entry::Defined(source) => self.compile(source, captured.get(name), known, &snapshot),
+                Entry::Defined(source) => {
+                    self.compile(source, captured.get(name), known, &snapshot)
+                }
                 Entry::Invalid { version, reason } => match known {
-                    Some(same @ Served::Invalid(source)) if source.version == Some(*version) => same.clone(),
+                    Some(same @ Served::Invalid(source)) if source.version == Some(*version) => {
+                        same.clone()
+                    }
                     _ => InvalidSource::served(name, Some(*version), reason, None),
                 },
                 Entry::Deleted(_) => Served::Deleted,
@@ -210,8 +256,16 @@ impl CurrentSources {
         };
         let served = snapshot.entries().map(serve).collect();
         let is_same_file = Arc::ptr_eq(before.snapshot.config(), snapshot.config());
-        let configured_at = if is_same_file { before.configured_at } else { Instant::now() };
-        *self.0.sources.write() = Arc::new(Sources { served, snapshot, configured_at });
+        let configured_at = if is_same_file {
+            before.configured_at
+        } else {
+            Instant::now()
+        };
+        *self.0.sources.write() = Arc::new(Sources {
+            served,
+            snapshot,
+            configured_at,
+        });
     }
 
     /// Returns `known` if it was compiled from the same inputs.
@@ -231,7 +285,9 @@ impl CurrentSources {
                 }
                 false
             }
-            Some(same @ Served::Invalid(invalid)) if invalid.definition.as_ref().is_some_and(is_source) => {
+            Some(same @ Served::Invalid(invalid))
+                if invalid.definition.as_ref().is_some_and(is_source) =>
+            {
                 return same.clone();
             }
             _ => true,
@@ -244,7 +300,11 @@ impl CurrentSources {
                 Served::Ready(Arc::new(ready))
             }
             Err(errors) => {
-                let reason = errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
+                let reason = errors
+                    .iter()
+                    .map(ToString::to_string)
+                    .collect::<Vec<_>>()
+                    .join("; ");
                 let version = source.managed.as_ref().map(|managed| managed.version);
                 InvalidSource::served(&source.name, version, &reason, Some(source.clone()))
             }

@@ -58,7 +58,10 @@ impl ReadySource {
         keys: &Arc<KeyStore>,
     ) -> Result<(Self, Vec<String>), Vec<SettingsError>> {
         let compile = |captured| {
-            let settings = Settings { keys: Some(keys.clone()), ..settings(source, config, captured) };
+            let settings = Settings {
+                keys: Some(keys.clone()),
+                ..settings(source, config, captured)
+            };
             Verifier::compile(&settings).map(|compiled| (settings, compiled))
         };
         let (settings, Compiled { verifier, warnings }) = match compile(captured) {
@@ -68,7 +71,9 @@ impl ReadySource {
             })?,
             compiled => compiled?,
         };
-        let limit = source.body_size_limit.or(verifier.body_size_limit().max(source.default_body_limit));
+        let limit = source
+            .body_size_limit
+            .or(verifier.body_size_limit().max(source.default_body_limit));
         let ready = Self {
             name: Arc::from(source.name.as_str()),
             verifier,
@@ -153,18 +158,29 @@ impl PartialEq for CapturedSecret {
 pub fn check(config: &Config) -> Result<(), StartError> {
     let mut errors = Vec::new();
     for (name, source) in config.file_sources() {
-        match Verifier::compile(&Settings { keys: Some(Arc::default()), ..settings(source, config, None) }) {
+        match Verifier::compile(&Settings {
+            keys: Some(Arc::default()),
+            ..settings(source, config, None)
+        }) {
             Ok(Compiled { verifier, .. }) => {
-                if let Some(Err(error)) =
-                    source.recover.as_ref().map(|recover| recover.check(verifier.preset()))
+                if let Some(Err(error)) = source
+                    .recover
+                    .as_ref()
+                    .map(|recover| recover.check(verifier.preset()))
                 {
                     errors.push(format!("sources.{name}.recover: {error}"));
                 }
             }
-            Err(found) => errors.extend(found.iter().map(|error| format!("sources.{name}.{error}"))),
+            Err(found) => {
+                errors.extend(found.iter().map(|error| format!("sources.{name}.{error}")))
+            }
         }
     }
-    if errors.is_empty() { Ok(()) } else { Err(errors.join("\n").into()) }
+    if errors.is_empty() {
+        Ok(())
+    } else {
+        Err(errors.join("\n").into())
+    }
 }
 
 fn settings(source: &Source, config: &Config, captured: Option<&CapturedSecret>) -> Settings {

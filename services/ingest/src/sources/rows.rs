@@ -21,7 +21,11 @@ pub struct SourceRows {
 
 impl SourceRows {
     pub fn new(pool: Pool, sources: CurrentSources) -> Self {
-        Self { pool, sources, written: Arc::default() }
+        Self {
+            pool,
+            sources,
+            written: Arc::default(),
+        }
     }
 
     /// Writes the sources that have changed since the last successful write.
@@ -47,26 +51,41 @@ impl SourceRows {
     async fn write(&self, written: Option<&Sources>) -> Result<Arc<Sources>, StoreError> {
         let connection = self.pool.get().await?;
         let sources = self.sources.all();
-        let Changes { names, file, managed } = Changes::since(written, &sources);
+        let Changes {
+            names,
+            file,
+            managed,
+        } = Changes::since(written, &sources);
         let config = sources.snapshot.config();
         let write = async {
             if !written.is_some_and(|written| Arc::ptr_eq(written.snapshot.config(), config)) {
                 let names: Vec<&String> = config.file_sources().keys().collect();
-                connection.run(store::EXPECT_NO_OTHERS, &[&names, &config.managed_sources]).await?;
+                connection
+                    .run(store::EXPECT_NO_OTHERS, &[&names, &config.managed_sources])
+                    .await?;
             }
-            for (statement, rows) in [(store::REMEMBER_SOURCES, file), (store::REMEMBER_MANAGED, managed)] {
+            for (statement, rows) in [
+                (store::REMEMBER_SOURCES, file),
+                (store::REMEMBER_MANAGED, managed),
+            ] {
                 if !rows.is_empty() {
                     connection.run(statement, &[&Value::Array(rows)]).await?;
                 }
             }
-            let waiting: Vec<&str> =
-                names.iter().copied().filter(|name| expects_handshake(&sources, name)).collect();
-            connection.run(store::EXPECT_HANDSHAKES, &[&names, &waiting]).await?;
+            let waiting: Vec<&str> = names
+                .iter()
+                .copied()
+                .filter(|name| expects_handshake(&sources, name))
+                .collect();
+            connection
+                .run(store::EXPECT_HANDSHAKES, &[&names, &waiting])
+                .await?;
             connection.run(store::ENSURE_HEADS, &[&names]).await
         };
         write.await.map_err(|error| {
-            StoreError::from(error)
-                .unless_outage(|error| format!("cannot create the head rows of the sources: {error}"))
+            StoreError::from(error).unless_outage(|error| {
+                format!("cannot create the head rows of the sources: {error}")
+            })
         })?;
         Ok(sources)
     }
@@ -74,15 +93,23 @@ impl SourceRows {
 
 /// Makes sure that readers will mask the source's credentials. Lanes call this before they store its events, because
 /// [`SourceRows`] writes only after a source is in use.
-pub async fn record_credentials(connection: &Connection, source: &ReadySource) -> Result<(), StoreError> {
+pub async fn record_credentials(
+    connection: &Connection,
+    source: &ReadySource,
+) -> Result<(), StoreError> {
     if !source.are_credentials_recorded.load(Ordering::Relaxed) {
         let credentials = Locations::from_verifier(&source.definition.verifier).credentials;
         if !credentials.is_empty() {
             connection
-                .run(store::REMEMBER_CREDENTIALS, &[&&*source.name, &source.definition.paused, &credentials])
+                .run(
+                    store::REMEMBER_CREDENTIALS,
+                    &[&&*source.name, &source.definition.paused, &credentials],
+                )
                 .await?;
         }
-        source.are_credentials_recorded.store(true, Ordering::Relaxed);
+        source
+            .are_credentials_recorded
+            .store(true, Ordering::Relaxed);
     }
     Ok(())
 }
@@ -100,7 +127,8 @@ impl<'a> Changes<'a> {
         let mut changes = Self::default();
         // All processes apply a change at the same time, and one with other keys may fail. Its report must stay.
         let follows_change = written.is_some_and(|written| {
-            written.snapshot.is_loaded() && Arc::ptr_eq(written.snapshot.config(), sources.snapshot.config())
+            written.snapshot.is_loaded()
+                && Arc::ptr_eq(written.snapshot.config(), sources.snapshot.config())
         });
         for (name, served) in sources.entries() {
             let known = written.and_then(|written| written.served(name));
@@ -136,14 +164,23 @@ fn expects_handshake(sources: &Sources, name: &str) -> bool {
 
 fn rules(source: &ReadySource) -> Value {
     let definition = &source.definition;
-    let Locations { credentials, scheme_headers } = Locations::from_verifier(&definition.verifier);
+    let Locations {
+        credentials,
+        scheme_headers,
+    } = Locations::from_verifier(&definition.verifier);
     let seconds = match definition.retention {
         Retention::For(retention) => Some(retention.as_secs_f64()),
         Retention::Forever => None,
     };
-    let renewable = source.verifier.renewals().into_iter().flatten().filter(|_| definition.resign);
-    let renew_after: Map<String, Value> =
-        renewable.map(|scheme| (scheme.id.to_string(), scheme.after.as_secs_f64().into())).collect();
+    let renewable = source
+        .verifier
+        .renewals()
+        .into_iter()
+        .flatten()
+        .filter(|_| definition.resign);
+    let renew_after: Map<String, Value> = renewable
+        .map(|scheme| (scheme.id.to_string(), scheme.after.as_secs_f64().into()))
+        .collect();
     json!({"name": *source.name, "seconds": seconds, "paused": definition.paused,
         "credentials": credentials, "scheme_headers": scheme_headers, "renew_after": renew_after,
         "expect_every": definition.expect_every.map(|every| every.as_secs_f64()),

@@ -50,7 +50,11 @@ struct Captured {
 
 impl Vault {
     pub fn new(pool: Pool, keys: Option<Keyring>) -> Self {
-        Self { pool, keys, late_at: Arc::default() }
+        Self {
+            pool,
+            keys,
+            late_at: Arc::default(),
+        }
     }
 
     /// Stores the secret of a source, if a handshake is allowed now.
@@ -59,19 +63,37 @@ impl Vault {
     /// It is unknown whether the secret was stored, so the handshake must not be answered.
     pub async fn store(&self, source: &str, secret: &Secret) -> Result<Capture, StoreError> {
         let missing = "HOOKS_SECRET_KEYS is not set; set it to store secrets";
-        let keys = self.keys.as_ref().ok_or_else(|| StoreError::Unusable(missing.to_owned()))?;
-        if self.late_at.lock().get(source).is_some_and(|at| at.elapsed() < LATE_FOR) {
+        let keys = self
+            .keys
+            .as_ref()
+            .ok_or_else(|| StoreError::Unusable(missing.to_owned()))?;
+        if self
+            .late_at
+            .lock()
+            .get(source)
+            .is_some_and(|at| at.elapsed() < LATE_FOR)
+        {
             return Ok(Capture::TooLate);
         }
         let sealed = keys.seal(secret, Location::captured(source));
         let window = HANDSHAKE_WINDOW.as_secs_f64();
-        let Captured { is_stored, is_late } =
-            self.pool.get().await?.one(store::CAPTURE_SECRET, &[&source, &sealed, &window]).await?;
+        let Captured { is_stored, is_late } = self
+            .pool
+            .get()
+            .await?
+            .one(store::CAPTURE_SECRET, &[&source, &sealed, &window])
+            .await?;
         if is_late {
-            self.late_at.lock().insert(source.to_owned(), Instant::now());
+            self.late_at
+                .lock()
+                .insert(source.to_owned(), Instant::now());
             return Ok(Capture::TooLate);
         }
-        Ok(if is_stored { Capture::Stored } else { Capture::AlreadyExists })
+        Ok(if is_stored {
+            Capture::Stored
+        } else {
+            Capture::AlreadyExists
+        })
     }
 }
 
@@ -95,7 +117,10 @@ struct Export {
 impl Export {
     fn new(source: &Arc<ReadySource>) -> Self {
         let renews = source.definition.resign && !source.verifier.needs_secret();
-        Self { source: source.clone(), secrets: renews.then(|| Renewer::export(&source.settings)).flatten() }
+        Self {
+            source: source.clone(),
+            secrets: renews.then(|| Renewer::export(&source.settings)).flatten(),
+        }
     }
 }
 
@@ -112,13 +137,16 @@ impl Watcher {
         let pool = self.pool.clone();
         let connection = pool.get().await?;
         let rows: Vec<Stored> = connection.list(store::SOURCE_SECRETS, &[]).await?;
-        self.sources.use_captured(rows.iter().filter_map(|row| self.captured(row)).collect());
+        self.sources
+            .use_captured(rows.iter().filter_map(|row| self.captured(row)).collect());
         let sources = self.sources.all();
         self.exports.retain(|name, export| {
             matches!(sources.served(name), Some(Served::Ready(source)) if Arc::ptr_eq(source, &export.source))
         });
         for row in &rows {
-            let Some((wanted, since)) = self.wanted(row, &sources) else { continue };
+            let Some((wanted, since)) = self.wanted(row, &sources) else {
+                continue;
+            };
             let location = Location::for_renewal(&row.source);
             let is_current = match (&wanted, &row.for_renewal) {
                 (Some(wanted), Some(sealed)) => self
@@ -130,7 +158,10 @@ impl Watcher {
             if !is_current {
                 let sealed = wanted.map(|secrets| self.keys.seal(&secrets, location));
                 connection
-                    .run(store::HAND_OVER, &[&row.source, &sealed, &since.elapsed().as_secs_f64()])
+                    .run(
+                        store::HAND_OVER,
+                        &[&row.source, &sealed, &since.elapsed().as_secs_f64()],
+                    )
                     .await?;
             }
         }
@@ -144,30 +175,53 @@ impl Watcher {
             Some(Served::Deleted) => Some((None, Instant::now())),
             _ if !row.is_needed => Some((None, sources.configured_at)),
             Some(Served::Ready(source)) => {
-                let export = self.exports.entry(row.source.clone()).or_insert_with(|| Export::new(source));
+                let export = self
+                    .exports
+                    .entry(row.source.clone())
+                    .or_insert_with(|| Export::new(source));
                 Some((export.secrets.clone(), source.compiled_at))
             }
             Some(Served::Invalid(_)) => None,
-            None => sources.snapshot.is_loaded().then_some((None, sources.configured_at)),
+            None => sources
+                .snapshot
+                .is_loaded()
+                .then_some((None, sources.configured_at)),
         }
     }
 
     /// Logs and skips a secret that cannot be decrypted.
     fn captured(&self, row: &Stored) -> Option<(String, CapturedSecret)> {
-        let opened = self.keys.open(row.captured.as_ref()?, Location::captured(&row.source));
+        let opened = self
+            .keys
+            .open(row.captured.as_ref()?, Location::captured(&row.source));
         let source = row.source.as_str();
         let secret = opened
             .inspect_err(|error| log::error!(source; "cannot decrypt the captured secret: {error}"))
             .ok()?;
-        let verifier = row.verifier.as_deref().and_then(|text| serde_json::from_str(text).ok());
-        Some((row.source.clone(), CapturedSecret { secret, renewable_until: row.renewable_until, verifier }))
+        let verifier = row
+            .verifier
+            .as_deref()
+            .and_then(|text| serde_json::from_str(text).ok());
+        Some((
+            row.source.clone(),
+            CapturedSecret {
+                secret,
+                renewable_until: row.renewable_until,
+                verifier,
+            },
+        ))
     }
 }
 
 /// Runs until shutdown. Without keys there is nothing to do.
 pub async fn watch(vault: Vault, sources: CurrentSources, shutdown: CancellationToken) {
     let Some(keys) = vault.keys else { return };
-    let mut watcher = Watcher { pool: vault.pool, keys, sources, exports: BTreeMap::new() };
+    let mut watcher = Watcher {
+        pool: vault.pool,
+        keys,
+        sources,
+        exports: BTreeMap::new(),
+    };
     loop {
         if let Err(reason) = watcher.refresh().await {
             log::debug!("cannot read or store the secrets of sources: {reason}");

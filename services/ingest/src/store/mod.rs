@@ -129,9 +129,20 @@ pub fn append_once(days: &[Day]) -> String {
              where substr(dedupe_key, 1, 7) = substr(i.dedupe_key, 1, 7) offset 0) as {partition}"
         )
     };
-    let searched = days.iter().map(search).collect::<Vec<_>>().join(" union all ");
-    let today = days.first().map(|day| day.0.to_string()).unwrap_or_default();
-    format!(include_str!("append_once.sql"), searched = searched, today = today)
+    let searched = days
+        .iter()
+        .map(search)
+        .collect::<Vec<_>>()
+        .join(" union all ");
+    let today = days
+        .first()
+        .map(|day| day.0.to_string())
+        .unwrap_or_default();
+    format!(
+        include_str!("append_once.sql"),
+        searched = searched,
+        today = today
+    )
 }
 
 /// For take_turn, whatever the default of the database is.

@@ -15,7 +15,8 @@ pub fn until(
     checked: &Checked,
     verified: &Verified,
 ) -> Option<OffsetDateTime> {
-    let (dedupe, DedupeWindow::For(window)) = recognised_by(source, verified, &checked.incoming)? else {
+    let (dedupe, DedupeWindow::For(window)) = recognised_by(source, verified, &checked.incoming)?
+    else {
         return None;
     };
     // A retry is signed anew, so the signed content does not identify it. The user of an interaction has seen an error.
@@ -24,7 +25,9 @@ pub fn until(
     }
     let until = checked.at + limit.min(window / 2);
     // A stale copy would make the fresh retry a duplicate, and streams would skip it.
-    let stale_at =
-        verified.timestamp.zip(source.stale_after).and_then(|(at, age)| at.checked_add(age.try_into().ok()?));
+    let stale_at = verified
+        .timestamp
+        .zip(source.stale_after)
+        .and_then(|(at, age)| at.checked_add(age.try_into().ok()?));
     Some(stale_at.map_or(until, |stale_at| stale_at.min(until)))
 }

@@ -35,7 +35,12 @@ const SEQUENCE: HeaderName = HeaderName::from_static("x-hooks-sequence");
 
 /// Handles a request with any method.
 pub async fn ingest(request: HttpRequest, payload: Payload, ingest: Data<Ingest>) -> HttpResponse {
-    let name = request.match_info().unprocessed().split('/').nth(1).unwrap_or_default();
+    let name = request
+        .match_info()
+        .unprocessed()
+        .split('/')
+        .nth(1)
+        .unwrap_or_default();
     let raw = server::take_head(&request);
     let result = match ingest.sources.find(name) {
         // Anybody can choose the name, so it is not kept.
@@ -45,7 +50,9 @@ pub async fn ingest(request: HttpRequest, payload: Payload, ingest: Data<Ingest>
         }
         Err(error) => Err(error),
         Ok(source) => {
-            let result = ingest.handle(&request, payload, &source, raw.as_deref()).await;
+            let result = ingest
+                .handle(&request, payload, &source, raw.as_deref())
+                .await;
             if let Err(IngestError::NoCapacity) = result {
                 ingest.outages.turned_away(&source.name);
             }
@@ -70,9 +77,17 @@ impl Ingest {
             sender.filter(|sender| !self.trusted_proxies.iter().any(|net| net.contains(sender)));
         let (mut memory, cut) = self.budget.register(accountable);
         let arriving = async {
-            let body = body::read(&mut payload, content_length(request), source.body_limit, &memory).await?;
+            let body = body::read(
+                &mut payload,
+                content_length(request),
+                source.body_limit,
+                &memory,
+            )
+            .await?;
             let incoming = incoming(request, body, sender);
-            self.side_tasks.fetch_key(source, &incoming.request(), self.clock.now()).await;
+            self.side_tasks
+                .fetch_key(source, &incoming.request(), self.clock.now())
+                .await;
             let processor = match incoming.body.len() {
                 ..=MAX_INLINE_VERIFY_BYTES => None,
                 _ => {
@@ -82,8 +97,9 @@ impl Ingest {
             };
             Ok((incoming, processor))
         };
-        let (incoming, processor) =
-            Abortable::new(arriving, cut).await.unwrap_or(Err(IngestError::NoCapacity))?;
+        let (incoming, processor) = Abortable::new(arriving, cut)
+            .await
+            .unwrap_or(Err(IngestError::NoCapacity))?;
         // From here on, the body is needed and can no longer be dropped.
         memory.protect().map_err(BodyError::from)?;
         let (checked, memory) = self.verify(source, incoming, memory, processor).await?;
@@ -97,9 +113,13 @@ impl Ingest {
                 Ok(self.respond_to_challenge(source, challenge))
             }
             // Handshakes can use any method, so report a rejected one before checking the method.
-            Verdict::Rejected(rejection) if rejection.handshake.is_some() => Err(rejected(source, rejection)),
+            Verdict::Rejected(rejection) if rejection.handshake.is_some() => {
+                Err(rejected(source, rejection))
+            }
             _ if !source.methods.contains(&checked.incoming.method) => {
-                Err(IngestError::MethodNotAllowed { allow: source.methods.join(", ") })
+                Err(IngestError::MethodNotAllowed {
+                    allow: source.methods.join(", "),
+                })
             }
             Verdict::Rejected(rejection) => Err(rejected(source, rejection)),
             Verdict::Ok(verified) => {
@@ -109,11 +129,17 @@ impl Ingest {
                 server::trust(request);
                 let verified = verified.clone();
                 let (policy, verified_at) = (verified.duplicate_policy, checked.at);
-                let hold_until =
-                    self.hold_limit.and_then(|limit| holding::until(limit, source, &checked, &verified));
-                let webhook = Webhook { source: source.clone(), verified_at, hold_until };
+                let hold_until = self
+                    .hold_limit
+                    .and_then(|limit| holding::until(limit, source, &checked, &verified));
+                let webhook = Webhook {
+                    source: source.clone(),
+                    verified_at,
+                    hold_until,
+                };
                 let event = self.event(source, checked, verified, raw);
-                self.store(source, event, webhook, policy, memory, began).await
+                self.store(source, event, webhook, policy, memory, began)
+                    .await
             }
         }
     }
@@ -126,14 +152,23 @@ impl Ingest {
         raw: Option<&[u8]>,
     ) -> Result<(), IngestError> {
         match &checked.verdict {
-            Verdict::Challenge(challenge) => self.side_tasks.prepare_handshake(source, challenge).await,
+            Verdict::Challenge(challenge) => {
+                self.side_tasks.prepare_handshake(source, challenge).await
+            }
             Verdict::Rejected(rejection)
-                if rejection.handshake.is_some() || source.methods.contains(&checked.incoming.method) =>
+                if rejection.handshake.is_some()
+                    || source.methods.contains(&checked.incoming.method) =>
             {
-                let request = || (checked.incoming.parts(), capture(raw, &checked.incoming.parsed()));
+                let request = || {
+                    (
+                        checked.incoming.parts(),
+                        capture(raw, &checked.incoming.parsed()),
+                    )
+                };
                 let length = checked.incoming.body.len();
                 let cause = Cause::Verification(rejection.clone());
-                self.side_tasks.record_rejected(source, cause, request, length, self.clock.now());
+                self.side_tasks
+                    .record_rejected(source, cause, request, length, self.clock.now());
                 Ok(())
             }
             Verdict::Rejected(_) | Verdict::Ok(_) => Ok(()),
@@ -149,12 +184,29 @@ impl Ingest {
         memory: Reservation,
         began: OffsetDateTime,
     ) -> Result<HttpResponse, IngestError> {
-        let provider_id = event.provider_id.clone().filter(|_| policy == DuplicatePolicy::Redelivery);
-        match self.commit(event, Origin::Webhook(webhook), memory, began, Instant::now()).await {
+        let provider_id = event
+            .provider_id
+            .clone()
+            .filter(|_| policy == DuplicatePolicy::Redelivery);
+        match self
+            .commit(
+                event,
+                Origin::Webhook(webhook),
+                memory,
+                began,
+                Instant::now(),
+            )
+            .await
+        {
             StoreOutcome::Stored { sequence } => Ok(acknowledge(source.verifier.ack(), sequence)),
             StoreOutcome::Duplicate { sequence } => {
-                let redelivery = self.duplicate(source, sequence, policy, provider_id.as_deref()).await?;
-                Ok(acknowledge(&source.duplicate_ack(sequence, redelivery), sequence))
+                let redelivery = self
+                    .duplicate(source, sequence, policy, provider_id.as_deref())
+                    .await?;
+                Ok(acknowledge(
+                    &source.duplicate_ack(sequence, redelivery),
+                    sequence,
+                ))
             }
             StoreOutcome::NotStorable { .. } => Err(IngestError::NotStorable),
             StoreOutcome::Unavailable { .. } => Err(IngestError::Unavailable),
@@ -182,7 +234,11 @@ impl Ingest {
         })
     }
 
-    fn respond_to_challenge(&self, source: &ReadySource, challenge: &ChallengeResponse) -> HttpResponse {
+    fn respond_to_challenge(
+        &self,
+        source: &ReadySource,
+        challenge: &ChallengeResponse,
+    ) -> HttpResponse {
         self.metrics.count(&source.name, "challenge", &self.budget);
         log::info!(source = source.name.as_ref(), kind = challenge.kind; "answered a handshake");
         let status = StatusCode::from_u16(challenge.status).unwrap_or(StatusCode::OK);
@@ -202,11 +258,14 @@ fn lacks_secret(source: &ReadySource, checked: &Checked) -> bool {
         Verdict::Rejected(rejection) => rejection.handshake.is_some(),
         Verdict::Ok(_) => false,
     };
-    source.verifier.needs_secret() && !is_handshake && source.methods.contains(&checked.incoming.method)
+    source.verifier.needs_secret()
+        && !is_handshake
+        && source.methods.contains(&checked.incoming.method)
 }
 
 fn acknowledge(ack: &Ack, sequence: i64) -> HttpResponse {
-    let mut response = HttpResponse::build(StatusCode::from_u16(ack.status).unwrap_or(StatusCode::OK));
+    let mut response =
+        HttpResponse::build(StatusCode::from_u16(ack.status).unwrap_or(StatusCode::OK));
     response.insert_header((SEQUENCE, sequence));
     if let Some(content_type) = &ack.content_type {
         response.content_type(content_type.as_str());

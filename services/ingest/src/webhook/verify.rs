@@ -28,14 +28,23 @@ pub struct Checked {
 
 pub fn check(source: &ReadySource, incoming: Incoming, now: OffsetDateTime) -> Checked {
     let mut verdict = source.verifier.verify(&incoming.request(), now);
-    if let Verdict::Ok(Verified { event_type: event_type @ None, .. }) = &mut verdict {
+    if let Verdict::Ok(Verified {
+        event_type: event_type @ None,
+        ..
+    }) = &mut verdict
+    {
         *event_type = type_in_encoded_body(source, &incoming);
     }
     let body_sha256 = match verdict {
         Verdict::Ok(_) => Sha256::digest(&incoming.body).into(),
         _ => [0; 32],
     };
-    Checked { incoming, verdict, at: now, body_sha256 }
+    Checked {
+        incoming,
+        verdict,
+        at: now,
+        body_sha256,
+    }
 }
 
 /// The type in a body that is compressed or not in UTF-8. Only for verified requests, because decompressing is
@@ -46,8 +55,12 @@ fn type_in_encoded_body(source: &ReadySource, incoming: &Incoming) -> Option<Str
     }
     let declared = BodyFormat::from_headers(&incoming.headers);
     let body = declared.text(&declared.decompress(&incoming.body).ok()?);
-    (body != incoming.body)
-        .then(|| source.verifier.event_type(&Request { body: &body, ..incoming.request() }))?
+    (body != incoming.body).then(|| {
+        source.verifier.event_type(&Request {
+            body: &body,
+            ..incoming.request()
+        })
+    })?
 }
 
 /// What makes a later request a duplicate of this one, and for how long.
@@ -61,11 +74,16 @@ pub fn recognised_by<'a>(
         (DedupeWindow::Off, Some(least)) => DedupeWindow::For(least),
         (DedupeWindow::For(own), Some(least)) => DedupeWindow::For(own.max(least)),
     };
-    let from_scheme = verified.dedupe.as_ref().filter(|_| window != DedupeWindow::Off);
-    from_scheme.map(|dedupe| (Cow::Borrowed(dedupe), window)).or_else(|| {
-        let key = header(&incoming.headers, "idempotency-key").filter(|key| !key.is_empty())?;
-        Some((Cow::Owned(Dedupe::Key(key.to_vec())), source.key_window()))
-    })
+    let from_scheme = verified
+        .dedupe
+        .as_ref()
+        .filter(|_| window != DedupeWindow::Off);
+    from_scheme
+        .map(|dedupe| (Cow::Borrowed(dedupe), window))
+        .or_else(|| {
+            let key = header(&incoming.headers, "idempotency-key").filter(|key| !key.is_empty())?;
+            Some((Cow::Owned(Dedupe::Key(key.to_vec())), source.key_window()))
+        })
 }
 
 pub fn rejected(source: &ReadySource, rejection: &Rejection) -> IngestError {
@@ -88,7 +106,9 @@ impl Ingest {
         processor: Option<(OwnedSemaphorePermit, OwnedSemaphorePermit)>,
     ) -> Result<(Checked, Reservation), IngestError> {
         let now = self.clock.now();
-        let Some(processor) = processor else { return Ok((check(source, incoming, now), memory)) };
+        let Some(processor) = processor else {
+            return Ok((check(source, incoming, now), memory));
+        };
         let source = source.clone();
         let checking = move || {
             let checked = check(&source, incoming, now);
@@ -96,7 +116,9 @@ impl Ingest {
             (checked, memory)
         };
         // An error means that the process is stopping or that the verifier panicked. Nothing is stored in either case.
-        tokio::task::spawn_blocking(checking).await.map_err(|_| IngestError::Unavailable)
+        tokio::task::spawn_blocking(checking)
+            .await
+            .map_err(|_| IngestError::Unavailable)
     }
 
     pub fn event(
@@ -106,14 +128,20 @@ impl Ingest {
         verified: Verified,
         raw: Option<&[u8]>,
     ) -> NewEvent {
-        let Checked { incoming, body_sha256, .. } = checked;
+        let Checked {
+            incoming,
+            body_sha256,
+            ..
+        } = checked;
         let captured = capture(raw, &incoming.parsed());
         if !captured.exact {
             self.metrics.inexact_heads.inc();
         }
         let event_id = ids::event_id(self.clock.now());
         let dedupe = recognised_by(source, &verified, &incoming);
-        let dedupe = dedupe.as_ref().map(|(dedupe, window)| (dedupe.as_ref(), *window));
+        let dedupe = dedupe
+            .as_ref()
+            .map(|(dedupe, window)| (dedupe.as_ref(), *window));
         let (dedupe_key, window_seconds) =
             identity(dedupe, verified.duplicate_policy, &body_sha256, &event_id);
         NewEvent {

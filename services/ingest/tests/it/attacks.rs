@@ -28,10 +28,19 @@ enum Attack {
 type Named = fn(usize) -> Option<String>;
 
 fn forwarded(sender: Option<String>) -> Headers {
-    sender.into_iter().map(|sender| ("X-Forwarded-For".into(), sender)).collect()
+    sender
+        .into_iter()
+        .map(|sender| ("X-Forwarded-For".into(), sender))
+        .collect()
 }
 
-async fn begin(stage: &Stage, attack: Attack, named: Named, number: usize, length: usize) -> RawConnection {
+async fn begin(
+    stage: &Stage,
+    attack: Attack,
+    named: Named,
+    number: usize,
+    length: usize,
+) -> RawConnection {
     let bytes = post("a", &forwarded(named(number)), &vec![b'x'; length]);
     let missing = match attack {
         Attack::Stall => 1,
@@ -61,8 +70,13 @@ sources:
     }
     let admin = stage.service.admin().await;
     until(TIMEOUT, "the attack to have an effect", async || {
-        let metrics = exchange(admin, &request("GET", "/metrics", &[], b"")).await.text();
-        metrics.contains("hooks_ingest_requests_total{source=\"a\"").then_some(()).ok_or(metrics)
+        let metrics = exchange(admin, &request("GET", "/metrics", &[], b""))
+            .await
+            .text();
+        metrics
+            .contains("hooks_ingest_requests_total{source=\"a\"")
+            .then_some(())
+            .ok_or(metrics)
     })
     .await;
     let mut accepted = [0; 2];
@@ -79,7 +93,12 @@ sources:
             *accepted += usize::from(stage.post(source, &headers, &body).await.status == 200);
         }
     }
-    assert!(accepted.iter().all(|accepted| accepted * 100 >= EVENTS * 99), "{accepted:?} of {EVENTS} each");
+    assert!(
+        accepted
+            .iter()
+            .all(|accepted| accepted * 100 >= EVENTS * 99),
+        "{accepted:?} of {EVENTS} each"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -110,12 +129,20 @@ async fn slow_body_gets_408() {
         .expect("send");
     let trickle = async {
         loop {
-            match connection.recv_within(Duration::from_millis(100), Body::Declared).await {
+            match connection
+                .recv_within(Duration::from_millis(100), Body::Declared)
+                .await
+            {
                 Ok(response) => return response,
                 Err(_) => connection.send(b"x").await.expect("send"),
             }
         }
     };
-    let response = tokio::time::timeout(TIMEOUT, trickle).await.expect("a response");
-    assert_eq!((response.status, response.text()), (408, "the request body took too long\n".into()));
+    let response = tokio::time::timeout(TIMEOUT, trickle)
+        .await
+        .expect("a response");
+    assert_eq!(
+        (response.status, response.text()),
+        (408, "the request body took too long\n".into())
+    );
 }

@@ -7,7 +7,10 @@ use hooks_testkit::sign;
 
 /// Headers in the stored format: one per line.
 fn packed(headers: &[(Vec<u8>, Vec<u8>)]) -> Vec<u8> {
-    headers.iter().flat_map(|(name, value)| [&name[..], b":", value, b"\n"].concat()).collect()
+    headers
+        .iter()
+        .flat_map(|(name, value)| [&name[..], b":", value, b"\n"].concat())
+        .collect()
 }
 
 async fn assert_stored(stage: &Stage, nasty: &Nasty, sequence: i64) {
@@ -26,14 +29,19 @@ async fn assert_stored(stage: &Stage, nasty: &Nasty, sequence: i64) {
     assert_eq!(text(row.get(1)), text(&nasty.target), "{name}");
     assert_eq!(text(row.get(2)), text(&packed(&nasty.headers)), "{name}");
     assert!(row.get::<_, &[u8]>(1) == nasty.target, "{name}: target");
-    assert!(row.get::<_, &[u8]>(2) == packed(&nasty.headers), "{name}: headers");
+    assert!(
+        row.get::<_, &[u8]>(2) == packed(&nasty.headers),
+        "{name}: headers"
+    );
     assert!(row.get::<_, &[u8]>(3) == nasty.body, "{name}: body");
     assert!(row.get::<_, bool>(4), "{name}: the raw head was not used");
     assert!(row.get::<_, bool>(5), "{name}: hash");
 }
 
 fn all() -> Vec<Nasty> {
-    Nasty::all("/ingest/hub", |id, body| sign::github(SECRET, id, "push", body))
+    Nasty::all("/ingest/hub", |id, body| {
+        sign::github(SECRET, id, "push", body)
+    })
 }
 
 #[tokio::test]
@@ -43,12 +51,16 @@ async fn unusual_requests_are_stored_byte_for_byte() {
     assert!(all.len() >= 60, "{}", all.len());
     for (nasty, sequence) in all.iter().zip(1..) {
         let mut connection = RawConnection::connect(stage.address).await;
-        let response =
-            nasty.send(&mut connection).await.unwrap_or_else(|error| panic!("{}: {error}", nasty.name));
+        let response = nasty
+            .send(&mut connection)
+            .await
+            .unwrap_or_else(|error| panic!("{}: {error}", nasty.name));
         assert_eq!(response.status, 200, "{}: {}", nasty.name, response.text());
         assert_stored(&stage, nasty, sequence).await;
     }
-    stage.wait_for_metric("hooks_ingest_inexact_heads_total", 0.0).await;
+    stage
+        .wait_for_metric("hooks_ingest_inexact_heads_total", 0.0)
+        .await;
 }
 
 #[tokio::test]
@@ -56,8 +68,10 @@ async fn unusual_requests_do_not_affect_the_next_request_on_the_connection() {
     let stage = Stage::start().await;
     let mut connection = RawConnection::connect(stage.address).await;
     for (nasty, sequence) in all().iter().zip(1..) {
-        let response =
-            nasty.send(&mut connection).await.unwrap_or_else(|error| panic!("{}: {error}", nasty.name));
+        let response = nasty
+            .send(&mut connection)
+            .await
+            .unwrap_or_else(|error| panic!("{}: {error}", nasty.name));
         assert_eq!(response.status, 200, "{}: {}", nasty.name, response.text());
         assert_stored(&stage, nasty, sequence).await;
         if response.header("connection") == Some("close") {
@@ -70,9 +84,15 @@ async fn unusual_requests_do_not_affect_the_next_request_on_the_connection() {
 #[tokio::test]
 async fn location_of_a_credential_is_recorded_before_the_first_event() {
     let stage = Stage::with("sources: {shop: {verifier: gitlab, secret: key-of-the-source}}").await;
-    stage.db.execute("update sources set credentials = '{}'", &[]).await;
+    stage
+        .db
+        .execute("update sources set credentials = '{}'", &[])
+        .await;
     let key = vec![("X-Gitlab-Token".to_owned(), "key-of-the-source".to_owned())];
     assert_eq!(stage.post("shop", &key, b"{}").await.status, 200);
-    let row = stage.db.query_one("select credentials from sources where name = 'shop'", &[]).await;
+    let row = stage
+        .db
+        .query_one("select credentials from sources where name = 'shop'", &[])
+        .await;
     assert_eq!(row.get::<_, Vec<String>>(0), ["header:X-Gitlab-Token"]);
 }

@@ -19,9 +19,17 @@ async fn received_at_never_decreases_after_a_clock_jump() {
     for (number, id) in ["two", "three"].into_iter().enumerate() {
         assert_eq!(stage.store(id).await, number as i64 + 2);
     }
-    let again = stage.post("plain", &crate::stage::plain("one", b"{}"), b"{}").await;
-    assert_eq!((again.status, sequence(&again)), (200, 1), "duplicates are found ahead of the clock, too");
-    let repeat = stage.post("plain", &crate::stage::plain("three", b"{}"), b"{}").await;
+    let again = stage
+        .post("plain", &crate::stage::plain("one", b"{}"), b"{}")
+        .await;
+    assert_eq!(
+        (again.status, sequence(&again)),
+        (200, 1),
+        "duplicates are found ahead of the clock, too"
+    );
+    let repeat = stage
+        .post("plain", &crate::stage::plain("three", b"{}"), b"{}")
+        .await;
     assert_eq!((repeat.status, sequence(&repeat)), (200, 3));
     let sorted = "select bool_and(ok) from (select received_at >= lag(received_at, 1, received_at)
         over (order by sequence) as ok from events where source = 'plain') e";
@@ -30,10 +38,18 @@ async fn received_at_never_decreases_after_a_clock_jump() {
     assert_eq!(sequence(&stage.post("hub", &hub("d", b"1"), b"1").await), 1);
     let now = "select abs(extract(epoch from received_at - now())) < 600 from events where source = 'hub'";
     assert!(stage.db.query_one(now, &[]).await.get::<_, bool>(0));
-    let days =
-        stage.db.query("select source, day::text, first_sequence, last_sequence from event_days", &[]).await;
+    let days = stage
+        .db
+        .query(
+            "select source, day::text, first_sequence, last_sequence from event_days",
+            &[],
+        )
+        .await;
     assert_eq!(days.len(), 2, "one open day per source");
-    assert!(days.iter().all(|row| row.get::<_, Option<i64>>(3).is_none()));
+    assert!(
+        days.iter()
+            .all(|row| row.get::<_, Option<i64>>(3).is_none())
+    );
 }
 
 #[tokio::test]
@@ -69,7 +85,13 @@ async fn sequence_numbers_continue_after_pruning() {
     for id in ["one", "two", "three"] {
         stage.store(id).await;
     }
-    stage.db.client().await.batch_execute("truncate events; delete from event_days").await.expect("prune");
+    stage
+        .db
+        .client()
+        .await
+        .batch_execute("truncate events; delete from event_days")
+        .await
+        .expect("prune");
     assert_eq!(
         stage.store("one").await,
         4,

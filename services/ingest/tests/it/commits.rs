@@ -19,13 +19,20 @@ async fn behind_a_proxy(settings: &str) -> (Stage, Proxy) {
     let url = db.url_for("ingest");
     let proxy = Proxy::to_database(&url).await;
     let through = proxy.url(&url);
-    (Stage::on(db, &through, &format!("{settings}{SOURCES}")).await, proxy)
+    (
+        Stage::on(db, &through, &format!("{settings}{SOURCES}")).await,
+        proxy,
+    )
 }
 
 async fn send_twenty(stage: &Stage, prefix: &str) -> Vec<RawResponse> {
     let requests: Vec<_> = (0..20).map(|n| format!("{prefix}-{n}")).collect();
     join_all(requests.iter().map(|id| async move {
-        exchange(stage.address, &post("hub", &hub(id, id.as_bytes()), id.as_bytes())).await
+        exchange(
+            stage.address,
+            &post("hub", &hub(id, id.as_bytes()), id.as_bytes()),
+        )
+        .await
     }))
     .await
 }
@@ -38,12 +45,23 @@ async fn interrupted_commit_is_retried_without_duplicates() {
         for cut in CUTS {
             let trip = proxy.cut_when(At::commit(), cut);
             let responses = send_twenty(&stage, &format!("{cut:?}")).await;
-            assert!(responses.iter().all(|response| response.status == 200), "{cut:?}, window {window}");
+            assert!(
+                responses.iter().all(|response| response.status == 200),
+                "{cut:?}, window {window}"
+            );
             assert_eq!(trip.fired(), 1);
             let numbers: BTreeSet<_> = responses.iter().map(sequence).collect();
-            assert_eq!(numbers, (expected + 1..=expected + 20).collect(), "{cut:?}, window {window}");
+            assert_eq!(
+                numbers,
+                (expected + 1..=expected + 20).collect(),
+                "{cut:?}, window {window}"
+            );
             expected += 20;
-            assert_eq!(stage.count("hub").await, expected, "{cut:?}, window {window}");
+            assert_eq!(
+                stage.count("hub").await,
+                expected,
+                "{cut:?}, window {window}"
+            );
         }
     }
 }
@@ -54,14 +72,23 @@ async fn unconfirmed_commit_is_not_acknowledged_and_its_retry_is_a_duplicate() {
         let (stage, proxy) = behind_a_proxy("ingest: {commit_deadline: 1s}").await;
         let trip = proxy.cut_when(At::commit().always(), cut);
         until(TIMEOUT, "a commit to be cut", async || {
-            assert!(send_twenty(&stage, "d").await.iter().all(|response| response.status == 503), "{cut:?}");
+            assert!(
+                send_twenty(&stage, "d")
+                    .await
+                    .iter()
+                    .all(|response| response.status == 503),
+                "{cut:?}"
+            );
             trip.fired() > 0
         })
         .await;
         proxy.clear_trips();
         // On a busy machine, a retry can exceed the short deadline, too.
         until(TIMEOUT, "all retries to be accepted", async || {
-            send_twenty(&stage, "d").await.iter().all(|response| response.status == 200)
+            send_twenty(&stage, "d")
+                .await
+                .iter()
+                .all(|response| response.status == 200)
         })
         .await;
         assert_eq!(stage.count("hub").await, 20, "{cut:?}");
@@ -78,7 +105,10 @@ async fn connection_lost_between_append_and_commit_acknowledges_only_stored_even
         trip.wait(TIMEOUT).await;
         let waits = "select 1 from pg_stat_activity where datname = current_database()
             and application_name = 'hooks-ingest lane' and state = 'idle in transaction'";
-        until(TIMEOUT, "append to be answered", async || stage.db.query(waits, &[]).await.len() == 1).await;
+        until(TIMEOUT, "append to be answered", async || {
+            stage.db.query(waits, &[]).await.len() == 1
+        })
+        .await;
         proxy.cut().await;
     };
     let (responses, ()) = futures_util::join!(responses, cut);
@@ -93,15 +123,28 @@ async fn connection_lost_between_append_and_commit_acknowledges_only_stored_even
 #[tokio::test]
 async fn burst_interrupted_before_commit_is_retried() {
     let (stage, proxy) = behind_a_proxy("").await;
-    for (number, statement) in ["begin", "where false", "find_duplicates("].into_iter().enumerate() {
+    for (number, statement) in ["begin", "where false", "find_duplicates("]
+        .into_iter()
+        .enumerate()
+    {
         for (at, cut) in CUTS.into_iter().enumerate() {
             // Without its day, the source's next batch takes a burst.
-            stage.db.execute("delete from event_days where source = 'hub'", &[]).await;
+            stage
+                .db
+                .execute("delete from event_days where source = 'hub'", &[])
+                .await;
             let trip = proxy.cut_when(At::sql_with(statement), cut);
             let responses = send_twenty(&stage, &format!("{statement}-{cut:?}")).await;
-            assert!(responses.iter().all(|response| response.status == 200), "{statement}, {cut:?}");
+            assert!(
+                responses.iter().all(|response| response.status == 200),
+                "{statement}, {cut:?}"
+            );
             assert_eq!(trip.fired(), 1, "{statement}, {cut:?}");
-            assert_eq!(stage.count("hub").await, 20 * (3 * number + at + 1) as i64, "{statement}, {cut:?}");
+            assert_eq!(
+                stage.count("hub").await,
+                20 * (3 * number + at + 1) as i64,
+                "{statement}, {cut:?}"
+            );
         }
     }
 }
@@ -131,14 +174,30 @@ async fn one_statement_stores_an_ordinary_batch() {
     let once = proxy.hold_when(At::sql_with("the whole transaction").always(), open.clone());
     let burst = proxy.hold_when(At::sql_with("begin").always(), open);
     let store = async |id: &str, status: u16, number: i64, counts: (usize, usize)| {
-        let response = stage.post("hub", &hub(id, id.as_bytes()), id.as_bytes()).await;
-        assert_eq!((response.status, sequence(&response)), (status, number), "{id}");
-        assert_eq!((burst.fired(), once.fired()), counts, "{id}: bursts and single statements so far");
+        let response = stage
+            .post("hub", &hub(id, id.as_bytes()), id.as_bytes())
+            .await;
+        assert_eq!(
+            (response.status, sequence(&response)),
+            (status, number),
+            "{id}"
+        );
+        assert_eq!(
+            (burst.fired(), once.fired()),
+            counts,
+            "{id}: bursts and single statements so far"
+        );
     };
     // The first event of a day needs a burst.
     store("a", 200, 1, (1, 1)).await;
     store("b", 200, 2, (1, 2)).await;
-    stage.db.execute("update source_heads set last_sequence = 9 where source = 'hub'", &[]).await;
+    stage
+        .db
+        .execute(
+            "update source_heads set last_sequence = 9 where source = 'hub'",
+            &[],
+        )
+        .await;
     store("c", 200, 10, (1, 3)).await;
     // A duplicate needs no burst.
     store("a", 200, 1, (1, 4)).await;
@@ -154,8 +213,10 @@ async fn event_is_numbered_after_a_head_that_moves_while_its_statement_waits() {
     let sql = "update source_heads set last_sequence = 9 where source = 'plain'";
     moving.batch_execute(sql).await.expect("move the head");
     let commit = async {
-        until(TIMEOUT, "the statement to wait", async || stage.db.query(LANE_WAITS, &[]).await.len() == 1)
-            .await;
+        until(TIMEOUT, "the statement to wait", async || {
+            stage.db.query(LANE_WAITS, &[]).await.len() == 1
+        })
+        .await;
         moving.commit().await.expect("commit");
     };
     assert_eq!(futures_util::join!(stage.store("b"), commit).0, 10);
@@ -168,7 +229,10 @@ async fn events_are_stored_if_their_partition_cannot_be_read_by_its_name() {
     let day = "select 'events_' || to_char(now() at time zone 'UTC', 'YYYYMMDD')";
     let day: String = stage.db.query_one(day, &[]).await.get(0);
     assert_eq!(stage.store("a").await, 1);
-    stage.db.execute(&format!("revoke select on {day} from hooks_ingest"), &[]).await;
+    stage
+        .db
+        .execute(&format!("revoke select on {day} from hooks_ingest"), &[])
+        .await;
     assert_eq!(stage.store("b").await, 2);
 }
 
@@ -179,12 +243,20 @@ async fn table_can_be_changed_while_events_are_stored() {
     let load = Load::start(&[stage.address], 16, &FEEDS);
     load.wait_accepted(100).await;
     for round in 1..=10 {
-        stage.db.execute("alter table events add column extra int", &[]).await;
-        stage.db.execute("alter table events drop column extra", &[]).await;
+        stage
+            .db
+            .execute("alter table events add column extra int", &[])
+            .await;
+        stage
+            .db
+            .execute("alter table events drop column extra", &[])
+            .await;
         load.wait_accepted(100 + 50 * round).await;
     }
     assert!(stage.finish_load(load).await >= 600);
-    stage.wait_for_metric("hooks_ingest_batches_retried_total", 0.0).await;
+    stage
+        .wait_for_metric("hooks_ingest_batches_retried_total", 0.0)
+        .await;
 }
 
 /// Another transaction, which does not hold the head's lock, opens the source's day at the same time.
@@ -196,12 +268,20 @@ async fn event_is_stored_if_another_transaction_opens_its_day() {
     let sql = "insert into event_days (source, day, first_sequence) values ('hub', (now() at time zone 'UTC')::date, 1)";
     open.batch_execute(sql).await.expect("open the day");
     let commit = async {
-        until(TIMEOUT, "append to wait", async || stage.db.query(LANE_WAITS, &[]).await.len() == 1).await;
+        until(TIMEOUT, "append to wait", async || {
+            stage.db.query(LANE_WAITS, &[]).await.len() == 1
+        })
+        .await;
         open.commit().await.expect("commit");
     };
     let headers = hub("d", b"1");
     let (response, ()) = futures_util::join!(stage.post("hub", &headers, b"1"), commit);
-    assert_eq!((response.status, sequence(&response)), (200, 1), "{}", response.text());
+    assert_eq!(
+        (response.status, sequence(&response)),
+        (200, 1),
+        "{}",
+        response.text()
+    );
 }
 
 #[tokio::test]
@@ -210,9 +290,21 @@ async fn commits_are_flushed_whatever_the_servers_default_is() {
     let db = TestDb::create().await;
     let target = Target::parse(&db.url().into()).expect("a target");
     for (default, expected) in [("off", "on"), ("remote_apply", "remote_apply")] {
-        db.execute(&format!("alter database {} set synchronous_commit = {default}", db.name()), &[]).await;
-        let connection = connect(&target, &ConnectionOptions::service("test")).await.expect("connected");
-        let row = connection.query_one("show synchronous_commit", &[]).await.expect("a row");
+        db.execute(
+            &format!(
+                "alter database {} set synchronous_commit = {default}",
+                db.name()
+            ),
+            &[],
+        )
+        .await;
+        let connection = connect(&target, &ConnectionOptions::service("test"))
+            .await
+            .expect("connected");
+        let row = connection
+            .query_one("show synchronous_commit", &[])
+            .await
+            .expect("a row");
         assert_eq!(row.get::<_, String>(0), expected);
     }
 }

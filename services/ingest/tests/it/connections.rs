@@ -6,7 +6,14 @@ use hooks_testkit::sign::{self, Headers, now};
 use hooks_testkit::until;
 
 fn marked(id: &str, body: &[u8]) -> Headers {
-    [vec![("X-MARK".into(), id.into()), ("x-mark".into(), "again".into())], hub(id, body)].concat()
+    [
+        vec![
+            ("X-MARK".into(), id.into()),
+            ("x-mark".into(), "again".into()),
+        ],
+        hub(id, body),
+    ]
+    .concat()
 }
 
 /// Checks that every event of `hub` is stored with its own raw head.
@@ -33,7 +40,10 @@ async fn heads_stay_exact_on_a_connection_with_mixed_requests() {
         (request("POST", "/ingest/nobody", &[("X-A", "1")], b""), 404),
         (request("POST", "/ingest/hub", &[], b"unsigned"), 401),
         (request("GET", "/ingest/hub", &[], b""), 405),
-        (post("chat", &sign::slack(SECRET, now(), challenge), challenge), 200),
+        (
+            post("chat", &sign::slack(SECRET, now(), challenge), challenge),
+            200,
+        ),
         (post("plain", &plain("m", b"{}"), b"{}"), 202),
         (request("HEAD", "/healthz", &[], b""), 404),
     ];
@@ -42,17 +52,30 @@ async fn heads_stay_exact_on_a_connection_with_mixed_requests() {
     for (bytes, status) in others {
         let is_head = bytes.starts_with(b"HEAD");
         connection.send(&bytes).await.expect("send");
-        let body =
-            if is_head { hooks_testkit::http::Body::None } else { hooks_testkit::http::Body::Declared };
-        let response = connection.recv_within(TIMEOUT, body).await.expect("a response");
-        assert_eq!(response.status, status, "{}", String::from_utf8_lossy(&bytes));
+        let body = if is_head {
+            hooks_testkit::http::Body::None
+        } else {
+            hooks_testkit::http::Body::Declared
+        };
+        let response = connection
+            .recv_within(TIMEOUT, body)
+            .await
+            .expect("a response");
+        assert_eq!(
+            response.status,
+            status,
+            "{}",
+            String::from_utf8_lossy(&bytes)
+        );
         stored += 1;
         let id = format!("d-{stored}");
         let response = round_trip(&mut connection, &post("hub", &marked(&id, b"1"), b"1")).await;
         assert_eq!((response.status, sequence(&response)), (200, stored));
     }
     all_exact(&stage, stored).await;
-    stage.wait_for_metric("hooks_ingest_inexact_heads_total", 0.0).await;
+    stage
+        .wait_for_metric("hooks_ingest_inexact_heads_total", 0.0)
+        .await;
 }
 
 /// The service does not read the body of a request to an unknown source. It must not parse that body as a new request.
@@ -63,7 +86,11 @@ async fn unread_body_closes_the_connection() {
     for path in ["/ingest/nobody", "/nowhere"] {
         let mut connection = RawConnection::connect(stage.address).await;
         let response = round_trip(&mut connection, &request("POST", path, &[], &hidden)).await;
-        assert_eq!((response.status, response.header("connection")), (404, Some("close")), "{path}");
+        assert_eq!(
+            (response.status, response.header("connection")),
+            (404, Some("close")),
+            "{path}"
+        );
         assert!(connection.closed_within(TIMEOUT).await, "{path}");
     }
     assert_eq!(stage.count("hub").await, 0);
@@ -108,21 +135,34 @@ async fn ambiguous_request_gets_400_and_closes_the_connection() {
     let stage = Stage::start().await;
     let hidden = post("hub", &marked("hidden", b"1"), b"1");
     let two_lengths =
-        b"POST /ingest/hub HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\nContent-Length: 5\r\n\r\n".to_vec();
+        b"POST /ingest/hub HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\nContent-Length: 5\r\n\r\n"
+            .to_vec();
     let both = b"POST /ingest/hub HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n".to_vec();
     let folded =
-        b"POST /ingest/hub HTTP/1.1\r\nHost: x\r\nX-A: 1\r\n 2\r\nContent-Length: 0\r\n\r\n".to_vec();
+        b"POST /ingest/hub HTTP/1.1\r\nHost: x\r\nX-A: 1\r\n 2\r\nContent-Length: 0\r\n\r\n"
+            .to_vec();
     let bad_chunk =
-        b"POST /ingest/hub HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n".to_vec();
+        b"POST /ingest/hub HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n"
+            .to_vec();
     for ambiguous in [two_lengths, both, folded, bad_chunk] {
         let shown = String::from_utf8_lossy(&ambiguous).into_owned();
         let mut connection = RawConnection::connect(stage.address).await;
-        connection.send(&[&ambiguous[..], &hidden].concat()).await.expect("send");
-        let response = connection.recv().await.unwrap_or_else(|error| panic!("{error}: {shown}"));
+        connection
+            .send(&[&ambiguous[..], &hidden].concat())
+            .await
+            .expect("send");
+        let response = connection
+            .recv()
+            .await
+            .unwrap_or_else(|error| panic!("{error}: {shown}"));
         assert_eq!(response.status, 400, "{shown}");
         assert!(connection.closed_within(TIMEOUT).await, "{shown}");
     }
-    assert_eq!(stage.count("hub").await, 0, "the hidden request must not be handled");
+    assert_eq!(
+        stage.count("hub").await,
+        0,
+        "the hidden request must not be handled"
+    );
 }
 
 #[tokio::test]
@@ -142,8 +182,17 @@ async fn disconnected_client_leaves_a_complete_event_or_none() {
     whole.finish().await.expect("finish");
     until(TIMEOUT, "the event", async || stage.count("hub").await == 1).await;
     drop(whole);
-    let row = stage.db.query_one("select length(body), body_sha256 = sha256(body) from events", &[]).await;
-    assert_eq!((row.get::<_, i32>(0), row.get::<_, bool>(1)), (100_000, true));
+    let row = stage
+        .db
+        .query_one(
+            "select length(body), body_sha256 = sha256(body) from events",
+            &[],
+        )
+        .await;
+    assert_eq!(
+        (row.get::<_, i32>(0), row.get::<_, bool>(1)),
+        (100_000, true)
+    );
     let again = exchange(stage.address, &bytes).await;
     assert_eq!((again.status, sequence(&again)), (200, 1));
 }

@@ -14,7 +14,12 @@ use std::net::SocketAddr;
 /// Prepares a service on a fixed port, so that it can restart there.
 fn on_port(config: &ConfigFile, db: &TestDb, port: u16) -> Launch {
     Launch::binary("hooks-ingest")
-        .args(["--listen", &format!("127.0.0.1:{port}"), "--admin-listen", "127.0.0.1:0"])
+        .args([
+            "--listen",
+            &format!("127.0.0.1:{port}"),
+            "--admin-listen",
+            "127.0.0.1:0",
+        ])
         .config(config.path())
         .envs([db.env_for("ingest")])
 }
@@ -25,14 +30,18 @@ async fn acknowledged_events_survive_kill_9_of_ingest() {
     let config = ConfigFile::write(SOURCES);
     let (mortal_port, other_port) = (port::free(), port::free());
     let _other = on_port(&config, &db, other_port).start_ready(TIMEOUT).await;
-    let mut mortal = on_port(&config, &db, mortal_port).start_ready(TIMEOUT).await;
+    let mut mortal = on_port(&config, &db, mortal_port)
+        .start_ready(TIMEOUT)
+        .await;
     let addresses = [mortal_port, other_port].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
     let load = Load::start(&addresses, 16, &FEEDS);
     for _ in 0..5 {
         load.wait_accepted(150).await;
         mortal.signal(Signal::Kill);
         mortal.wait_exit(TIMEOUT).await;
-        mortal = on_port(&config, &db, mortal_port).start_ready(TIMEOUT).await;
+        mortal = on_port(&config, &db, mortal_port)
+            .start_ready(TIMEOUT)
+            .await;
     }
     load.wait_accepted(150).await;
     let sent = load.end().await;
@@ -70,16 +79,24 @@ async fn acknowledged_events_survive_kills_cut_commits_and_a_failover_together()
     let primary = Cluster::start(Options::default()).await;
     let db = TestDb::on(&primary).await;
     let standby = primary.standby().await;
-    db.execute("alter system set synchronous_standby_names = '*'", &[]).await;
+    db.execute("alter system set synchronous_standby_names = '*'", &[])
+        .await;
     db.execute("select pg_reload_conf()", &[]).await;
     let synchronous = "select from pg_stat_replication where sync_state = 'sync'";
-    until(TIMEOUT, "a synchronous standby", async || db.query(synchronous, &[]).await.len() == 1).await;
+    until(TIMEOUT, "a synchronous standby", async || {
+        db.query(synchronous, &[]).await.len() == 1
+    })
+    .await;
 
     let (variable, url) = db.env_for("ingest");
     let proxy = Proxy::to_database(&url).await;
     let config = ConfigFile::write(SOURCES);
-    let start =
-        async |port| on_port(&config, &db, port).env(&variable, proxy.url(&url)).start_ready(TIMEOUT).await;
+    let start = async |port| {
+        on_port(&config, &db, port)
+            .env(&variable, proxy.url(&url))
+            .start_ready(TIMEOUT)
+            .await
+    };
     let ports = [port::free(), port::free()];
     let (mut mortal, _other) = (start(ports[0]).await, start(ports[1]).await);
     let trips = [Cut::Before, Cut::AfterForwarding, Cut::AfterResponse].map(|cut| {
@@ -111,9 +128,19 @@ async fn acknowledged_events_survive_kills_cut_commits_and_a_failover_together()
     let gaps = "select step - 1 from (
             select sequence - lag(sequence, 1, 0) over (partition by source order by sequence) as step from events) e
         where step <> 1";
-    let gaps: Vec<i64> = db.query(gaps, &[]).await.iter().map(|row| row.get(0)).collect();
+    let gaps: Vec<i64> = db
+        .query(gaps, &[])
+        .await
+        .iter()
+        .map(|row| row.get(0))
+        .collect();
     let skipped = "select (upper(numbers) - lower(numbers)) from sequence_gaps where source = any('{plain,hub}') order by source";
-    let skipped: Vec<i64> = db.query(skipped, &[]).await.iter().map(|row| row.get(0)).collect();
+    let skipped: Vec<i64> = db
+        .query(skipped, &[])
+        .await
+        .iter()
+        .map(|row| row.get(0))
+        .collect();
     assert!(
         gaps.iter().all(|gap| skipped.contains(gap)) && gaps.len() == FEEDS.len(),
         "the only gap of each source is that of the failover"
@@ -128,7 +155,10 @@ async fn duplicate_is_not_acknowledged_without_the_synchronous_standby() {
     let url = db.url_for("ingest");
     let stage = Stage::on(db, &url, SOURCES).await;
     stage.store("a").await;
-    stage.db.execute("alter system set synchronous_standby_names = '*'", &[]).await;
+    stage
+        .db
+        .execute("alter system set synchronous_standby_names = '*'", &[])
+        .await;
     stage.db.execute("select pg_reload_conf()", &[]).await;
     let waits = "select from pg_stat_activity where application_name = 'hooks-ingest lane' and wait_event = 'SyncRep'";
     // The setting takes effect a little later.

@@ -14,7 +14,10 @@ async fn age(stage: &Stage, source: &str, by: &str) {
          update events set received_at = received_at - interval '{by}' where source = '{source}';
          update source_heads set last_received_at = last_received_at - interval '{by}' where source = '{source}';"
     );
-    client.batch_execute(&sql).await.unwrap_or_else(|error| panic!("{sql}: {error:?}"));
+    client
+        .batch_execute(&sql)
+        .await
+        .unwrap_or_else(|error| panic!("{sql}: {error:?}"));
 }
 
 /// Sources whose requests have neither an id nor a signed time. GitLab sends an id only since version 17.4.
@@ -36,8 +39,18 @@ async fn send(stage: &Stage, source: &str, key: Option<&str>, body: &str) -> i64
 async fn without_id_and_time_only_the_same_key_and_body_are_a_duplicate() {
     let stage = Stage::with(WITHOUT_ID).await;
     let (a, b) = (Some("a"), Some("b"));
-    let requests = [(None, "open"), (None, "closed"), (None, "open"), (None, ""), (None, "")];
-    let requests = [&requests[..], &[(a, "open"), (b, "open"), (a, "closed"), (a, "open")]].concat();
+    let requests = [
+        (None, "open"),
+        (None, "closed"),
+        (None, "open"),
+        (None, ""),
+        (None, ""),
+    ];
+    let requests = [
+        &requests[..],
+        &[(a, "open"), (b, "open"), (a, "closed"), (a, "open")],
+    ]
+    .concat();
     for source in ["key", "lab", "off"] {
         let mut numbers = Vec::new();
         for (key, body) in &requests {
@@ -73,8 +86,16 @@ async fn concurrent_duplicates_are_stored_once() {
         let responses = futures_util::future::join_all(eight).await;
         let mut statuses: Vec<_> = responses.iter().map(|response| response.status).collect();
         statuses.sort_unstable();
-        assert_eq!(statuses, [200, 200, 200, 200, 200, 200, 200, 202], "one is new, seven are duplicates");
-        assert!(responses.iter().all(|response| sequence(response) == round + 1));
+        assert_eq!(
+            statuses,
+            [200, 200, 200, 200, 200, 200, 200, 202],
+            "one is new, seven are duplicates"
+        );
+        assert!(
+            responses
+                .iter()
+                .all(|response| sequence(response) == round + 1)
+        );
     }
     assert_eq!(stage.count("plain").await, 20);
 }
@@ -96,8 +117,13 @@ async fn retry_with_a_changed_body_is_a_duplicate_for_stripe() {
     let stage = Stage::start().await;
     for pending in [2, 1] {
         let body = format!("{{\"id\":\"evt_1\",\"pending_webhooks\":{pending}}}");
-        let response =
-            stage.post("pay", &sign::stripe(SECRET, now(), body.as_bytes()), body.as_bytes()).await;
+        let response = stage
+            .post(
+                "pay",
+                &sign::stripe(SECRET, now(), body.as_bytes()),
+                body.as_bytes(),
+            )
+            .await;
         assert_eq!((response.status, sequence(&response)), (200, 1));
     }
 }
@@ -105,16 +131,26 @@ async fn retry_with_a_changed_body_is_a_duplicate_for_stripe() {
 /// One change that triggers several webhooks gives all of them the same `X-Gitlab-Event-UUID`.
 #[tokio::test]
 async fn recursive_webhooks_of_gitlab_are_separate_events() {
-    let stage = Stage::with("sources: {lab: {verifier: gitlab, secret: s3cret-of-the-tests}}").await;
+    let stage =
+        Stage::with("sources: {lab: {verifier: gitlab, secret: s3cret-of-the-tests}}").await;
     let header = |name: &str, value: &str| (name.to_owned(), value.to_owned());
-    for (key, body, expected) in [("a", b"1", 1), ("b", b"1", 2), ("b", b"1", 2), ("b", b"2", 3)] {
+    for (key, body, expected) in [
+        ("a", b"1", 1),
+        ("b", b"1", 2),
+        ("b", b"1", 2),
+        ("b", b"2", 3),
+    ] {
         let headers = vec![
             header("X-Gitlab-Token", SECRET),
             header("X-Gitlab-Event-UUID", "shared"),
             header("Idempotency-Key", key),
         ];
         let response = stage.post("lab", &headers, body).await;
-        assert_eq!((response.status, sequence(&response)), (200, expected), "{key}");
+        assert_eq!(
+            (response.status, sequence(&response)),
+            (200, expected),
+            "{key}"
+        );
     }
 }
 
@@ -124,7 +160,9 @@ async fn signed_time_distinguishes_events_without_an_id() {
     let body = b"{\"type\":\"no id\"}";
     let at = now();
     for (at, expected) in [(at - 1, 1), (at, 2), (at - 1, 1)] {
-        let response = stage.post("pay", &sign::stripe(SECRET, at, body), body).await;
+        let response = stage
+            .post("pay", &sign::stripe(SECRET, at, body), body)
+            .await;
         assert_eq!((response.status, sequence(&response)), (200, expected));
     }
 }
@@ -157,11 +195,19 @@ async fn assert_windows(with_bursts: bool) {
         ("bare", "1 hour 59 minutes 30 seconds", "35 seconds"),
         ("body", "59 minutes 30 seconds", "35 seconds"),
     ] {
-        let headers = [hub("d", b"x"), bare(b"x"), vec![("Idempotency-Key".into(), "one".into())]].concat();
+        let headers = [
+            hub("d", b"x"),
+            bare(b"x"),
+            vec![("Idempotency-Key".into(), "one".into())],
+        ]
+        .concat();
         for (older, expected) in [("0", 1), (just_inside, 1), (to_just_outside, 2), ("0", 2)] {
             age(&stage, source, older).await;
             // Without its day, the source's next batch takes a burst.
-            stage.db.execute("delete from event_days where $1", &[&with_bursts]).await;
+            stage
+                .db
+                .execute("delete from event_days where $1", &[&with_bursts])
+                .await;
             assert_eq!(
                 sequence(&stage.post(source, &headers, b"x").await),
                 expected,
@@ -189,7 +235,8 @@ async fn dedupe_window_off_stores_every_request() {
     )
     .await;
     let bytes = post("all", &hub("d", b"x"), b"x");
-    let responses = futures_util::future::join_all((0..20).map(|_| exchange(stage.address, &bytes))).await;
+    let responses =
+        futures_util::future::join_all((0..20).map(|_| exchange(stage.address, &bytes))).await;
     let mut numbers: Vec<_> = responses.iter().map(sequence).collect();
     numbers.sort_unstable();
     assert_eq!(numbers, (1..=20).collect::<Vec<_>>());
@@ -198,7 +245,8 @@ async fn dedupe_window_off_stores_every_request() {
 /// Like `age`, but also moves the source's day. The source must have only one event.
 async fn age_with_its_day(stage: &Stage, source: &str, by: &str) {
     age(stage, source, by).await;
-    let sql = "update event_days set day = (select (received_at at time zone 'UTC')::date from events
+    let sql =
+        "update event_days set day = (select (received_at at time zone 'UTC')::date from events
         where source = $1 and sequence = 1) where source = $1";
     stage.db.query(sql, &[&source]).await;
 }
@@ -208,17 +256,40 @@ async fn duplicate_is_recorded_and_acknowledged_with_the_original_number() {
     let stage = Stage::start().await;
     let body = br#"{"event_id":"Ev1","type":"event_callback"}"#;
     for expected in ["", "already stored as 1\n", "already stored as 1\n"] {
-        assert_eq!(stage.post("plain", &plain("m", b"{}"), b"{}").await.text(), expected);
+        assert_eq!(
+            stage.post("plain", &plain("m", b"{}"), b"{}").await.text(),
+            expected
+        );
         // Slack shows the body of a response to its users.
-        assert_eq!(stage.post("chat", &sign::slack(SECRET, now(), body), body).await.text(), "");
+        assert_eq!(
+            stage
+                .post("chat", &sign::slack(SECRET, now(), body), body)
+                .await
+                .text(),
+            ""
+        );
     }
     until(TIMEOUT, "the duplicates to be recorded", async || {
-        let rows = stage.db.query("select source, count from duplicates order by source", &[]).await;
+        let rows = stage
+            .db
+            .query("select source, count from duplicates order by source", &[])
+            .await;
         let counts: Vec<(String, i64)> = rows.iter().map(|row| (row.get(0), row.get(1))).collect();
-        if counts == [("chat".into(), 2), ("plain".into(), 2)] { Ok(()) } else { Err(counts) }
+        if counts == [("chat".into(), 2), ("plain".into(), 2)] {
+            Ok(())
+        } else {
+            Err(counts)
+        }
     })
     .await;
-    assert_eq!(stage.db.query("select from replay_requests", &[]).await.len(), 0);
+    assert_eq!(
+        stage
+            .db
+            .query("select from replay_requests", &[])
+            .await
+            .len(),
+        0
+    );
 }
 
 #[tokio::test]
@@ -244,19 +315,31 @@ async fn github_redelivery_redelivers_the_event() {
     let mut responses = futures_util::future::join_all((0..8).map(|_| post())).await;
     responses.sort_unstable();
     assert_eq!(responses[0], "already stored as 1, delivered again\n");
-    assert!(responses[1..].iter().all(|response| response == rejected), "once a minute: {responses:?}");
+    assert!(
+        responses[1..].iter().all(|response| response == rejected),
+        "once a minute: {responses:?}"
+    );
     let replays = async || {
         let sql = "select (select count(*) from replay_requests where source = 'hub' and sequence = 1),
             (select count(*) from deliveries where source = 'hub' and sequence = 1 and state = 'pending' and replayed),
             (select count(*) from audit where actor = 'provider github' and subject = 'hub/1')";
         let row = stage.db.query_one(sql, &[]).await;
-        (row.get::<_, i64>(0), row.get::<_, i64>(1), row.get::<_, i64>(2))
+        (
+            row.get::<_, i64>(0),
+            row.get::<_, i64>(1),
+            row.get::<_, i64>(2),
+        )
     };
     assert_eq!(replays().await, (1, 2, 1));
-    for (times, response, expected) in [(9, "already stored as 1, delivered again\n", 2), (10, rejected, 2)] {
-        let sql =
-            "update duplicates set redelivered_at = array_fill(now() - interval '1 hour', array[$1::int])";
-        client.execute(sql, &[&times]).await.expect("earlier replays");
+    for (times, response, expected) in [
+        (9, "already stored as 1, delivered again\n", 2),
+        (10, rejected, 2),
+    ] {
+        let sql = "update duplicates set redelivered_at = array_fill(now() - interval '1 hour', array[$1::int])";
+        client
+            .execute(sql, &[&times])
+            .await
+            .expect("earlier replays");
         assert_eq!(post().await, response, "after {times} within a day");
         assert_eq!(replays().await, (expected, 2, expected));
     }
@@ -297,13 +380,26 @@ async fn mailgun_token_is_stored_once_whatever_the_window() {
     let stage = Stage::with(WITHOUT_BODY).await;
     stage.create_past_days().await;
     let (time, none) = (now(), Vec::new());
-    let form = vec![("Content-Type".to_owned(), "application/x-www-form-urlencoded".to_owned())];
+    let form = vec![(
+        "Content-Type".to_owned(),
+        "application/x-www-form-urlencoded".to_owned(),
+    )];
     for source in ["mail", "brief"] {
-        assert_eq!(sequence(&stage.post(source, &none, mail(time, "7ab", "opened").as_bytes()).await), 1);
+        assert_eq!(
+            sequence(
+                &stage
+                    .post(source, &none, mail(time, "7ab", "opened").as_bytes())
+                    .await
+            ),
+            1
+        );
         // A signature can be valid for two days, because its time may be a day ahead.
         age(&stage, source, "47 hours").await;
         let forged = mail(time, "7ab", "failed");
-        let fields = format!("timestamp={time}&token=%37ab&signature={}", signature(&format!("{time}7ab")));
+        let fields = format!(
+            "timestamp={time}&token=%37ab&signature={}",
+            signature(&format!("{time}7ab"))
+        );
         for (headers, body) in [
             (&none, forged.clone()),
             (&none, forged.replace(r#""7ab""#, r#""\u0037ab""#)),
@@ -311,7 +407,11 @@ async fn mailgun_token_is_stored_once_whatever_the_window() {
             (&form, fields),
         ] {
             let response = stage.post(source, headers, body.as_bytes()).await;
-            assert_eq!((response.status, sequence(&response)), (200, 1), "{source}: {body}");
+            assert_eq!(
+                (response.status, sequence(&response)),
+                (200, 1),
+                "{source}: {body}"
+            );
         }
         // These are duplicates or are rejected.
         for body in [
@@ -322,7 +422,14 @@ async fn mailgun_token_is_stored_once_whatever_the_window() {
             stage.post(source, &none, body.as_bytes()).await;
         }
         assert_eq!(stage.count(source).await, 1, "{source}");
-        assert_eq!(sequence(&stage.post(source, &none, mail(time, "8ab", "opened").as_bytes()).await), 2);
+        assert_eq!(
+            sequence(
+                &stage
+                    .post(source, &none, mail(time, "8ab", "opened").as_bytes())
+                    .await
+            ),
+            2
+        );
     }
 }
 
@@ -331,18 +438,29 @@ async fn custom_scheme_drops_events_only_by_a_signed_id() {
     let stage = Stage::with(WITHOUT_BODY).await;
     let time = now().to_string();
     let send = async |source: &str, signed: &str, time: &str, id: &str, body: &str| {
-        let headers =
-            [("X-Signature", signature(signed)), ("X-Time", time.to_owned()), ("X-Id", id.to_owned())];
-        let headers = headers.map(|(name, value)| (name.to_owned(), value)).to_vec();
+        let headers = [
+            ("X-Signature", signature(signed)),
+            ("X-Time", time.to_owned()),
+            ("X-Id", id.to_owned()),
+        ];
+        let headers = headers
+            .map(|(name, value)| (name.to_owned(), value))
+            .to_vec();
         sequence(&stage.post(source, &headers, body.as_bytes()).await)
     };
     // A digit that moves between time and id leaves the signed text as it is.
     let signed = format!("{time}7a");
     assert_eq!(send("timeless", &signed, &time, "7a", "genuine").await, 1);
-    assert_eq!(send("timeless", &signed, &format!("{time}7"), "a", "forged").await, 1);
+    assert_eq!(
+        send("timeless", &signed, &format!("{time}7"), "a", "forged").await,
+        1
+    );
     let signed = format!("a0{time}");
     assert_eq!(send("last", &signed, &time, "a0", "genuine").await, 1);
-    assert_eq!(send("last", &signed, &format!("0{time}"), "a", "forged").await, 1);
+    assert_eq!(
+        send("last", &signed, &format!("0{time}"), "a", "forged").await,
+        1
+    );
     // All events of one second have this signature.
     assert_eq!(send("reused", &time, &time, "a", "first").await, 1);
     assert_eq!(send("reused", &time, &time, "b", "second").await, 2);
@@ -350,14 +468,26 @@ async fn custom_scheme_drops_events_only_by_a_signed_id() {
 
 #[tokio::test]
 async fn structured_cloud_event_is_identified_by_its_source_and_id() {
-    let stage = Stage::with("sources: {cloud: {verifier: cloudevents, secret: the-key-of-the-tests}}").await;
-    let headers =
-        [("Authorization", "Bearer the-key-of-the-tests"), ("Content-Type", "application/cloudevents+json")];
-    let headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
-    let (first, other, plain) = (r#"{"source":"a","id":"1"}"#, r#"{"source":"b","id":"1"}"#, r#"{"id":"1"}"#);
+    let stage =
+        Stage::with("sources: {cloud: {verifier: cloudevents, secret: the-key-of-the-tests}}")
+            .await;
+    let headers = [
+        ("Authorization", "Bearer the-key-of-the-tests"),
+        ("Content-Type", "application/cloudevents+json"),
+    ];
+    let headers = headers
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .to_vec();
+    let (first, other, plain) = (
+        r#"{"source":"a","id":"1"}"#,
+        r#"{"source":"b","id":"1"}"#,
+        r#"{"id":"1"}"#,
+    );
     let mut numbers = Vec::new();
     for body in [first, other, first, plain, plain] {
-        numbers.push(sequence(&stage.post("cloud", &headers, body.as_bytes()).await));
+        numbers.push(sequence(
+            &stage.post("cloud", &headers, body.as_bytes()).await,
+        ));
     }
     assert_eq!(numbers, [1, 2, 1, 3, 4]);
 }

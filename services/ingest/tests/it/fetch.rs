@@ -51,7 +51,10 @@ impl Deref for Providers {
 async fn providers() -> Providers {
     let certificate = Certificate::self_signed(&NAMES);
     let pem = certificate.pem();
-    Providers { server: Receiver::start_tls(certificate).await, pem }
+    Providers {
+        server: Receiver::start_tls(certificate).await,
+        pem,
+    }
 }
 
 /// Resolves the providers' host names to `server` and trusts only the certificate `pem`.
@@ -60,7 +63,9 @@ fn fetcher(server: &Receiver, pem: &str, timeout: Duration) -> HttpFetch {
     let hosts = [AMAZON, PLAID, "sns.other-name.amazonaws.com"];
     let builder = || {
         let builder = reqwest::Client::builder().tls_certs_only([root]);
-        hosts.iter().fold(builder, |builder, host| builder.resolve(host, server.address()))
+        hosts.iter().fold(builder, |builder, host| {
+            builder.resolve(host, server.address())
+        })
     };
     HttpFetch::over(builder, timeout).expect("a client")
 }
@@ -70,7 +75,10 @@ fn trusting(server: &Providers) -> HttpFetch {
 }
 
 async fn get(fetch: &HttpFetch, url: String) -> Result<Vec<u8>, String> {
-    fetch.fetch(FetchRequest { url, json: None }).await.map_err(|error| error.to_string())
+    fetch
+        .fetch(FetchRequest { url, json: None })
+        .await
+        .map_err(|error| error.to_string())
 }
 
 fn at(host: &str, path: &str) -> String {
@@ -91,12 +99,27 @@ async fn fetch_sends_get_and_post_to_a_trusted_server() {
     let server = providers().await;
     server.respond("/cert.pem", Script::status(200).body("the response"));
     let fetch = trusting(&server);
-    assert_eq!(get(&fetch, at(AMAZON, "/cert.pem")).await, Ok(b"the response".to_vec()));
-    let posted = FetchRequest { url: at(PLAID, "/cert.pem"), json: Some("{\"a\":1}".into()) };
-    assert_eq!(fetch.fetch(posted).await.expect("a response"), b"the response");
+    assert_eq!(
+        get(&fetch, at(AMAZON, "/cert.pem")).await,
+        Ok(b"the response".to_vec())
+    );
+    let posted = FetchRequest {
+        url: at(PLAID, "/cert.pem"),
+        json: Some("{\"a\":1}".into()),
+    };
+    assert_eq!(
+        fetch.fetch(posted).await.expect("a response"),
+        b"the response"
+    );
     let requests = server.requests();
-    assert_eq!((requests[0].method(), requests[0].header("host")), ("GET", Some(AMAZON)));
-    assert_eq!((requests[1].method(), requests[1].json()), ("POST", json!({"a": 1})));
+    assert_eq!(
+        (requests[0].method(), requests[0].header("host")),
+        ("GET", Some(AMAZON))
+    );
+    assert_eq!(
+        (requests[1].method(), requests[1].json()),
+        ("POST", json!({"a": 1}))
+    );
     assert_eq!(requests[1].header("content-type"), Some("application/json"));
 }
 
@@ -106,12 +129,17 @@ async fn fetch_requires_tls_and_a_trusted_certificate() {
     server.respond_elsewhere(Script::status(200).body("not to be read"));
     let fetch = trusting(&server);
     assert!(
-        get(&fetch, at("sns.other-name.amazonaws.com", "/")).await.is_err(),
+        get(&fetch, at("sns.other-name.amazonaws.com", "/"))
+            .await
+            .is_err(),
         "a name it has no certificate for"
     );
     let stranger = Certificate::self_signed(&NAMES).pem();
     let distrusting = fetcher(&server, &stranger, TIMEOUT);
-    assert!(get(&distrusting, at(AMAZON, "/")).await.is_err(), "an authority that nobody trusts");
+    assert!(
+        get(&distrusting, at(AMAZON, "/")).await.is_err(),
+        "an authority that nobody trusts"
+    );
     let plain = Receiver::start().await;
     let unencrypted = format!("http://{AMAZON}:{}/", plain.address().port());
     assert!(get(&fetch, unencrypted).await.is_err(), "without TLS");
@@ -126,7 +154,10 @@ async fn fetch_errors_do_not_contain_the_url() {
     server.respond("/gone", Script::status(404).body("no"));
     server.respond("/fits", Script::status(200).body(vec![b'x'; 64 * 1024]));
     server.respond("/long", Script::status(200).body(vec![b'x'; 64 * 1024 + 1]));
-    server.respond("/endless", Script::endless("chunk of a response", Duration::ZERO));
+    server.respond(
+        "/endless",
+        Script::endless("chunk of a response", Duration::ZERO),
+    );
     server.respond("/broken", Script::close());
     for (path, expected) in [
         ("/moved", "302"),
@@ -135,11 +166,24 @@ async fn fetch_errors_do_not_contain_the_url() {
         ("/endless", "longer than 65536 bytes"),
         ("/broken", AMAZON),
     ] {
-        let error = get(&fetch, at(AMAZON, &format!("{path}?Token=s3cret"))).await.expect_err(path);
-        assert!(error.contains(expected) && !error.contains("s3cret"), "{path}: {error}");
+        let error = get(&fetch, at(AMAZON, &format!("{path}?Token=s3cret")))
+            .await
+            .expect_err(path);
+        assert!(
+            error.contains(expected) && !error.contains("s3cret"),
+            "{path}: {error}"
+        );
     }
-    assert_eq!(get(&fetch, at(AMAZON, "/fits")).await.map(|body| body.len()), Ok(64 * 1024));
-    assert!(server.requests_to("/elsewhere").is_empty(), "the redirect was followed");
+    assert_eq!(
+        get(&fetch, at(AMAZON, "/fits"))
+            .await
+            .map(|body| body.len()),
+        Ok(64 * 1024)
+    );
+    assert!(
+        server.requests_to("/elsewhere").is_empty(),
+        "the redirect was followed"
+    );
 }
 
 #[tokio::test]
@@ -184,24 +228,45 @@ fn message(kind: &str, more: &[(&str, &str)], signed: &[&str]) -> OwnedRequest {
         .collect();
     let key = RsaKeyPair::from_pkcs8(SIGNING_KEY).expect("a key");
     let mut signature = vec![0; key.public().modulus_len()];
-    key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), text.as_bytes(), &mut signature).expect("signed");
+    key.sign(
+        &RSA_PKCS1_SHA256,
+        &SystemRandom::new(),
+        text.as_bytes(),
+        &mut signature,
+    )
+    .expect("signed");
     message["Signature"] = json!(STANDARD.encode(&signature));
     OwnedRequest {
         method: "POST".into(),
         target: "/ingest/orders".into(),
-        headers: vec![(b"Content-Type".to_vec(), b"text/plain; charset=UTF-8".to_vec())],
+        headers: vec![(
+            b"Content-Type".to_vec(),
+            b"text/plain; charset=UTF-8".to_vec(),
+        )],
         body: message.to_string().into_bytes(),
         remote_addr: None,
     }
 }
 
 fn notification() -> OwnedRequest {
-    message("Notification", &[], &["Message", "MessageId", "Timestamp", "TopicArn", "Type"])
+    message(
+        "Notification",
+        &[],
+        &["Message", "MessageId", "Timestamp", "TopicArn", "Type"],
+    )
 }
 
 fn confirmation(subscribe_url: &str) -> OwnedRequest {
     let more = [("Token", "t0ken"), ("SubscribeURL", subscribe_url)];
-    let signed = ["Message", "MessageId", "SubscribeURL", "Timestamp", "Token", "TopicArn", "Type"];
+    let signed = [
+        "Message",
+        "MessageId",
+        "SubscribeURL",
+        "Timestamp",
+        "Token",
+        "TopicArn",
+        "Type",
+    ];
     message("SubscriptionConfirmation", &more, &signed)
 }
 
@@ -216,16 +281,26 @@ async fn certificate_is_fetched_once_a_day_and_survives_an_outage() {
     let verifier = sns(&keys);
     let sent = notification();
     let now = OffsetDateTime::now_utc();
-    assert_eq!(verifier.verify(&sent.request(), now).as_str(), "config_error");
-    let wanted = verifier.required_key(&sent.request()).expect("a certificate");
-    assert!(matches!(&wanted, KeyRequest::Certificate { url } if *url == at(AMAZON, PEM)), "{wanted:?}");
+    assert_eq!(
+        verifier.verify(&sent.request(), now).as_str(),
+        "config_error"
+    );
+    let wanted = verifier
+        .required_key(&sent.request())
+        .expect("a certificate");
+    assert!(
+        matches!(&wanted, KeyRequest::Certificate { url } if *url == at(AMAZON, PEM)),
+        "{wanted:?}"
+    );
     for hours in [0, 1, 23] {
-        keys.fill(&wanted, None, &fetch, now + time::Duration::hours(hours)).await;
+        keys.fill(&wanted, None, &fetch, now + time::Duration::hours(hours))
+            .await;
         assert_eq!(verifier.verify(&sent.request(), now).as_str(), "ok");
     }
     assert_eq!(server.requests_to(PEM).len(), 1);
     server.respond(PEM, Script::status(503));
-    keys.fill(&wanted, None, &fetch, now + time::Duration::hours(25)).await;
+    keys.fill(&wanted, None, &fetch, now + time::Duration::hours(25))
+        .await;
     assert_eq!(server.requests_to(PEM).len(), 2);
     assert_eq!(verifier.verify(&sent.request(), now).as_str(), "ok");
 }
@@ -233,20 +308,35 @@ async fn certificate_is_fetched_once_a_day_and_survives_an_outage() {
 #[tokio::test]
 async fn failed_fetch_is_retried_after_a_minute() {
     let server = providers().await;
-    for failure in [Script::status(500), Script::status(200).body("no certificate")] {
+    for failure in [
+        Script::status(500),
+        Script::status(200).body("no certificate"),
+    ] {
         let keys = Arc::new(KeyStore::new());
         let (verifier, sent, fetch) = (sns(&keys), notification(), trusting(&server));
-        let wanted = verifier.required_key(&sent.request()).expect("a certificate");
+        let wanted = verifier
+            .required_key(&sent.request())
+            .expect("a certificate");
         let now = OffsetDateTime::now_utc();
         server.clear();
         server.respond(PEM, failure);
         for seconds in [0, 30, 59] {
-            keys.fill(&wanted, None, &fetch, now + time::Duration::seconds(seconds)).await;
+            keys.fill(
+                &wanted,
+                None,
+                &fetch,
+                now + time::Duration::seconds(seconds),
+            )
+            .await;
         }
         assert_eq!(server.requests_to(PEM).len(), 1);
-        assert_eq!(verifier.verify(&sent.request(), now).as_str(), "config_error");
+        assert_eq!(
+            verifier.verify(&sent.request(), now).as_str(),
+            "config_error"
+        );
         server.respond(PEM, Script::status(200).body(signing_certificate()));
-        keys.fill(&wanted, None, &fetch, now + time::Duration::seconds(61)).await;
+        keys.fill(&wanted, None, &fetch, now + time::Duration::seconds(61))
+            .await;
         assert_eq!(verifier.verify(&sent.request(), now).as_str(), "ok");
     }
 }
@@ -262,9 +352,16 @@ fn certificate_is_not_fetched_from_a_bucket_or_for_another_topic() {
     let verifier = sns(&Arc::new(KeyStore::new()));
     assert!(named_by_stranger(&verifier, &at(AMAZON, PEM)).is_some());
     for host in ["sns.s3.amazonaws.com", "sns.s3-us-west-2.amazonaws.com"] {
-        assert!(named_by_stranger(&verifier, &at(host, PEM)).is_none(), "{host}");
+        assert!(
+            named_by_stranger(&verifier, &at(host, PEM)).is_none(),
+            "{host}"
+        );
     }
-    let other = message("Notification", &[("TopicArn", "arn:aws:sns:eu-west-1:1:other")], &[]);
+    let other = message(
+        "Notification",
+        &[("TopicArn", "arn:aws:sns:eu-west-1:1:other")],
+        &[],
+    );
     assert!(verifier.required_key(&other.request()).is_none());
 }
 
@@ -282,14 +379,24 @@ impl Fetch for Everywhere {
 async fn strangers_cannot_evict_a_certificate_or_prevent_its_refresh() {
     let (fetch, keys) = (Everywhere(signing_certificate()), Arc::new(KeyStore::new()));
     let (verifier, sent, now) = (sns(&keys), notification(), OffsetDateTime::now_utc());
-    let genuine = verifier.required_key(&sent.request()).expect("a certificate");
+    let genuine = verifier
+        .required_key(&sent.request())
+        .expect("a certificate");
     keys.fill(&genuine, None, &fetch, now).await;
     assert_eq!(verifier.verify(&sent.request(), now).as_str(), "ok");
     let later = now + time::Duration::hours(25);
     let mut fetched = 0;
     for number in 0..2000_u32 {
-        let wanted = KeyRequest::Certificate { url: at(AMAZON, &format!("/{number}.pem")) };
-        keys.fill(&wanted, Some(IpAddr::V4((number / 10).into())), &fetch, later).await;
+        let wanted = KeyRequest::Certificate {
+            url: at(AMAZON, &format!("/{number}.pem")),
+        };
+        keys.fill(
+            &wanted,
+            Some(IpAddr::V4((number / 10).into())),
+            &fetch,
+            later,
+        )
+        .await;
         fetched += usize::from(keys.is_fresh(&wanted, later));
     }
     assert_eq!(fetched, 64 * 8);
@@ -314,8 +421,11 @@ async fn stalled_fetches_of_a_stranger_are_few_and_do_not_delay_a_genuine_one() 
     use futures_util::FutureExt as _;
     let (silent, keys) = (Silent::default(), Arc::new(KeyStore::new()));
     let (verifier, sent, now) = (sns(&keys), notification(), OffsetDateTime::now_utc());
-    let invented: Vec<_> =
-        (0..50).map(|n| KeyRequest::Certificate { url: at(AMAZON, &format!("/{n}.pem")) }).collect();
+    let invented: Vec<_> = (0..50)
+        .map(|n| KeyRequest::Certificate {
+            url: at(AMAZON, &format!("/{n}.pem")),
+        })
+        .collect();
     let mut stalled = Vec::new();
     for (wanted, network) in invented.iter().zip(0..) {
         let sender = IpAddr::from([0x2001, 0xdb8, 1, network, 0, 0, 0, 1_u16]);
@@ -324,9 +434,15 @@ async fn stalled_fetches_of_a_stranger_are_few_and_do_not_delay_a_genuine_one() 
         stalled.push(fill);
     }
     assert_eq!(silent.0.load(std::sync::atomic::Ordering::SeqCst), 8);
-    let genuine = verifier.required_key(&sent.request()).expect("a certificate");
+    let genuine = verifier
+        .required_key(&sent.request())
+        .expect("a certificate");
     let fetch = Everywhere(signing_certificate());
-    assert!(keys.fill(&genuine, Some(IpAddr::from([192, 0, 2, 1_u8])), &fetch, now).now_or_never().is_some());
+    assert!(
+        keys.fill(&genuine, Some(IpAddr::from([192, 0, 2, 1_u8])), &fetch, now)
+            .now_or_never()
+            .is_some()
+    );
     assert_eq!(verifier.verify(&sent.request(), now).as_str(), "ok");
     drop(stalled);
 }
@@ -334,9 +450,10 @@ async fn stalled_fetches_of_a_stranger_are_few_and_do_not_delay_a_genuine_one() 
 /// A P-256 key pair, and its public key in the format of Plaid's API.
 fn plaid_key() -> (EcdsaKeyPair, Value) {
     let random = SystemRandom::new();
-    let pkcs8 = EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &random).expect("a key");
-    let key =
-        EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, pkcs8.as_ref(), &random).expect("a key");
+    let pkcs8 =
+        EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &random).expect("a key");
+    let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, pkcs8.as_ref(), &random)
+        .expect("a key");
     let (x, y) = key.public_key().as_ref()[1..].split_at(32);
     let public = json!({
         "kty": "EC", "crv": "P-256", "alg": "ES256", "use": "sig", "kid": "key-1",
@@ -360,15 +477,16 @@ async fn plaid_key_is_requested_with_its_id_and_the_account_credentials() {
     let verifier = Verifier::compile(&settings).expect("compiles").verifier;
     let now = OffsetDateTime::now_utc();
     let body = b"{\"webhook_type\":\"ITEM\"}";
-    let claims =
-        json!({"iat": now.unix_timestamp(), "request_body_sha256": hex::encode(Sha256::digest(body))});
+    let claims = json!({"iat": now.unix_timestamp(), "request_body_sha256": hex::encode(Sha256::digest(body))});
     let header = json!({"alg": "ES256", "kid": "key-1", "typ": "JWT"});
     let input = format!(
         "{}.{}",
         URL_SAFE_NO_PAD.encode(header.to_string()),
         URL_SAFE_NO_PAD.encode(claims.to_string())
     );
-    let signature = key.sign(&SystemRandom::new(), input.as_bytes()).expect("signed");
+    let signature = key
+        .sign(&SystemRandom::new(), input.as_bytes())
+        .expect("signed");
     let token = format!("{input}.{}", URL_SAFE_NO_PAD.encode(signature));
     let sent = OwnedRequest {
         method: "POST".into(),
@@ -377,7 +495,10 @@ async fn plaid_key_is_requested_with_its_id_and_the_account_credentials() {
         body: body.to_vec(),
         remote_addr: None,
     };
-    assert_eq!(verifier.verify(&sent.request(), now).as_str(), "config_error");
+    assert_eq!(
+        verifier.verify(&sent.request(), now).as_str(),
+        "config_error"
+    );
     let wanted = verifier.required_key(&sent.request()).expect("a key");
     keys.fill(&wanted, None, &trusting(&server), now).await;
     assert_eq!(verifier.verify(&sent.request(), now).as_str(), "ok");
@@ -385,7 +506,10 @@ async fn plaid_key_is_requested_with_its_id_and_the_account_credentials() {
     assert_eq!(requests.len(), 1);
     assert_eq!(
         (requests[0].header("host"), requests[0].json()),
-        (Some(PLAID), json!({"client_id": "the-client", "secret": "the-secret", "key_id": "key-1"}))
+        (
+            Some(PLAID),
+            json!({"client_id": "the-client", "secret": "the-secret", "key_id": "key-1"})
+        )
     );
     let debug = format!("{wanted:?}");
     assert!(!debug.contains("the-secret"), "{debug}");
@@ -404,15 +528,32 @@ impl Subscribed {
             "database_url: {}\nsources:\n  orders: {{verifier: {{preset: aws_sns, topic_arns: ['{TOPIC}']}}}}\n",
             db.url_for("ingest")
         );
-        let config =
-            parse("hooks.yaml", &text, Path::new("."), Service::Ingest, &|_| None).expect("a good file");
-        let dependencies =
-            Dependencies { fetch: Some(Arc::new(trusting(server))), ..Dependencies::default() };
-        let running = app::build(config, &Addresses::free(), dependencies).await.expect("it starts");
+        let config = parse(
+            "hooks.yaml",
+            &text,
+            Path::new("."),
+            Service::Ingest,
+            &|_| None,
+        )
+        .expect("a good file");
+        let dependencies = Dependencies {
+            fetch: Some(Arc::new(trusting(server))),
+            ..Dependencies::default()
+        };
+        let running = app::build(config, &Addresses::free(), dependencies)
+            .await
+            .expect("it starts");
         until(TIMEOUT, "ingest to be ready", async || {
-            let response =
-                exchange(running.skeleton.admin_address, &request("GET", "/readyz", &[], b"")).await;
-            if response.status == 200 { Ok(()) } else { Err(response.text()) }
+            let response = exchange(
+                running.skeleton.admin_address,
+                &request("GET", "/readyz", &[], b""),
+            )
+            .await;
+            if response.status == 200 {
+                Ok(())
+            } else {
+                Err(response.text())
+            }
         })
         .await;
         Self { db, running }
@@ -420,14 +561,23 @@ impl Subscribed {
 
     async fn post(&self, parts: &OwnedRequest) -> RawResponse {
         let headers = [("Content-Type", "text/plain; charset=UTF-8")];
-        exchange(self.running.skeleton.address, &request("POST", &parts.target, &headers, &parts.body)).await
+        exchange(
+            self.running.skeleton.address,
+            &request("POST", &parts.target, &headers, &parts.body),
+        )
+        .await
     }
 
     async fn outcome_is(&self, wanted: &str) {
-        let query = "select coalesce(string_agg(outcome, ';'), '') from handshakes where source = 'orders'";
+        let query =
+            "select coalesce(string_agg(outcome, ';'), '') from handshakes where source = 'orders'";
         until(TIMEOUT, &format!("a handshake {wanted}"), async || {
             let outcomes: String = self.db.query_one(query, &[]).await.get(0);
-            if outcomes.contains(wanted) { Ok(()) } else { Err(outcomes) }
+            if outcomes.contains(wanted) {
+                Ok(())
+            } else {
+                Err(outcomes)
+            }
         })
         .await;
     }
@@ -438,17 +588,32 @@ async fn sns_subscription_is_confirmed_and_its_events_are_stored() {
     let server = providers().await;
     server.respond(PEM, Script::status(200).body(signing_certificate()));
     let subscribed = Subscribed::start(&server).await;
-    let response =
-        subscribed.post(&confirmation(&at(AMAZON, "/?Action=ConfirmSubscription&Token=t0ken"))).await;
+    let response = subscribed
+        .post(&confirmation(&at(
+            AMAZON,
+            "/?Action=ConfirmSubscription&Token=t0ken",
+        )))
+        .await;
     assert_eq!((response.status, response.text()), (200, String::new()));
     subscribed.outcome_is("confirmed").await;
     let confirmed = server.requests_to("/");
     assert_eq!(confirmed.len(), 1);
-    assert_eq!(confirmed[0].target(), "/?Action=ConfirmSubscription&Token=t0ken");
+    assert_eq!(
+        confirmed[0].target(),
+        "/?Action=ConfirmSubscription&Token=t0ken"
+    );
     assert_eq!(subscribed.post(&notification()).await.status, 200);
-    let row =
-        subscribed.db.query_one("select provider_id, event_type, provider_timestamp from events", &[]).await;
-    assert_eq!(row.get::<_, &str>("provider_id"), "22b80b92-fdea-4c2c-8f9d-bdfb0c7bf324");
+    let row = subscribed
+        .db
+        .query_one(
+            "select provider_id, event_type, provider_timestamp from events",
+            &[],
+        )
+        .await;
+    assert_eq!(
+        row.get::<_, &str>("provider_id"),
+        "22b80b92-fdea-4c2c-8f9d-bdfb0c7bf324"
+    );
     assert_eq!(row.get::<_, &str>("event_type"), "Notification");
     assert_eq!(server.requests_to(PEM).len(), 1, "one certificate for both");
     subscribed.running.stop().await;
@@ -460,14 +625,35 @@ async fn sns_confirmation_is_sent_only_to_amazon_and_failures_are_recorded() {
     server.respond(PEM, Script::status(200).body(signing_certificate()));
     server.respond("/", Script::status(403));
     let subscribed = Subscribed::start(&server).await;
-    let elsewhere = subscribed.post(&confirmation(&format!("https://{PLAID}/?Token=t0ken"))).await;
-    assert_eq!((elsewhere.status, elsewhere.text()), (401, "malformed\n".into()));
+    let elsewhere = subscribed
+        .post(&confirmation(&format!("https://{PLAID}/?Token=t0ken")))
+        .await;
+    assert_eq!(
+        (elsewhere.status, elsewhere.text()),
+        (401, "malformed\n".into())
+    );
     subscribed.outcome_is("rejected: SubscribeURL").await;
-    assert_eq!(subscribed.post(&confirmation(&at(AMAZON, "/?Token=t0ken"))).await.status, 200);
-    subscribed.outcome_is("not confirmed: the provider responded with 403").await;
-    let hosts: Vec<_> = server.requests_to("/").iter().map(|r| r.header("host").map(str::to_owned)).collect();
+    assert_eq!(
+        subscribed
+            .post(&confirmation(&at(AMAZON, "/?Token=t0ken")))
+            .await
+            .status,
+        200
+    );
+    subscribed
+        .outcome_is("not confirmed: the provider responded with 403")
+        .await;
+    let hosts: Vec<_> = server
+        .requests_to("/")
+        .iter()
+        .map(|r| r.header("host").map(str::to_owned))
+        .collect();
     assert_eq!(hosts, [Some(AMAZON.to_owned())]);
-    let events: i64 = subscribed.db.query_one("select count(*) from events", &[]).await.get(0);
+    let events: i64 = subscribed
+        .db
+        .query_one("select count(*) from events", &[])
+        .await
+        .get(0);
     assert_eq!(events, 0);
     subscribed.running.stop().await;
 }

@@ -9,19 +9,36 @@ use hooks_testkit::until;
 async fn signed_slack_challenge_is_echoed_and_not_stored() {
     let stage = Stage::start().await;
     let body = br#"{"token":"t","challenge":"3eZbrw1aB","type":"url_verification"}"#;
-    let response = stage.post("chat", &sign::slack(SECRET, now(), body), body).await;
+    let response = stage
+        .post("chat", &sign::slack(SECRET, now(), body), body)
+        .await;
     assert_eq!(
-        (response.status, response.header("content-type"), response.text()),
+        (
+            response.status,
+            response.header("content-type"),
+            response.text()
+        ),
         (200, Some("text/plain"), "3eZbrw1aB".into())
     );
     assert_eq!(response.header("x-hooks-sequence"), None);
     let unsigned = stage.post("chat", &vec![], body).await;
-    assert_eq!((unsigned.status, unsigned.text()), (401, "missing_header\n".into()));
-    let old = stage.post("chat", &sign::slack(SECRET, now() - 400, body), body).await;
+    assert_eq!(
+        (unsigned.status, unsigned.text()),
+        (401, "missing_header\n".into())
+    );
+    let old = stage
+        .post("chat", &sign::slack(SECRET, now() - 400, body), body)
+        .await;
     assert_eq!((old.status, old.text()), (401, "stale\n".into()));
     assert_eq!(stage.count("chat").await, 0);
-    let number: i64 =
-        stage.db.query_one("select last_sequence from source_heads where source = 'chat'", &[]).await.get(0);
+    let number: i64 = stage
+        .db
+        .query_one(
+            "select last_sequence from source_heads where source = 'chat'",
+            &[],
+        )
+        .await
+        .get(0);
     assert_eq!(number, 0);
 }
 
@@ -32,15 +49,30 @@ async fn only_handshakes_are_allowed_with_get() {
   meta: {{verifier: meta, secret: s3cret-of-the-tests, verify_token: the-token}}"
     ))
     .await;
-    let handshake = async |query: &str| get(stage.address, &format!("/ingest/meta{query}"), &[]).await;
-    let good = handshake("?hub.mode=subscribe&hub.challenge=11582&hub.verify_token=the-token").await;
+    let handshake =
+        async |query: &str| get(stage.address, &format!("/ingest/meta{query}"), &[]).await;
+    let good =
+        handshake("?hub.mode=subscribe&hub.challenge=11582&hub.verify_token=the-token").await;
     assert_eq!((good.status, good.text()), (200, "11582".into()));
     assert_eq!(good.header("x-content-type-options"), Some("nosniff"));
     let wrong = handshake("?hub.mode=subscribe&hub.challenge=11582&hub.verify_token=guess").await;
-    assert_eq!((wrong.status, wrong.text()), (401, "bad_signature\n".into()));
-    assert_eq!(handshake("?hub.challenge=%0a&hub.verify_token=the-token").await.text(), "malformed\n");
+    assert_eq!(
+        (wrong.status, wrong.text()),
+        (401, "bad_signature\n".into())
+    );
+    assert_eq!(
+        handshake("?hub.challenge=%0a&hub.verify_token=the-token")
+            .await
+            .text(),
+        "malformed\n"
+    );
     assert_eq!(handshake("").await.status, 405);
-    let elsewhere = get(stage.address, "/ingest/hub?hub.challenge=1&hub.verify_token=the-token", &[]).await;
+    let elsewhere = get(
+        stage.address,
+        "/ingest/hub?hub.challenge=1&hub.verify_token=the-token",
+        &[],
+    )
+    .await;
     assert_eq!(elsewhere.status, 405);
 }
 
@@ -54,10 +86,17 @@ async fn rejected_handshake_gets_401_instead_of_405_and_is_recorded() {
     .await;
     let handshake = async |origin: &str| {
         let headers = [("WebHook-Request-Origin", origin)];
-        exchange(stage.address, &request("OPTIONS", "/ingest/cloud", &headers, b"")).await
+        exchange(
+            stage.address,
+            &request("OPTIONS", "/ingest/cloud", &headers, b""),
+        )
+        .await
     };
     let good = handshake("good.example").await;
-    assert_eq!((good.status, good.header("webhook-allowed-origin")), (200, Some("good.example")));
+    assert_eq!(
+        (good.status, good.header("webhook-allowed-origin")),
+        (200, Some("good.example"))
+    );
     let bad = handshake("bad.example").await;
     assert_eq!((bad.status, bad.text()), (401, "bad_signature\n".into()));
     for name in ["allow", "webhook-allowed-origin", "webhook-allowed-rate"] {
@@ -65,10 +104,20 @@ async fn rejected_handshake_gets_401_instead_of_405_and_is_recorded() {
     }
     let query = "select outcome from handshakes where source = 'cloud' and kind = 'origin' order by outcome";
     until(TIMEOUT, "both handshakes to be written down", async || {
-        let rows = stage.db.client().await.query(query, &[]).await.expect("rows");
+        let rows = stage
+            .db
+            .client()
+            .await
+            .query(query, &[])
+            .await
+            .expect("rows");
         let outcomes: Vec<String> = rows.iter().map(|row| row.get(0)).collect();
         match outcomes.as_slice() {
-            [answered, rejected] if answered == "answered" && rejected.contains("allowed_origins") => Ok(()),
+            [answered, rejected]
+                if answered == "answered" && rejected.contains("allowed_origins") =>
+            {
+                Ok(())
+            }
             _ => Err(outcomes),
         }
     })
@@ -80,12 +129,21 @@ async fn rejected_handshake_gets_401_instead_of_405_and_is_recorded() {
 async fn handshake_is_answered_only_by_its_own_scheme() {
     let stage = Stage::start().await;
     let body = br#"{"challenge":"x","type":"url_verification"}"#;
-    let response = stage.post("hub", &sign::github(SECRET, "d", "ping", body), body).await;
+    let response = stage
+        .post("hub", &sign::github(SECRET, "d", "ping", body), body)
+        .await;
     assert_eq!((response.status, response.text()), (200, String::new()));
     assert_eq!(stage.count("hub").await, 1);
     let form = b"ssl_check=1&token=x";
-    let headers = vec![("Content-Type".to_owned(), "application/x-www-form-urlencoded".to_owned())];
-    let response = exchange(stage.address, &request("POST", "/ingest/chat", &borrowed(&headers), form)).await;
+    let headers = vec![(
+        "Content-Type".to_owned(),
+        "application/x-www-form-urlencoded".to_owned(),
+    )];
+    let response = exchange(
+        stage.address,
+        &request("POST", "/ingest/chat", &borrowed(&headers), form),
+    )
+    .await;
     assert_eq!((response.status, response.text()), (200, String::new()));
     assert_eq!(stage.count("chat").await, 0);
 }
@@ -93,16 +151,28 @@ async fn handshake_is_answered_only_by_its_own_scheme() {
 /// In UTF-7, any JSON is one word. This one is `{"a":1}`.
 #[tokio::test]
 async fn event_that_the_handshake_of_x_has_signed_is_rejected() {
-    let stage = Stage::with(&format!("{SOURCES}  x: {{verifier: x_twitter, secret: {SECRET}}}")).await;
+    let stage = Stage::with(&format!(
+        "{SOURCES}  x: {{verifier: x_twitter, secret: {SECRET}}}"
+    ))
+    .await;
     let word = "+AHsAIgBhACIAOgAxAH0-";
     let target = format!("/ingest/x?crc_token={}", word.replace('+', "%2B"));
     let response = get(stage.address, &target, &[]).await.json();
     let signature = response["response_token"].as_str().expect("a signature");
     let headers = vec![
-        ("X-Twitter-Webhooks-Signature".to_owned(), signature.to_owned()),
-        ("Content-Type".to_owned(), "application/json; charset=utf-7".to_owned()),
+        (
+            "X-Twitter-Webhooks-Signature".to_owned(),
+            signature.to_owned(),
+        ),
+        (
+            "Content-Type".to_owned(),
+            "application/json; charset=utf-7".to_owned(),
+        ),
     ];
     let forged = stage.post("x", &headers, word.as_bytes()).await;
-    assert_eq!((forged.status, forged.text()), (401, "bad_signature\n".into()));
+    assert_eq!(
+        (forged.status, forged.text()),
+        (401, "bad_signature\n".into())
+    );
     assert_eq!(stage.count("x").await, 0);
 }

@@ -36,8 +36,14 @@ impl Outage {
     async fn prepare_on(db: TestDb, settings: &str) -> Self {
         let url = db.url_for("ingest");
         let proxy = Proxy::to_database(&url).await;
-        let yaml = format!("ingest: {{commit_deadline: 1s, {settings}}}{}{MORE_SOURCES}", SOURCES.trim_end());
-        Self { stage: Stage::on(db, &proxy.url(&url), &yaml).await, proxy }
+        let yaml = format!(
+            "ingest: {{commit_deadline: 1s, {settings}}}{}{MORE_SOURCES}",
+            SOURCES.trim_end()
+        );
+        Self {
+            stage: Stage::on(db, &proxy.url(&url), &yaml).await,
+            proxy,
+        }
     }
 
     async fn begin(&self) {
@@ -52,20 +58,29 @@ impl Outage {
     }
 
     async fn reject(&self, source: &str, headers: &Headers, body: &[u8]) {
-        assert_eq!(self.stage.post(source, headers, body).await.status, 503, "{source}");
+        assert_eq!(
+            self.stage.post(source, headers, body).await.status,
+            503,
+            "{source}"
+        );
     }
 
     /// Sends a GitHub webhook whose body is its id.
     async fn reject_github(&self, source: &str, id: &str) {
-        self.reject(source, &hub(id, id.as_bytes()), id.as_bytes()).await;
+        self.reject(source, &hub(id, id.as_bytes()), id.as_bytes())
+            .await;
     }
 
     async fn accept_github(&self, id: &str) -> i64 {
-        self.stage.resend_until_accepted(&post("hub", &hub(id, id.as_bytes()), id.as_bytes())).await
+        self.stage
+            .resend_until_accepted(&post("hub", &hub(id, id.as_bytes()), id.as_bytes()))
+            .await
     }
 
     async fn wait_for_held(&self, events: u32) {
-        self.stage.wait_for_metric("hooks_ingest_held_events", events.into()).await;
+        self.stage
+            .wait_for_metric("hooks_ingest_held_events", events.into())
+            .await;
     }
 
     async fn wait_for_outcome(&self, outcome: &str, webhooks: u32) {
@@ -92,8 +107,12 @@ fn counts(report: &Value) -> [Option<u64>; 3] {
 
 /// The providers' ids of a source's events, in the order of the log.
 async fn ids(db: &TestDb, source: &str) -> Vec<String> {
-    let rows =
-        db.query("select provider_id from events where source = $1 order by sequence", &[&source]).await;
+    let rows = db
+        .query(
+            "select provider_id from events where source = $1 order by sequence",
+            &[&source],
+        )
+        .await;
     rows.iter().map(|row| row.get(0)).collect()
 }
 
@@ -106,22 +125,46 @@ async fn held_webhooks_are_stored_once_and_before_newer_ones() {
         outage.reject_github("hub", id).await;
     }
     let mut impatient = RawConnection::connect(stage.address).await;
-    impatient.send(&post("hub", &hub("hung-up", b"x"), b"x")).await.expect("send");
+    impatient
+        .send(&post("hub", &hub("hung-up", b"x"), b"x"))
+        .await
+        .expect("send");
     drop(impatient);
     outage.wait_for_held(3).await;
     let returned: time::OffsetDateTime = stage.db.query_one("select now()", &[]).await.get(0);
     outage.proxy.pass().await;
     assert_eq!(outage.accept_github("newer").await, 4);
-    assert_eq!(outage.accept_github("second").await, 2, "a retry is a duplicate");
-    assert_eq!(ids(&stage.db, "hub").await, ["first", "second", "hung-up", "newer"]);
-    assert!(stage.db.query("select from events where received_at < $1", &[&returned]).await.is_empty());
+    assert_eq!(
+        outage.accept_github("second").await,
+        2,
+        "a retry is a duplicate"
+    );
+    assert_eq!(
+        ids(&stage.db, "hub").await,
+        ["first", "second", "hung-up", "newer"]
+    );
+    assert!(
+        stage
+            .db
+            .query("select from events where received_at < $1", &[&returned])
+            .await
+            .is_empty()
+    );
 
     let report = report(&stage.db).await;
-    assert!(matches!(counts(&report), [Some(3..), Some(0), Some(0)]), "{report}");
+    assert!(
+        matches!(counts(&report), [Some(3..), Some(0), Some(0)]),
+        "{report}"
+    );
     let text = report["text"].as_str().expect("a text");
-    assert!(text.contains("the database is unreachable") && text.contains("No webhook was lost"), "{text}");
+    assert!(
+        text.contains("the database is unreachable") && text.contains("No webhook was lost"),
+        "{text}"
+    );
     outage.wait_for_held(0).await;
-    stage.wait_for_metric("hooks_ingest_outage_seconds", 0.0).await;
+    stage
+        .wait_for_metric("hooks_ingest_outage_seconds", 0.0)
+        .await;
     stage.wait_for_body_bytes(0).await;
 }
 
@@ -134,29 +177,47 @@ async fn only_webhooks_whose_retry_would_be_recognised_are_held() {
     let requests: [(&str, Headers, &[u8]); 7] = [
         ("bare", with_key, b"keyed"),
         ("unique", bare(b"unique"), b"unique"),
-        ("chat", sign::slack(SECRET, sign::now(), slack_event), slack_event),
+        (
+            "chat",
+            sign::slack(SECRET, sign::now(), slack_event),
+            slack_event,
+        ),
         ("bare", bare(b"anonymous"), b"anonymous"),
-        ("chat", sign::slack(SECRET, sign::now(), slash_command), slash_command),
+        (
+            "chat",
+            sign::slack(SECRET, sign::now(), slash_command),
+            slash_command,
+        ),
         ("command", hub("c", b"c"), b"c"),
         ("no-window", hub("n", b"n"), b"n"),
     ];
-    join_all(requests.iter().map(|(source, headers, body)| outage.reject(source, headers, body))).await;
+    join_all(
+        requests
+            .iter()
+            .map(|(source, headers, body)| outage.reject(source, headers, body)),
+    )
+    .await;
     outage.wait_for_outcome("not_held", 4).await;
     let report = outage.end().await;
     assert_eq!(counts(&report), [3, 0, 4].map(Some));
     let stored = outage
         .stage
         .db
-        .query("select body from events where source <> 'hooks.system' order by body", &[])
+        .query(
+            "select body from events where source <> 'hooks.system' order by body",
+            &[],
+        )
         .await;
     assert_eq!(
         stored.iter().map(|row| row.get(0)).collect::<Vec<&[u8]>>(),
         [&b"keyed"[..], b"unique", slack_event]
     );
     let text = report["text"].as_str().expect("a text");
-    for part in
-        ["could not hold 4", "bare (1), chat (1), command (1), no-window (1) between 20", "delivery log"]
-    {
+    for part in [
+        "could not hold 4",
+        "bare (1), chat (1), command (1), no-window (1) between 20",
+        "delivery log",
+    ] {
         assert!(text.contains(part), "{text}");
     }
 }
@@ -172,7 +233,13 @@ async fn nothing_is_held_if_holding_is_off_and_ingest_recovers_without_traffic()
         (counts(&report), &report["data"]["lost"]),
         ([0, 0, 1].map(Some), &json!([{"source": "hub", "count": 1}]))
     );
-    assert_eq!((outage.stage.count("hub").await, outage.stage.count("hooks.system").await), (0, 1));
+    assert_eq!(
+        (
+            outage.stage.count("hub").await,
+            outage.stage.count("hooks.system").await
+        ),
+        (0, 1)
+    );
 }
 
 #[tokio::test]
@@ -191,7 +258,8 @@ async fn webhook_is_dropped_before_its_retry_would_be_missed_or_its_signed_time_
     let outage = Outage::prepare("").await;
     outage.begin().await;
     // The source accepts signatures for 300 s.
-    let signed = |id, age| sign::standard_webhooks(STANDARD_WEBHOOKS_SECRET, id, sign::now() - age, b"{}");
+    let signed =
+        |id, age| sign::standard_webhooks(STANDARD_WEBHOOKS_SECRET, id, sign::now() - age, b"{}");
     let (stale, retried) = (signed("stale", 292), signed("retried", 292));
     tokio::join!(
         outage.reject("plain", &stale, b"{}"),
@@ -201,7 +269,11 @@ async fn webhook_is_dropped_before_its_retry_would_be_missed_or_its_signed_time_
     outage.reject("plain", &signed("retried", 0), b"{}").await;
     outage.wait_for_outcome("expired", 2).await;
     assert_eq!(counts(&outage.end().await), [1, 2, 0].map(Some));
-    assert_eq!(ids(&outage.stage.db, "plain").await, ["retried"], "the fresher copy has replaced the first");
+    assert_eq!(
+        ids(&outage.stage.db, "plain").await,
+        ["retried"],
+        "the fresher copy has replaced the first"
+    );
     assert_eq!(outage.stage.count("brief").await, 0);
 }
 
@@ -212,7 +284,13 @@ async fn full_budget_drops_the_newest_of_the_source_that_holds_most() {
     // Five of these fit into half of the budget. Most of each is its head.
     let send = async |source: &str, id: &str| {
         let padding = vec![("X-Padding".into(), "p".repeat(60_000))];
-        outage.reject(source, &[hub(id, &[b'b'; 40_000]), padding].concat(), &[b'b'; 40_000]).await;
+        outage
+            .reject(
+                source,
+                &[hub(id, &[b'b'; 40_000]), padding].concat(),
+                &[b'b'; 40_000],
+            )
+            .await;
     };
     for id in ["1", "2", "3", "4", "5", "6"] {
         send("hub", id).await;
@@ -237,7 +315,9 @@ async fn webhook_for_which_no_memory_is_left_counts_as_lost() {
     for body in [vec![b'a'; 400_000], vec![b'b'; 800_000]] {
         // Ingest may close the connection before the body is sent.
         let mut connection = RawConnection::connect(outage.stage.address).await;
-        let _ = connection.send(&post("hub", &hub("large", &body), &body)).await;
+        let _ = connection
+            .send(&post("hub", &hub("large", &body), &body))
+            .await;
         let _ = connection.recv().await;
     }
     outage.wait_for_outcome("not_held", 1).await;
@@ -249,17 +329,26 @@ async fn webhook_for_which_no_memory_is_left_counts_as_lost() {
 async fn retry_that_another_process_has_stored_is_recognised_and_not_redelivered() {
     let outage = Outage::prepare("").await;
     let Stage { db, config, .. } = &outage.stage;
-    let other = launch(config, &db.url_for("ingest")).start_ready(TIMEOUT).await;
+    let other = launch(config, &db.url_for("ingest"))
+        .start_ready(TIMEOUT)
+        .await;
     outage.begin().await;
     outage.reject_github("hub", "both").await;
     let retry = post("hub", &hub("both", b"both"), b"both");
-    until(TIMEOUT, "the retry", async || exchange(other.address().await, &retry).await.status == 200).await;
+    until(TIMEOUT, "the retry", async || {
+        exchange(other.address().await, &retry).await.status == 200
+    })
+    .await;
     outage.stage.create_past_days().await;
     outage.stage.age_events("1 minute").await;
     outage.end().await;
     outage.wait_for_outcome("duplicate", 1).await;
     assert_eq!(outage.stage.count("hub").await, 1);
-    assert!(db.query("select from replay_requests", &[]).await.is_empty());
+    assert!(
+        db.query("select from replay_requests", &[])
+            .await
+            .is_empty()
+    );
 }
 
 #[tokio::test]
@@ -273,7 +362,14 @@ async fn held_duplicate_stays_one_although_its_window_ends_during_the_outage() {
     for id in ["a", "b"] {
         outage.reject_github("other", id).await;
     }
-    outage.stage.db.execute("update events set received_at = now() - interval '24 hours'", &[]).await;
+    outage
+        .stage
+        .db
+        .execute(
+            "update events set received_at = now() - interval '24 hours'",
+            &[],
+        )
+        .await;
     outage.end().await;
     assert_eq!(outage.stage.count("hub").await, 1);
 }
@@ -291,14 +387,20 @@ async fn webhooks_held_over_midnight_open_the_new_day() {
         update event_days set day = day - 1;
         update source_heads set last_received_at = last_received_at - interval '1 day' where source = 'hub';
         do $$ begin execute 'drop table events_' || to_char(now() at time zone 'UTC', 'YYYYMMDD'); end $$";
-    db.client().await.batch_execute(midnight).await.expect("end the day");
+    db.client()
+        .await
+        .batch_execute(midnight)
+        .await
+        .expect("end the day");
     outage.end().await;
     assert_eq!(ids(db, "hub").await, ["yesterday", "held"]);
     let days = db
         .query("select first_sequence, last_sequence from event_days where source = 'hub' order by day", &[])
         .await;
     assert_eq!(
-        days.iter().map(|row| (row.get(0), row.get(1))).collect::<Vec<_>>(),
+        days.iter()
+            .map(|row| (row.get(0), row.get(1)))
+            .collect::<Vec<_>>(),
         [(1i64, Some(1i64)), (2, None)]
     );
 }
@@ -321,7 +423,12 @@ async fn webhooks_held_over_a_promotion_get_raised_numbers() {
     assert_eq!(counts(&report(&db).await), [2, 0, 0].map(Some));
     assert_eq!(ids(&db, "hub").await, ["before", "first", "second"]);
     assert_eq!(
-        db.query("select from events where source = 'hub' and sequence > 1000001", &[]).await.len(),
+        db.query(
+            "select from events where source = 'hub' and sequence > 1000001",
+            &[]
+        )
+        .await
+        .len(),
         2
     );
 }
@@ -334,7 +441,9 @@ async fn held_webhooks_are_stored_if_the_database_returns_after_sigterm() {
     outage.reject_github("hub", "held").await;
     service.signal(Signal::Term);
     until(TIMEOUT, "the port to close", async || {
-        tokio::net::TcpStream::connect(outage.stage.address).await.is_err()
+        tokio::net::TcpStream::connect(outage.stage.address)
+            .await
+            .is_err()
     })
     .await;
     assert_eq!(counts(&outage.end().await), [1, 0, 0].map(Some));
@@ -354,8 +463,16 @@ async fn log_names_what_was_dropped_at_the_drain_deadline() {
     );
     service.signal(Signal::Term);
     assert!(service.wait_exit(TIMEOUT).await.success());
-    assert!(service.wait_log("could not store events for", TIMEOUT).await.contains("dropped=3"));
-    for source in ["source=hub count=2 first_at=20", "source=other count=1 first_at=20"] {
+    assert!(
+        service
+            .wait_log("could not store events for", TIMEOUT)
+            .await
+            .contains("dropped=3")
+    );
+    for source in [
+        "source=hub count=2 first_at=20",
+        "source=other count=1 first_at=20",
+    ] {
         assert!(service.wait_log(source, TIMEOUT).await.contains("ERROR"));
     }
 }

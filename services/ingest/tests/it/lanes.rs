@@ -14,16 +14,26 @@ async fn behind_a_proxy(lanes: usize) -> (Stage, Proxy) {
     let proxy = Proxy::to_database(&url).await;
     let yaml = format!("ingest: {{lanes: {lanes}, commit_deadline: 60s}}{SOURCES}");
     let stage = Stage::on(db, &proxy.url(&url), &yaml).await;
-    assert_eq!((stage.store("0").await, sequence(&to_hub(&stage, "0").await)), (1, 1));
+    assert_eq!(
+        (stage.store("0").await, sequence(&to_hub(&stage, "0").await)),
+        (1, 1)
+    );
     (stage, proxy)
 }
 
 async fn to_hub(stage: &Stage, id: &str) -> RawResponse {
-    stage.post("hub", &hub(id, id.as_bytes()), id.as_bytes()).await
+    stage
+        .post("hub", &hub(id, id.as_bytes()), id.as_bytes())
+        .await
 }
 
 /// Keeps the only lane busy with the second event of `plain`, until `requests` has sent bodies of this total size.
-async fn in_one_batch<T>(stage: &Stage, proxy: &Proxy, bytes: usize, requests: impl Future<Output = T>) -> T {
+async fn in_one_batch<T>(
+    stage: &Stage,
+    proxy: &Proxy,
+    bytes: usize,
+    requests: impl Future<Output = T>,
+) -> T {
     let gate = Gate::closed();
     let trip = proxy.hold_when(At::commit(), gate.clone());
     let others = async {
@@ -41,18 +51,36 @@ async fn in_one_batch<T>(stage: &Stage, proxy: &Proxy, bytes: usize, requests: i
 async fn shared_batch_acknowledges_each_event_with_its_own_number() {
     let (stage, proxy) = behind_a_proxy(1).await;
     let ids: Vec<String> = (100..400).map(|id| id.to_string()).collect();
-    let requests = join_all(ids.iter().enumerate().map(async |(position, id)| match position % 3 {
-        0 => to_hub(&stage, id).await,
-        _ => stage.post("plain", &plain(id, id.as_bytes()), id.as_bytes()).await,
+    let requests = join_all(ids.iter().enumerate().map(async |(position, id)| {
+        match position % 3 {
+            0 => to_hub(&stage, id).await,
+            _ => {
+                stage
+                    .post("plain", &plain(id, id.as_bytes()), id.as_bytes())
+                    .await
+            }
+        }
     }));
     let responses = in_one_batch(&stage, &proxy, 900, requests).await;
     for (id, response) in ids.iter().zip(&responses) {
-        let row = stage.db.query_one("select sequence, body from events where provider_id = $1", &[id]).await;
-        assert_eq!((row.get("sequence"), row.get("body")), (sequence(response), id.as_bytes()));
+        let row = stage
+            .db
+            .query_one(
+                "select sequence, body from events where provider_id = $1",
+                &[id],
+            )
+            .await;
+        assert_eq!(
+            (row.get("sequence"), row.get("body")),
+            (sequence(response), id.as_bytes())
+        );
     }
-    let shared =
-        "select count(*) from events group by xmin::text having count(distinct source) = 2 order by 1 desc";
-    assert_eq!(stage.db.query(shared, &[]).await[0].get::<_, i64>(0), 256, "a full batch");
+    let shared = "select count(*) from events group by xmin::text having count(distinct source) = 2 order by 1 desc";
+    assert_eq!(
+        stage.db.query(shared, &[]).await[0].get::<_, i64>(0),
+        256,
+        "a full batch"
+    );
 }
 
 #[tokio::test]
@@ -63,17 +91,40 @@ async fn one_statement_stores_the_new_events_of_a_batch_with_duplicates() {
         let requests = async {
             let bursts = proxy.count(At::sql_with("find_duplicates("));
             let trip = cut.map(|cut| proxy.cut_when(At::commit(), cut));
-            let responses = join(join_all(["a", "0", "b", "busy"].map(to_plain)), to_hub(&stage, "0")).await;
-            assert_eq!((bursts.fired(), trip.map(|trip| trip.fired())), (0, cut.map(|_| 1)));
+            let responses = join(
+                join_all(["a", "0", "b", "busy"].map(to_plain)),
+                to_hub(&stage, "0"),
+            )
+            .await;
+            assert_eq!(
+                (bursts.fired(), trip.map(|trip| trip.fired())),
+                (0, cut.map(|_| 1))
+            );
             responses
         };
         let (from_plain, from_hub) = in_one_batch(&stage, &proxy, 9, requests).await;
-        let [a, first, b, second] = [0, 1, 2, 3].map(|n| (from_plain[n].status, sequence(&from_plain[n])));
-        assert_eq!([first, second, a.min(b), a.max(b)], [(200, 1), (200, 2), (202, 3), (202, 4)], "{cut:?}");
-        assert_eq!((sequence(&from_hub), stage.count("hub").await, stage.count("plain").await), (1, 1, 4));
+        let [a, first, b, second] =
+            [0, 1, 2, 3].map(|n| (from_plain[n].status, sequence(&from_plain[n])));
+        assert_eq!(
+            [first, second, a.min(b), a.max(b)],
+            [(200, 1), (200, 2), (202, 3), (202, 4)],
+            "{cut:?}"
+        );
+        assert_eq!(
+            (
+                sequence(&from_hub),
+                stage.count("hub").await,
+                stage.count("plain").await
+            ),
+            (1, 1, 4)
+        );
         let matching = "select from source_heads h join events e using (source)
             where e.sequence = h.last_sequence and e.received_at = h.last_received_at";
-        assert_eq!(stage.db.query(matching, &[]).await.len(), 2, "duplicates do not move a head");
+        assert_eq!(
+            stage.db.query(matching, &[]).await.len(),
+            2,
+            "duplicates do not move a head"
+        );
     }
 }
 
@@ -87,7 +138,11 @@ async fn slow_batch_does_not_hold_up_other_sources() {
         let other_source = async {
             stage.wait_for_body_bytes(2).await;
             assert_eq!(stage.store("1").await, 2);
-            assert_eq!(stage.count("hub").await, 1, "the free lane must not overtake the slow one");
+            assert_eq!(
+                stage.count("hub").await,
+                1,
+                "the free lane must not overtake the slow one"
+            );
             gate.open();
         };
         join(to_hub(&stage, "2"), other_source).await.0
@@ -115,8 +170,15 @@ async fn locked_head_does_not_hold_up_the_other_sources_of_its_batch() {
 #[tokio::test]
 async fn rejected_value_does_not_fail_the_other_sources_of_its_batch() {
     let (stage, proxy) = behind_a_proxy(1).await;
-    stage.db.execute("alter table events add check (source <> 'hub' or provider_id::int >= 0)", &[]).await;
-    let requests = async { futures_util::join!(to_hub(&stage, "x"), to_hub(&stage, "1"), stage.store("1")) };
+    stage
+        .db
+        .execute(
+            "alter table events add check (source <> 'hub' or provider_id::int >= 0)",
+            &[],
+        )
+        .await;
+    let requests =
+        async { futures_util::join!(to_hub(&stage, "x"), to_hub(&stage, "1"), stage.store("1")) };
     let (bad, good, other) = in_one_batch(&stage, &proxy, 4, requests).await;
     assert_eq!((bad.status, sequence(&good), other), (500, 2, 3));
 }
@@ -124,8 +186,17 @@ async fn rejected_value_does_not_fail_the_other_sources_of_its_batch() {
 #[tokio::test]
 async fn burst_and_single_statement_wait_only_briefly_for_locks() {
     let stage = Stage::start().await;
-    stage.db.execute("alter table events add check (current_setting('lock_timeout') = '100ms')", &[]).await;
-    assert_eq!((stage.store("burst").await, stage.store("single").await), (1, 2));
+    stage
+        .db
+        .execute(
+            "alter table events add check (current_setting('lock_timeout') = '100ms')",
+            &[],
+        )
+        .await;
+    assert_eq!(
+        (stage.store("burst").await, stage.store("single").await),
+        (1, 2)
+    );
 }
 
 #[tokio::test]
@@ -134,11 +205,22 @@ async fn shared_batch_whose_commit_is_cut_is_stored_once() {
         let (stage, proxy) = behind_a_proxy(1).await;
         let requests = async {
             let trip = proxy.cut_when(At::commit(), cut);
-            (join(to_hub(&stage, "1"), stage.store("1")).await, trip.fired())
+            (
+                join(to_hub(&stage, "1"), stage.store("1")).await,
+                trip.fired(),
+            )
         };
         let ((from_hub, from_plain), cuts) = in_one_batch(&stage, &proxy, 3, requests).await;
-        assert_eq!((sequence(&from_hub), from_plain, cuts), (2, 3, 1), "{cut:?}");
-        assert_eq!((stage.count("hub").await, stage.count("plain").await), (2, 3), "{cut:?}");
+        assert_eq!(
+            (sequence(&from_hub), from_plain, cuts),
+            (2, 3, 1),
+            "{cut:?}"
+        );
+        assert_eq!(
+            (stage.count("hub").await, stage.count("plain").await),
+            (2, 3),
+            "{cut:?}"
+        );
     }
 }
 
@@ -154,9 +236,18 @@ async fn connected_lane_takes_over_from_one_that_cannot_reconnect() {
         gate.open();
     })
     .await;
-    stage.db.execute(&format!("alter database {} connection limit 0", stage.db.name()), &[]).await;
+    stage
+        .db
+        .execute(
+            &format!("alter database {} connection limit 0", stage.db.name()),
+            &[],
+        )
+        .await;
     let trip = proxy.cut_when(At::commit(), Cut::AfterResponse);
-    assert_eq!((stage.store("1").await, stage.store("2").await, trip.fired()), (3, 4, 1));
+    assert_eq!(
+        (stage.store("1").await, stage.store("2").await, trip.fired()),
+        (3, 4, 1)
+    );
 }
 
 /// Replaces PostgreSQL's clock functions in this database, so that the clock can be moved for ingest.
@@ -164,7 +255,8 @@ async fn connected_lane_takes_over_from_one_that_cannot_reconnect() {
 async fn lane_prepares_its_statement_again_on_the_next_day() {
     let db = TestDb::create().await;
     let mut sql =
-        "create table shift as select interval '0' as amount; grant select on shift to public;".to_owned();
+        "create table shift as select interval '0' as amount; grant select on shift to public;"
+            .to_owned();
     for clock in ["now", "statement_timestamp", "clock_timestamp"] {
         sql += &format!(
             "alter function {clock} rename to real_{clock};
@@ -172,12 +264,24 @@ async fn lane_prepares_its_statement_again_on_the_next_day() {
                 return real_{clock}() + case when current_user = 'hooks_ingest' then (table shift) else '0' end;"
         );
     }
-    db.client().await.batch_execute(&sql).await.expect("a clock");
+    db.client()
+        .await
+        .batch_execute(&sql)
+        .await
+        .expect("a clock");
     let url = db.url_for("ingest");
     let proxy = Proxy::to_database(&url).await;
-    let stage = Stage::on(db, &proxy.url(&url), &format!("dedupe_window: 36h{SOURCES}")).await;
+    let stage = Stage::on(
+        db,
+        &proxy.url(&url),
+        &format!("dedupe_window: 36h{SOURCES}"),
+    )
+    .await;
     assert_eq!((stage.store("a").await, stage.store("b").await), (1, 2));
-    stage.db.execute("update shift set amount = '1 day'", &[]).await;
+    stage
+        .db
+        .execute("update shift set amount = '1 day'", &[])
+        .await;
     let open = Gate::closed();
     open.open();
     let bursts = proxy.hold_when(At::sql_with("find_duplicates(").always(), open);

@@ -16,7 +16,12 @@ ingest: {byte_budget: 2MiB}
 fn chunked(source: &str, id: &str, body: &[u8], size: usize) -> Vec<u8> {
     let mut headers = hub(id, body);
     headers.push(("Transfer-Encoding".into(), "chunked".into()));
-    let mut bytes = request("POST", &format!("/ingest/{source}"), &borrowed(&headers), b"");
+    let mut bytes = request(
+        "POST",
+        &format!("/ingest/{source}"),
+        &borrowed(&headers),
+        b"",
+    );
     for chunk in body.chunks(size) {
         bytes.extend(format!("{:x}\r\n", chunk.len()).bytes());
         bytes.extend([chunk, b"\r\n"].concat());
@@ -33,10 +38,16 @@ async fn content_length_over_the_limit_gets_413_before_the_body_is_sent() {
         .send(b"DELETE /ingest/small HTTP/1.1\r\nHost: x\r\nContent-Length: 1025\r\n\r\n")
         .await
         .expect("send");
-    let response = connection.recv().await.expect("a response though no byte of the body was sent");
+    let response = connection
+        .recv()
+        .await
+        .expect("a response though no byte of the body was sent");
     assert_eq!(
         (response.status, response.text()),
-        (413, "request body too large: this source takes at most 1024 bytes\n".into())
+        (
+            413,
+            "request body too large: this source takes at most 1024 bytes\n".into()
+        )
     );
     assert!(connection.closed_within(TIMEOUT).await);
 }
@@ -48,17 +59,25 @@ async fn chunked_body_over_the_limit_gets_413() {
     for size in [1025, 400, 1] {
         let response = exchange(stage.address, &chunked("small", "over", &body, size)).await;
         assert_eq!(response.status, 413, "in chunks of {size}");
-        let exact =
-            exchange(stage.address, &chunked("small", &format!("d-{size}"), &body[..1024], size)).await;
+        let exact = exchange(
+            stage.address,
+            &chunked("small", &format!("d-{size}"), &body[..1024], size),
+        )
+        .await;
         assert_eq!(exact.status, 200, "in chunks of {size}");
     }
     let mut endless = RawConnection::connect(stage.address).await;
     endless
-        .send(b"POST /ingest/small HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n401\r\n")
+        .send(
+            b"POST /ingest/small HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n401\r\n",
+        )
         .await
         .expect("send");
     endless.send(&body).await.expect("send");
-    let response = endless.recv().await.expect("a response though the body goes on");
+    let response = endless
+        .recv()
+        .await
+        .expect("a response though the body goes on");
     assert_eq!(response.status, 413);
     assert_eq!(stage.count("small").await, 3);
 }
@@ -71,7 +90,10 @@ async fn preset_and_source_set_the_body_limit() {
         let response = stage.post(source, &hub("d", &body), &body).await;
         assert_eq!(response.status, status, "{source}");
     }
-    let length = stage.db.query_one("select length(body) from events where source = 'hub'", &[]).await;
+    let length = stage
+        .db
+        .query_one("select length(body) from events where source = 'hub'", &[])
+        .await;
     assert_eq!(length.get::<_, i32>(0), (1 << 20) + 1);
 }
 
@@ -86,8 +108,17 @@ async fn unfinished_body_is_cut_for_a_newer_one_and_can_be_resent() {
     let second = stage.post("large", &hub("second", &body), &body).await;
     assert_eq!(second.status, 200, "{}", second.text());
     let cut = first.recv().await.expect("a response");
-    assert_eq!((cut.status, cut.text()), (503, "not enough memory for this request, send it again\n".into()));
-    assert!(cut.header("retry-after").is_some_and(|wait| wait.parse::<u32>().is_ok()));
+    assert_eq!(
+        (cut.status, cut.text()),
+        (
+            503,
+            "not enough memory for this request, send it again\n".into()
+        )
+    );
+    assert!(
+        cut.header("retry-after")
+            .is_some_and(|wait| wait.parse::<u32>().is_ok())
+    );
     assert!(first.closed_within(TIMEOUT).await);
     assert_eq!(exchange(stage.address, &whole).await.status, 200);
     assert_eq!(stage.count("large").await, 2);
@@ -99,7 +130,10 @@ async fn body_over_the_memory_budget_releases_its_memory() {
     let stage = Stage::with(SMALL).await;
     let body = vec![b'x'; 2_500_000];
     for _ in 0..3 {
-        assert_eq!(stage.post("large", &hub("big", &body), &body).await.status, 503);
+        assert_eq!(
+            stage.post("large", &hub("big", &body), &body).await.status,
+            503
+        );
     }
     let fits = vec![b'x'; 2_000_000];
     let response = stage.post("large", &hub("fits", &fits), &fits).await;
@@ -117,5 +151,9 @@ async fn more_than_96_headers_get_431() {
         assert_eq!(response.status, status, "{} headers", count + 5);
     }
     let row = stage.db.query_one("select exact, array_length(string_to_array(convert_from(headers, 'UTF8'), E'\\n'), 1) from events", &[]).await;
-    assert_eq!((row.get::<_, bool>(0), row.get::<_, i32>(1)), (true, 97), "all headers are stored");
+    assert_eq!(
+        (row.get::<_, bool>(0), row.get::<_, i32>(1)),
+        (true, 97),
+        "all headers are stored"
+    );
 }

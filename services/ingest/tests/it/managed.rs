@@ -26,9 +26,17 @@ fn keys() -> Keyring {
 /// Starts ingest without waiting for the database at `url`.
 async fn start_on(db: TestDb, url: &str) -> Stage {
     let config = ConfigFile::write(SOURCES);
-    let service = launch(&config, url).env("HOOKS_SECRET_KEYS", KEYS).env("HOME", "/home/of-ingest").start();
+    let service = launch(&config, url)
+        .env("HOOKS_SECRET_KEYS", KEYS)
+        .env("HOME", "/home/of-ingest")
+        .start();
     let address = service.address().await;
-    Stage { db, config, service, address }
+    Stage {
+        db,
+        config,
+        service,
+        address,
+    }
 }
 
 async fn start() -> Stage {
@@ -40,18 +48,26 @@ async fn start() -> Stage {
 }
 
 async fn create(db: &TestDb, name: &str, verifier: Value, settings: Value) {
-    let insert = "insert into sources (name, verifier, settings, created_at) values ($1, $2, $3, now())";
-    db.execute(insert, &[&name, &verifier.to_string(), &settings]).await;
+    let insert =
+        "insert into sources (name, verifier, settings, created_at) values ($1, $2, $3, now())";
+    db.execute(insert, &[&name, &verifier.to_string(), &settings])
+        .await;
 }
 
 async fn seal(db: &TestDb, name: &str, field: SecretField, secret: &str) -> Vec<u8> {
-    let row = db.query_one("select verifier from sources where name = $1", &[&name]).await;
+    let row = db
+        .query_one("select verifier from sources where name = $1", &[&name])
+        .await;
     Binding::new(name, row.get(0)).seal(&keys(), field, &Secret::from(secret))
 }
 
 async fn set_secret(db: &TestDb, name: &str, secret: &str, overlap_seconds: f64) {
     let sealed = seal(db, name, SecretField::Secret, secret).await;
-    db.execute("select add_source_secret($1, $2, $3)", &[&name, &sealed, &overlap_seconds]).await;
+    db.execute(
+        "select add_source_secret($1, $2, $3)",
+        &[&name, &sealed, &overlap_seconds],
+    )
+    .await;
 }
 
 async fn create_github(db: &TestDb, name: &str, settings: Value) {
@@ -64,13 +80,23 @@ async fn wait_for(db: &TestDb, sql: &str) {
 }
 
 async fn applied(db: &TestDb) {
-    wait_for(db, "select from service_instances join source_revision using (revision)").await;
+    wait_for(
+        db,
+        "select from service_instances join source_revision using (revision)",
+    )
+    .await;
 }
 
 /// Sends a new event with a GitHub signature.
 async fn send(stage: &Stage, source: &str, secret: &str) -> RawResponse {
     let id = rand::random::<u64>().to_string();
-    stage.post(source, &sign::github(secret, &id, "push", id.as_bytes()), id.as_bytes()).await
+    stage
+        .post(
+            source,
+            &sign::github(secret, &id, "push", id.as_bytes()),
+            id.as_bytes(),
+        )
+        .await
 }
 
 fn assert_retry_later(response: &RawResponse, text: &str) {
@@ -80,7 +106,9 @@ fn assert_retry_later(response: &RawResponse, text: &str) {
 }
 
 async fn problem(db: &TestDb, name: &str) -> Option<String> {
-    db.query_one("select problem from sources where name = $1", &[&name]).await.get(0)
+    db.query_one("select problem from sources where name = $1", &[&name])
+        .await
+        .get(0)
 }
 
 #[tokio::test]
@@ -88,16 +116,29 @@ async fn source_is_created_gets_a_secret_rotates_it_and_is_deleted() {
     let stage = start().await;
     let db = &stage.db;
     assert_eq!(send(&stage, "repo", OWN).await.status, 404);
-    create(db, "repo", json!("github"), json!({"retention": "7d", "expect_every": "1h"})).await;
+    create(
+        db,
+        "repo",
+        json!("github"),
+        json!({"retention": "7d", "expect_every": "1h"}),
+    )
+    .await;
     applied(db).await;
     let row = "select from sources join source_heads on source = name where name = 'repo' and problem is null
         and retention = '7 days' and expect_every = '1 hour' and 'x-hub-signature-256' = any(scheme_headers)";
-    assert_eq!(db.query(row, &[]).await.len(), 1, "the head and the rules come before the revision");
+    assert_eq!(
+        db.query(row, &[]).await.len(),
+        1,
+        "the head and the rules come before the revision"
+    );
     assert_retry_later(&send(&stage, "repo", OWN).await, "no secret");
     assert_retry_later(&send(&stage, "repo", "").await, "no secret");
     assert_eq!(stage.count("repo").await, 0);
-    wait_for(db, "select from source_rejections where source = 'repo' and last_reason = 'needs_secret'")
-        .await;
+    wait_for(
+        db,
+        "select from source_rejections where source = 'repo' and last_reason = 'needs_secret'",
+    )
+    .await;
 
     set_secret(db, "repo", OWN, 0.0).await;
     applied(db).await;
@@ -108,15 +149,25 @@ async fn source_is_created_gets_a_secret_rotates_it_and_is_deleted() {
     assert_eq!(send(&stage, "repo", NEXT).await.status, 200);
     // The end of an overlap is no change in the database.
     set_secret(db, "repo", SECRET, 2.0).await;
-    until(TIMEOUT, "the overlap to end", async || send(&stage, "repo", NEXT).await.status == 401).await;
+    until(TIMEOUT, "the overlap to end", async || {
+        send(&stage, "repo", NEXT).await.status == 401
+    })
+    .await;
     assert_eq!(send(&stage, "repo", SECRET).await.status, 200);
 
     stage.service.signal(Signal::Hup);
-    stage.service.wait_log("configuration read again", TIMEOUT).await;
+    stage
+        .service
+        .wait_log("configuration read again", TIMEOUT)
+        .await;
     assert_eq!(send(&stage, "repo", SECRET).await.status, 200);
     assert_eq!(db.query(row, &[]).await.len(), 1, "SIGHUP keeps the rules");
 
-    db.execute("update sources set deleted_at = now() where name = 'repo'", &[]).await;
+    db.execute(
+        "update sources set deleted_at = now() where name = 'repo'",
+        &[],
+    )
+    .await;
     applied(db).await;
     assert_eq!(send(&stage, "repo", SECRET).await.status, 404);
 }
@@ -139,21 +190,44 @@ async fn copied_secret_changed_verifier_and_invalid_settings_disable_only_their_
         db.execute(change, &[]).await;
     }
     applied(db).await;
-    for (name, reason) in
-        [("copy", "decrypt"), ("edited", "decrypt"), ("broken", "retention"), ("unknown", "nonsense")]
-    {
+    for (name, reason) in [
+        ("copy", "decrypt"),
+        ("edited", "decrypt"),
+        ("broken", "retention"),
+        ("unknown", "nonsense"),
+    ] {
         assert_retry_later(&send(&stage, name, OWN).await, "misconfigured");
         assert_eq!(stage.count(name).await, 0);
         let problem = problem(db, name).await.expect("a reason");
-        assert!(problem.contains(reason) && !problem.contains(OWN), "{name}: {problem}");
+        assert!(
+            problem.contains(reason) && !problem.contains(OWN),
+            "{name}: {problem}"
+        );
     }
-    assert_eq!(db.query("select from sources where retention = '7 days'", &[]).await.len(), 4);
-    assert_eq!((send(&stage, "good", OWN).await.status, problem(db, "good").await), (200, None));
+    assert_eq!(
+        db.query("select from sources where retention = '7 days'", &[])
+            .await
+            .len(),
+        4
+    );
+    assert_eq!(
+        (
+            send(&stage, "good", OWN).await.status,
+            problem(db, "good").await
+        ),
+        (200, None)
+    );
     assert_eq!(send(&stage, "hub", SECRET).await.status, 200);
 
     set_secret(db, "copy", NEXT, 0.0).await;
     applied(db).await;
-    assert_eq!((send(&stage, "copy", NEXT).await.status, problem(db, "copy").await), (200, None));
+    assert_eq!(
+        (
+            send(&stage, "copy", NEXT).await.status,
+            problem(db, "copy").await
+        ),
+        (200, None)
+    );
 }
 
 #[tokio::test]
@@ -167,23 +241,42 @@ async fn unknown_names_get_503_until_the_first_load_and_an_outage_keeps_the_snap
     for name in ["repo", "nobody"] {
         assert_retry_later(&send(&stage, name, OWN).await, "not loaded");
     }
-    assert_eq!(send(&stage, "hub", "wrong").await.status, 401, "sources of the file need no load");
+    assert_eq!(
+        send(&stage, "hub", "wrong").await.status,
+        401,
+        "sources of the file need no load"
+    );
 
-    stage.service.wait_log("cannot read the managed sources", TIMEOUT).await;
+    stage
+        .service
+        .wait_log("cannot read the managed sources", TIMEOUT)
+        .await;
     proxy.pass().await;
     stage.service.wait_ready(TIMEOUT).await;
     assert_eq!(send(&stage, "repo", OWN).await.status, 200);
 
     proxy.refuse().await;
     proxy.cut().await;
-    let failures = || stage.service.logs().matches("cannot read the managed sources").count();
+    let failures = || {
+        stage
+            .service
+            .logs()
+            .matches("cannot read the managed sources")
+            .count()
+    };
     until(TIMEOUT, "a second failed poll", async || failures() >= 2).await;
     stage.service.signal(Signal::Hup);
-    stage.service.wait_log("configuration read again", TIMEOUT).await;
+    stage
+        .service
+        .wait_log("configuration read again", TIMEOUT)
+        .await;
     assert_eq!(send(&stage, "repo", "wrong").await.status, 401);
     assert_eq!(send(&stage, "nobody", OWN).await.status, 404);
     proxy.pass().await;
-    until(TIMEOUT, "an event to be stored", async || send(&stage, "repo", OWN).await.status == 200).await;
+    until(TIMEOUT, "an event to be stored", async || {
+        send(&stage, "repo", OWN).await.status == 200
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -191,13 +284,16 @@ async fn change_does_not_hide_the_problem_of_an_ingest_with_other_keys() {
     let stage = start().await;
     let db = &stage.db;
     applied(db).await;
-    let reported =
-        r#"insert into sources (name, verifier, problem) values ('repo', '"github"', 'other keys')"#;
+    let reported = r#"insert into sources (name, verifier, problem) values ('repo', '"github"', 'other keys')"#;
     db.execute(reported, &[]).await;
     applied(db).await;
     assert_eq!(problem(db, "repo").await.as_deref(), Some("other keys"));
     stage.service.signal(Signal::Hup);
-    wait_for(db, "select from sources where name = 'repo' and problem is null").await;
+    wait_for(
+        db,
+        "select from sources where name = 'repo' and problem is null",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -205,16 +301,26 @@ async fn secret_without_an_overlap_revokes_the_one_from_a_handshake() {
     let stage = start().await;
     create(&stage.db, "task", json!("asana"), json!({})).await;
     applied(&stage.db).await;
-    let handshake =
-        async || stage.post("task", &vec![("X-Hook-Secret".into(), OWN.into())], b"").await.status;
+    let handshake = async || {
+        stage
+            .post("task", &vec![("X-Hook-Secret".into(), OWN.into())], b"")
+            .await
+            .status
+    };
     let signed_with = async |secret: &str| {
         let signature = hex::encode(sign::hmac_sha256(secret.as_bytes(), b"{}"));
-        stage.post("task", &vec![("X-Hook-Signature".into(), signature)], b"{}").await.status
+        stage
+            .post("task", &vec![("X-Hook-Signature".into(), signature)], b"{}")
+            .await
+            .status
     };
     assert_eq!(handshake().await, 204);
     set_secret(&stage.db, "task", NEXT, 0.0).await;
     applied(&stage.db).await;
-    until(TIMEOUT, "the captured secret to be rejected", async || signed_with(OWN).await == 401).await;
+    until(TIMEOUT, "the captured secret to be rejected", async || {
+        signed_with(OWN).await == 401
+    })
+    .await;
     assert_eq!((handshake().await, signed_with(NEXT).await), (401, 200));
 }
 
@@ -234,22 +340,42 @@ async fn handshakes_work_without_a_secret() {
     let db = &stage.db;
     create(db, "meta", json!("meta"), json!({})).await;
     let token = seal(db, "meta", SecretField::VerifyToken, "the-token").await;
-    db.execute("select set_verify_token('meta', $1)", &[&token]).await;
+    db.execute("select set_verify_token('meta', $1)", &[&token])
+        .await;
     create(db, "task", json!("asana"), json!({})).await;
     applied(db).await;
 
     let target = "/ingest/meta?hub.mode=subscribe&hub.challenge=11582&hub.verify_token=";
-    assert_eq!(get(stage.address, &format!("{target}the-token"), &[]).await.text(), "11582");
-    assert_eq!(get(stage.address, &format!("{target}guess"), &[]).await.status, 401);
+    assert_eq!(
+        get(stage.address, &format!("{target}the-token"), &[])
+            .await
+            .text(),
+        "11582"
+    );
+    assert_eq!(
+        get(stage.address, &format!("{target}guess"), &[])
+            .await
+            .status,
+        401
+    );
     assert_retry_later(&send(&stage, "meta", OWN).await, "no secret");
 
-    let signed = vec![("X-Hook-Signature".into(), hex::encode(sign::hmac_sha256(OWN.as_bytes(), b"{}")))];
+    let signed = vec![(
+        "X-Hook-Signature".into(),
+        hex::encode(sign::hmac_sha256(OWN.as_bytes(), b"{}")),
+    )];
     assert_eq!(stage.post("task", &signed, b"{}").await.status, 503);
-    let handshake = stage.post("task", &vec![("X-Hook-Secret".into(), OWN.into())], b"").await;
+    let handshake = stage
+        .post("task", &vec![("X-Hook-Secret".into(), OWN.into())], b"")
+        .await;
     assert_eq!(handshake.header("x-hook-secret"), Some(OWN));
     assert_eq!(stage.post("task", &signed, b"{}").await.status, 200);
 
-    db.execute(r#"update sources set verifier = '"github"' where name = 'task'"#, &[]).await;
+    db.execute(
+        r#"update sources set verifier = '"github"' where name = 'task'"#,
+        &[],
+    )
+    .await;
     applied(db).await;
     assert_retry_later(&send(&stage, "task", OWN).await, "no secret");
 }
@@ -262,7 +388,11 @@ async fn explanations_do_not_mix_managed_secrets_with_others() {
     create(db, "second", json!("github"), json!({})).await;
     set_secret(db, "second", NEXT, 0.0).await;
     applied(db).await;
-    let cases = [("first", SECRET, "hub"), ("second", OWN, "first"), ("hub", OWN, "first")];
+    let cases = [
+        ("first", SECRET, "hub"),
+        ("second", OWN, "first"),
+        ("hub", OWN, "first"),
+    ];
     for (source, secret, owner) in cases {
         assert_eq!(send(&stage, source, secret).await.status, 401);
         let (certain, reasons) = until(TIMEOUT, "the explanation", async || {
@@ -274,10 +404,16 @@ async fn explanations_do_not_mix_managed_secrets_with_others() {
                 .map(|row| (row.get::<_, bool>(0), row.get::<_, String>(1)))
         })
         .await;
-        assert!(!certain && !reasons.contains(&format!("`{owner}`")), "{source}: {reasons}");
+        assert!(
+            !certain && !reasons.contains(&format!("`{owner}`")),
+            "{source}: {reasons}"
+        );
     }
-    wait_for(db, "select from source_rejections where source = 'first' and last_reason = 'bad_signature'")
-        .await;
+    wait_for(
+        db,
+        "select from source_rejections where source = 'first' and last_reason = 'bad_signature'",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -291,16 +427,31 @@ async fn secrets_for_renewal_follow_a_rotation_and_end_with_the_source() {
         values ('sub_1', 'shop', 'billing', 'https://example.com/', '', 'test')";
     db.execute(subscribe, &[]).await;
     let handed_over = async || {
-        let sql =
-            "select for_renewal from source_secrets where source = 'billing' and for_renewal is not null";
+        let sql = "select for_renewal from source_secrets where source = 'billing' and for_renewal is not null";
         let sealed: Vec<u8> = db.query(sql, &[]).await.first()?.get(0);
-        Some(keys().open(&sealed, Location::for_renewal("billing")).ok()?.expose_secret().to_owned())
+        Some(
+            keys()
+                .open(&sealed, Location::for_renewal("billing"))
+                .ok()?
+                .expose_secret()
+                .to_owned(),
+        )
     };
-    until(TIMEOUT, "the secret", async || handed_over().await.is_some_and(|text| text.contains(OWN))).await;
+    until(TIMEOUT, "the secret", async || {
+        handed_over().await.is_some_and(|text| text.contains(OWN))
+    })
+    .await;
     set_secret(db, "billing", NEXT, 0.0).await;
     let is_rotated = |text: String| text.contains(NEXT) && !text.contains(OWN);
-    until(TIMEOUT, "the new secret", async || handed_over().await.is_some_and(is_rotated)).await;
-    db.execute("update sources set deleted_at = now() where name = 'billing'", &[]).await;
+    until(TIMEOUT, "the new secret", async || {
+        handed_over().await.is_some_and(is_rotated)
+    })
+    .await;
+    db.execute(
+        "update sources set deleted_at = now() where name = 'billing'",
+        &[],
+    )
+    .await;
     applied(db).await;
     until(TIMEOUT, "no secret", async || handed_over().await.is_none()).await;
 }
@@ -310,19 +461,43 @@ async fn events_are_published_and_credential_locations_are_recorded() {
     let stage = start().await;
     let db = &stage.db;
     create(db, "app", json!("publish"), json!({})).await;
-    create(db, "key", json!({"type": "token", "from": "header:X-Pass"}), json!({})).await;
+    create(
+        db,
+        "key",
+        json!({"type": "token", "from": "header:X-Pass"}),
+        json!({}),
+    )
+    .await;
     let token = "hk_publisher_of_the_tests_0000000000000000000";
     let insert = "insert into tokens (id, name, kind, scopes, secret_hash)
         values (gen_random_uuid(), 'test', 'publish', '{app}', sha256(convert_to($1, 'UTF8')))";
     db.execute(insert, &[&token]).await;
     applied(db).await;
     let bearer = format!("Bearer {token}");
-    let event =
-        request("POST", "/publish/app", &[("Authorization", &bearer)], br#"{"type": "a", "data": 1}"#);
+    let event = request(
+        "POST",
+        "/publish/app",
+        &[("Authorization", &bearer)],
+        br#"{"type": "a", "data": 1}"#,
+    );
     assert_eq!(exchange(stage.address, &event).await.status, 200);
-    assert_ne!(exchange(stage.address, &post("app", &hub("d", b"1"), b"1")).await.status / 100, 2);
+    assert_ne!(
+        exchange(stage.address, &post("app", &hub("d", b"1"), b"1"))
+            .await
+            .status
+            / 100,
+        2
+    );
     assert_eq!(stage.count("app").await, 1);
-    assert_eq!(db.query("select from sources where credentials = '{header:X-Pass}'", &[]).await.len(), 1);
+    assert_eq!(
+        db.query(
+            "select from sources where credentials = '{header:X-Pass}'",
+            &[]
+        )
+        .await
+        .len(),
+        1
+    );
 }
 
 #[tokio::test]
@@ -332,21 +507,45 @@ async fn change_compiles_only_its_source() {
     let weak = json!({"type": "token", "from": "header:X-Pass"});
     for name in ["first", "second", "third"] {
         create(&stage.db, name, weak.clone(), json!({})).await;
-        stage.service.wait_log(&format!("sources.{name}:"), TIMEOUT).await;
+        stage
+            .service
+            .wait_log(&format!("sources.{name}:"), TIMEOUT)
+            .await;
     }
-    let count = |name: &str| stage.service.logs().matches(&format!("sources.{name}:")).count();
+    let count = |name: &str| {
+        stage
+            .service
+            .logs()
+            .matches(&format!("sources.{name}:"))
+            .count()
+    };
     assert_eq!(count("first"), count("second"));
 }
 
 #[test]
 fn every_preset_compiles_without_a_secret() {
     for preset in presets() {
-        let settings = Settings { verifier: json!(preset.name), ..Settings::default() };
+        let settings = Settings {
+            verifier: json!(preset.name),
+            ..Settings::default()
+        };
         let is_complete = Verifier::compile(&settings).is_ok();
-        match Verifier::compile(&Settings { secret_is_optional: true, ..settings }) {
-            Ok(compiled) => assert_eq!(compiled.verifier.needs_secret(), !is_complete, "{}", preset.name),
+        match Verifier::compile(&Settings {
+            secret_is_optional: true,
+            ..settings
+        }) {
+            Ok(compiled) => assert_eq!(
+                compiled.verifier.needs_secret(),
+                !is_complete,
+                "{}",
+                preset.name
+            ),
             Err(errors) => {
-                assert!(errors.iter().all(|error| !error.key.starts_with("secret")), "{}", preset.name)
+                assert!(
+                    errors.iter().all(|error| !error.key.starts_with("secret")),
+                    "{}",
+                    preset.name
+                )
             }
         }
     }
@@ -365,31 +564,66 @@ async fn held_webhooks_are_dropped_if_their_source_is_deleted_or_their_secret_wi
     stage.service.wait_ready(TIMEOUT).await;
     proxy.refuse().await;
     proxy.cut().await;
-    let responses = futures_util::future::join_all(sources.map(|source| send(&stage, source, OWN))).await;
-    responses.iter().for_each(|response| assert_retry_later(response, "not known to be stored"));
-    stage.db.execute("update sources set deleted_at = now() where name = 'deleted'", &[]).await;
+    let responses =
+        futures_util::future::join_all(sources.map(|source| send(&stage, source, OWN))).await;
+    responses
+        .iter()
+        .for_each(|response| assert_retry_later(response, "not known to be stored"));
+    stage
+        .db
+        .execute(
+            "update sources set deleted_at = now() where name = 'deleted'",
+            &[],
+        )
+        .await;
     set_secret(&stage.db, "withdrawn", NEXT, 0.0).await;
     set_secret(&stage.db, "rotated", NEXT, 3600.0).await;
     proxy.pass().await;
     let report = crate::holding::report(&stage.db).await;
-    assert_eq!((&report["data"]["stored"], &report["data"]["dropped"]), (&json!(1), &json!(2)));
-    assert_eq!(futures_util::future::join_all(sources.map(|source| stage.count(source))).await, [0, 0, 1]);
+    assert_eq!(
+        (&report["data"]["stored"], &report["data"]["dropped"]),
+        (&json!(1), &json!(2))
+    );
+    assert_eq!(
+        futures_util::future::join_all(sources.map(|source| stage.count(source))).await,
+        [0, 0, 1]
+    );
 }
 
 /// The inspector has the encryption key, so it can store any key for a source's settings.
 #[tokio::test]
 async fn swapped_key_stops_recovery_but_not_webhooks() {
     let stage = start().await;
-    let recover =
-        json!({"with": "github", "organization": "a", "hook": 1, "token": fingerprint(&"own".into())});
+    let recover = json!({"with": "github", "organization": "a", "hook": 1, "token": fingerprint(&"own".into())});
     let binding = Binding::new("repo", r#""github""#).with_recover(Some(&recover));
-    create(&stage.db, "repo", json!("github"), json!({"recover": recover})).await;
+    create(
+        &stage.db,
+        "repo",
+        json!("github"),
+        json!({"recover": recover}),
+    )
+    .await;
     for (sql, field, value) in [
-        ("select set_recover_key('repo', $1)", SecretField::RecoverKey, "swapped"),
-        ("select add_source_secret('repo', $1, 0)", SecretField::Secret, OWN),
+        (
+            "select set_recover_key('repo', $1)",
+            SecretField::RecoverKey,
+            "swapped",
+        ),
+        (
+            "select add_source_secret('repo', $1, 0)",
+            SecretField::Secret,
+            OWN,
+        ),
     ] {
-        stage.db.execute(sql, &[&binding.seal(&keys(), field, &value.into())]).await;
+        stage
+            .db
+            .execute(sql, &[&binding.seal(&keys(), field, &value.into())])
+            .await;
     }
-    wait_for(&stage.db, "select from recoveries where problem like '%set `recover` again'").await;
+    wait_for(
+        &stage.db,
+        "select from recoveries where problem like '%set `recover` again'",
+    )
+    .await;
     assert_eq!(sequence(&send(&stage, "repo", OWN).await), 1);
 }

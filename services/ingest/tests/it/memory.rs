@@ -28,32 +28,57 @@ fn shapes() -> Vec<Shape> {
         (JSON, "", "[", ""),
         (JSON, r#"{"value":["#, r#"{"":0},"#, "0]}"),
         (JSON, r#"{"notificationItems":["#, "{},", "0]}"),
-        (JSON, r#"{"Type":"Notification","#, r#""\n":0,"#, r#""a":0}"#),
-        (JSON, r#"{"signature":{"signature":"\ud800"#, r"\n", r#""}}"#),
+        (
+            JSON,
+            r#"{"Type":"Notification","#,
+            r#""\n":0,"#,
+            r#""a":0}"#,
+        ),
+        (
+            JSON,
+            r#"{"signature":{"signature":"\ud800"#,
+            r"\n",
+            r#""}}"#,
+        ),
         (JSON, "\"", "ä", "\""),
         (FORM, "", "&", ""),
         (FORM, "bt_signature=a|&bt_payload=a&signature=", "+", ""),
         (MULTIPART, part, "x", "\r\n--b--"),
         (MULTIPART, "--b\r\n", "h", ""),
     ];
-    shapes.map(|(kind, start, repeated, end)| (kind, start.to_owned(), repeated, end.to_owned())).into()
+    shapes
+        .map(|(kind, start, repeated, end)| (kind, start.to_owned(), repeated, end.to_owned()))
+        .into()
 }
 
 fn body((_, start, repeated, end): &Shape, length: usize) -> Vec<u8> {
-    format!("{start}{}{end}", repeated.repeat((length - start.len() - end.len()) / repeated.len())).into()
+    format!(
+        "{start}{}{end}",
+        repeated.repeat((length - start.len() - end.len()) / repeated.len())
+    )
+    .into()
 }
 
 fn scaled(size: usize) -> usize {
-    let percent =
-        std::env::var("HOOKS_TEST_HOSTILE_PERCENT").map_or(10, |text| text.parse().expect("a number"));
+    let percent = std::env::var("HOOKS_TEST_HOSTILE_PERCENT")
+        .map_or(10, |text| text.parse().expect("a number"));
     size * percent / 100
 }
 
 /// Fails if the process has ever used `allowed` bytes more than `before_kib`.
 fn assert_grew_less(stage: &Stage, before_kib: u64, allowed: usize, what: &str) {
     let grown = (stage.service.peak_kib().saturating_sub(before_kib) << 10) as usize;
-    println!("{what}: from {} MiB to {} MiB", before_kib >> 10, stage.service.peak_kib() >> 10);
-    assert!(grown < allowed, "{what}: grew by {} MiB, more than {} MiB", grown / MIB, allowed / MIB);
+    println!(
+        "{what}: from {} MiB to {} MiB",
+        before_kib >> 10,
+        stage.service.peak_kib() >> 10
+    );
+    assert!(
+        grown < allowed,
+        "{what}: grew by {} MiB, more than {} MiB",
+        grown / MIB,
+        allowed / MIB
+    );
 }
 
 /// A genuine request of every preset. Its headers make the scheme go on to the body.
@@ -62,7 +87,8 @@ fn sample_of_each_preset() -> Vec<Sample> {
     // `ip` reads no body.
     let presets = presets().filter(|preset| preset.alias_of.is_none() && preset.name != "ip");
     let samples = presets.enumerate().map(|(number, preset)| {
-        let is_own = |vector: &&Value| vector["provider"] == preset.name && vector["expect"] == "ok";
+        let is_own =
+            |vector: &&Value| vector["provider"] == preset.name && vector["expect"] == "ok";
         let mut vector = vectors.iter().find(is_own).unwrap_or(&vectors[0]).clone();
         vector["provider"] = json!(preset.name);
         Sample::new(number, vector)
@@ -73,23 +99,42 @@ fn sample_of_each_preset() -> Vec<Sample> {
 #[tokio::test(flavor = "multi_thread")]
 async fn hostile_bodies_of_every_shape_stay_within_the_budget_for_every_preset() {
     let samples = sample_of_each_preset();
-    let sources: Map<String, Value> = samples.iter().map(|it| (it.source.clone(), it.config())).collect();
+    let sources: Map<String, Value> = samples
+        .iter()
+        .map(|it| (it.source.clone(), it.config()))
+        .collect();
     let stage = Stage::with(&json!({"sources": sources}).to_string()).await;
     let before = stage.service.rss_kib();
     for sample in &samples {
-        let verifier = Verifier::compile(&sample.record.settings()).expect("it compiles").verifier;
+        let verifier = Verifier::compile(&sample.record.settings())
+            .expect("it compiles")
+            .verifier;
         let length = scaled(verifier.body_size_limit().unwrap_or(DEFAULT_BODY_LIMIT) as usize);
         for shape in shapes() {
             let is_kept = |name: &str| {
-                !["content-type", "content-length", "authorization"].contains(&&*name.to_lowercase())
+                !["content-type", "content-length", "authorization"]
+                    .contains(&&*name.to_lowercase())
             };
-            let headers = sample.record.headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-            let headers: Vec<_> =
-                headers.filter(|(name, _)| is_kept(name)).chain([("Content-Type", shape.0)]).collect();
+            let headers = sample
+                .record
+                .headers
+                .iter()
+                .map(|(name, value)| (name.as_str(), value.as_str()));
+            let headers: Vec<_> = headers
+                .filter(|(name, _)| is_kept(name))
+                .chain([("Content-Type", shape.0)])
+                .collect();
             let path = format!("/ingest/{}", sample.source);
-            let response =
-                exchange(stage.address, &request("POST", &path, &headers, &body(&shape, length))).await;
-            assert!(![413, 500].contains(&response.status), "{path}: {}", response.text());
+            let response = exchange(
+                stage.address,
+                &request("POST", &path, &headers, &body(&shape, length)),
+            )
+            .await;
+            assert!(
+                ![413, 500].contains(&response.status),
+                "{path}: {}",
+                response.text()
+            );
         }
         // One request at a time has its body in the budget.
         assert_grew_less(
@@ -104,9 +149,11 @@ async fn hostile_bodies_of_every_shape_stay_within_the_budget_for_every_preset()
 #[tokio::test(flavor = "multi_thread")]
 async fn explaining_a_hostile_request_takes_little_memory() {
     let shapes = shapes();
-    let source = json!({"verifier": "github", "secret": SECRET, "public_url": "https://relay.example/in"});
-    let sources: Map<String, Value> =
-        (0..=shapes.len()).map(|at| (format!("s{at}"), source.clone())).collect();
+    let source =
+        json!({"verifier": "github", "secret": SECRET, "public_url": "https://relay.example/in"});
+    let sources: Map<String, Value> = (0..=shapes.len())
+        .map(|at| (format!("s{at}"), source.clone()))
+        .collect();
     let stage = Stage::with(&json!({"sources": sources}).to_string()).await;
     let before = stage.service.rss_kib();
     let wrong = hub("d", b"another body");
@@ -127,10 +174,24 @@ async fn explaining_a_hostile_request_takes_little_memory() {
     let urls = ["X-Original-URL", "X-Forwarded-Uri", "X-Forwarded-Prefix"]
         .map(|name| (name.into(), "/a".repeat(15_000)));
     let last = format!("s{}", shapes.len());
-    assert_eq!(stage.post(&last, &[wrong, urls.into()].concat(), &[b'x'; 100_000]).await.status, 401);
+    assert_eq!(
+        stage
+            .post(&last, &[wrong, urls.into()].concat(), &[b'x'; 100_000])
+            .await
+            .status,
+        401
+    );
     until(TIMEOUT, "all requests to be explained", async || {
-        let explained: i64 = stage.db.query_one("select count(*) from rejected_requests", &[]).await.get(0);
-        if explained as usize > shapes.len() { Ok(()) } else { Err(explained) }
+        let explained: i64 = stage
+            .db
+            .query_one("select count(*) from rejected_requests", &[])
+            .await
+            .get(0);
+        if explained as usize > shapes.len() {
+            Ok(())
+        } else {
+            Err(explained)
+        }
     })
     .await;
     assert_grew_less(&stage, before, BESIDE_THE_BUDGET, "explaining");
@@ -139,7 +200,10 @@ async fn explaining_a_hostile_request_takes_little_memory() {
 #[tokio::test(flavor = "multi_thread")]
 async fn unsigned_uploads_take_no_more_memory_than_the_budget() {
     // At a tenth, what the budget does not count would hide the difference.
-    let (budget, length) = (scaled(256 * MIB).max(64 * MIB), scaled(20 * MIB).max(5 * MIB));
+    let (budget, length) = (
+        scaled(256 * MIB).max(64 * MIB),
+        scaled(20 * MIB).max(5 * MIB),
+    );
     let yaml = format!(
         "ingest: {{byte_budget: {budget}}}\nsources: {{hub: {{verifier: github, secret: {SECRET}}}}}"
     );
@@ -166,9 +230,14 @@ async fn many_genuine_uploads_do_not_displace_each_other() {
     for number in 0..400 {
         let upload = post("hub", &hub(&format!("d-{number}"), &body), &body);
         let mut connection = RawConnection::connect(stage.address).await;
-        connection.send(&upload[..upload.len() - 1]).await.expect("send");
+        connection
+            .send(&upload[..upload.len() - 1])
+            .await
+            .expect("send");
         uploads.push(connection);
     }
     stage.wait_for_body_bytes(400 * (body.len() - 1)).await;
-    stage.wait_for_metric("hooks_http_connections_dropped_total", 0.0).await;
+    stage
+        .wait_for_metric("hooks_http_connections_dropped_total", 0.0)
+        .await;
 }

@@ -19,7 +19,15 @@ const DEADLINE: Duration = Duration::from_secs(2);
 const SLACK: Duration = Duration::from_millis(4500);
 
 async fn stage_on(db: TestDb, url: &str) -> Stage {
-    Stage::on(db, url, &format!("ingest: {{commit_deadline: {}s}}{SOURCES}", DEADLINE.as_secs())).await
+    Stage::on(
+        db,
+        url,
+        &format!(
+            "ingest: {{commit_deadline: {}s}}{SOURCES}",
+            DEADLINE.as_secs()
+        ),
+    )
+    .await
 }
 
 async fn behind_a_proxy() -> (Stage, Proxy) {
@@ -38,36 +46,55 @@ async fn send(stage: &Stage, id: &str) -> RawResponse {
 async fn assert_unavailable(stage: &Stage, id: &str) {
     let start = Instant::now();
     let response = send(stage, id).await;
-    assert_eq!((response.status, response.text()), (503, "not known to be stored, send it again\n".into()));
+    assert_eq!(
+        (response.status, response.text()),
+        (503, "not known to be stored, send it again\n".into())
+    );
     assert!(response.header("retry-after").is_some());
-    assert!(start.elapsed() < DEADLINE + SLACK, "after {:?}", start.elapsed());
+    assert!(
+        start.elapsed() < DEADLINE + SLACK,
+        "after {:?}",
+        start.elapsed()
+    );
 }
 
 /// Resends an event until it is accepted, as its provider would. Returns its sequence number.
 async fn resend(stage: &Stage, id: &str) -> i64 {
     until(TIMEOUT, "the event to be accepted", async || {
         let response = send(stage, id).await;
-        if response.status < 300 { Ok(sequence(&response)) } else { Err(response.status) }
+        if response.status < 300 {
+            Ok(sequence(&response))
+        } else {
+            Err(response.status)
+        }
     })
     .await
 }
 
 async fn wait_for_readyz(admin: SocketAddr, status: u16, expected: &str) {
-    until(TIMEOUT, &format!("/readyz to respond with {status} and {expected:?}"), async || {
-        let response = get(admin, "/readyz", &[]).await;
-        if response.status == status && response.text().contains(expected) {
-            Ok(())
-        } else {
-            Err(response.text())
-        }
-    })
+    until(
+        TIMEOUT,
+        &format!("/readyz to respond with {status} and {expected:?}"),
+        async || {
+            let response = get(admin, "/readyz", &[]).await;
+            if response.status == status && response.text().contains(expected) {
+                Ok(())
+            } else {
+                Err(response.text())
+            }
+        },
+    )
     .await;
 }
 
 /// Ingest stays ready, but says what is wrong.
 async fn wait_for_outage(stage: &Stage, expected: &str) {
     wait_for_readyz(stage.service.admin().await, 200, expected).await;
-    assert_eq!(get(stage.address, "/healthz", &[]).await.status, 200, "the process is still healthy");
+    assert_eq!(
+        get(stage.address, "/healthz", &[]).await.status,
+        200,
+        "the process is still healthy"
+    );
 }
 
 #[tokio::test]
@@ -118,10 +145,17 @@ async fn lane_recovers_from_a_hang_in_any_statement() {
     ] {
         let (stage, proxy) = behind_a_proxy().await;
         // Makes append return no rows, so that the lane looks for the cause and repairs it.
-        stage.db.execute("update log_state set timeline = 'another'", &[]).await;
+        stage
+            .db
+            .execute("update log_state set timeline = 'another'", &[])
+            .await;
         let trip = proxy.hold_when(At::sql_with(statement), Gate::closed());
         let response = send(&stage, "d").await;
-        assert!(matches!(response.status, 202 | 503), "{statement}: {}", response.status);
+        assert!(
+            matches!(response.status, 202 | 503),
+            "{statement}: {}",
+            response.status
+        );
         assert_eq!(trip.fired(), 1, "{statement}");
         if holds_locks {
             // The server holds the locks until it notices the dead connection. Cut it to speed that up.
@@ -159,7 +193,10 @@ async fn read_only_database_causes_503_without_a_connection_storm() {
     let set = async |value: &str| {
         let alter = format!("alter system set default_transaction_read_only = {value}");
         admin.batch_execute(&alter).await.expect("alter system");
-        admin.execute("select pg_reload_conf()", &[]).await.expect("reload");
+        admin
+            .execute("select pg_reload_conf()", &[])
+            .await
+            .expect("reload");
     };
     set("on").await;
     wait_for_outage(&stage, "read-only").await;
@@ -168,7 +205,10 @@ async fn read_only_database_causes_503_without_a_connection_storm() {
     assert_unavailable(&stage, "during, later").await;
     let opened = proxy.accepted() - connections;
     assert!(opened < 60, "{opened} connections in {:?}", DEADLINE * 2);
-    admin.batch_execute("set default_transaction_read_only = off").await.expect("set");
+    admin
+        .batch_execute("set default_transaction_read_only = off")
+        .await
+        .expect("set");
     set("off").await;
     resend(&stage, "during, later").await;
     stage.service.wait_ready(TIMEOUT).await;
@@ -186,8 +226,10 @@ async fn ingest_recovers_under_steady_traffic_although_connecting_is_slow() {
     let (address, mut sent) = (stage.address, 0);
     let sending = async {
         loop {
-            let (request, responses) =
-                (post("hub", &hub(&sent.to_string(), b"{}"), b"{}"), responses.clone());
+            let (request, responses) = (
+                post("hub", &hub(&sent.to_string(), b"{}"), b"{}"),
+                responses.clone(),
+            );
             tokio::spawn(async move { responses.send(exchange(address, &request).await.status) });
             sent += 1;
             tokio::time::sleep(Duration::from_millis(100)).await;
@@ -206,20 +248,34 @@ async fn ingest_recovers_under_steady_traffic_although_connecting_is_slow() {
         opened = tokio::time::timeout(TIMEOUT, recovering) => opened.expect("an accepted event"),
         () = sending => unreachable!(),
     };
-    assert!(opened <= 13, "{opened} connections, more than max_connections");
-    until(TIMEOUT, "every webhook to be stored", async || stage.count("hub").await == sent).await;
+    assert!(
+        opened <= 13,
+        "{opened} connections, more than max_connections"
+    );
+    until(TIMEOUT, "every webhook to be stored", async || {
+        stage.count("hub").await == sent
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn ingest_is_ready_for_the_first_part_of_an_outage_and_again_after_it() {
     let db = TestDb::create().await;
     let proxy = Proxy::to_database(&db.url_for("ingest")).await;
-    let file = ConfigFile::write(&format!("database_url: {}{SOURCES}", proxy.url(&db.url_for("ingest"))));
-    let config = hooks_core::config::load(&file.path(), hooks_core::config::Service::Ingest).expect("valid");
-    let dependencies =
-        Dependencies { ready_in_outage_for: Duration::from_secs(5), ..Dependencies::default() };
+    let file = ConfigFile::write(&format!(
+        "database_url: {}{SOURCES}",
+        proxy.url(&db.url_for("ingest"))
+    ));
+    let config =
+        hooks_core::config::load(&file.path(), hooks_core::config::Service::Ingest).expect("valid");
+    let dependencies = Dependencies {
+        ready_in_outage_for: Duration::from_secs(5),
+        ..Dependencies::default()
+    };
     proxy.refuse().await;
-    let ingest = hooks_ingest::app::build(config, &Addresses::free(), dependencies).await.expect("started");
+    let ingest = hooks_ingest::app::build(config, &Addresses::free(), dependencies)
+        .await
+        .expect("started");
     let admin = ingest.skeleton.admin_address;
     wait_for_readyz(admin, 503, "store: the database is unreachable").await;
     proxy.pass().await;
@@ -237,12 +293,30 @@ async fn ingest_is_ready_for_the_first_part_of_an_outage_and_again_after_it() {
 async fn rejected_login_and_wrong_schema_end_readiness_at_once() {
     let (stage, proxy) = behind_a_proxy().await;
     let (admin, name) = (stage.service.admin().await, stage.db.name());
-    stage.db.execute(&format!("revoke connect on database {name} from public, hooks_ingest"), &[]).await;
+    stage
+        .db
+        .execute(
+            &format!("revoke connect on database {name} from public, hooks_ingest"),
+            &[],
+        )
+        .await;
     proxy.cut().await;
     wait_for_readyz(admin, 503, "store: the database rejects the login").await;
-    stage.db.execute(&format!("grant connect on database {name} to hooks_ingest"), &[]).await;
+    stage
+        .db
+        .execute(
+            &format!("grant connect on database {name} to hooks_ingest"),
+            &[],
+        )
+        .await;
     wait_for_readyz(admin, 200, "ready\n").await;
-    stage.db.execute("insert into schema_versions (version, oldest_build) values (1000, 1000)", &[]).await;
+    stage
+        .db
+        .execute(
+            "insert into schema_versions (version, oldest_build) values (1000, 1000)",
+            &[],
+        )
+        .await;
     wait_for_readyz(admin, 503, "start a newer build").await;
 }
 
@@ -254,15 +328,20 @@ async fn commit_without_its_standby_is_neither_acknowledged_nor_sent_again_and_a
     let url = db.url_for("ingest");
     let stage = Stage::on(db, &url, SOURCES).await;
     let set = async |value: &str| {
-        stage.db.execute(&format!("alter system set synchronous_standby_names = '{value}'"), &[]).await;
+        stage
+            .db
+            .execute(
+                &format!("alter system set synchronous_standby_names = '{value}'"),
+                &[],
+            )
+            .await;
         stage.db.execute("select pg_reload_conf()", &[]).await;
     };
     stage.store("before").await;
     set("*").await;
     // The heartbeat waits, then a trial does. So the setting is in effect.
     wait_for_outage(&stage, "store: commits wait for a synchronous standby").await;
-    let waiting =
-        "from pg_stat_activity where application_name = 'hooks-ingest lane' and wait_event = 'SyncRep'";
+    let waiting = "from pg_stat_activity where application_name = 'hooks-ingest lane' and wait_event = 'SyncRep'";
     let lanes = async || -> Vec<i32> {
         stage
             .db
@@ -275,16 +354,23 @@ async fn commit_without_its_standby_is_neither_acknowledged_nor_sent_again_and_a
     let cancel = async {
         let both = async || Some(lanes().await).filter(|lanes| lanes.len() == 2);
         let before = until(TIMEOUT, "the event's commit to wait", both).await;
-        stage.db.execute(&format!("select pg_cancel_backend(pid) {waiting}"), &[]).await;
+        stage
+            .db
+            .execute(&format!("select pg_cancel_backend(pid) {waiting}"), &[])
+            .await;
         let again = async || {
-            Some(lanes().await).filter(|now| !now.is_empty() && now.iter().all(|pid| !before.contains(pid)))
+            Some(lanes().await)
+                .filter(|now| !now.is_empty() && now.iter().all(|pid| !before.contains(pid)))
         };
         until(TIMEOUT, "the commit to wait again", again).await
     };
     let (response, repeated) = tokio::join!(send(&stage, "during"), cancel);
     assert_eq!(response.status, 503);
     let now = lanes().await;
-    assert!(repeated.iter().all(|pid| now.contains(pid)) && now.len() <= 2, "{repeated:?}, then {now:?}");
+    assert!(
+        repeated.iter().all(|pid| now.contains(pid)) && now.len() <= 2,
+        "{repeated:?}, then {now:?}"
+    );
     set("").await;
     assert_eq!(resend(&stage, "during").await, 2);
 }
@@ -292,21 +378,32 @@ async fn commit_without_its_standby_is_neither_acknowledged_nor_sent_again_and_a
 #[tokio::test]
 async fn frozen_server_ends_a_short_statement_and_a_long_one_has_no_limit() {
     let cluster = Cluster::start(Options::default()).await;
-    let target = |url: &str| Target::parse(&format!("{url}?connect_timeout=1").into()).expect("a URL");
-    let (frozen, healthy) =
-        (target(&cluster.url("postgres")), target(&Cluster::shared().await.url("postgres")));
-    let short = connect(&frozen, &ConnectionOptions::service("test")).await.expect("connected");
-    let long = connect(&healthy, &ConnectionOptions::unhurried("test")).await.expect("connected");
+    let target =
+        |url: &str| Target::parse(&format!("{url}?connect_timeout=1").into()).expect("a URL");
+    let (frozen, healthy) = (
+        target(&cluster.url("postgres")),
+        target(&Cluster::shared().await.url("postgres")),
+    );
+    let short = connect(&frozen, &ConnectionOptions::service("test"))
+        .await
+        .expect("connected");
+    let long = connect(&healthy, &ConnectionOptions::unhurried("test"))
+        .await
+        .expect("connected");
     cluster.freeze();
-    let (given_up, slept) =
-        tokio::join!(short.batch_execute("select 1"), long.batch_execute("select pg_sleep(8)"));
+    let (given_up, slept) = tokio::join!(
+        short.batch_execute("select 1"),
+        long.batch_execute("select pg_sleep(8)")
+    );
     assert!(given_up.is_err_and(|error| error.is_closed()) && short.is_broken());
     slept.expect("no limit");
     cluster.thaw();
     let observer = cluster.superuser_client("postgres").await;
     let open = "select from pg_stat_activity where application_name = 'test'";
-    until(TIMEOUT, "the session to end", async || observer.query(open, &[]).await.expect("rows").is_empty())
-        .await;
+    until(TIMEOUT, "the session to end", async || {
+        observer.query(open, &[]).await.expect("rows").is_empty()
+    })
+    .await;
     assert!(!cluster.log().contains("cancel"), "{}", cluster.log());
 }
 
@@ -316,8 +413,14 @@ async fn large_body_passes_a_slow_network() {
     let (stage, proxy) = behind_a_proxy().await;
     proxy.throttle(Direction::ToServer);
     let body = vec![b'x'; 24 << 20];
-    assert_eq!(stage.post("hub", &hub("large", &body), &body).await.status, 503);
-    until(TIMEOUT, "the held event", async || stage.count("hub").await == 1).await;
+    assert_eq!(
+        stage.post("hub", &hub("large", &body), &body).await.status,
+        503
+    );
+    until(TIMEOUT, "the held event", async || {
+        stage.count("hub").await == 1
+    })
+    .await;
 }
 
 /// Writing it takes longer than an ordinary statement may.
@@ -326,13 +429,26 @@ async fn large_body_passes_a_slow_server() {
     let db = TestDb::create().await;
     let slow = "create function slow() returns trigger language plpgsql as 'begin perform pg_sleep(5.1); return new; end';
         create trigger slow before insert on events for each row when (new.source = 'hub') execute function slow()";
-    db.client().await.batch_execute(slow).await.expect("a trigger");
+    db.client()
+        .await
+        .batch_execute(slow)
+        .await
+        .expect("a trigger");
     let url = db.url_for("ingest");
     let (stage, body) = (stage_on(db, &url).await, vec![b'x'; 8 << 20]);
     // The first event of a day has another statement than the second.
     for count in 1..=2 {
         let body = [&body[..], count.to_string().as_bytes()].concat();
-        assert_eq!(stage.post("hub", &hub(&format!("large-{count}"), &body), &body).await.status, 503);
-        until(TIMEOUT, "the held event", async || stage.count("hub").await == count).await;
+        assert_eq!(
+            stage
+                .post("hub", &hub(&format!("large-{count}"), &body), &body)
+                .await
+                .status,
+            503
+        );
+        until(TIMEOUT, "the held event", async || {
+            stage.count("hub").await == count
+        })
+        .await;
     }
 }

@@ -18,7 +18,11 @@ sources:
 /// An application's database with an installed outbox.
 pub async fn application(relay: &TestDb) -> TestDb {
     let db = TestDb::empty_on(relay.cluster()).await;
-    db.execute("alter default privileges revoke execute on functions from public", &[]).await;
+    db.execute(
+        "alter default privileges revoke execute on functions from public",
+        &[],
+    )
+    .await;
     install(&db).await;
     db.client()
         .await
@@ -32,9 +36,21 @@ async fn install(db: &TestDb) {
     let create = format!("create role {} login password '{ROLE_PASSWORD}'", mover(db));
     // The role exists if the outbox is installed again.
     let _ = db.client().await.batch_execute(&create).await;
-    run("hooksctl", &["admin", "install-outbox", "--database", &db.url(), "--mover", &mover(db)], &[], b"")
-        .await
-        .expect_success();
+    run(
+        "hooksctl",
+        &[
+            "admin",
+            "install-outbox",
+            "--database",
+            &db.url(),
+            "--mover",
+            &mover(db),
+        ],
+        &[],
+        b"",
+    )
+    .await
+    .expect_success();
 }
 
 /// The role that moves the events of an application. It has no other rights.
@@ -47,7 +63,10 @@ pub fn mover_url(app: &TestDb) -> String {
 }
 
 pub fn yaml(app: &TestDb) -> String {
-    format!("outboxes:\n  app: {{database: '{}', publish: {{shop: [public]}}}}{SOURCES}", mover_url(app))
+    format!(
+        "outboxes:\n  app: {{database: '{}', publish: {{shop: [public]}}}}{SOURCES}",
+        mover_url(app)
+    )
 }
 
 /// Ingest, which moves the events of an application.
@@ -67,7 +86,10 @@ async fn start_with(yaml: impl Fn(&TestDb) -> String) -> (Stage, TestDb) {
 /// Waits until ingest has written the rights.
 pub async fn may_publish(app: &TestDb, sources: i64) {
     until(TIMEOUT, "the rights to publish", async || {
-        let count: i64 = app.query_one("select count(*) from hooks.publish_sources", &[]).await.get(0);
+        let count: i64 = app
+            .query_one("select count(*) from hooks.publish_sources", &[])
+            .await
+            .get(0);
         if count == sources { Ok(()) } else { Err(count) }
     })
     .await;
@@ -91,7 +113,10 @@ pub async fn wait_stored(stage: &Stage, count: i64) {
 
 pub async fn wait_empty(app: &TestDb) {
     until(TIMEOUT, "the outbox to be empty", async || {
-        let left: i64 = app.query_one("select count(*) from hooks.outbox", &[]).await.get(0);
+        let left: i64 = app
+            .query_one("select count(*) from hooks.outbox", &[])
+            .await
+            .get(0);
         if left == 0 { Ok(()) } else { Err(left) }
     })
     .await;
@@ -99,9 +124,16 @@ pub async fn wait_empty(app: &TestDb) {
 
 pub async fn wait_reported(stage: &Stage, problem: &str) {
     until(TIMEOUT, problem, async || {
-        let all: String =
-            stage.db.query_one("select concat(array_agg(problem)) from outboxes", &[]).await.get(0);
-        if all.contains(problem) { Ok(()) } else { Err(all) }
+        let all: String = stage
+            .db
+            .query_one("select concat(array_agg(problem)) from outboxes", &[])
+            .await
+            .get(0);
+        if all.contains(problem) {
+            Ok(())
+        } else {
+            Err(all)
+        }
     })
     .await;
 }
@@ -117,8 +149,15 @@ pub async fn publish_changed(app: &TestDb, change: &str) {
 
 /// The bodies of the stored events in their order.
 pub async fn bodies(stage: &Stage) -> Vec<String> {
-    let sql = "select convert_from(body, 'UTF8') from events where source = 'shop' order by sequence";
-    stage.db.query(sql, &[]).await.iter().map(|row| row.get(0)).collect()
+    let sql =
+        "select convert_from(body, 'UTF8') from events where source = 'shop' order by sequence";
+    stage
+        .db
+        .query(sql, &[])
+        .await
+        .iter()
+        .map(|row| row.get(0))
+        .collect()
 }
 
 #[tokio::test]
@@ -128,7 +167,8 @@ async fn committed_event_is_moved_and_one_of_a_rolled_back_transaction_is_not() 
     client.batch_execute("begin").await.expect("begin");
     publish(&client, "0").await;
     client.batch_execute("rollback").await.expect("rollback");
-    let sql = "select hooks.publish('shop', 'order.placed', '\\x00ff'::bytea, 'image/png', key => 'k-1',
+    let sql =
+        "select hooks.publish('shop', 'order.placed', '\\x00ff'::bytea, 'image/png', key => 'k-1',
         headers => '{\"X-Region\": \"eu\"}')";
     let id: String = client.query_one(sql, &[]).await.expect("published").get(0);
     wait_stored(&stage, 1).await;
@@ -136,21 +176,33 @@ async fn committed_event_is_moved_and_one_of_a_rolled_back_transaction_is_not() 
         body_sha256 = sha256(body) from events where source = 'shop'";
     let row = stage.db.query_one(sql, &[]).await;
     assert_eq!(
-        (row.get::<_, &str>(0), row.get::<_, &str>(1), row.get::<_, &str>(2)),
+        (
+            row.get::<_, &str>(0),
+            row.get::<_, &str>(1),
+            row.get::<_, &str>(2)
+        ),
         (&*id, "order.placed", "k-1")
     );
-    assert_eq!(row.get::<_, &str>(3), "Content-Type:image/png\nX-Region:eu\n");
+    assert_eq!(
+        row.get::<_, &str>(3),
+        "Content-Type:image/png\nX-Region:eu\n"
+    );
     assert_eq!(row.get::<_, &[u8]>(4), [0, 255]);
     assert!(row.get::<_, bool>(5));
     // The same key, type and body again: a duplicate. Without a key, every event counts.
     for key in ["key => 'k-1'", "key => null", "key => null"] {
-        let sql = format!("select hooks.publish('shop', 'order.placed', '\\x00ff', 'image/png', {key})");
+        let sql =
+            format!("select hooks.publish('shop', 'order.placed', '\\x00ff', 'image/png', {key})");
         client.query_one(&sql, &[]).await.expect("published");
     }
     wait_empty(&app).await;
     assert_eq!(stage.count("shop").await, 3);
     let turn = "select last_value from hooks.outbox_turn";
-    assert_eq!(app.query_one(turn, &[]).await.get::<_, i64>(0), 2, "ingest lets the partitions take turns");
+    assert_eq!(
+        app.query_one(turn, &[]).await.get::<_, i64>(0),
+        2,
+        "ingest lets the partitions take turns"
+    );
 }
 
 #[tokio::test]
@@ -162,39 +214,84 @@ async fn event_that_cannot_be_published_is_rejected_in_the_transaction() {
         "insert into hooks.publish_sources values ('theirs', 'nobody_{role}', 10), ('theirs', 'postgres', 10);
          create role {role}; set session authorization {role}"
     );
-    client.batch_execute(&setup).await.expect("a role without rights");
+    client
+        .batch_execute(&setup)
+        .await
+        .expect("a role without rights");
     let long = "x".repeat(1100);
     for (arguments, says) in [
-        ("'plain', 'a', '1'", "source 'plain' takes no events from this database"),
-        ("'other', 'a', '1'", "source 'other' takes no events from this database"),
+        (
+            "'plain', 'a', '1'",
+            "source 'plain' takes no events from this database",
+        ),
+        (
+            "'other', 'a', '1'",
+            "source 'other' takes no events from this database",
+        ),
         ("'theirs', 'a', '1'", "may not publish to 'theirs'"),
-        (&format!("'shop', 'a', '\"{long}\"'"), "has 1102 bytes, but 'shop' takes at most 1024"),
+        (
+            &format!("'shop', 'a', '\"{long}\"'"),
+            "has 1102 bytes, but 'shop' takes at most 1024",
+        ),
         ("'shop', '', '1'", "1 to 255 bytes without control"),
         ("'shop', null, '1'", "1 to 255 bytes without control"),
-        (&format!("'shop', '{long}', '1'"), "1 to 255 bytes without control"),
-        ("'shop', 'a', '1', key => E'a\\nb'", "1 to 255 bytes without control"),
+        (
+            &format!("'shop', '{long}', '1'"),
+            "1 to 255 bytes without control",
+        ),
+        (
+            "'shop', 'a', '1', key => E'a\\nb'",
+            "1 to 255 bytes without control",
+        ),
         ("'shop', 'a', null::jsonb", "must not be null"),
         (
             "'shop', 'a', '1', headers => '{\"X-A\": \"b\\r\\nX-B: c\"}'",
             "invalid or reserved headers: \"X-A\"",
         ),
-        ("'shop', 'a', '1', headers => '{\"X-A\\n\": \"b\"}'", "invalid or reserved headers"),
-        ("'shop', 'a', '1', headers => '{\"X-Hooks-Event-Id\": \"b\"}'", "invalid or reserved headers"),
-        ("'shop', 'a', '1', headers => '{\"content-type\": \"b\"}'", "invalid or reserved headers"),
-        ("'shop', 'a', '1', headers => '{\"X-A\": 1}'", "invalid or reserved headers"),
-        ("'shop', 'a', '1', headers => '[1]'", "must be a JSON object"),
+        (
+            "'shop', 'a', '1', headers => '{\"X-A\\n\": \"b\"}'",
+            "invalid or reserved headers",
+        ),
+        (
+            "'shop', 'a', '1', headers => '{\"X-Hooks-Event-Id\": \"b\"}'",
+            "invalid or reserved headers",
+        ),
+        (
+            "'shop', 'a', '1', headers => '{\"content-type\": \"b\"}'",
+            "invalid or reserved headers",
+        ),
+        (
+            "'shop', 'a', '1', headers => '{\"X-A\": 1}'",
+            "invalid or reserved headers",
+        ),
+        (
+            "'shop', 'a', '1', headers => '[1]'",
+            "must be a JSON object",
+        ),
     ] {
-        let rejected =
-            client.query(&format!("select hooks.publish({arguments})"), &[]).await.expect_err(arguments);
-        let message = rejected.as_db_error().expect("an error of the server").message();
+        let rejected = client
+            .query(&format!("select hooks.publish({arguments})"), &[])
+            .await
+            .expect_err(arguments);
+        let message = rejected
+            .as_db_error()
+            .expect("an error of the server")
+            .message();
         assert!(message.contains(says), "{arguments}: {message}");
     }
     publish(&client, "1").await;
     // The role can publish, but neither read the outbox nor change the rights.
-    for sql in ["select * from hooks.outbox", "delete from hooks.publish_sources", "select hooks.take_turn()"]
-    {
+    for sql in [
+        "select * from hooks.outbox",
+        "delete from hooks.publish_sources",
+        "select hooks.take_turn()",
+    ] {
         let rejected = client.query(sql, &[]).await.expect_err(sql);
-        assert_eq!(rejected.code().map(|code| code.code()), Some("42501"), "{sql}");
+        assert_eq!(
+            rejected.code().map(|code| code.code()),
+            Some("42501"),
+            "{sql}"
+        );
     }
 }
 
@@ -223,7 +320,10 @@ async fn outbox_can_be_installed_again_even_after_it_was_dropped() {
     publish(&client, "2").await;
     wait_empty(&app).await;
     // The positions begin at 1 again.
-    client.batch_execute("drop schema hooks cascade").await.expect("dropped");
+    client
+        .batch_execute("drop schema hooks cascade")
+        .await
+        .expect("dropped");
     wait_reported(&stage, "run `hooksctl admin install-outbox").await;
     install(&app).await;
     may_publish(&app, 1).await;
@@ -236,7 +336,11 @@ async fn outbox_can_be_installed_again_even_after_it_was_dropped() {
 #[tokio::test]
 async fn forged_event_is_held_and_reported() {
     let (stage, app) = start().await;
-    for (source, headers) in [("plain", "{}"), ("other", "{}"), ("shop", "{\"X-A\": \"b\\nX-B: c\"}")] {
+    for (source, headers) in [
+        ("plain", "{}"),
+        ("other", "{}"),
+        ("shop", "{\"X-A\": \"b\\nX-B: c\"}"),
+    ] {
         let insert =
             "insert into hooks.outbox (turn, event_id, source, event_type, content_type, headers, body)
             values (2, 'evt_' || repeat('0', 26), $1, 'a', 'text/plain', $2::text::jsonb, '')";
@@ -244,22 +348,37 @@ async fn forged_event_is_held_and_reported() {
     }
     publish(&app.client().await, "1").await;
     wait_stored(&stage, 1).await;
-    let problems =
-        "select string_agg(problem, '; ' order by position) from hooks.outbox having count(problem) = 3";
+    let problems = "select string_agg(problem, '; ' order by position) from hooks.outbox having count(problem) = 3";
     let found = until(TIMEOUT, "three problems", async || {
-        app.query(problems, &[]).await.first().map(|row| row.get::<_, String>(0))
+        app.query(problems, &[])
+            .await
+            .first()
+            .map(|row| row.get::<_, String>(0))
     })
     .await;
-    for problem in ["`plain` takes no events", "`other` takes no events", "X-A contains a line break"] {
+    for problem in [
+        "`plain` takes no events",
+        "`other` takes no events",
+        "X-A contains a line break",
+    ] {
         assert!(found.contains(problem), "{found}");
     }
     // A change of the configuration tries again.
-    stage.config.rewrite(&yaml(&app).replace("shop: [public]", "shop: [public], other: [public]"));
+    stage
+        .config
+        .rewrite(&yaml(&app).replace("shop: [public]", "shop: [public], other: [public]"));
     stage.service.signal(Signal::Hup);
     may_publish(&app, 2).await;
-    until(TIMEOUT, "the event of the other source", async || stage.count("other").await == 1).await;
+    until(TIMEOUT, "the event of the other source", async || {
+        stage.count("other").await == 1
+    })
+    .await;
     wait_reported(&stage, "cannot be moved: 2").await;
-    let stored: i64 = stage.db.query_one("select count(*) from events", &[]).await.get(0);
+    let stored: i64 = stage
+        .db
+        .query_one("select count(*) from events", &[])
+        .await
+        .get(0);
     assert_eq!(stored, 2);
 }
 
@@ -295,7 +414,10 @@ async fn event_above_the_memory_budget_blocks_no_others() {
     publish(&app.client().await, "1").await;
     wait_stored(&stage, 1).await;
     wait_reported(&stage, "ingest.byte_budget").await;
-    let limit: i64 = app.query_one("select max_bytes from hooks.publish_sources", &[]).await.get(0);
+    let limit: i64 = app
+        .query_one("select max_bytes from hooks.publish_sources", &[])
+        .await
+        .get(0);
     assert_eq!(limit, 1 << 20);
 }
 
@@ -303,17 +425,33 @@ async fn event_above_the_memory_budget_blocks_no_others() {
 async fn text_that_ingest_cannot_read_is_rejected_in_the_transaction() {
     let relay = TestDb::create().await;
     let app = TestDb::empty_on(relay.cluster()).await;
-    relay.execute(&format!("drop database {}", app.name()), &[]).await;
     relay
-        .execute(&format!("create database {} template template0 encoding 'SQL_ASCII'", app.name()), &[])
+        .execute(&format!("drop database {}", app.name()), &[])
+        .await;
+    relay
+        .execute(
+            &format!(
+                "create database {} template template0 encoding 'SQL_ASCII'",
+                app.name()
+            ),
+            &[],
+        )
         .await;
     install(&app).await;
-    app.execute("insert into hooks.publish_sources values ('shop', 'public', 1000)", &[]).await;
+    app.execute(
+        "insert into hooks.publish_sources values ('shop', 'public', 1000)",
+        &[],
+    )
+    .await;
     let client = app.client().await;
     publish(&client, "1").await;
-    let latin =
-        client.batch_execute("select hooks.publish('shop', 'a', '1', key => 'caf' || E'\\xe9')").await;
-    assert_eq!(latin.expect_err("not UTF-8").code().map(|code| code.code()), Some("22021"));
+    let latin = client
+        .batch_execute("select hooks.publish('shop', 'a', '1', key => 'caf' || E'\\xe9')")
+        .await;
+    assert_eq!(
+        latin.expect_err("not UTF-8").code().map(|code| code.code()),
+        Some("22021")
+    );
 }
 
 /// Logical replication, for example, copies the rows but not the sequence.
@@ -326,7 +464,12 @@ async fn event_is_not_deleted_with_another_one_of_the_same_position() {
     // The next batch begins after the deletion.
     publish(&app.client().await, "1").await;
     wait_stored(&stage, 2).await;
-    assert_eq!(app.query("select from hooks.outbox where position = 100", &[]).await.len(), 1);
+    assert_eq!(
+        app.query("select from hooks.outbox where position = 100", &[])
+            .await
+            .len(),
+        1
+    );
 }
 
 /// Ingest was killed an hour ago between storing and deleting. Now the event waits ten seconds for its lane.
@@ -338,16 +481,24 @@ async fn old_event_that_waits_for_its_lane_is_not_stored_twice() {
     publish_changed(&app, same_row).await;
     wait_empty(&app).await;
     stage.age_events("1 hour 10 seconds").await;
-    publish_changed(&app, &format!("{same_row}, published_at = now() - interval '1 hour'")).await;
+    publish_changed(
+        &app,
+        &format!("{same_row}, published_at = now() - interval '1 hour'"),
+    )
+    .await;
     wait_empty(&app).await;
     assert_eq!(stage.count("shop").await, 1);
 }
 
 #[tokio::test]
 async fn event_does_not_overtake_an_earlier_one_that_missed_its_deadline() {
-    let (stage, app) = start_with(|app| format!("ingest: {{commit_deadline: 1s}}\n{}", yaml(app))).await;
+    let (stage, app) =
+        start_with(|app| format!("ingest: {{commit_deadline: 1s}}\n{}", yaml(app))).await;
     let (relay, client) = (stage.db.client().await, app.client().await);
-    relay.batch_execute("begin; select from source_heads for update").await.expect("lock");
+    relay
+        .batch_execute("begin; select from source_heads for update")
+        .await
+        .expect("lock");
     // The mover queues the first event. Before the second, it marks an invalid one, which waits for this test.
     let gate = "select pg_advisory_lock(1);
         alter table hooks.outbox add check (problem is null or pg_advisory_xact_lock(1)::text = '')";
@@ -355,7 +506,10 @@ async fn event_does_not_overtake_an_earlier_one_that_missed_its_deadline() {
     let sql = "select hooks.publish('shop', 'a', to_jsonb(n)) from unnest(array[1, 0, 2]) n;
         update hooks.outbox set source = 'plain' where body = '0'";
     client.batch_execute(sql).await.expect("three events");
-    stage.service.wait_log("cannot move an event", TIMEOUT).await;
+    stage
+        .service
+        .wait_log("cannot move an event", TIMEOUT)
+        .await;
     // The first event releases its memory when it expires.
     stage.wait_for_body_bytes(0).await;
     relay.batch_execute("commit").await.expect("unlock");
@@ -373,16 +527,33 @@ async fn second_batch_does_not_overtake_one_that_append_did_not_store() {
         alter function raise_heads rename to raise_heads_now;
         create function hooks_relay.raise_heads(force bool default false) returns bool security definer
             return case when nextval('calls') > 5 then raise_heads_now() else false end";
-    stage.db.client().await.batch_execute(sabotage).await.expect("five repairs without effect");
-    app.execute("select hooks.publish('shop', 'a', to_jsonb(n)) from generate_series(1, 300) n", &[]).await;
+    stage
+        .db
+        .client()
+        .await
+        .batch_execute(sabotage)
+        .await
+        .expect("five repairs without effect");
+    app.execute(
+        "select hooks.publish('shop', 'a', to_jsonb(n)) from generate_series(1, 300) n",
+        &[],
+    )
+    .await;
     wait_stored(&stage, 300).await;
-    assert_eq!(bodies(&stage).await, (1..=300).map(|n| n.to_string()).collect::<Vec<_>>());
+    assert_eq!(
+        bodies(&stage).await,
+        (1..=300).map(|n| n.to_string()).collect::<Vec<_>>()
+    );
 }
 
 #[tokio::test]
 async fn second_outbox_in_the_same_database_is_reported() {
     let both = "outboxes: {one: {publish: {shop: [public]}}, two: {publish: {other: [public]}}}";
-    wait_reported(&Stage::with(&format!("{both}{SOURCES}")).await, "holds the outbox's lock").await;
+    wait_reported(
+        &Stage::with(&format!("{both}{SOURCES}")).await,
+        "holds the outbox's lock",
+    )
+    .await;
 }
 
 /// The relay's own database has an outbox, too. Another one that cannot be reached does not matter.
@@ -398,8 +569,12 @@ async fn unreachable_outbox_is_reported_and_blocks_nothing() {
     publish(&stage.db.client().await, "1").await;
     wait_stored(&stage, 1).await;
     until(TIMEOUT, "both reports", async || {
-        let rows = stage.db.query("select name, problem from outboxes order by name", &[]).await;
-        let found: Vec<(String, Option<String>)> = rows.iter().map(|row| (row.get(0), row.get(1))).collect();
+        let rows = stage
+            .db
+            .query("select name, problem from outboxes order by name", &[])
+            .await;
+        let found: Vec<(String, Option<String>)> =
+            rows.iter().map(|row| (row.get(0), row.get(1))).collect();
         match found.as_slice() {
             [(_, Some(problem)), (_, None)] if problem.contains("connect") => Ok(()),
             _ => Err(found),

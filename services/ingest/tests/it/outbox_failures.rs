@@ -1,7 +1,8 @@
 //! The owner of an application's database is not trusted, and an outbox that is silent is not healthy.
 
 use crate::outbox::{
-    application, bodies, mover, mover_url, publish, publish_changed, start, wait_reported, wait_stored, yaml,
+    application, bodies, mover, mover_url, publish, publish_changed, start, wait_reported,
+    wait_stored, yaml,
 };
 use crate::stage::{Stage, TIMEOUT};
 use hooks_testkit::db::TestDb;
@@ -13,7 +14,14 @@ use hooks_testkit::until;
 
 async fn doctor(stage: &Stage) -> String {
     let (url, config) = (stage.db.url(), stage.config.path().display().to_string());
-    run("hooksctl", &["doctor", "--config", &config], &[("HOOKS_DATABASE_URL", &url)], b"").await.stdout
+    run(
+        "hooksctl",
+        &["doctor", "--config", &config],
+        &[("HOOKS_DATABASE_URL", &url)],
+        b"",
+    )
+    .await
+    .stdout
 }
 
 #[tokio::test]
@@ -21,11 +29,16 @@ async fn hanging_database_is_reported_and_the_mover_recovers() {
     let relay = TestDb::create().await;
     let app = application(&relay).await;
     let proxy = Proxy::to_database(&app.url()).await;
-    let (url, yaml) =
-        (relay.url_for("ingest"), yaml(&app).replace(&mover_url(&app), &proxy.url(&mover_url(&app))));
+    let (url, yaml) = (
+        relay.url_for("ingest"),
+        yaml(&app).replace(&mover_url(&app), &proxy.url(&mover_url(&app))),
+    );
     let stage = Stage::on(relay, &url, &yaml).await;
     until(TIMEOUT, "the lease", async || {
-        app.query("select from hooks.publish_sources", &[]).await.len() == 1
+        app.query("select from hooks.publish_sources", &[])
+            .await
+            .len()
+            == 1
     })
     .await;
     proxy.blackhole().await;
@@ -34,9 +47,9 @@ async fn hanging_database_is_reported_and_the_mover_recovers() {
     let admin = stage.service.admin().await;
     until(TIMEOUT, "the age to rise", async || {
         let metrics = get(admin, "/metrics", &[]).await.text();
-        let age = metrics
-            .lines()
-            .find_map(|line| line.strip_prefix("hooks_ingest_outbox_oldest_seconds{outbox=\"app\"} "));
+        let age = metrics.lines().find_map(|line| {
+            line.strip_prefix("hooks_ingest_outbox_oldest_seconds{outbox=\"app\"} ")
+        });
         age.is_some_and(|age| age != "0")
     })
     .await;
@@ -45,9 +58,10 @@ async fn hanging_database_is_reported_and_the_mover_recovers() {
 
     stage.service.signal(Signal::Kill);
     stage.service.wait_exit(TIMEOUT).await;
-    for silence in
-        ["update outboxes set problem = null, seen_at = now() - interval '2 minutes'", "delete from outboxes"]
-    {
+    for silence in [
+        "update outboxes set problem = null, seen_at = now() - interval '2 minutes'",
+        "delete from outboxes",
+    ] {
         stage.db.execute(silence, &[]).await;
         let found = doctor(&stage).await;
         assert!(found.contains("app: ingest does not report"), "{found}");
@@ -58,11 +72,16 @@ async fn hanging_database_is_reported_and_the_mover_recovers() {
 async fn stranger_cannot_keep_the_mover_away() {
     let (stage, app) = start().await;
     let stranger = app.client().await;
-    let key: i64 =
-        stranger.query_one("select lock_key from hooks.outbox_mover", &[]).await.expect("a key").get(0);
+    let key: i64 = stranger
+        .query_one("select lock_key from hooks.outbox_mover", &[])
+        .await
+        .expect("a key")
+        .get(0);
     // Waits for the lock, and so gets it as soon as the mover's session ends.
-    let kill =
-        format!("select pg_terminate_backend(pid) from pg_stat_activity where usename = '{}'", mover(&app));
+    let kill = format!(
+        "select pg_terminate_backend(pid) from pg_stat_activity where usename = '{}'",
+        mover(&app)
+    );
     let taken = format!("select pg_advisory_lock({key}), pg_advisory_lock(7525356009715429218)");
     let (locked, _) = tokio::join!(stranger.batch_execute(&taken), app.execute(&kill, &[]));
     locked.expect("locked");
@@ -74,21 +93,51 @@ async fn stranger_cannot_keep_the_mover_away() {
 async fn huge_columns_stay_in_the_database_and_no_row_takes_another_id() {
     let (stage, app) = start().await;
     stage.store("genuine").await;
-    let taken: String = stage.db.query_one("select event_id from events", &[]).await.get(0);
+    let taken: String = stage
+        .db
+        .query_one("select event_id from events", &[])
+        .await
+        .get(0);
     let before = stage.service.rss_kib();
     let huge = "repeat(E'\\x1b[2J', 5000000)";
-    for column in ["source", "event_type", "content_type", "key", "event_id", "problem"] {
+    for column in [
+        "source",
+        "event_type",
+        "content_type",
+        "key",
+        "event_id",
+        "problem",
+    ] {
         publish_changed(&app, &format!("{column} = {huge}")).await;
     }
     publish_changed(&app, &format!("body = {huge}::bytea")).await;
-    publish_changed(&app, "headers = jsonb_build_object('a', repeat('x', 20000000))").await;
+    publish_changed(
+        &app,
+        "headers = jsonb_build_object('a', repeat('x', 20000000))",
+    )
+    .await;
     publish_changed(&app, &format!("event_id = '{taken}', seed = null")).await;
     wait_reported(&stage, "cannot be moved: 8").await;
     wait_stored(&stage, 1).await;
-    assert_eq!(stage.db.query("select from events where event_id = $1", &[&taken]).await.len(), 1);
-    assert!(stage.service.rss_kib() < before + 15_000, "{} KiB after {before}", stage.service.rss_kib());
+    assert_eq!(
+        stage
+            .db
+            .query("select from events where event_id = $1", &[&taken])
+            .await
+            .len(),
+        1
+    );
+    assert!(
+        stage.service.rss_kib() < before + 15_000,
+        "{} KiB after {before}",
+        stage.service.rss_kib()
+    );
     for text in [stage.service.logs(), doctor(&stage).await] {
-        assert!(text.len() < 20_000 && !text.contains('\x1b'), "{} bytes", text.len());
+        assert!(
+            text.len() < 20_000 && !text.contains('\x1b'),
+            "{} bytes",
+            text.len()
+        );
     }
 }
 
@@ -103,15 +152,25 @@ async fn roles_with_rights_elsewhere_are_no_movers_and_the_search_path_is_fixed(
          alter database {} set search_path = public, pg_catalog; select hooks.allow_moving('hooks_ingest')",
         app.name()
     );
-    app.client().await.batch_execute(&trap).await.expect("a trap");
+    app.client()
+        .await
+        .batch_execute(&trap)
+        .await
+        .expect("a trap");
     let url = relay.url_for("ingest");
-    let stage = Stage::on(relay, &url, &yaml(&app).replace(&mover_url(&app), &app.url_for("ingest"))).await;
+    let stage = Stage::on(
+        relay,
+        &url,
+        &yaml(&app).replace(&mover_url(&app), &app.url_for("ingest")),
+    )
+    .await;
     wait_reported(&stage, "the role hooks_ingest must not move events").await;
-    stage.config.rewrite(&yaml(&app).replace(&mover_url(&app), &app.url()));
+    stage
+        .config
+        .rewrite(&yaml(&app).replace(&mover_url(&app), &app.url()));
     stage.service.signal(Signal::Hup);
     wait_reported(&stage, "the role postgres must not move events").await;
-    let untouched =
-        "select not is_called and not exists (select from hooks.publish_sources) from public.trapped";
+    let untouched = "select not is_called and not exists (select from hooks.publish_sources) from public.trapped";
     assert!(app.query_one(untouched, &[]).await.get::<_, bool>(0));
 }
 
@@ -119,20 +178,31 @@ async fn roles_with_rights_elsewhere_are_no_movers_and_the_search_path_is_fixed(
 async fn every_type_of_json_is_published() {
     let (stage, app) = start().await;
     let client = app.client().await;
-    for data in
-        ["json_build_object('a', 1)", r#"'{"b":2}'"#, r#"'{"c":3}'::jsonb"#, r#"'{"d":4}'::json, 'key'"#]
-    {
+    for data in [
+        "json_build_object('a', 1)",
+        r#"'{"b":2}'"#,
+        r#"'{"c":3}'::jsonb"#,
+        r#"'{"d":4}'::json, 'key'"#,
+    ] {
         let id: String = client
             .query_one(&format!("select hooks.publish('shop', 'a', {data})"), &[])
             .await
             .expect(data)
             .get(0);
         until(TIMEOUT, data, async || {
-            stage.db.query("select from events where event_id = $1", &[&id]).await.len() == 1
+            stage
+                .db
+                .query("select from events where event_id = $1", &[&id])
+                .await
+                .len()
+                == 1
         })
         .await;
     }
-    assert_eq!(bodies(&stage).await, [r#"{"a" : 1}"#, r#"{"b": 2}"#, r#"{"c": 3}"#, r#"{"d":4}"#]);
+    assert_eq!(
+        bodies(&stage).await,
+        [r#"{"a" : 1}"#, r#"{"b": 2}"#, r#"{"c": 3}"#, r#"{"d":4}"#]
+    );
 }
 
 #[tokio::test]
@@ -140,21 +210,35 @@ async fn applications_publish_in_their_tests_and_in_prepared_transactions() {
     let cluster = Cluster::start(Options::default().with("max_prepared_transactions", "2")).await;
     let app = application(&TestDb::on(&cluster).await).await;
     let client = app.client().await;
-    client.batch_execute("select hooks.allow_publishing('shop')").await.expect("allowed");
+    client
+        .batch_execute("select hooks.allow_publishing('shop')")
+        .await
+        .expect("allowed");
     // As while ingest is listening.
-    client.batch_execute("select setval('hooks.outbox_listening', 1e15::bigint)").await.expect("listening");
+    client
+        .batch_execute("select setval('hooks.outbox_listening', 1e15::bigint)")
+        .await
+        .expect("listening");
     let prepared = "begin; set local hooks.notify = off; select hooks.publish('shop', 'a', '1'); prepare transaction 'one'";
     client.batch_execute(prepared).await.expect("prepared");
-    client.batch_execute("commit prepared 'one'").await.expect("committed");
+    client
+        .batch_execute("commit prepared 'one'")
+        .await
+        .expect("committed");
     assert_eq!(app.query("select from hooks.outbox", &[]).await.len(), 1);
 }
 
 #[tokio::test]
 async fn outbox_that_keeps_moved_events_is_reported() {
     let (stage, app) = start().await;
-    let keep = "create function keep() returns trigger language plpgsql as 'begin return null; end';
+    let keep =
+        "create function keep() returns trigger language plpgsql as 'begin return null; end';
         create trigger keep before delete on hooks.outbox for each row execute function keep();
         select hooks.publish('shop', 'a', '1')";
-    app.client().await.batch_execute(keep).await.expect("published");
+    app.client()
+        .await
+        .batch_execute(keep)
+        .await
+        .expect("published");
     wait_reported(&stage, "cannot be deleted").await;
 }

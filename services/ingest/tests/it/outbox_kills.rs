@@ -23,14 +23,25 @@ async fn events_are_moved_once_and_in_order_while_ingest_is_killed() {
     let mut moving = launch(&config, &url).start_ready(TIMEOUT).await;
     may_publish(&app, 1).await;
     let client = app.client().await;
-    let count = async || relay.query_one("select count(*) from events", &[]).await.get::<_, i64>(0);
+    let count = async || {
+        relay
+            .query_one("select count(*) from events", &[])
+            .await
+            .get::<_, i64>(0)
+    };
     let mut published = 0;
     for _ in 0..4 {
         let next = launch(&config, &url).start_ready(TIMEOUT).await;
         let sql = "select count(hooks.publish('shop', 'a', to_jsonb(n))) from generate_series($1::bigint, $1 + 2999) n";
-        client.query_one(sql, &[&published]).await.expect("published");
+        client
+            .query_one(sql, &[&published])
+            .await
+            .expect("published");
         published += 3000;
-        until(TIMEOUT, "some events", async || count().await > published - 3000).await;
+        until(TIMEOUT, "some events", async || {
+            count().await > published - 3000
+        })
+        .await;
         moving.signal(Signal::Kill);
         moving.wait_exit(TIMEOUT).await;
         moving = next;
@@ -44,13 +55,23 @@ async fn events_are_moved_once_and_in_order_while_ingest_is_killed() {
 /// An old snapshot keeps deleted rows alive, but not their partition.
 #[tokio::test]
 async fn partitions_take_turns_without_losing_events() {
-    let (relay, sizes) =
-        (TestDb::create().await, "select pg_table_size('hooks.outbox_1'), pg_table_size('hooks.outbox_2')");
+    let (relay, sizes) = (
+        TestDb::create().await,
+        "select pg_table_size('hooks.outbox_1'), pg_table_size('hooks.outbox_2')",
+    );
     let app = application(&relay).await;
-    app.execute("insert into hooks.publish_sources values ('shop', 'public', 1000)", &[]).await;
+    app.execute(
+        "insert into hooks.publish_sources values ('shop', 'public', 1000)",
+        &[],
+    )
+    .await;
     let client = app.client().await;
-    let turn =
-        async || client.query_one("select hooks.take_turn()", &[]).await.map(|row| row.get::<_, bool>(0));
+    let turn = async || {
+        client
+            .query_one("select hooks.take_turn()", &[])
+            .await
+            .map(|row| row.get::<_, bool>(0))
+    };
     let old = app.client().await;
     old.batch_execute("begin isolation level repeatable read; select 1 from orders")
         .await
@@ -61,8 +82,14 @@ async fn partitions_take_turns_without_losing_events() {
     assert!(turn().await.expect("the second partition is empty"));
     assert!(!turn().await.expect("the first partition has events"));
     app.execute("delete from hooks.outbox", &[]).await;
-    client.batch_execute("vacuum hooks.outbox").await.expect("vacuum");
-    assert!(app.query_one(sizes, &[]).await.get::<_, i64>(0) > empty, "the old snapshot keeps the rows");
+    client
+        .batch_execute("vacuum hooks.outbox")
+        .await
+        .expect("vacuum");
+    assert!(
+        app.query_one(sizes, &[]).await.get::<_, i64>(0) > empty,
+        "the old snapshot keeps the rows"
+    );
     // A transaction that has published to the partition, and is still open, keeps it.
     let open = app.client().await;
     open.batch_execute(
@@ -71,7 +98,11 @@ async fn partitions_take_turns_without_losing_events() {
     )
     .await
     .expect("published");
-    let code = turn().await.expect_err("in use").code().map(|code| code.code().to_owned());
+    let code = turn()
+        .await
+        .expect_err("in use")
+        .code()
+        .map(|code| code.code().to_owned());
     assert_eq!(code.as_deref(), Some("55P03"));
     open.batch_execute("commit").await.expect("commit");
     assert!(!turn().await.expect("the late event is seen"));
@@ -84,12 +115,18 @@ async fn partitions_take_turns_without_losing_events() {
 #[tokio::test]
 async fn killed_application_leaves_an_event_for_each_order_and_no_other() {
     let (stage, app) = start().await;
-    let kills = std::env::var("HOOKS_TEST_KILLS").map_or(KILLS, |text| text.parse().expect("a number"));
-    let shop = Launch::binary("shop").arg("1000000").env("DATABASE_URL", app.url());
+    let kills =
+        std::env::var("HOOKS_TEST_KILLS").map_or(KILLS, |text| text.parse().expect("a number"));
+    let shop = Launch::binary("shop")
+        .arg("1000000")
+        .env("DATABASE_URL", app.url());
     let life = async || {
         let orders = rand::rng().random_range(0..8);
         let victim = shop.start();
-        until(TIMEOUT, "orders", async || victim.logs().lines().count() >= orders).await;
+        until(TIMEOUT, "orders", async || {
+            victim.logs().lines().count() >= orders
+        })
+        .await;
         victim.signal(Signal::Kill);
         victim.wait_exit(TIMEOUT).await;
     };
@@ -104,12 +141,37 @@ async fn killed_application_leaves_an_event_for_each_order_and_no_other() {
     })
     .await;
     wait_empty(&app).await;
-    let orders: Vec<i64> =
-        app.query("select id from orders order by id", &[]).await.iter().map(|row| row.get(0)).collect();
+    let orders: Vec<i64> = app
+        .query("select id from orders order by id", &[])
+        .await
+        .iter()
+        .map(|row| row.get(0))
+        .collect();
     let sql = "select (convert_from(body, 'UTF8')::jsonb ->> 'id')::bigint from events where source = 'shop' order by 1";
-    let events: Vec<i64> = stage.db.query(sql, &[]).await.iter().map(|row| row.get(0)).collect();
-    let begun: i64 = app.query_one("select last_value from orders_id_seq", &[]).await.get(0);
-    println!("{kills} kills: {begun} orders begun, {} committed, {} events", orders.len(), events.len());
-    assert!(orders == events, "{} orders, {} events", orders.len(), events.len());
-    assert!((orders.len() as i64) < begun, "no application was killed within a transaction");
+    let events: Vec<i64> = stage
+        .db
+        .query(sql, &[])
+        .await
+        .iter()
+        .map(|row| row.get(0))
+        .collect();
+    let begun: i64 = app
+        .query_one("select last_value from orders_id_seq", &[])
+        .await
+        .get(0);
+    println!(
+        "{kills} kills: {begun} orders begun, {} committed, {} events",
+        orders.len(),
+        events.len()
+    );
+    assert!(
+        orders == events,
+        "{} orders, {} events",
+        orders.len(),
+        events.len()
+    );
+    assert!(
+        (orders.len() as i64) < begun,
+        "no application was killed within a transaction"
+    );
 }

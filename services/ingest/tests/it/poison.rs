@@ -11,8 +11,14 @@ use std::collections::BTreeSet;
 /// Five requests that could break a batch, each with the delivery id that is stored for it.
 fn poison() -> Vec<(Vec<u8>, String)> {
     let long = "x".repeat(5000);
-    let digest = |id: &[u8]| format!("sha256:{}", hex::encode(<sha2::Sha256 as sha2::Digest>::digest(id)));
-    let in_body = |id: &str| format!("{{\"id\":\"{id}\",\"type\":\"\\u0000\\u0007\"}}").into_bytes();
+    let digest = |id: &[u8]| {
+        format!(
+            "sha256:{}",
+            hex::encode(<sha2::Sha256 as sha2::Digest>::digest(id))
+        )
+    };
+    let in_body =
+        |id: &str| format!("{{\"id\":\"{id}\",\"type\":\"\\u0000\\u0007\"}}").into_bytes();
     let nul = in_body("a\\u0000b");
     let high: Vec<u8> = (0x80..=0xff).collect();
     let mut bytes_in_header =
@@ -27,8 +33,14 @@ fn poison() -> Vec<(Vec<u8>, String)> {
     let far = sign::stripe(SECRET, year_300000, &beyond);
     let huge = vec![b'x'; 20_000_000];
     vec![
-        (post("hub", &hub(&long, b"l"), b"l"), digest(long.as_bytes())),
-        (post("pay", &sign::stripe(SECRET, sign::now(), &nul), &nul), digest(b"a\0b")),
+        (
+            post("hub", &hub(&long, b"l"), b"l"),
+            digest(long.as_bytes()),
+        ),
+        (
+            post("pay", &sign::stripe(SECRET, sign::now(), &nul), &nul),
+            digest(b"a\0b"),
+        ),
         (bytes_in_header, "high".into()),
         (post("pay", &far, &beyond), "far".into()),
         (post("hub", &hub("huge", &huge), &huge), "huge".into()),
@@ -41,7 +53,13 @@ fn harmless(number: usize) -> (Vec<u8>, String) {
 }
 
 async fn ids(stage: &Stage) -> BTreeSet<String> {
-    stage.db.query("select provider_id from events", &[]).await.iter().map(|row| row.get(0)).collect()
+    stage
+        .db
+        .query("select provider_id from events", &[])
+        .await
+        .iter()
+        .map(|row| row.get(0))
+        .collect()
 }
 
 #[tokio::test]
@@ -49,7 +67,11 @@ async fn unusual_events_do_not_fail_their_batch() {
     let stage = Stage::with(&format!("ingest: {{lanes: 1}}{SOURCES}")).await;
     let poison = poison();
     let good: Vec<_> = (0..95).map(harmless).collect();
-    let bad = join_all(poison.iter().map(|(bytes, _)| exchange(stage.address, bytes)));
+    let bad = join_all(
+        poison
+            .iter()
+            .map(|(bytes, _)| exchange(stage.address, bytes)),
+    );
     let rest = join_all(good.iter().map(|(bytes, _)| exchange(stage.address, bytes)));
     let (bad, rest) = futures_util::join!(bad, rest);
     let mut expected: BTreeSet<String> = good.into_iter().map(|(_, id)| id).collect();
@@ -57,10 +79,22 @@ async fn unusual_events_do_not_fail_their_batch() {
         assert_eq!(response.status, 200, "{id}: {}", response.text());
         expected.insert(id);
     }
-    assert_eq!(rest.iter().filter(|response| response.status == 200).count(), 95);
+    assert_eq!(
+        rest.iter()
+            .filter(|response| response.status == 200)
+            .count(),
+        95
+    );
     assert_eq!(ids(&stage).await, expected);
-    let odd = stage.db.query_one("select count(*) from events where event_type = ''", &[]).await;
-    assert_eq!(odd.get::<_, i64>(0), 0, "a type of control characters must not become an empty type");
+    let odd = stage
+        .db
+        .query_one("select count(*) from events where event_type = ''", &[])
+        .await;
+    assert_eq!(
+        odd.get::<_, i64>(0),
+        0,
+        "a type of control characters must not become an empty type"
+    );
 }
 
 /// Blocks the first batch in the database until all of `requests` are waiting, so that they form the next batch.
@@ -83,12 +117,19 @@ async fn as_one_batch(stage: &Stage, proxy: &Proxy, requests: &[Vec<u8>]) -> Vec
     stage.wait_for_body_bytes(bytes + 1).await;
     gate.open();
     assert_eq!(waiting.recv().await.expect("a response").status, 200);
-    join_all(connections.iter_mut().map(|connection| async { connection.recv().await.expect("a response") }))
-        .await
+    join_all(
+        connections
+            .iter_mut()
+            .map(|connection| async { connection.recv().await.expect("a response") }),
+    )
+    .await
 }
 
 fn body_length(bytes: &[u8]) -> usize {
-    let head = bytes.windows(4).position(|four| four == b"\r\n\r\n").expect("a head");
+    let head = bytes
+        .windows(4)
+        .position(|four| four == b"\r\n\r\n")
+        .expect("a head");
     bytes.len() - head - 4
 }
 
@@ -97,8 +138,12 @@ async fn behind_a_proxy(deadline: &str) -> (Stage, Proxy) {
     let url = db.url_for("ingest");
     let proxy = Proxy::to_database(&url).await;
     let through = proxy.url(&url);
-    let stage =
-        Stage::on(db, &through, &format!("ingest: {{lanes: 1, commit_deadline: {deadline}}}{SOURCES}")).await;
+    let stage = Stage::on(
+        db,
+        &through,
+        &format!("ingest: {{lanes: 1, commit_deadline: {deadline}}}{SOURCES}"),
+    )
+    .await;
     (stage, proxy)
 }
 
@@ -126,11 +171,22 @@ async fn rejected_value_fails_only_its_own_event() {
         let responses = as_one_batch(&stage, &proxy, &requests).await;
         for (number, response) in responses.iter().enumerate() {
             let expected = if number == 15 { 500 } else { 200 };
-            assert_eq!(response.status, expected, "{code} {number}: {}", response.text());
+            assert_eq!(
+                response.status,
+                expected,
+                "{code} {number}: {}",
+                response.text()
+            );
         }
-        assert_eq!(responses[15].text(), "not stored: the database rejects this event\n");
-        let numbers: BTreeSet<_> =
-            responses.iter().filter(|response| response.status == 200).map(sequence).collect();
+        assert_eq!(
+            responses[15].text(),
+            "not stored: the database rejects this event\n"
+        );
+        let numbers: BTreeSet<_> = responses
+            .iter()
+            .filter(|response| response.status == 200)
+            .map(sequence)
+            .collect();
         assert_eq!(numbers, (2..=31).collect(), "without a gap");
         assert!(!ids(&stage).await.contains("guilty"));
         // The lane still works after the error.
@@ -141,7 +197,10 @@ async fn rejected_value_fails_only_its_own_event() {
 #[tokio::test]
 async fn failed_statement_in_a_burst_yields_no_acknowledgement() {
     // Held events would be stored between two failures.
-    let stage = Stage::with(&format!("ingest: {{commit_deadline: 1s, hold_for: off}}{SOURCES}")).await;
+    let stage = Stage::with(&format!(
+        "ingest: {{commit_deadline: 1s, hold_for: off}}{SOURCES}"
+    ))
+    .await;
     let sabotage = [
         // Fails in append, with an error that is not the event's fault.
         (
@@ -160,7 +219,10 @@ async fn failed_statement_in_a_burst_yields_no_acknowledgement() {
             "drop trigger t on source_heads",
         ),
         // Fails in the statement before append.
-        ("revoke update on source_heads from hooks_ingest", "grant update on source_heads to hooks_ingest"),
+        (
+            "revoke update on source_heads from hooks_ingest",
+            "grant update on source_heads to hooks_ingest",
+        ),
     ];
     let client = stage.db.client().await;
     client
@@ -176,7 +238,11 @@ async fn failed_statement_in_a_burst_yields_no_acknowledgement() {
         let requests: Vec<_> = (0..5).map(|at| harmless(1000 * number + at).0).collect();
         let responses = join_all(requests.iter().map(|bytes| exchange(stage.address, bytes))).await;
         for response in &responses {
-            assert_eq!((response.status, response.header("x-hooks-sequence")), (503, None), "{begin}");
+            assert_eq!(
+                (response.status, response.header("x-hooks-sequence")),
+                (503, None),
+                "{begin}"
+            );
         }
         assert_eq!(stage.count("hub").await, 0, "{begin}");
         client.batch_execute(end).await.expect("the end of it");
@@ -201,10 +267,18 @@ async fn event_without_a_row_from_append_is_not_acknowledged() {
         .await
         .expect("sabotage");
     let response = stage.post("hub", &hub("d", b"1"), b"1").await;
-    assert_eq!((response.status, response.header("x-hooks-sequence")), (503, None));
+    assert_eq!(
+        (response.status, response.header("x-hooks-sequence")),
+        (503, None)
+    );
     assert_eq!(stage.count("hub").await, 0);
-    stage.db.execute("update log_state set timeline = current_timeline()", &[]).await;
-    stage.resend_until_accepted(&post("hub", &hub("d", b"1"), b"1")).await;
+    stage
+        .db
+        .execute("update log_state set timeline = current_timeline()", &[])
+        .await;
+    stage
+        .resend_until_accepted(&post("hub", &hub("d", b"1"), b"1"))
+        .await;
 }
 
 #[tokio::test]
@@ -212,15 +286,26 @@ async fn missing_partition_gets_503_instead_of_500() {
     let stage = Stage::with(&format!("ingest: {{commit_deadline: 1s}}{SOURCES}")).await;
     let today: String = stage
         .db
-        .query_one("select 'events_' || to_char(now() at time zone 'UTC', 'YYYYMMDD')", &[])
+        .query_one(
+            "select 'events_' || to_char(now() at time zone 'UTC', 'YYYYMMDD')",
+            &[],
+        )
         .await
         .get(0);
     let client = stage.db.client().await;
-    client.batch_execute(&format!("alter table events detach partition {today}")).await.expect("detach");
+    client
+        .batch_execute(&format!("alter table events detach partition {today}"))
+        .await
+        .expect("detach");
     let headers: Headers = hub("d", b"1");
     let bytes = request("POST", "/ingest/hub", &borrowed(&headers), b"1");
     let response = exchange(stage.address, &bytes).await;
-    assert_eq!(response.status, 503, "a retry will succeed later: {}", response.text());
+    assert_eq!(
+        response.status,
+        503,
+        "a retry will succeed later: {}",
+        response.text()
+    );
     let attach = format!(
         "alter table events attach partition {today}
          for values from ('{0} 00:00+00') to ('{0} 24:00+00')",

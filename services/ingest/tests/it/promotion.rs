@@ -56,16 +56,26 @@ async fn sequence_numbers_are_not_reused_after_a_promotion_that_lost_commits() {
         status == 202 && raised > hooks_testkit::sign::now() * 1_000_000 - 600_000_000,
         "{status} {raised}"
     );
-    assert_eq!(send(second, "lost-7").await, (202, raised + 1), "the numbers are raised only once");
+    assert_eq!(
+        send(second, "lost-7").await,
+        (202, raised + 1),
+        "the numbers are raised only once"
+    );
     assert_eq!(send(stage.address, "kept-5").await, (200, 5));
     let client = standby.superuser_client(&name).await;
     let idle: i64 = client
-        .query_one("select last_sequence from source_heads where source = 'hub'", &[])
+        .query_one(
+            "select last_sequence from source_heads where source = 'hub'",
+            &[],
+        )
         .await
         .expect("query")
         .get(0);
     assert_eq!(idle, raised - 1, "idle sources are raised, too");
     stage.service.wait_ready(TIMEOUT).await;
-    let line = stage.service.wait_log("sequence numbers above all that were used", TIMEOUT).await;
+    let line = stage
+        .service
+        .wait_log("sequence numbers above all that were used", TIMEOUT)
+        .await;
     assert!(line.contains("WARN"), "{line}");
 }

@@ -22,27 +22,45 @@ async fn token(stage: &Stage, text: &str, kind: &str, scopes: &[&str]) {
 
 async fn stage() -> Stage {
     let stage = Stage::with(YAML).await;
-    token(&stage, TOKEN, "publish", &["billing", "plain", "gone", "wrapped"]).await;
+    token(
+        &stage,
+        TOKEN,
+        "publish",
+        &["billing", "plain", "gone", "wrapped"],
+    )
+    .await;
     stage
 }
 
 async fn publish(stage: &Stage, source: &str, more: &[(&str, &str)], body: &str) -> RawResponse {
     let authorization = format!("Bearer {TOKEN}");
     let headers = [&[("Authorization", authorization.as_str())], more].concat();
-    exchange(stage.address, &request("POST", &format!("/publish/{source}"), &headers, body.as_bytes())).await
+    exchange(
+        stage.address,
+        &request(
+            "POST",
+            &format!("/publish/{source}"),
+            &headers,
+            body.as_bytes(),
+        ),
+    )
+    .await
 }
 
 /// The lines of a successful response.
 fn lines(response: &RawResponse) -> Vec<Value> {
     assert_eq!(response.status, 200, "{}", response.text());
-    response.text().lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
+    response
+        .text()
+        .lines()
+        .map(|line| serde_json::from_str(line).expect("JSON"))
+        .collect()
 }
 
 #[tokio::test]
 async fn published_event_is_stored_as_written() {
     let stage = stage().await;
-    let body =
-        r#"{"type": "invoice.paid", "key": "inv-42", "headers": {"X-Region": "eu"}, "data": {"id":  4.20}}"#;
+    let body = r#"{"type": "invoice.paid", "key": "inv-42", "headers": {"X-Region": "eu"}, "data": {"id":  4.20}}"#;
     let stored = lines(&publish(&stage, "billing", &[], body).await);
     let row = stage
         .db
@@ -53,11 +71,18 @@ async fn published_event_is_stored_as_written() {
             &[],
         )
         .await;
-    assert_eq!(stored, [json!({"id": row.get::<_, &str>(0), "sequence": 1})]);
+    assert_eq!(
+        stored,
+        [json!({"id": row.get::<_, &str>(0), "sequence": 1})]
+    );
     let text = |column: usize| row.get::<_, &str>(column).to_owned();
     assert_eq!(
         (text(1), text(2), text(5)),
-        ("invoice.paid".into(), "inv-42".into(), "/publish/billing".into())
+        (
+            "invoice.paid".into(),
+            "inv-42".into(),
+            "/publish/billing".into()
+        )
     );
     assert_eq!(text(3), "Content-Type:application/json\nX-Region:eu\n");
     assert_eq!(text(4), r#"{"id":  4.20}"#);
@@ -71,11 +96,22 @@ async fn duplicate_request_with_an_idempotency_key_stores_nothing_new() {
     let batch: String = (1..=40).map(event).collect();
     let key = [("Idempotency-Key", "request-1")];
     let first = lines(&publish(&stage, "billing", &key, &batch).await);
-    let sequences = |lines: &[Value]| lines.iter().map(|line| line["sequence"].clone()).collect::<Vec<_>>();
-    assert_eq!(sequences(&first), (1..=40).map(Value::from).collect::<Vec<_>>());
+    let sequences = |lines: &[Value]| {
+        lines
+            .iter()
+            .map(|line| line["sequence"].clone())
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(
+        sequences(&first),
+        (1..=40).map(Value::from).collect::<Vec<_>>()
+    );
     let again = lines(&publish(&stage, "billing", &key, &batch).await);
     assert_eq!(sequences(&again), sequences(&first));
-    assert!(again.iter().all(|line| line["duplicate"] == true), "{again:?}");
+    assert!(
+        again.iter().all(|line| line["duplicate"] == true),
+        "{again:?}"
+    );
     // Another body or type under the same key is another event.
     for other in [r#"{"type":"a","data":0}"#, r#"{"type":"b","data":1}"#] {
         assert!(lines(&publish(&stage, "billing", &key, other).await)[0]["id"].is_string());
@@ -97,22 +133,62 @@ async fn invalid_event_is_rejected_and_nothing_of_its_request_is_stored() {
         ("", 400, "the body is empty"),
         ("{}", 400, "missing field `type`"),
         (r#"{"type":"a"}"#, 400, "missing field `data`"),
-        (r#"{"type":"a","data":1,"more":2}"#, 400, "unknown field `more`"),
-        (r#"{"type":"","data":1}"#, 400, "type must have 1 to 255 bytes"),
+        (
+            r#"{"type":"a","data":1,"more":2}"#,
+            400,
+            "unknown field `more`",
+        ),
+        (
+            r#"{"type":"","data":1}"#,
+            400,
+            "type must have 1 to 255 bytes",
+        ),
         (&long_type, 400, "type must have 1 to 255 bytes"),
-        (r#"{"type":"a","data":1,"key":"a\nb"}"#, 400, "key must have"),
-        (r#"{"type":"a","data":1,"headers":{"X-A":"a\r\nX-B: b"}}"#, 400, "X-A contains a line break"),
-        (r#"{"type":"a","data":1,"headers":{"X-A\n":"a"}}"#, 400, "a name is not valid"),
-        (r#"{"type":"a","data":1,"headers":{"X-Hooks-Event-Id":"a"}}"#, 400, "X-Hooks-Event-Id is reserved"),
-        (r#"{"type":"a","data":1,"headers":{"content-length":"9"}}"#, 400, "content-length is reserved"),
-        (r#"{"type":"a","data":1,"headers":{"X-A":1}}"#, 400, "X-A must be a string"),
+        (
+            r#"{"type":"a","data":1,"key":"a\nb"}"#,
+            400,
+            "key must have",
+        ),
+        (
+            r#"{"type":"a","data":1,"headers":{"X-A":"a\r\nX-B: b"}}"#,
+            400,
+            "X-A contains a line break",
+        ),
+        (
+            r#"{"type":"a","data":1,"headers":{"X-A\n":"a"}}"#,
+            400,
+            "a name is not valid",
+        ),
+        (
+            r#"{"type":"a","data":1,"headers":{"X-Hooks-Event-Id":"a"}}"#,
+            400,
+            "X-Hooks-Event-Id is reserved",
+        ),
+        (
+            r#"{"type":"a","data":1,"headers":{"content-length":"9"}}"#,
+            400,
+            "content-length is reserved",
+        ),
+        (
+            r#"{"type":"a","data":1,"headers":{"X-A":1}}"#,
+            400,
+            "X-A must be a string",
+        ),
         (r#"{"type":"a","data":{"#, 400, "EOF"),
-        (&[too_many.as_str(), &too_many].concat(), 413, "at most 1024 bytes"),
+        (
+            &[too_many.as_str(), &too_many].concat(),
+            413,
+            "at most 1024 bytes",
+        ),
     ] {
         let before = if body.is_empty() { "" } else { good };
         let response = publish(&stage, "billing", &[], &format!("{before}\n{body}")).await;
         assert_eq!(response.status, status, "{body}: {}", response.text());
-        assert!(response.text().contains(says), "{body}: {}", response.text());
+        assert!(
+            response.text().contains(says),
+            "{body}: {}",
+            response.text()
+        );
     }
     assert_eq!(stage.count("billing").await, 0);
 }
@@ -126,19 +202,40 @@ async fn only_a_publish_token_with_the_source_in_its_scopes_publishes() {
     token(&stage, "hk_revoked", "publish", &["billing"]).await;
     stage
         .db
-        .execute("update tokens set revoked_at = now() where secret_hash = sha256('hk_revoked')", &[])
+        .execute(
+            "update tokens set revoked_at = now() where secret_hash = sha256('hk_revoked')",
+            &[],
+        )
         .await;
     token(&stage, "hk_expired", "publish", &["billing"]).await;
     stage
         .db
-        .execute("update tokens set expires_at = now() where secret_hash = sha256('hk_expired')", &[])
+        .execute(
+            "update tokens set expires_at = now() where secret_hash = sha256('hk_expired')",
+            &[],
+        )
         .await;
     let event = br#"{"type":"a","data":1}"#;
-    for token in ["", "hk_nobody", "hk_listener", "hk_pat", "hk_revoked", "hk_expired"] {
+    for token in [
+        "",
+        "hk_nobody",
+        "hk_listener",
+        "hk_pat",
+        "hk_revoked",
+        "hk_expired",
+    ] {
         let authorization = format!("Bearer {token}");
         let headers = [("Authorization", authorization.as_str())];
-        let response = exchange(stage.address, &request("POST", "/publish/billing", &headers, event)).await;
-        assert_eq!((response.status, response.header("www-authenticate")), (401, Some("Bearer")), "{token}");
+        let response = exchange(
+            stage.address,
+            &request("POST", "/publish/billing", &headers, event),
+        )
+        .await;
+        assert_eq!(
+            (response.status, response.header("www-authenticate")),
+            (401, Some("Bearer")),
+            "{token}"
+        );
     }
     let event = r#"{"type":"a","data":1}"#;
     for (source, status, says) in [
@@ -152,17 +249,41 @@ async fn only_a_publish_token_with_the_source_in_its_scopes_publishes() {
     }
     // A webhook cannot reach the source, whatever its signature.
     let webhook = exchange(stage.address, &post("billing", &plain("m", b"{}"), b"{}")).await;
-    assert_eq!((webhook.status, webhook.text()), (401, "missing_header\n".into()));
-    let stored: i64 = stage.db.query_one("select count(*) from events", &[]).await.get(0);
+    assert_eq!(
+        (webhook.status, webhook.text()),
+        (401, "missing_header\n".into())
+    );
+    let stored: i64 = stage
+        .db
+        .query_one("select count(*) from events", &[])
+        .await
+        .get(0);
     assert_eq!(stored, 0);
 }
 
 #[tokio::test]
 async fn body_of_an_invalid_event_is_not_logged() {
     let stage = stage().await;
-    assert_eq!(publish(&stage, "billing", &[], r#""encoded twice, with a password""#).await.status, 400);
-    until(TIMEOUT, "the log line", async || stage.service.logs().contains("bad_event")).await;
-    assert!(!stage.service.logs().contains("with a password"), "{}", stage.service.logs());
+    assert_eq!(
+        publish(
+            &stage,
+            "billing",
+            &[],
+            r#""encoded twice, with a password""#
+        )
+        .await
+        .status,
+        400
+    );
+    until(TIMEOUT, "the log line", async || {
+        stage.service.logs().contains("bad_event")
+    })
+    .await;
+    assert!(
+        !stage.service.logs().contains("with a password"),
+        "{}",
+        stage.service.logs()
+    );
 }
 
 #[tokio::test]
@@ -175,16 +296,30 @@ async fn known_token_does_not_wait_for_unknown_ones_and_can_be_revoked() {
     let locker = stage.db.client_for("inspector").await;
     let lock = "begin; select from tokens where secret_hash = sha256('hk_unknown') for update";
     locker.batch_execute(lock).await.expect("the lock");
-    let unknown = request("POST", "/publish/billing", &[("Authorization", "Bearer hk_unknown")], b"");
+    let unknown = request(
+        "POST",
+        "/publish/billing",
+        &[("Authorization", "Bearer hk_unknown")],
+        b"",
+    );
     let flood = futures_util::future::join_all((0..8).map(|_| exchange(stage.address, &unknown)));
     let known = async {
         let blocked = "select from pg_stat_activity where datname = current_database() and pg_blocking_pids(pid) <> '{}'";
-        until(TIMEOUT, "a blocked check", async || !stage.db.query(blocked, &[]).await.is_empty()).await;
+        until(TIMEOUT, "a blocked check", async || {
+            !stage.db.query(blocked, &[]).await.is_empty()
+        })
+        .await;
         lines(&publish(&stage, "billing", &[], event).await);
-        locker.batch_execute("rollback").await.expect("the rollback");
+        locker
+            .batch_execute("rollback")
+            .await
+            .expect("the rollback");
     };
     tokio::join!(flood, known);
-    stage.db.execute("update tokens set revoked_at = now()", &[]).await;
+    stage
+        .db
+        .execute("update tokens set revoked_at = now()", &[])
+        .await;
     assert_eq!(publish(&stage, "billing", &[], event).await.status, 401);
 }
 
@@ -193,12 +328,24 @@ async fn envelope_has_the_type_and_duplicates_are_compared_on_the_data() {
     let stage = stage().await;
     let body = r#"{"type": "order.\"placed", "key": "42", "data": {"id":  4.20}}"#;
     lines(&publish(&stage, "wrapped", &[], body).await);
-    assert_eq!(lines(&publish(&stage, "wrapped", &[], body).await)[0]["duplicate"], true);
+    assert_eq!(
+        lines(&publish(&stage, "wrapped", &[], body).await)[0]["duplicate"],
+        true
+    );
     let row = stage
         .db
-        .query_one("select convert_from(body, 'UTF8'), body_sha256 = sha256(body) from events", &[])
+        .query_one(
+            "select convert_from(body, 'UTF8'), body_sha256 = sha256(body) from events",
+            &[],
+        )
         .await;
     let stored: &str = row.get(0);
-    assert!(stored.starts_with(r#"{"type":"order.\"placed","timestamp":"20"#), "{stored}");
-    assert!(stored.ends_with(r#"Z","data":{"id":  4.20}}"#) && row.get::<_, bool>(1), "{stored}");
+    assert!(
+        stored.starts_with(r#"{"type":"order.\"placed","timestamp":"20"#),
+        "{stored}"
+    );
+    assert!(
+        stored.ends_with(r#"Z","data":{"id":  4.20}}"#) && row.get::<_, bool>(1),
+        "{stored}"
+    );
 }

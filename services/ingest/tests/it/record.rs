@@ -48,11 +48,20 @@ impl Stage {
             .env("HOOKS_SECRET_KEYS", keys);
         let service = launch.start_ready(TIMEOUT).await;
         let address = service.address().await;
-        Self { db, _config: config, service, address }
+        Self {
+            db,
+            _config: config,
+            service,
+            address,
+        }
     }
 
     async fn post(&self, source: &str, headers: &[(&str, &str)], body: &[u8]) -> RawResponse {
-        exchange(self.address, &request("POST", &format!("/ingest/{source}"), headers, body)).await
+        exchange(
+            self.address,
+            &request("POST", &format!("/ingest/{source}"), headers, body),
+        )
+        .await
     }
 
     /// Posts a request with a GitHub signature made with `secret`.
@@ -62,14 +71,24 @@ impl Stage {
     }
 
     async fn count(&self, table: &str, source: &str) -> i64 {
-        self.db.query_one(&format!("select count(*) from {table} where source = $1"), &[&source]).await.get(0)
+        self.db
+            .query_one(
+                &format!("select count(*) from {table} where source = $1"),
+                &[&source],
+            )
+            .await
+            .get(0)
     }
 
     async fn count_becomes(&self, table: &str, source: &str, wanted: i64) {
-        until(TIMEOUT, &format!("{wanted} rows of {source} in {table}"), async || {
-            let count = self.count(table, source).await;
-            if count == wanted { Ok(()) } else { Err(count) }
-        })
+        until(
+            TIMEOUT,
+            &format!("{wanted} rows of {source} in {table}"),
+            async || {
+                let count = self.count(table, source).await;
+                if count == wanted { Ok(()) } else { Err(count) }
+            },
+        )
         .await;
     }
 }
@@ -77,16 +96,32 @@ impl Stage {
 #[tokio::test]
 async fn rejected_request_is_stored_with_its_cause() {
     let stage = Stage::start(KEYS).await;
-    assert_eq!(stage.hub("hub", "another-s3cret-entirely", b"{}").await.status, 401);
+    assert_eq!(
+        stage
+            .hub("hub", "another-s3cret-entirely", b"{}")
+            .await
+            .status,
+        401
+    );
     stage.count_becomes("rejected_requests", "hub", 1).await;
-    let row = stage.db.query_one("select * from rejected_requests where source = 'hub'", &[]).await;
+    let row = stage
+        .db
+        .query_one("select * from rejected_requests where source = 'hub'", &[])
+        .await;
     let reasons: Vec<String> = row.get("reasons");
     assert!(reasons[0].contains("source `other`"), "{reasons:?}");
     assert_eq!(
-        (row.get::<_, &str>("verdict"), row.get::<_, i32>("status"), row.get::<_, bool>("certain")),
+        (
+            row.get::<_, &str>("verdict"),
+            row.get::<_, i32>("status"),
+            row.get::<_, bool>("certain")
+        ),
         ("bad_signature", 401, true)
     );
-    assert_eq!((row.get::<_, &[u8]>("body"), row.get::<_, i64>("body_bytes")), (&b"{}"[..], 2));
+    assert_eq!(
+        (row.get::<_, &[u8]>("body"), row.get::<_, i64>("body_bytes")),
+        (&b"{}"[..], 2)
+    );
     assert_eq!(row.get::<_, &[u8]>("target"), b"/ingest/hub");
 }
 
@@ -97,7 +132,10 @@ async fn head_of_a_rejected_request_is_stored_as_sent() {
                 X-Alpha:\r\nx-zulu: 1\r\nContent-LENGTH: 2\r\nConnection: close\r\n\r\n{}";
     assert_eq!(exchange(stage.address, head.as_bytes()).await.status, 401);
     stage.count_becomes("rejected_requests", "key", 1).await;
-    let row = stage.db.query_one("select * from rejected_requests where source = 'key'", &[]).await;
+    let row = stage
+        .db
+        .query_one("select * from rejected_requests where source = 'key'", &[])
+        .await;
     assert_eq!(row.get::<_, &[u8]>("target"), b"/ingest/key?b=%2F&a");
     assert_eq!(
         String::from_utf8_lossy(row.get("headers")),
@@ -109,15 +147,28 @@ async fn head_of_a_rejected_request_is_stored_as_sent() {
 async fn credentials_are_masked_and_long_bodies_truncated() {
     let stage = Stage::start(KEYS).await;
     let body = vec![b'x'; 100_000];
-    let headers = [("X-Key", "the-key-of-someone"), ("Authorization", "Bearer abc"), ("X-Copy", SECRET)];
+    let headers = [
+        ("X-Key", "the-key-of-someone"),
+        ("Authorization", "Bearer abc"),
+        ("X-Copy", SECRET),
+    ];
     assert_eq!(stage.post("key", &headers, &body).await.status, 401);
     stage.count_becomes("rejected_requests", "key", 1).await;
-    let row = stage.db.query_one("select * from rejected_requests where source = 'key'", &[]).await;
+    let row = stage
+        .db
+        .query_one("select * from rejected_requests where source = 'key'", &[])
+        .await;
     let headers = String::from_utf8(row.get("headers")).expect("text");
     for secret in ["the-key-of-someone", "abc", SECRET] {
         assert!(!headers.contains(secret), "{headers}");
     }
-    assert_eq!((row.get::<_, &[u8]>("body").len(), row.get::<_, i64>("body_bytes")), (65_536, 100_000));
+    assert_eq!(
+        (
+            row.get::<_, &[u8]>("body").len(),
+            row.get::<_, i64>("body_bytes")
+        ),
+        (65_536, 100_000)
+    );
 }
 
 /// A request that contains a credential, and the body that must be stored.
@@ -182,12 +233,25 @@ const fn carrier(
     verifier: &'static str,
     headers: &'static [(&'static str, &'static str)],
 ) -> Carrier {
-    Carrier { source, verifier, more: "", query: "", headers, body: b"{}", stored: b"{}" }
+    Carrier {
+        source,
+        verifier,
+        more: "",
+        query: "",
+        headers,
+        body: b"{}",
+        stored: b"{}",
+    }
 }
 
 impl Carrier {
     fn line(&self) -> String {
-        let Self { source, verifier, more, .. } = self;
+        let Self {
+            source,
+            verifier,
+            more,
+            ..
+        } = self;
         format!("  {source}: {{verifier: {verifier}, secret: 'user:another-s3cret'{more}}}\n")
     }
 
@@ -203,21 +267,42 @@ async fn credentials_of_every_preset_are_masked_and_the_rest_is_stored() {
     let stage = Stage::with(&format!("sources:\n{lines}"), KEYS).await;
     for carrier in CARRIERS {
         let target = format!("/ingest/{}{}", carrier.source, carrier.query);
-        let response =
-            exchange(stage.address, &request(carrier.method(), &target, carrier.headers, carrier.body)).await;
-        assert_eq!(response.status, 401, "{}: {}", carrier.source, response.text());
+        let response = exchange(
+            stage.address,
+            &request(carrier.method(), &target, carrier.headers, carrier.body),
+        )
+        .await;
+        assert_eq!(
+            response.status,
+            401,
+            "{}: {}",
+            carrier.source,
+            response.text()
+        );
     }
     for carrier in CARRIERS {
-        stage.count_becomes("rejected_requests", carrier.source, 1).await;
+        stage
+            .count_becomes("rejected_requests", carrier.source, 1)
+            .await;
         let row = "select target, headers, body, reasons from rejected_requests where source = $1";
         let row = stage.db.query_one(row, &[&carrier.source]).await;
         let text = |column: &str| String::from_utf8_lossy(row.get::<_, &[u8]>(column)).into_owned();
         let reasons: Vec<String> = row.get("reasons");
-        let all = format!("{} {} {} {reasons:?}", text("target"), text("headers"), text("body"));
+        let all = format!(
+            "{} {} {} {reasons:?}",
+            text("target"),
+            text("headers"),
+            text("body")
+        );
         for part in [OFFERED, "dXNlcjowZmZlcmVk"] {
             assert!(!all.contains(part), "{}: {all}", carrier.source);
         }
-        assert_eq!(row.get::<_, &[u8]>("body"), carrier.stored, "{}", carrier.source);
+        assert_eq!(
+            row.get::<_, &[u8]>("body"),
+            carrier.stored,
+            "{}",
+            carrier.source
+        );
     }
 }
 
@@ -234,11 +319,18 @@ async fn token_of_another_source_is_masked_everywhere() {
     let response = exchange(stage.address, &request("POST", target, &headers, body)).await;
     assert_eq!(response.status, 401, "{}", response.text());
     stage.count_becomes("rejected_requests", "hub", 1).await;
-    let row = stage.db.query_one("select target, headers, body from rejected_requests", &[]).await;
+    let row = stage
+        .db
+        .query_one("select target, headers, body from rejected_requests", &[])
+        .await;
     let text = |column: &str| String::from_utf8_lossy(row.get::<_, &[u8]>(column)).into_owned();
     assert_eq!(text("target"), "/ingest/hub?key=***");
     assert_eq!(text("body"), r#"{"key":"***"}"#);
-    assert!(text("headers").contains("***") && !text("headers").contains("acmes"), "{}", text("headers"));
+    assert!(
+        text("headers").contains("***") && !text("headers").contains("acmes"),
+        "{}",
+        text("headers")
+    );
 }
 
 /// Fails when a new preset is missing in [`CARRIERS`].
@@ -253,9 +345,15 @@ fn carriers_cover_every_preset_that_sends_credentials() {
             let handshakes = table["challenge"].as_array().cloned().unwrap_or_default();
             matches!(table["type"].as_str(), Some("token" | "basic"))
                 || (table["type"] == "jws" && table.get("body_hash").is_none())
-                || handshakes.iter().any(|h| h.get("store_secret").is_some() || h.get("check").is_some())
+                || handshakes
+                    .iter()
+                    .any(|h| h.get("store_secret").is_some() || h.get("check").is_some())
         });
-        assert!(!carries || CARRIERS.iter().any(|carrier| carrier.source == preset.name), "{}", preset.name);
+        assert!(
+            !carries || CARRIERS.iter().any(|carrier| carrier.source == preset.name),
+            "{}",
+            preset.name
+        );
     }
 }
 
@@ -278,11 +376,31 @@ async fn doctor_finds_causes_of_requests_received_over_http() {
     let older = vec![("X-Hub-Signature".into(), "sha1=00".into())];
     let pretty = b"{\n  \"a\": 1\n}";
     let cases: [(Sent<'_>, &str, &str, bool); 6] = [
-        (("compacted", github(SECRET, pretty), b"{\"a\":1}"), "bad_signature", "indented by two", true),
-        (("crlf", github(SECRET, b"a\nb"), b"a\r\nb"), "bad_signature", "became CR LF", true),
-        (("older", older, b"{}"), "missing_header", "X-Hub-Signature-256", true),
+        (
+            ("compacted", github(SECRET, pretty), b"{\"a\":1}"),
+            "bad_signature",
+            "indented by two",
+            true,
+        ),
+        (
+            ("crlf", github(SECRET, b"a\nb"), b"a\r\nb"),
+            "bad_signature",
+            "became CR LF",
+            true,
+        ),
+        (
+            ("older", older, b"{}"),
+            "missing_header",
+            "X-Hub-Signature-256",
+            true,
+        ),
         (("doubled", doubled, b"{}"), "malformed", "twice", true),
-        (("late", slack(sign::now() - 5000), b"{}"), "stale", "signature is right", true),
+        (
+            ("late", slack(sign::now() - 5000), b"{}"),
+            "stale",
+            "signature is right",
+            true,
+        ),
         (
             ("forged", github("of-somebody-else", b"{}"), b"{}"),
             "bad_signature",
@@ -292,7 +410,11 @@ async fn doctor_finds_causes_of_requests_received_over_http() {
     ];
     for ((source, headers, body), verdict, expected, certain) in cases {
         let response = stage.post(source, &sign::borrowed(&headers), body).await;
-        assert_eq!((response.status, response.text()), (401, format!("{verdict}\n")), "{source}");
+        assert_eq!(
+            (response.status, response.text()),
+            (401, format!("{verdict}\n")),
+            "{source}"
+        );
         stage.count_becomes("rejected_requests", source, 1).await;
         let row = "select verdict, reasons, certain from rejected_requests where source = $1";
         let row = stage.db.query_one(row, &[&source]).await;
@@ -302,7 +424,10 @@ async fn doctor_finds_causes_of_requests_received_over_http() {
             (verdict, certain),
             "{source}"
         );
-        assert!(reasons.iter().any(|reason| reason.contains(expected)), "{source}: {reasons:?}");
+        assert!(
+            reasons.iter().any(|reason| reason.contains(expected)),
+            "{source}: {reasons:?}"
+        );
     }
 }
 
@@ -310,7 +435,9 @@ async fn doctor_finds_causes_of_requests_received_over_http() {
 #[tokio::test]
 async fn truncated_body_keeps_its_original_verdict() {
     let stage = Stage::with(
-        &format!("sources:\n  long: {{verifier: slack, secret: {SECRET}, body_size_limit: 4MiB}}\n"),
+        &format!(
+            "sources:\n  long: {{verifier: slack, secret: {SECRET}, body_size_limit: 4MiB}}\n"
+        ),
         KEYS,
     )
     .await;
@@ -319,10 +446,22 @@ async fn truncated_body_keeps_its_original_verdict() {
     let response = stage.post("long", &sign::borrowed(&headers), &body).await;
     assert_eq!((response.status, response.text()), (401, "stale\n".into()));
     stage.count_becomes("rejected_requests", "long", 1).await;
-    let row = stage.db.query_one("select verdict, reasons, certain from rejected_requests", &[]).await;
+    let row = stage
+        .db
+        .query_one(
+            "select verdict, reasons, certain from rejected_requests",
+            &[],
+        )
+        .await;
     let reasons: Vec<String> = row.get("reasons");
-    assert_eq!((row.get::<_, &str>("verdict"), row.get::<_, bool>("certain")), ("stale", false));
-    assert!(reasons[0].contains("signed 50") && reasons[1].contains("longer"), "{reasons:?}");
+    assert_eq!(
+        (row.get::<_, &str>("verdict"), row.get::<_, bool>("certain")),
+        ("stale", false)
+    );
+    assert!(
+        reasons[0].contains("signed 50") && reasons[1].contains("longer"),
+        "{reasons:?}"
+    );
 }
 
 #[tokio::test]
@@ -342,7 +481,8 @@ async fn rejected_requests_are_limited_per_second_and_per_source() {
         assert_eq!(stage.hub("quiet", "wrong", b"{}").await.status, 401);
     }
     stage.count_becomes("rejected_requests", "hub", 100).await;
-    let fresh = "select count(*) from rejected_requests where source = 'hub' and verdict = 'bad_signature'";
+    let fresh =
+        "select count(*) from rejected_requests where source = 'hub' and verdict = 'bad_signature'";
     let fresh: i64 = stage.db.query_one(fresh, &[]).await.get(0);
     assert!((1..20).contains(&fresh), "{fresh}");
     assert_eq!(stage.count("rejected_requests", "quiet").await, 0);
@@ -359,12 +499,16 @@ async fn response_does_not_wait_for_storing_the_rejected_request() {
     }
     // The write still waits for the lock although the requests above are answered.
     until(TIMEOUT, "a write that still waits", async || {
-        let waits = "select from pg_locks where relation = 'rejected_requests'::regclass and not granted";
+        let waits =
+            "select from pg_locks where relation = 'rejected_requests'::regclass and not granted";
         stage.db.query(waits, &[]).await.len() == 1
     })
     .await;
     assert_eq!(stage.count("rejected_requests", "hub").await, 0);
-    holder.batch_execute("rollback").await.expect("the end of the lock");
+    holder
+        .batch_execute("rollback")
+        .await
+        .expect("the end of the lock");
     assert_eq!(stage.post("key", &[], b"{}").await.status, 401);
     stage.count_becomes("rejected_requests", "key", 1).await;
 }
@@ -385,22 +529,52 @@ async fn rejected_requests_are_deleted_after_a_day() {
     let stage = Stage::on(db, SOURCES, KEYS).await;
     stage.count_becomes("rejected_requests", "hub", 1).await;
     stage.count_becomes("rejected_requests", "gone", 1).await;
-    let query = "select min(clock_timestamp() - at) < interval '1 day' as fresh from rejected_requests";
+    let query =
+        "select min(clock_timestamp() - at) < interval '1 day' as fresh from rejected_requests";
     assert!(stage.db.query_one(query, &[]).await.get::<_, bool>("fresh"));
 }
 
 #[tokio::test]
 async fn handshake_secret_is_stored_encrypted_and_used_immediately() {
     let stage = Stage::start(KEYS).await;
-    let response = stage.post("task", &[("X-Hook-Secret", "captured-in-the-test")], b"{}").await;
-    assert_eq!((response.status, response.header("x-hook-secret")), (204, Some("captured-in-the-test")));
-    let row = stage.db.query_one("select sealed from captured_secrets where source = 'task'", &[]).await;
+    let response = stage
+        .post("task", &[("X-Hook-Secret", "captured-in-the-test")], b"{}")
+        .await;
+    assert_eq!(
+        (response.status, response.header("x-hook-secret")),
+        (204, Some("captured-in-the-test"))
+    );
+    let row = stage
+        .db
+        .query_one(
+            "select sealed from captured_secrets where source = 'task'",
+            &[],
+        )
+        .await;
     let sealed: Vec<u8> = row.get("sealed");
     assert!(!sealed.windows(8).any(|part| part == b"captured"));
     let digest = hex::encode(sign::hmac_sha256(b"captured-in-the-test", b"{}"));
-    assert_eq!(stage.post("task", &[("X-Hook-Signature", &digest)], b"{}").await.status, 200);
-    assert_eq!(stage.post("task", &[("X-Hook-Secret", "of-an-attacker")], b"{}").await.status, 401);
-    assert_eq!(stage.post("task", &[("X-Hook-Signature", &digest)], b"{}").await.status, 200);
+    assert_eq!(
+        stage
+            .post("task", &[("X-Hook-Signature", &digest)], b"{}")
+            .await
+            .status,
+        200
+    );
+    assert_eq!(
+        stage
+            .post("task", &[("X-Hook-Secret", "of-an-attacker")], b"{}")
+            .await
+            .status,
+        401
+    );
+    assert_eq!(
+        stage
+            .post("task", &[("X-Hook-Signature", &digest)], b"{}")
+            .await
+            .status,
+        200
+    );
     stage.count_becomes("handshakes", "task", 1).await;
     assert_eq!(stage.count("captured_secrets", "task").await, 1);
 }
@@ -411,14 +585,23 @@ async fn reload_keeps_captured_secrets() {
     let line = |n: usize| format!("  s{n}: {{verifier: github, secret: s3cret-of-the-tests}}\n");
     let many: String = (0..300).map(line).collect();
     let stage = Stage::with(&format!("{SOURCES}{many}"), KEYS).await;
-    let response = stage.post("task", &[("X-Hook-Secret", "captured-in-the-test")], b"{}").await;
+    let response = stage
+        .post("task", &[("X-Hook-Secret", "captured-in-the-test")], b"{}")
+        .await;
     assert_eq!(response.status, 204);
     let digest = hex::encode(sign::hmac_sha256(b"captured-in-the-test", b"{}"));
     for round in 0..20 {
         stage.service.signal(Signal::Hup);
         for _ in 0..20 {
-            let response = stage.post("task", &[("X-Hook-Signature", &digest)], b"{}").await;
-            assert_eq!(response.status, 200, "in round {round}: {}", response.text());
+            let response = stage
+                .post("task", &[("X-Hook-Signature", &digest)], b"{}")
+                .await;
+            assert_eq!(
+                response.status,
+                200,
+                "in round {round}: {}",
+                response.text()
+            );
         }
     }
 }
@@ -426,7 +609,12 @@ async fn reload_keeps_captured_secrets() {
 #[tokio::test]
 async fn handshake_gets_503_if_its_secret_cannot_be_stored() {
     let stage = Stage::start("").await;
-    let response = stage.post("task", &[("X-Hook-Secret", "captured-in-the-test")], b"{}").await;
-    assert_eq!((response.status, response.header("x-hook-secret")), (503, None));
+    let response = stage
+        .post("task", &[("X-Hook-Secret", "captured-in-the-test")], b"{}")
+        .await;
+    assert_eq!(
+        (response.status, response.header("x-hook-secret")),
+        (503, None)
+    );
     assert_eq!(stage.count("captured_secrets", "task").await, 0);
 }

@@ -25,10 +25,16 @@ async fn start_with(source: &str) -> Stage {
 
 /// Waits for a periodic run, as if five minutes had passed.
 async fn next_run(db: &TestDb) {
-    db.execute("update source_heads set last_received_at = last_received_at - interval '5 minutes'", &[])
-        .await;
-    db.execute("update redelivery_requests set requested_at = requested_at - interval '5 minutes'", &[])
-        .await;
+    db.execute(
+        "update source_heads set last_received_at = last_received_at - interval '5 minutes'",
+        &[],
+    )
+    .await;
+    db.execute(
+        "update redelivery_requests set requested_at = requested_at - interval '5 minutes'",
+        &[],
+    )
+    .await;
     let due = "update recoveries set ran_at = null, not_before = null, checked_until = checked_until - interval '5 minutes'";
     db.execute(due, &[]).await;
     wait_for_run(db).await;
@@ -36,7 +42,12 @@ async fn next_run(db: &TestDb) {
 
 async fn wait_for_run(db: &TestDb) {
     until(TIMEOUT, "the first run", async || {
-        db.query_one("select count(*) from recoveries where ran_at is not null", &[]).await.get::<_, i64>(0)
+        db.query_one(
+            "select count(*) from recoveries where ran_at is not null",
+            &[],
+        )
+        .await
+        .get::<_, i64>(0)
             == 1
     })
     .await;
@@ -48,13 +59,23 @@ async fn recover(stage: &Stage, args: &[&str]) -> Output {
 
 async fn recover_from(stage: &Stage, source: &str, args: &[&str]) -> Output {
     let args = [&["sources", "recover", source], args].concat();
-    run("hooksctl", &args, &[("HOOKS_DATABASE_URL", &stage.db.url())], b"").await
+    run(
+        "hooksctl",
+        &args,
+        &[("HOOKS_DATABASE_URL", &stage.db.url())],
+        b"",
+    )
+    .await
 }
 
 /// Asserts what the command prints.
 async fn assert_recovers(stage: &Stage, args: &[&str], expected: &str) {
     let output = recover(stage, args).await;
-    assert_eq!((output.code(), output.stdout.trim()), (0, expected), "{output:?}");
+    assert_eq!(
+        (output.code(), output.stdout.trim()),
+        (0, expected),
+        "{output:?}"
+    );
 }
 
 async fn wait_for_events(stage: &Stage, count: i64) {
@@ -82,19 +103,31 @@ async fn thousand_events_of_an_outage_arrive_once() {
     stage.service.wait_exit(TIMEOUT).await;
     provider.deliver_to(None);
     for n in 0..1000 {
-        provider.list(&format!("during-{n}"), minutes_ago(2) + Duration::milliseconds(120 * n), 502);
+        provider.list(
+            &format!("during-{n}"),
+            minutes_ago(2) + Duration::milliseconds(120 * n),
+            502,
+        );
     }
     // Somebody else requests the same deliveries at the same time.
     provider.send_copies(2);
-    stage.service = launch(&stage.config, &stage.db.url_for("ingest")).start_ready(TIMEOUT).await;
+    stage.service = launch(&stage.config, &stage.db.url_for("ingest"))
+        .start_ready(TIMEOUT)
+        .await;
     stage.address = stage.service.address().await;
     provider.deliver_to(Some(stage.address));
     // A second process takes turns with the first.
-    let _second = launch(&stage.config, &stage.db.url_for("ingest")).start_ready(TIMEOUT).await;
+    let _second = launch(&stage.config, &stage.db.url_for("ingest"))
+        .start_ready(TIMEOUT)
+        .await;
     // Ingest asks at once, but sends only a thousand requests per run, some of them for the list.
     until(TIMEOUT, "the end of the first run", async || {
         let requested = provider.requested().len();
-        if requested > 980 { Ok(()) } else { Err(requested) }
+        if requested > 980 {
+            Ok(())
+        } else {
+            Err(requested)
+        }
     })
     .await;
     assert_eq!(recover(&stage, &["--since", "1h"]).await.code(), 0);
@@ -107,9 +140,16 @@ async fn thousand_events_of_an_outage_arrive_once() {
         )
         .await;
     assert_eq!((row.get::<_, i64>(0), row.get::<_, i64>(1)), (1020, 0));
-    assert!(provider.requested().values().all(|times| *times == 1), "{:?}", provider.requested());
     assert!(
-        provider.requested().keys().all(|guid| guid.starts_with("during-")),
+        provider.requested().values().all(|times| *times == 1),
+        "{:?}",
+        provider.requested()
+    );
+    assert!(
+        provider
+            .requested()
+            .keys()
+            .all(|guid| guid.starts_with("during-")),
         "{:?}",
         provider.requested()
     );
@@ -132,7 +172,12 @@ async fn command_counts_and_requests_only_what_is_missing() {
     let requested = "6 sent, 3 in the log, 3 requested again";
     assert_recovers(&stage, &["--since", "2d"], requested).await;
     wait_for_events(&stage, 6).await;
-    assert_recovers(&stage, &["--since", "2d"], "6 sent, 6 in the log, 0 requested again").await;
+    assert_recovers(
+        &stage,
+        &["--since", "2d"],
+        "6 sent, 6 in the log, 0 requested again",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -140,10 +185,24 @@ async fn erased_event_is_neither_recovered_nor_stored_again_nor_redelivered() {
     let provider = GitHub::start().await;
     let stage = start(&provider, "").await;
     provider.send("erased").await;
-    stage.db.execute("select erase_events('{hub}', '{1}')", &[]).await;
-    assert_recovers(&stage, &["--since", "2d"], "1 sent, 1 in the log, 0 requested again").await;
+    stage
+        .db
+        .execute("select erase_events('{hub}', '{1}')", &[])
+        .await;
+    assert_recovers(
+        &stage,
+        &["--since", "2d"],
+        "1 sent, 1 in the log, 0 requested again",
+    )
+    .await;
     // Only a duplicate after ten seconds requests a redelivery.
-    stage.db.execute("update events set received_at = received_at - interval '11 seconds'", &[]).await;
+    stage
+        .db
+        .execute(
+            "update events set received_at = received_at - interval '11 seconds'",
+            &[],
+        )
+        .await;
     provider.send("erased").await;
     let counts =
         "select (select count(*) from events where source = 'hub'), (select count(*) from duplicates),
@@ -159,7 +218,12 @@ async fn unsigned_request_with_its_id_does_not_suppress_a_delivery() {
     let forged = vec![("X-GitHub-Delivery".to_owned(), "missing".to_owned())];
     assert_eq!(stage.post("hub", &forged, b"{}").await.status, 401);
     until(TIMEOUT, "the rejection", async || {
-        stage.db.query("select from rejected_requests", &[]).await.len() == 1
+        stage
+            .db
+            .query("select from rejected_requests", &[])
+            .await
+            .len()
+            == 1
     })
     .await;
     provider.list("missing", minutes_ago(0), 502);
@@ -177,8 +241,18 @@ async fn command_fetches_delivered_stripe_events_that_the_log_has_lost_oldest_fi
     }
     stripe.mark_delivered();
     let fetched = recover_from(&stage, "pay", &["--since", "2h"]).await;
-    assert_eq!(fetched.stdout.trim(), "250 sent, 0 in the log, 250 fetched", "{fetched:?}");
-    let stored = stage.db.query_one("select array_agg(provider_id order by sequence) from events", &[]).await;
+    assert_eq!(
+        fetched.stdout.trim(),
+        "250 sent, 0 in the log, 250 fetched",
+        "{fetched:?}"
+    );
+    let stored = stage
+        .db
+        .query_one(
+            "select array_agg(provider_id order by sequence) from events",
+            &[],
+        )
+        .await;
     assert_eq!(stored.get::<_, Vec<String>>(0), ids);
 }
 
@@ -193,15 +267,26 @@ async fn event_is_requested_three_times_at_most_and_not_after_its_retention() {
     let requested = "2 sent, 0 in the log, 1 requested again, 1 older than the retention";
     assert_recovers(&stage, &["--since", "3h"], requested).await;
     // The last request waits until webhooks arrive again.
-    let arriving = "update redelivery_requests set requested_at = requested_at - interval '1 minute';
+    let arriving =
+        "update redelivery_requests set requested_at = requested_at - interval '1 minute';
         update source_heads set last_received_at = now()";
     for expected in [2, 3, 3] {
-        stage.db.client().await.batch_execute(arriving).await.expect("updated");
+        stage
+            .db
+            .client()
+            .await
+            .batch_execute(arriving)
+            .await
+            .expect("updated");
         next_run(&stage.db).await;
         assert_eq!(provider.requested()["hopeless"], expected);
     }
     recover(&stage, &["--since", "3h"]).await.expect_success();
-    assert_eq!(provider.requested(), [("hopeless".to_owned(), 4)].into(), "an operator can ask again");
+    assert_eq!(
+        provider.requested(),
+        [("hopeless".to_owned(), 4)].into(),
+        "an operator can ask again"
+    );
 }
 
 #[tokio::test]
@@ -210,18 +295,39 @@ async fn rate_limit_postpones_a_run_and_counts_no_attempt() {
     let stage = start(&provider, "").await;
     provider.list("missing", minutes_ago(60), 502);
     let attempts = format!("{HOOK}/deliveries/1/attempts");
-    provider.api.respond(&attempts, Script::status(403).header("Retry-After", "3600"));
+    provider
+        .api
+        .respond(&attempts, Script::status(403).header("Retry-After", "3600"));
     let limited = recover(&stage, &["--since", "2h"]).await;
     assert_eq!(limited.code(), 0, "{limited:?}");
-    assert!(limited.stderr.contains("no more requests for 3600 s"), "{limited:?}");
+    assert!(
+        limited.stderr.contains("no more requests for 3600 s"),
+        "{limited:?}"
+    );
     let requests = provider.api.requests().len();
     let limited = recover(&stage, &["--since", "2h"]).await;
-    assert!(limited.stderr.contains("allows no more requests"), "{limited:?}");
-    assert_eq!(provider.api.requests().len(), requests, "the provider was not asked");
-    let row = stage.db.query_one("select request_count, not arrived from redelivery_requests", &[]).await;
+    assert!(
+        limited.stderr.contains("allows no more requests"),
+        "{limited:?}"
+    );
+    assert_eq!(
+        provider.api.requests().len(),
+        requests,
+        "the provider was not asked"
+    );
+    let row = stage
+        .db
+        .query_one(
+            "select request_count, not arrived from redelivery_requests",
+            &[],
+        )
+        .await;
     assert_eq!((row.get::<_, i32>(0), row.get::<_, bool>(1)), (0, true));
     // The run continues when the limit ends, without waiting for `every`.
-    stage.db.execute("update recoveries set not_before = now()", &[]).await;
+    stage
+        .db
+        .execute("update recoveries set not_before = now()", &[])
+        .await;
     provider.api.wait_for(requests + 1, TIMEOUT).await;
 }
 
@@ -230,18 +336,39 @@ async fn missing_permission_is_named_without_the_token() {
     let provider = GitHub::start().await;
     let stage = start(&provider, "").await;
     let deliveries = format!("{HOOK}/deliveries");
-    provider.api.respond(&deliveries, Script::status(403).body("Resource not accessible by token"));
+    provider.api.respond(
+        &deliveries,
+        Script::status(403).body("Resource not accessible by token"),
+    );
     let denied = recover(&stage, &[]).await;
     assert_eq!(denied.code(), 1, "{denied:?}");
     let problem = "403 Forbidden: the token needs the repository permission";
     assert!(denied.stderr.contains(problem), "{denied:?}");
-    let event = stage.db.query_one("select event_type, convert_from(body, 'UTF8') from events", &[]).await;
+    let event = stage
+        .db
+        .query_one(
+            "select event_type, convert_from(body, 'UTF8') from events",
+            &[],
+        )
+        .await;
     assert_eq!(event.get::<_, &str>(0), "recovery.failed");
     assert!(event.get::<_, &str>(1).contains(problem));
-    let doctor =
-        run("hooksctl", &["doctor", "--json"], &[("HOOKS_DATABASE_URL", &stage.db.url())], b"").await;
-    let line = doctor.stdout.lines().find(|line| line.contains("\"recovery\"")).expect("a finding");
-    assert!(line.contains("\"bad\"") && line.contains("hub: ") && line.contains(problem), "{line}");
+    let doctor = run(
+        "hooksctl",
+        &["doctor", "--json"],
+        &[("HOOKS_DATABASE_URL", &stage.db.url())],
+        b"",
+    )
+    .await;
+    let line = doctor
+        .stdout
+        .lines()
+        .find(|line| line.contains("\"recovery\""))
+        .expect("a finding");
+    assert!(
+        line.contains("\"bad\"") && line.contains("hub: ") && line.contains(problem),
+        "{line}"
+    );
     for text in [&denied.stderr, &doctor.stdout, &stage.service.logs()] {
         assert!(!text.contains(TOKEN), "{text}");
     }
@@ -253,13 +380,22 @@ async fn requested_delivery_of_a_stored_event_is_an_ordinary_duplicate() {
     let stage = Stage::start().await;
     let send = async || stage.post("hub", &hub("d-1", b"{}"), b"{}").await.text();
     send().await;
-    stage.db.execute("update events set received_at = received_at - interval '11 seconds'", &[]).await;
+    stage
+        .db
+        .execute(
+            "update events set received_at = received_at - interval '11 seconds'",
+            &[],
+        )
+        .await;
     let insert = "insert into redelivery_requests values ('hub', 'd-1', '1', now(), 1, now())";
     stage.db.execute(insert, &[]).await;
     assert_eq!(send().await, "already stored as 1\n");
     stage
         .db
-        .execute("update redelivery_requests set requested_at = now() - interval '31 minutes'", &[])
+        .execute(
+            "update redelivery_requests set requested_at = now() - interval '31 minutes'",
+            &[],
+        )
         .await;
     assert_eq!(send().await, "already stored as 1, delivered again\n");
 }
@@ -270,26 +406,49 @@ async fn stripe_events_are_fetched_signed_and_marked() {
     let stage = start_with(&stripe.source()).await;
     stage.create_past_days().await;
     for n in 0..250 {
-        stripe.fail(&format!("evt_{n}"), "invoice.paid", minutes_ago(60) + Duration::seconds(n));
+        stripe.fail(
+            &format!("evt_{n}"),
+            "invoice.paid",
+            minutes_ago(60) + Duration::seconds(n),
+        );
     }
     stripe.fail("evt_other", "customer.created", minutes_ago(30));
     stripe.fail("evt_on_its_way", "invoice.paid", OffsetDateTime::now_utc());
     let counted = recover_from(&stage, "pay", &["--since", "2h", "--dry-run"]).await;
-    assert_eq!(counted.stdout.trim(), "250 sent, 0 in the log, 250 missing", "{counted:?}");
+    assert_eq!(
+        counted.stdout.trim(),
+        "250 sent, 0 in the log, 250 missing",
+        "{counted:?}"
+    );
     let fetched = recover_from(&stage, "pay", &["--since", "2h"]).await;
-    assert_eq!(fetched.stdout.trim(), "250 sent, 0 in the log, 250 fetched", "{fetched:?}");
-    let sql = "select provider_id, event_type, headers, body from events order by sequence desc limit 1";
+    assert_eq!(
+        fetched.stdout.trim(),
+        "250 sent, 0 in the log, 250 fetched",
+        "{fetched:?}"
+    );
+    let sql =
+        "select provider_id, event_type, headers, body from events order by sequence desc limit 1";
     let event = stage.db.query_one(sql, &[]).await;
-    assert_eq!((event.get::<_, &str>(0), event.get::<_, &str>(1)), ("evt_249", "invoice.paid"));
+    assert_eq!(
+        (event.get::<_, &str>(0), event.get::<_, &str>(1)),
+        ("evt_249", "invoice.paid")
+    );
     let headers = String::from_utf8(event.get("headers")).expect("text");
     assert!(headers.contains("x-hooks-recovered:1\n"), "{headers}");
-    let signature = headers
-        .lines()
-        .find_map(|line| line.to_lowercase().strip_prefix("stripe-signature:t=").map(str::to_owned));
-    let at = signature.and_then(|text| text.split(',').next()?.parse().ok()).expect("a signature");
-    let expected = &hooks_testkit::sign::stripe(crate::provider::SECRET, at, event.get("body"))[0].1;
+    let signature = headers.lines().find_map(|line| {
+        line.to_lowercase()
+            .strip_prefix("stripe-signature:t=")
+            .map(str::to_owned)
+    });
+    let at = signature
+        .and_then(|text| text.split(',').next()?.parse().ok())
+        .expect("a signature");
+    let expected =
+        &hooks_testkit::sign::stripe(crate::provider::SECRET, at, event.get("body"))[0].1;
     assert!(headers.contains(expected.as_str()), "{headers}");
-    stage.wait_for_metric("hooks_ingest_recovered_total{source=\"pay\"}", 250.0).await;
+    stage
+        .wait_for_metric("hooks_ingest_recovered_total{source=\"pay\"}", 250.0)
+        .await;
     // Stripe's own retries are duplicates, although their bodies differ and they come days later.
     stage.age_events("2 days").await;
     let statuses = stripe.retry(stage.address).await;
@@ -301,7 +460,9 @@ async fn stripe_events_are_fetched_signed_and_marked() {
 #[tokio::test]
 async fn hanging_api_delays_neither_events_nor_the_shutdown() {
     let provider = GitHub::start().await;
-    provider.api.respond(&format!("{HOOK}/deliveries"), Script::hang());
+    provider
+        .api
+        .respond(&format!("{HOOK}/deliveries"), Script::hang());
     let stage = Stage::with(&format!("sources:\n{}", provider.source())).await;
     provider.deliver_to(Some(stage.address));
     provider.api.wait_for(1, TIMEOUT).await;
@@ -314,7 +475,10 @@ async fn hanging_api_delays_neither_events_nor_the_shutdown() {
 #[tokio::test]
 async fn webhooks_of_organizations_and_apps_are_recovered() {
     let key = include_str!("../../src/recover/test-key.pem");
-    for owner in [format!("organization: acme, hook: 7, token: {TOKEN}"), format!("app: 12, key: {key:?}")] {
+    for owner in [
+        format!("organization: acme, hook: 7, token: {TOKEN}"),
+        format!("app: 12, key: {key:?}"),
+    ] {
         let provider = GitHub::start().await;
         let repository = format!("repository: acme/shop, hook: 7, token: {TOKEN}");
         let stage = start_with(&provider.source().replace(&repository, &owner)).await;
@@ -351,7 +515,10 @@ async fn delivery_whose_request_always_fails_blocks_no_others() {
     let stage = start(&provider, "").await;
     provider.list("broken", minutes_ago(2), 502);
     provider.list("missing", minutes_ago(1), 502);
-    provider.api.respond(&format!("{HOOK}/deliveries/1/attempts"), Script::status(500));
+    provider.api.respond(
+        &format!("{HOOK}/deliveries/1/attempts"),
+        Script::status(500),
+    );
     next_run(&stage.db).await;
     next_run(&stage.db).await;
     assert_eq!(provider.requested().get("missing"), Some(&1));
@@ -365,11 +532,18 @@ async fn token_that_can_only_read_is_reported_and_uses_up_no_request() {
     let provider = GitHub::start().await;
     let stage = start(&provider, "").await;
     provider.list("missing", minutes_ago(1), 502);
-    provider.api.respond(&format!("{HOOK}/deliveries/1/attempts"), Script::status(404));
+    provider.api.respond(
+        &format!("{HOOK}/deliveries/1/attempts"),
+        Script::status(404),
+    );
     let denied = recover(&stage, &[]).await;
     assert!(denied.stderr.contains("(read and write)"), "{denied:?}");
     assert_eq!(
-        stage.db.query_one("select request_count from redelivery_requests", &[]).await.get::<_, i32>(0),
+        stage
+            .db
+            .query_one("select request_count from redelivery_requests", &[])
+            .await
+            .get::<_, i32>(0),
         0
     );
 }
@@ -378,13 +552,24 @@ async fn token_that_can_only_read_is_reported_and_uses_up_no_request() {
 async fn list_continues_at_the_page_that_failed() {
     let provider = GitHub::start().await;
     let stage = start(&provider, "").await;
-    let first = Script::status(200).header("Link", "<http://localhost/?cursor=two>; rel=\"next\"").body("[]");
-    provider
-        .api
-        .respond_in_turn(&format!("{HOOK}/deliveries"), [first, Script::status(502), Script::status(502)]);
+    let first = Script::status(200)
+        .header("Link", "<http://localhost/?cursor=two>; rel=\"next\"")
+        .body("[]");
+    provider.api.respond_in_turn(
+        &format!("{HOOK}/deliveries"),
+        [first, Script::status(502), Script::status(502)],
+    );
     next_run(&stage.db).await;
     next_run(&stage.db).await;
-    assert!(provider.api.requests().pop().expect("a request").target().ends_with("cursor=two"));
+    assert!(
+        provider
+            .api
+            .requests()
+            .pop()
+            .expect("a request")
+            .target()
+            .ends_with("cursor=two")
+    );
 }
 
 #[tokio::test]
@@ -404,7 +589,10 @@ async fn periodic_run_reports_what_it_does_not_request() {
     provider.list("rejected", minutes_ago(1), 401);
     next_run(&stage.db).await;
     let sql = "select convert_from(body, 'UTF8') from events where event_type = 'recovery.skipped'";
-    let event = until(TIMEOUT, "the report", async || stage.db.query(sql, &[]).await.pop()).await;
+    let event = until(TIMEOUT, "the report", async || {
+        stage.db.query(sql, &[]).await.pop()
+    })
+    .await;
     assert!(event.get::<_, &str>(0).contains("\"rejected\": 1"));
 }
 
@@ -412,7 +600,11 @@ async fn periodic_run_reports_what_it_does_not_request() {
 #[tokio::test]
 async fn recovery_uses_the_direct_connection() {
     let (provider, db) = (GitHub::start().await, TestDb::create().await);
-    let yaml = format!("listen_database_url: '{}'\nsources:\n{}", db.url(), provider.source());
+    let yaml = format!(
+        "listen_database_url: '{}'\nsources:\n{}",
+        db.url(),
+        provider.source()
+    );
     let url = db.url_for("ingest");
     let stage = Stage::on(db, &url, &yaml).await;
     wait_for_run(&stage.db).await;
@@ -430,22 +622,39 @@ async fn thousand_stripe_events_arrive_once_while_stripe_retries() {
     }
     stage
         .db
-        .execute("update recoveries set ran_at = null, checked_until = now() - interval '1 hour'", &[])
+        .execute(
+            "update recoveries set ran_at = null, checked_until = now() - interval '1 hour'",
+            &[],
+        )
         .await;
-    until(TIMEOUT, "the first fetched event", async || stage.count("pay").await > 0).await;
+    until(TIMEOUT, "the first fetched event", async || {
+        stage.count("pay").await > 0
+    })
+    .await;
     stripe.retry(stage.address).await;
     wait_for_run(&stage.db).await;
-    let row = stage.db.query_one("select count(*), count(distinct provider_id) from events", &[]).await;
+    let row = stage
+        .db
+        .query_one(
+            "select count(*), count(distinct provider_id) from events",
+            &[],
+        )
+        .await;
     assert_eq!((row.get::<_, i64>(0), row.get::<_, i64>(1)), (1000, 1000));
 }
 
 #[tokio::test]
 async fn two_stripe_endpoints_with_the_same_path_need_an_id() {
     let stripe = Stripe::start().await;
-    let endpoint =
-        |host| json!({"id": host, "url": format!("https://{host}/ingest/pay"), "enabled_events": []});
+    let endpoint = |host| json!({"id": host, "url": format!("https://{host}/ingest/pay"), "enabled_events": []});
     let list = json!({"data": [endpoint("staging"), endpoint("production")], "has_more": false});
-    stripe.api.respond("/v1/webhook_endpoints", Script::status(200).body(list.to_string()));
+    stripe.api.respond(
+        "/v1/webhook_endpoints",
+        Script::status(200).body(list.to_string()),
+    );
     let output = recover_from(&start_with(&stripe.source()).await, "pay", &[]).await;
-    assert!(output.stderr.contains("has 2 webhook endpoints"), "{output:?}");
+    assert!(
+        output.stderr.contains("has 2 webhook endpoints"),
+        "{output:?}"
+    );
 }

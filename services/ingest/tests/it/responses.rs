@@ -16,7 +16,12 @@ fn one_of_each() -> Vec<(&'static str, Headers, &'static [u8], u16)> {
         ("hub", hub("d-1", body), body, 200),
         ("pay", sign::stripe(SECRET, now(), body), body, 200),
         ("chat", sign::slack(SECRET, now(), body), body, 200),
-        ("bare", [bare(body), vec![("Idempotency-Key".into(), "one".into())]].concat(), body, 202),
+        (
+            "bare",
+            [bare(body), vec![("Idempotency-Key".into(), "one".into())]].concat(),
+            body,
+            202,
+        ),
     ]
 }
 
@@ -25,13 +30,24 @@ async fn events_and_duplicates_get_the_response_of_their_scheme() {
     let stage = Stage::start().await;
     for (source, headers, body, status) in one_of_each() {
         let first = stage.post(source, &headers, body).await;
-        assert_eq!((first.status, sequence(&first), first.text()), (status, 1, String::new()), "{source}");
+        assert_eq!(
+            (first.status, sequence(&first), first.text()),
+            (status, 1, String::new()),
+            "{source}"
+        );
         let again = stage.post(source, &headers, body).await;
         let expected = if status == 202 { 200 } else { status };
         // Slack shows the body of a response to its users.
-        let text = if source == "chat" { "" } else { "already stored as 1" };
+        let text = if source == "chat" {
+            ""
+        } else {
+            "already stored as 1"
+        };
         assert_eq!((again.status, sequence(&again)), (expected, 1), "{source}");
-        assert!(again.text().starts_with(text) && again.text().is_empty() == text.is_empty(), "{source}");
+        assert!(
+            again.text().starts_with(text) && again.text().is_empty() == text.is_empty(),
+            "{source}"
+        );
         assert_eq!(stage.count(source).await, 1, "{source}");
     }
 }
@@ -53,13 +69,20 @@ async fn metadata_of_a_verified_request_is_stored() {
     assert_eq!(plain.get::<_, Option<&str>>(1), Some("deploy_ended"));
     assert_eq!(plain.get::<_, Option<i64>>(2), Some(at));
     assert_eq!(
-        (plain.get::<_, &str>(3), plain.get::<_, &str>(4), plain.get::<_, &str>(5)),
+        (
+            plain.get::<_, &str>(3),
+            plain.get::<_, &str>(4),
+            plain.get::<_, &str>(5)
+        ),
         ("POST", "/ingest/plain", "127.0.0.1")
     );
     assert_eq!(plain.get::<_, &[u8]>(6), body);
     assert!(plain.get::<_, bool>(7) && plain.get::<_, bool>(9));
     let event_id: &str = plain.get(8);
-    assert!(event_id.starts_with("evt_") && event_id.len() == 30, "{event_id}");
+    assert!(
+        event_id.starts_with("evt_") && event_id.len() == 30,
+        "{event_id}"
+    );
     let bare = stage.db.query_one(sql, &[&"bare"]).await;
     for column in 0..=1 {
         assert_eq!(bare.get::<_, Option<&str>>(column), None);
@@ -81,24 +104,43 @@ async fn source_can_override_the_acknowledgement() {
     for _ in 0..2 {
         let response = stage.post("own", &hub("d", b"1"), b"1").await;
         assert_eq!(
-            (response.status, response.header("content-type"), response.text()),
+            (
+                response.status,
+                response.header("content-type"),
+                response.text()
+            ),
             (201, Some("application/json"), r#"{"ok":true}"#.into())
         );
         assert_eq!(sequence(&response), 1);
     }
     let rejected = stage.post("own", &hub("d", b"1"), b"2").await;
-    assert_eq!((rejected.status, rejected.text()), (400, "bad_signature\n".into()));
+    assert_eq!(
+        (rejected.status, rejected.text()),
+        (400, "bad_signature\n".into())
+    );
 }
 
 #[tokio::test]
 async fn unconfigured_source_gets_404() {
     let stage = Stage::start().await;
     let name_of_63 = "x".repeat(63);
-    for source in ["nobody", "hooks.system", "hooks.", "PLAIN", "plain.", "%00", &name_of_63, "plain%2Fx"] {
+    for source in [
+        "nobody",
+        "hooks.system",
+        "hooks.",
+        "PLAIN",
+        "plain.",
+        "%00",
+        &name_of_63,
+        "plain%2Fx",
+    ] {
         let body = vec![b'x'; 2 << 20];
         for (method, body) in [("POST", &body[..]), ("GET", b""), ("DELETE", b"")] {
-            let response =
-                exchange(stage.address, &request(method, &format!("/ingest/{source}"), &[], body)).await;
+            let response = exchange(
+                stage.address,
+                &request(method, &format!("/ingest/{source}"), &[], body),
+            )
+            .await;
             assert_eq!(
                 (response.status, response.text()),
                 (404, "unknown source\n".into()),
@@ -117,7 +159,12 @@ async fn path_after_the_source_name_is_accepted() {
     let stage = Stage::start().await;
     for (number, path) in ["/", "/a", "/a/b?c=d", "//", "?x"].into_iter().enumerate() {
         let id = format!("d-{number}");
-        let bytes = request("PUT", &format!("/ingest/hub{path}"), &borrowed(&hub(&id, b"1")), b"1");
+        let bytes = request(
+            "PUT",
+            &format!("/ingest/hub{path}"),
+            &borrowed(&hub(&id, b"1")),
+            b"1",
+        );
         assert_eq!(exchange(stage.address, &bytes).await.status, 200, "{path}");
     }
     assert_eq!(stage.count("hub").await, 5);
@@ -138,8 +185,11 @@ async fn disallowed_method_gets_405_before_the_signature_is_checked() {
         ("plain", "PURGE", "POST, PUT"),
         ("patched", "POST", "PATCH, GET"),
     ] {
-        let response =
-            exchange(stage.address, &request(method, &format!("/ingest/{source}"), &[], b"")).await;
+        let response = exchange(
+            stage.address,
+            &request(method, &format!("/ingest/{source}"), &[], b""),
+        )
+        .await;
         assert_eq!(
             (response.status, response.header("allow"), response.text()),
             (405, Some(allow), "method not allowed\n".into()),
@@ -149,7 +199,10 @@ async fn disallowed_method_gets_405_before_the_signature_is_checked() {
     let signed = request("PATCH", "/ingest/patched", &borrowed(&hub("d", b"1")), b"1");
     assert_eq!(exchange(stage.address, &signed).await.status, 200);
     let unsigned = exchange(stage.address, &request("GET", "/ingest/patched", &[], b"")).await;
-    assert_eq!((unsigned.status, unsigned.text()), (401, "missing_header\n".into()));
+    assert_eq!(
+        (unsigned.status, unsigned.text()),
+        (401, "missing_header\n".into())
+    );
 }
 
 #[tokio::test]
@@ -163,21 +216,46 @@ async fn rejection_is_one_word_without_the_expected_signature() {
     let body = b"{}";
     let at = |at| sign::standard_webhooks(STANDARD_WEBHOOKS_SECRET, "m", at, body);
     let without = |headers: Headers, name: &str| -> Headers {
-        headers.into_iter().filter(|(known, _)| known != name).collect()
+        headers
+            .into_iter()
+            .filter(|(known, _)| known != name)
+            .collect()
     };
     let with = |name: &str, value: &str| -> Headers {
         [without(at(now()), name), vec![(name.into(), value.into())]].concat()
     };
-    let old_and_wrong =
-        [without(at(0), "webhook-signature"), vec![("webhook-signature".into(), "v1,AAAA".into())]];
+    let old_and_wrong = [
+        without(at(0), "webhook-signature"),
+        vec![("webhook-signature".into(), "v1,AAAA".into())],
+    ];
     for (source, headers, status, expected) in [
         ("plain", vec![], 401, "missing_header"),
-        ("plain", without(at(now()), "webhook-signature"), 401, "missing_header"),
-        ("plain", without(at(now()), "webhook-id"), 401, "missing_header"),
-        ("plain", without(at(now()), "webhook-timestamp"), 401, "missing_header"),
+        (
+            "plain",
+            without(at(now()), "webhook-signature"),
+            401,
+            "missing_header",
+        ),
+        (
+            "plain",
+            without(at(now()), "webhook-id"),
+            401,
+            "missing_header",
+        ),
+        (
+            "plain",
+            without(at(now()), "webhook-timestamp"),
+            401,
+            "missing_header",
+        ),
         ("plain", with("webhook-timestamp", "soon"), 401, "malformed"),
         ("plain", at(YEAR_300_000), 401, "future"),
-        ("plain", with("webhook-signature", "v1,AAAA"), 401, "bad_signature"),
+        (
+            "plain",
+            with("webhook-signature", "v1,AAAA"),
+            401,
+            "bad_signature",
+        ),
         ("plain", with("webhook-id", "other"), 401, "bad_signature"),
         ("plain", old_and_wrong.concat(), 401, "bad_signature"),
         ("plain", at(now() - 400), 401, "stale"),
@@ -193,9 +271,15 @@ async fn rejection_is_one_word_without_the_expected_signature() {
         );
         let right = at(now());
         let signature = &right[2].1[3..];
-        assert!(!String::from_utf8_lossy(&response.head.raw).contains(signature), "{source} {expected}");
+        assert!(
+            !String::from_utf8_lossy(&response.head.raw).contains(signature),
+            "{source} {expected}"
+        );
     }
-    assert_eq!(stage.post("wide", &at(now() - 7000), body).await.status, 202);
+    assert_eq!(
+        stage.post("wide", &at(now() - 7000), body).await.status,
+        202
+    );
     assert_eq!(stage.count("plain").await, 0);
 }
 
@@ -203,10 +287,17 @@ async fn rejection_is_one_word_without_the_expected_signature() {
 #[tokio::test]
 async fn event_with_unrepresentable_time_is_stored_without_it() {
     let stage = Stage::start().await;
-    let response = stage.post("pay", &sign::stripe(SECRET, YEAR_300_000, b"{}"), b"{}").await;
+    let response = stage
+        .post("pay", &sign::stripe(SECRET, YEAR_300_000, b"{}"), b"{}")
+        .await;
     assert_eq!(response.status, 200, "{}", response.text());
-    let row =
-        stage.db.query_one("select provider_timestamp is null from events where source = 'pay'", &[]).await;
+    let row = stage
+        .db
+        .query_one(
+            "select provider_timestamp is null from events where source = 'pay'",
+            &[],
+        )
+        .await;
     assert!(row.get::<_, bool>(0));
 }
 
@@ -219,7 +310,9 @@ async fn both_rotated_secrets_and_secret_files_are_accepted() {
     );
     config.add_file("filed.secret", "of the file \n");
     let db = hooks_testkit::db::TestDb::create().await;
-    let service = launch(&config, &db.url_for("ingest")).start_ready(TIMEOUT).await;
+    let service = launch(&config, &db.url_for("ingest"))
+        .start_ready(TIMEOUT)
+        .await;
     let address = service.address().await;
     for (source, secret, status) in [
         ("both", "new", 200),
@@ -229,8 +322,11 @@ async fn both_rotated_secrets_and_secret_files_are_accepted() {
         ("filed", "of the file", 401),
         ("filed", "of the file \n", 401),
     ] {
-        let response =
-            exchange(address, &post(source, &sign::github(secret, secret, "push", b"1"), b"1")).await;
+        let response = exchange(
+            address,
+            &post(source, &sign::github(secret, secret, "push", b"1"), b"1"),
+        )
+        .await;
         assert_eq!(response.status, status, "{source} {secret:?}");
     }
 }
@@ -239,52 +335,90 @@ async fn both_rotated_secrets_and_secret_files_are_accepted() {
 async fn request_id_is_echoed_or_generated_and_logged() {
     let stage = Stage::start().await;
     let bad = plain("other", b"1");
-    for (source, headers, status) in
-        [("plain", plain("m", b"{}"), 202), ("plain", bad, 401), ("nobody", vec![], 404)]
-    {
+    for (source, headers, status) in [
+        ("plain", plain("m", b"{}"), 202),
+        ("plain", bad, 401),
+        ("nobody", vec![], 404),
+    ] {
         let mut headers = headers;
         headers.push(("X-Request-Id".into(), format!("mine-{status}")));
         let response = stage.post(source, &headers, b"{}").await;
         let expected = format!("mine-{status}");
-        assert_eq!((response.status, response.header("x-request-id")), (status, Some(expected.as_str())));
+        assert_eq!(
+            (response.status, response.header("x-request-id")),
+            (status, Some(expected.as_str()))
+        );
     }
     for unusable in ["", "two words", &"x".repeat(129), "\u{e9}"] {
-        let response = stage.post("plain", &vec![("X-Request-Id".into(), unusable.into())], b"{}").await;
+        let response = stage
+            .post(
+                "plain",
+                &vec![("X-Request-Id".into(), unusable.into())],
+                b"{}",
+            )
+            .await;
         let generated = response.header("x-request-id").expect("an id").to_owned();
-        assert!(generated.starts_with("req_") && generated.len() == 30, "{generated}");
-        stage.service.wait_log(&format!("request_id={generated}"), TIMEOUT).await;
+        assert!(
+            generated.starts_with("req_") && generated.len() == 30,
+            "{generated}"
+        );
+        stage
+            .service
+            .wait_log(&format!("request_id={generated}"), TIMEOUT)
+            .await;
     }
     let line = stage.service.wait_log("request_id=mine-401", TIMEOUT).await;
-    assert!(line.contains("source=plain") && line.contains("reason=bad_signature"), "{line}");
+    assert!(
+        line.contains("source=plain") && line.contains("reason=bad_signature"),
+        "{line}"
+    );
 }
 
 #[tokio::test]
 async fn secrets_are_not_logged_at_trace_level() {
     let db = hooks_testkit::db::TestDb::create().await;
     let config = ConfigFile::write(SOURCES);
-    let service =
-        launch(&config, &db.url_for("ingest")).env("HOOKS_LOG_LEVEL", "trace").start_ready(TIMEOUT).await;
+    let service = launch(&config, &db.url_for("ingest"))
+        .env("HOOKS_LOG_LEVEL", "trace")
+        .start_ready(TIMEOUT)
+        .await;
     let address = service.address().await;
     let body = b"the body nobody should see";
     let good = plain("m", body);
     let mut bad = plain("m", b"another body");
     bad.push(("Authorization".into(), "Bearer do-not-show".into()));
-    assert_eq!(exchange(address, &post("plain", &good, body)).await.status, 202);
-    assert_eq!(exchange(address, &post("plain", &bad, body)).await.status, 401);
+    assert_eq!(
+        exchange(address, &post("plain", &good, body)).await.status,
+        202
+    );
+    assert_eq!(
+        exchange(address, &post("plain", &bad, body)).await.status,
+        401
+    );
     service.wait_log("bad_signature", TIMEOUT).await;
-    for secret in [SECRET, "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw", hooks_testkit::pg::ROLE_PASSWORD] {
+    for secret in [
+        SECRET,
+        "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
+        hooks_testkit::pg::ROLE_PASSWORD,
+    ] {
         assert!(!service.logs().contains(secret), "{secret}");
     }
 }
 
 #[tokio::test]
 async fn sender_is_the_first_hop_that_is_not_a_trusted_proxy() {
-    let stage = Stage::with(&format!("trusted_proxies: [127.0.0.1, 10.0.0.0/8]{SOURCES}")).await;
+    let stage = Stage::with(&format!(
+        "trusted_proxies: [127.0.0.1, 10.0.0.0/8]{SOURCES}"
+    ))
+    .await;
     let mut headers = hub("d", b"1");
     headers.push(("X-Forwarded-For".into(), "6.6.6.6, 203.0.113.9".into()));
     headers.push(("X-Forwarded-For".into(), "10.1.1.1".into()));
     stage.post("hub", &headers, b"1").await;
-    let row = stage.db.query_one("select host(remote_addr) from events", &[]).await;
+    let row = stage
+        .db
+        .query_one("select host(remote_addr) from events", &[])
+        .await;
     assert_eq!(row.get::<_, &str>(0), "203.0.113.9");
 }
 
@@ -296,5 +430,8 @@ async fn healthz_responds_on_both_ports() {
         assert_eq!((response.status, response.text()), (200, "ok\n".into()));
     }
     let outside = get(stage.address, "/metrics", &[]).await;
-    assert_eq!(outside.status, 404, "the public port must not serve metrics");
+    assert_eq!(
+        outside.status, 404,
+        "the public port must not serve metrics"
+    );
 }

@@ -56,7 +56,12 @@ impl Stage {
         let config = ConfigFile::write(yaml);
         let service = launch(&config, url).start_ready(TIMEOUT).await;
         let address = service.address().await;
-        Self { db, config, service, address }
+        Self {
+            db,
+            config,
+            service,
+            address,
+        }
     }
 
     /// Sends a POST to `/ingest/<source>` on a new connection.
@@ -76,13 +81,20 @@ impl Stage {
     pub async fn resend_until_accepted(&self, bytes: &[u8]) -> i64 {
         until(TIMEOUT, "the webhook to be accepted", async || {
             let response = exchange(self.address, bytes).await;
-            if response.status == 200 { Ok(sequence(&response)) } else { Err(response.status) }
+            if response.status == 200 {
+                Ok(sequence(&response))
+            } else {
+                Err(response.status)
+            }
         })
         .await
     }
 
     pub async fn count(&self, source: &str) -> i64 {
-        self.db.query_one("select count(*) from events where source = $1", &[&source]).await.get(0)
+        self.db
+            .query_one("select count(*) from events where source = $1", &[&source])
+            .await
+            .get(0)
     }
 
     /// Creates the partitions for [`Self::age_events`]. Call it before the first event, because lanes remember the
@@ -90,12 +102,22 @@ impl Stage {
     pub async fn create_past_days(&self) {
         let sql = "set role hooks_owner;
             select create_events_partition((now() at time zone 'UTC')::date - n) from generate_series(1, 3) n";
-        self.db.client().await.batch_execute(sql).await.expect("partitions");
+        self.db
+            .client()
+            .await
+            .batch_execute(sql)
+            .await
+            .expect("partitions");
     }
 
     /// Moves the arrival of all events back by an SQL interval of at most two days.
     pub async fn age_events(&self, by: &str) {
-        self.db.execute("update events set received_at = received_at - $1::text::interval", &[&by]).await;
+        self.db
+            .execute(
+                "update events set received_at = received_at - $1::text::interval",
+                &[&by],
+            )
+            .await;
     }
 
     /// Ends a load and checks that every acknowledged event is stored. Returns how many events were accepted.
@@ -109,12 +131,24 @@ impl Stage {
     /// each check first sends a request that gets 404.
     pub async fn wait_for_body_bytes(&self, bytes: usize) {
         let admin = self.service.admin().await;
-        until(TIMEOUT, &format!("{bytes} bytes of bodies to be in memory"), async || {
-            exchange(self.address, &request("POST", "/ingest/nobody", &[], b"")).await;
-            let text = exchange(admin, &request("GET", "/metrics", &[], b"")).await.text();
-            let value = text.lines().find_map(|line| line.strip_prefix("hooks_ingest_budget_used_bytes "));
-            if value == Some(&bytes.to_string()) { Ok(()) } else { Err(value.map(str::to_owned)) }
-        })
+        until(
+            TIMEOUT,
+            &format!("{bytes} bytes of bodies to be in memory"),
+            async || {
+                exchange(self.address, &request("POST", "/ingest/nobody", &[], b"")).await;
+                let text = exchange(admin, &request("GET", "/metrics", &[], b""))
+                    .await
+                    .text();
+                let value = text
+                    .lines()
+                    .find_map(|line| line.strip_prefix("hooks_ingest_budget_used_bytes "));
+                if value == Some(&bytes.to_string()) {
+                    Ok(())
+                } else {
+                    Err(value.map(str::to_owned))
+                }
+            },
+        )
         .await;
     }
 
@@ -122,9 +156,17 @@ impl Stage {
     pub async fn wait_for_metric(&self, name: &str, value: f64) {
         let admin = self.service.admin().await;
         until(TIMEOUT, &format!("{name} to be {value}"), async || {
-            let text = exchange(admin, &request("GET", "/metrics", &[], b"")).await.text();
-            let found = text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<f64>().ok());
-            if found == Some(value) { Ok(()) } else { Err(found) }
+            let text = exchange(admin, &request("GET", "/metrics", &[], b""))
+                .await
+                .text();
+            let found = text
+                .lines()
+                .find_map(|line| line.strip_prefix(name)?.trim().parse::<f64>().ok());
+            if found == Some(value) {
+                Ok(())
+            } else {
+                Err(found)
+            }
         })
         .await;
     }
@@ -132,12 +174,19 @@ impl Stage {
 
 /// Prepares the service on free ports with the database at `url`.
 pub fn launch(config: &ConfigFile, url: &str) -> Launch {
-    Launch::service("hooks-ingest").config(config.path()).env("HOOKS_INGEST_DATABASE_URL", url)
+    Launch::service("hooks-ingest")
+        .config(config.path())
+        .env("HOOKS_INGEST_DATABASE_URL", url)
 }
 
 /// The bytes of a POST.
 pub fn post(source: &str, headers: &Headers, body: &[u8]) -> Vec<u8> {
-    request("POST", &format!("/ingest/{source}"), &borrowed(headers), body)
+    request(
+        "POST",
+        &format!("/ingest/{source}"),
+        &borrowed(headers),
+        body,
+    )
 }
 
 /// The headers of an event of `plain`, signed now.
@@ -151,13 +200,24 @@ pub fn hub(id: &str, body: &[u8]) -> Headers {
 
 /// The headers of an event of `bare`. Only the body is signed.
 pub fn bare(body: &[u8]) -> Headers {
-    vec![("X-Signature".into(), hex::encode(sign::hmac_sha256(SECRET.as_bytes(), body)))]
+    vec![(
+        "X-Signature".into(),
+        hex::encode(sign::hmac_sha256(SECRET.as_bytes(), body)),
+    )]
 }
 
 /// The sequence number in a response. Panics if there is none.
 pub fn sequence(response: &RawResponse) -> i64 {
-    let number = response.header("x-hooks-sequence").and_then(|text| text.parse().ok());
-    number.unwrap_or_else(|| panic!("no X-Hooks-Sequence: {} {}", response.head.start_line, response.text()))
+    let number = response
+        .header("x-hooks-sequence")
+        .and_then(|text| text.parse().ok());
+    number.unwrap_or_else(|| {
+        panic!(
+            "no X-Hooks-Sequence: {} {}",
+            response.head.start_line,
+            response.text()
+        )
+    })
 }
 
 /// Sends on an open connection and reads one response.

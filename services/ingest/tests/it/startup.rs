@@ -70,7 +70,13 @@ async fn invalid_yaml_and_missing_file_are_reported() {
         "{}",
         output.stderr
     );
-    let output = run("hooks-ingest", &["--config", "/nowhere/hooks.yaml"], &[NOWHERE], b"").await;
+    let output = run(
+        "hooks-ingest",
+        &["--config", "/nowhere/hooks.yaml"],
+        &[NOWHERE],
+        b"",
+    )
+    .await;
     assert!(
         output.stderr.contains("/nowhere/hooks.yaml") && output.stderr.contains("--config"),
         "{}",
@@ -96,23 +102,49 @@ async fn invalid_verifier_is_reported_before_startup() {
             "sources.three.secret",
             "sources.four.verifier.signed",
         ] {
-            assert!(output.stderr.contains(expected), "{expected}:\n{}", output.stderr);
+            assert!(
+                output.stderr.contains(expected),
+                "{expected}:\n{}",
+                output.stderr
+            );
         }
     }
     let good = ConfigFile::write(SOURCES);
     let path = good.path().display().to_string();
-    let output =
-        run("hooks-ingest", &["--config", &path, "--check-config"], &[NOWHERE], b"").await.expect_success();
-    assert!(output.stdout.contains("is valid (5 sources)"), "{}", output.stdout);
+    let output = run(
+        "hooks-ingest",
+        &["--config", &path, "--check-config"],
+        &[NOWHERE],
+        b"",
+    )
+    .await
+    .expect_success();
+    assert!(
+        output.stdout.contains("is valid (5 sources)"),
+        "{}",
+        output.stdout
+    );
 }
 
 #[tokio::test]
 async fn invalid_database_url_is_reported_without_its_password() {
     let config = ConfigFile::write(SOURCES);
     let output = fails(&config, &[], &[]).await;
-    assert!(output.stderr.contains("HOOKS_INGEST_DATABASE_URL"), "{}", output.stderr);
-    let bad = ("HOOKS_INGEST_DATABASE_URL", "postgres://u:hunter2@127.0.0.1:port/x");
-    let output = fails(&config, &["--listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0"], &[bad]).await;
+    assert!(
+        output.stderr.contains("HOOKS_INGEST_DATABASE_URL"),
+        "{}",
+        output.stderr
+    );
+    let bad = (
+        "HOOKS_INGEST_DATABASE_URL",
+        "postgres://u:hunter2@127.0.0.1:port/x",
+    );
+    let output = fails(
+        &config,
+        &["--listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0"],
+        &[bad],
+    )
+    .await;
     assert!(output.stderr.contains("database_url"), "{}", output.stderr);
     assert!(!output.stderr.contains("hunter2"), "{}", output.stderr);
 }
@@ -128,26 +160,40 @@ async fn occupied_port_is_reported() {
     ] {
         let output = fails(&config, &flags, &[NOWHERE]).await;
         assert!(
-            output.stderr.contains(&address) && output.stderr.contains("another process has this port"),
+            output.stderr.contains(&address)
+                && output.stderr.contains("another process has this port"),
             "{}",
             output.stderr
         );
     }
-    let output = fails(&config, &["--listen", "nonsense", "--admin-listen", "127.0.0.1:0"], &[NOWHERE]).await;
-    assert!(output.stderr.contains("--listen nonsense"), "{}", output.stderr);
+    let output = fails(
+        &config,
+        &["--listen", "nonsense", "--admin-listen", "127.0.0.1:0"],
+        &[NOWHERE],
+    )
+    .await;
+    assert!(
+        output.stderr.contains("--listen nonsense"),
+        "{}",
+        output.stderr
+    );
 }
 
 /// Waits until `/readyz` responds with 503 and a reason that contains `expected`.
 async fn wait_not_ready(service: &Service, expected: &str) {
     let admin = service.admin().await;
-    until(TIMEOUT, &format!("/readyz to say {expected:?}"), async || {
-        let response = get(admin, "/readyz", &[]).await;
-        if response.status == 503 && response.text().contains(expected) {
-            Ok(())
-        } else {
-            Err(response.text())
-        }
-    })
+    until(
+        TIMEOUT,
+        &format!("/readyz to say {expected:?}"),
+        async || {
+            let response = get(admin, "/readyz", &[]).await;
+            if response.status == 503 && response.text().contains(expected) {
+                Ok(())
+            } else {
+                Err(response.text())
+            }
+        },
+    )
     .await;
 }
 
@@ -167,15 +213,22 @@ async fn service_waits_for_a_database_that_is_down() {
     cluster.start_again().await;
     service.wait_ready(TIMEOUT).await;
     // It was held, so the retry is a duplicate.
-    until(TIMEOUT, "the retry to be accepted", async || exchange(address, &bytes).await.status == 200).await;
+    until(TIMEOUT, "the retry to be accepted", async || {
+        exchange(address, &bytes).await.status == 200
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn wrong_password_is_reported_but_not_shown() {
     let db = TestDb::create().await;
     let config = ConfigFile::write(SOURCES);
-    let service =
-        launch(&config, &db.url_for("ingest").replace(hooks_testkit::pg::ROLE_PASSWORD, "hunter2")).start();
+    let service = launch(
+        &config,
+        &db.url_for("ingest")
+            .replace(hooks_testkit::pg::ROLE_PASSWORD, "hunter2"),
+    )
+    .start();
     wait_not_ready(&service, "password authentication failed").await;
     assert!(!service.logs().contains("hunter2"), "{}", service.logs());
 }
@@ -227,7 +280,10 @@ async fn ingest_creates_missing_partitions() {
     let url = db.url_for("ingest");
     let start = async |_| launch(&config, &url).start_ready(TIMEOUT).await;
     let services = futures_util::future::join_all((0..3).map(start)).await;
-    until(TIMEOUT, "a week ahead to be there", async || days_ahead(&db).await >= 8).await;
+    until(TIMEOUT, "a week ahead to be there", async || {
+        days_ahead(&db).await >= 8
+    })
+    .await;
     // Simulate a long suspend: the partitions are missing again, and events arrive before the next readiness check.
     drop_days(&db).await;
     for (n, service) in services.iter().enumerate() {
@@ -240,27 +296,57 @@ async fn ingest_creates_missing_partitions() {
 async fn not_ready_if_tomorrows_partition_cannot_be_created() {
     let db = TestDb::create().await;
     let tomorrow = "to_char((now() at time zone 'UTC') + interval '1 day', 'YYYYMMDD')";
-    let name: String = db.query_one(&format!("select 'events_' || {tomorrow}"), &[]).await.get(0);
+    let name: String = db
+        .query_one(&format!("select 'events_' || {tomorrow}"), &[])
+        .await
+        .get(0);
     db.execute(&format!("drop table {name}"), &[]).await;
-    db.execute("revoke execute on function ensure_events_partition from hooks_ingest", &[]).await;
+    db.execute(
+        "revoke execute on function ensure_events_partition from hooks_ingest",
+        &[],
+    )
+    .await;
     let config = ConfigFile::write(SOURCES);
     let service = launch(&config, &db.url_for("ingest")).start();
-    wait_not_ready(&service, "is missing and cannot be created: permission denied").await;
+    wait_not_ready(
+        &service,
+        "is missing and cannot be created: permission denied",
+    )
+    .await;
     let address = service.address().await;
-    assert_eq!(exchange(address, &post("plain", &plain("m", b"1"), b"1")).await.status, 202);
-    db.execute("grant execute on function ensure_events_partition to hooks_ingest", &[]).await;
+    assert_eq!(
+        exchange(address, &post("plain", &plain("m", b"1"), b"1"))
+            .await
+            .status,
+        202
+    );
+    db.execute(
+        "grant execute on function ensure_events_partition to hooks_ingest",
+        &[],
+    )
+    .await;
     service.wait_ready(TIMEOUT).await;
 }
 
 #[tokio::test]
 async fn startup_creates_heads_of_configured_sources() {
     let stage = Stage::start().await;
-    let rows = stage.db.query("select source, last_sequence from source_heads order by source", &[]).await;
+    let rows = stage
+        .db
+        .query(
+            "select source, last_sequence from source_heads order by source",
+            &[],
+        )
+        .await;
     let heads: Vec<(String, i64)> = rows.iter().map(|row| (row.get(0), row.get(1))).collect();
-    let expected = ["bare", "chat", "hooks.system", "hub", "pay", "plain"].map(|name| (name.to_owned(), 0));
+    let expected =
+        ["bare", "chat", "hooks.system", "hub", "pay", "plain"].map(|name| (name.to_owned(), 0));
     assert_eq!(heads, expected);
     // If a head is deleted, the next event creates it again.
-    stage.db.execute("delete from source_heads where source = 'plain'", &[]).await;
+    stage
+        .db
+        .execute("delete from source_heads where source = 'plain'", &[])
+        .await;
     assert_eq!(stage.store("m").await, 1);
 }
 

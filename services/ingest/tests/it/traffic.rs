@@ -28,7 +28,16 @@ async fn send(
     headers: &[(&str, &str)],
     body: &str,
 ) -> RawResponse {
-    exchange(stage.address, &request(method, &format!("/ingest/{target}"), headers, body.as_bytes())).await
+    exchange(
+        stage.address,
+        &request(
+            method,
+            &format!("/ingest/{target}"),
+            headers,
+            body.as_bytes(),
+        ),
+    )
+    .await
 }
 
 async fn types(stage: &Stage, source: &str) -> Vec<String> {
@@ -44,18 +53,29 @@ async fn late_linear_retry_is_stored_once_whatever_its_id_and_time() {
     for source in ["linear", "linear-off"] {
         let post = async |id: &str, hours_ago: i64, action: &str, webhook: &str| {
             let time = (start - hours_ago * 3600) * 1000;
-            let body =
-                format!(r#"{{"action":"{action}","webhookTimestamp":{time},"webhookId":"{webhook}"}}"#);
+            let body = format!(
+                r#"{{"action":"{action}","webhookTimestamp":{time},"webhookId":"{webhook}"}}"#
+            );
             let signature = mac(SECRET, &body);
-            send(&stage, "POST", source, &[("Linear-Signature", &signature), ("Linear-Delivery", id)], &body)
-                .await
+            send(
+                &stage,
+                "POST",
+                source,
+                &[("Linear-Signature", &signature), ("Linear-Delivery", id)],
+                &body,
+            )
+            .await
         };
         assert_eq!(post("a", 9, "create", "w").await.text(), "stale\n");
         assert_eq!(post("a", -1, "create", "w").await.text(), "future\n");
         assert_eq!(sequence(&post("a", 7, "create", "w").await), 1);
         stage.age_events("8 hours").await;
         for (id, hours_ago) in [("a", 7), ("forged", 7), ("", 7), ("a", 0)] {
-            assert_eq!(sequence(&post(id, hours_ago, "create", "w").await), 1, "{source}: {id}, {hours_ago}");
+            assert_eq!(
+                sequence(&post(id, hours_ago, "create", "w").await),
+                1,
+                "{source}: {id}, {hours_ago}"
+            );
         }
         assert_eq!(sequence(&post("a", 7, "update", "w").await), 2);
         assert_eq!(sequence(&post("a", 7, "create", "x").await), 3);
@@ -82,9 +102,18 @@ async fn token_of_a_mailgun_subaccount_is_stored_once() {
 #[tokio::test]
 async fn twilio_events_have_a_type_with_post_and_get() {
     let stage = Stage::with(SOURCES).await;
-    let (received, sent) = ("fBnaTVCm9ovAhjAsmi0tufp9f9E=", "kL3avyBsFPshP80Q/awEEC9BSk4=");
+    let (received, sent) = (
+        "fBnaTVCm9ovAhjAsmi0tufp9f9E=",
+        "kL3avyBsFPshP80Q/awEEC9BSk4=",
+    );
     for (method, target, signature, body, status) in [
-        ("POST", "sms", "AD95mTj1YFGcQ3Gr+4/8fLvOQKc=", "SmsStatus=received&Body=hi", 200),
+        (
+            "POST",
+            "sms",
+            "AD95mTj1YFGcQ3Gr+4/8fLvOQKc=",
+            "SmsStatus=received&Body=hi",
+            200,
+        ),
         ("GET", "sms?SmsStatus=received&Body=hi", received, "", 200),
         ("GET", "sms?MessageStatus=sent", sent, "", 200),
         ("GET", "sms?MessageStatus=sent", sent, "", 200),
@@ -92,8 +121,15 @@ async fn twilio_events_have_a_type_with_post_and_get() {
         ("GET", "sms?MessageStatus=sent", sent, "Body=forged", 401),
         ("GET", "posts?MessageStatus=sent", sent, "", 405),
     ] {
-        let headers = [("X-Twilio-Signature", signature), ("I-Twilio-Idempotency-Token", "same")];
-        assert_eq!(send(&stage, method, target, &headers, body).await.status, status, "{target} {body}");
+        let headers = [
+            ("X-Twilio-Signature", signature),
+            ("I-Twilio-Idempotency-Token", "same"),
+        ];
+        assert_eq!(
+            send(&stage, method, target, &headers, body).await.status,
+            status,
+            "{target} {body}"
+        );
     }
     assert_eq!(types(&stage, "sms").await, ["received", "received", "sent"]);
 }
@@ -105,29 +141,50 @@ async fn unsigned_query_does_not_make_a_contentful_event_new() {
         "{{verifier: contentful, secret: {secret}, public_url: 'https://relay.example/cms', skew_window: 1h}}"
     );
     let stage = Stage::with(&format!("{SOURCES}  cms: {source}\n")).await;
-    let names = ["x-contentful-idempotency-key", "x-contentful-signed-headers", "x-contentful-timestamp"];
+    let names = [
+        "x-contentful-idempotency-key",
+        "x-contentful-signed-headers",
+        "x-contentful-timestamp",
+    ];
     let list = names.join(",");
-    let signed = [(names[0], "same"), (names[1], list.as_str()), (names[2], time.as_str())];
-    let lines = signed.map(|(name, value)| format!("{name}:{value}")).join(";");
+    let signed = [
+        (names[0], "same"),
+        (names[1], list.as_str()),
+        (names[2], time.as_str()),
+    ];
+    let lines = signed
+        .map(|(name, value)| format!("{name}:{value}"))
+        .join(";");
     let signature = mac(&secret, &format!("GET\n/cms\n{lines}\n"));
     let mut headers = signed.to_vec();
     headers.push(("x-contentful-signature", signature.as_str()));
     for target in ["cms", "cms?", "cms??&id=forged"] {
-        assert_eq!(sequence(&send(&stage, "GET", target, &headers, "").await), 1, "{target}");
+        assert_eq!(
+            sequence(&send(&stage, "GET", target, &headers, "").await),
+            1,
+            "{target}"
+        );
     }
 }
 
 #[tokio::test]
 async fn other_spelling_of_the_url_does_not_make_a_hubspot_event_new() {
-    let source = format!("{{verifier: hubspot, secret: {SECRET}, public_url: 'https://relay.example/crm'}}");
+    let source =
+        format!("{{verifier: hubspot, secret: {SECRET}, public_url: 'https://relay.example/crm'}}");
     let stage = Stage::with(&format!("{SOURCES}  crm: {source}\n")).await;
     let time = (now() * 1000).to_string();
     let signed = format!("GEThttps://relay.example/crm?at=1:2{time}");
     let signature = BASE64_STANDARD.encode(hmac_sha256(SECRET.as_bytes(), signed.as_bytes()));
-    let headers =
-        [("X-HubSpot-Signature-v3", signature.as_str()), ("X-HubSpot-Request-Timestamp", time.as_str())];
+    let headers = [
+        ("X-HubSpot-Signature-v3", signature.as_str()),
+        ("X-HubSpot-Request-Timestamp", time.as_str()),
+    ];
     for target in ["crm?at=1:2", "crm?at=1%3A2"] {
-        assert_eq!(sequence(&send(&stage, "GET", target, &headers, "").await), 1, "{target}");
+        assert_eq!(
+            sequence(&send(&stage, "GET", target, &headers, "").await),
+            1,
+            "{target}"
+        );
     }
 }
 
@@ -136,7 +193,14 @@ async fn whatsapp_event_has_its_field_as_type() {
     let stage = Stage::with(SOURCES).await;
     let body = r#"{"object":"whatsapp_business_account","entry":[{"changes":[{"field":"account_update"}]}]}"#;
     let signature = format!("sha256={}", mac(SECRET, body));
-    send(&stage, "POST", "chat", &[("X-Hub-Signature-256", &signature)], body).await;
+    send(
+        &stage,
+        "POST",
+        "chat",
+        &[("X-Hub-Signature-256", &signature)],
+        body,
+    )
+    .await;
     assert_eq!(types(&stage, "chat").await, ["account_update"]);
 }
 

@@ -29,19 +29,30 @@ pub struct Sample {
 impl Sample {
     pub fn new(number: usize, vector: Value) -> Self {
         let record = serde_json::from_value(vector.clone()).expect("a record");
-        Self { source: format!("v{number}"), record, vector }
+        Self {
+            source: format!("v{number}"),
+            record,
+            vector,
+        }
     }
 
     pub fn config(&self) -> Value {
         let settings = self.record.settings();
-        let secrets: Vec<&str> = settings.secrets.iter().map(|secret| secret.expose_secret()).collect();
+        let secrets: Vec<&str> = settings
+            .secrets
+            .iter()
+            .map(|secret| secret.expose_secret())
+            .collect();
         let mut source = json!({"verifier": settings.verifier});
         // A source must allow the method of its events. Handshakes are accepted with any method.
         if self.record.method != "POST" && self.vector["expect"] != "challenge" {
             source["methods"] = json!(["POST", self.record.method]);
         }
         if !secrets.is_empty() {
-            source["secrets"] = secrets.iter().map(|secret| secret.replace("${", "$${")).collect();
+            source["secrets"] = secrets
+                .iter()
+                .map(|secret| secret.replace("${", "$${"))
+                .collect();
         }
         if let Some(url) = &settings.public_url {
             source["public_url"] = json!(url);
@@ -57,11 +68,22 @@ impl Sample {
 
     async fn send(&self, address: SocketAddr) -> RawResponse {
         let parts = self.record.parts().expect("a request");
-        let query = parts.target.split_once('?').map_or(String::new(), |(_, query)| format!("?{query}"));
-        let headers: Vec<(&str, &str)> =
-            self.record.headers.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+        let query = parts
+            .target
+            .split_once('?')
+            .map_or(String::new(), |(_, query)| format!("?{query}"));
+        let headers: Vec<(&str, &str)> = self
+            .record
+            .headers
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()))
+            .collect();
         let path = format!("/ingest/{}{query}", self.source);
-        exchange(address, &request(&parts.method, &path, &headers, &parts.body)).await
+        exchange(
+            address,
+            &request(&parts.method, &path, &headers, &parts.body),
+        )
+        .await
     }
 
     /// Describes the difference if the response is not as expected.
@@ -72,25 +94,39 @@ impl Sample {
         let (status, body) = match expect {
             "ok" => (
                 verifier.ack().status,
-                String::from_utf8_lossy(verifier.ack().body.as_deref().unwrap_or_default()).into_owned(),
+                String::from_utf8_lossy(verifier.ack().body.as_deref().unwrap_or_default())
+                    .into_owned(),
             ),
             "challenge" => {
                 let response = &self.vector["response"];
-                let status = response["status"].as_u64().and_then(|status| u16::try_from(status).ok());
-                (status.unwrap_or_default(), response["body"].as_str().unwrap_or_default().to_owned())
+                let status = response["status"]
+                    .as_u64()
+                    .and_then(|status| u16::try_from(status).ok());
+                (
+                    status.unwrap_or_default(),
+                    response["body"].as_str().unwrap_or_default().to_owned(),
+                )
             }
-            expected => (verifier.reject_status(Reason::BadSignature), format!("{expected}\n")),
+            expected => (
+                verifier.reject_status(Reason::BadSignature),
+                format!("{expected}\n"),
+            ),
         };
         let right = actual.status == status && actual.text() == body;
         (!right).then(|| {
             let name = format!("{} / {}", self.vector["provider"], self.vector["name"]);
-            format!("{name}: {status} {body:?} expected, got {} {:?}", actual.status, actual.text())
+            format!(
+                "{name}: {status} {body:?} expected, got {} {:?}",
+                actual.status,
+                actual.text()
+            )
         })
     }
 }
 
 pub fn vectors() -> Vec<Value> {
-    serde_json::from_str(include_str!("../../../../tests/vectors/signatures.json")).expect("vectors in JSON")
+    serde_json::from_str(include_str!("../../../../tests/vectors/signatures.json"))
+        .expect("vectors in JSON")
 }
 
 /// For each provider, picks one valid event, one with a bad signature and one handshake.
@@ -98,12 +134,21 @@ fn samples() -> Vec<Sample> {
     let mut seen = BTreeSet::new();
     let mut first = |vector: &Value| {
         let kind = (vector["provider"].to_string(), vector["expect"].to_string());
-        ["ok", "bad_signature", "challenge"].iter().any(|expected| vector["expect"] == *expected)
+        ["ok", "bad_signature", "challenge"]
+            .iter()
+            .any(|expected| vector["expect"] == *expected)
             && can_be_sent(vector)
             && seen.insert(kind)
     };
-    let chosen: Vec<Value> = vectors().into_iter().filter(|vector| first(vector)).collect();
-    chosen.into_iter().enumerate().map(|(number, vector)| Sample::new(number, vector)).collect()
+    let chosen: Vec<Value> = vectors()
+        .into_iter()
+        .filter(|vector| first(vector))
+        .collect();
+    chosen
+        .into_iter()
+        .enumerate()
+        .map(|(number, vector)| Sample::new(number, vector))
+        .collect()
 }
 
 /// Excludes requests that need another sender address, keys to store a secret (see record.rs), or a confirmation at the
@@ -112,15 +157,18 @@ fn can_be_sent(vector: &Value) -> bool {
     let framing = ["host", "content-length", "transfer-encoding", "connection"];
     let headers = vector["headers"].as_array().cloned().unwrap_or_default();
     let name = |header: &Value| header[0].as_str().unwrap_or_default().to_ascii_lowercase();
-    let reads_framing = headers.iter().any(|header| framing.contains(&name(header).as_str()));
+    let reads_framing = headers
+        .iter()
+        .any(|header| framing.contains(&name(header).as_str()));
     let confirms = vector["provider"] == "aws_sns" && vector["expect"] == "challenge";
     let record: Recorded = serde_json::from_value(vector.clone()).expect("a record");
     let settings = record.settings();
     let now = record.timestamp().expect("a timestamp");
     let parts = record.parts().expect("a request");
     // Some records depend on the original path, or on settings that hooks.yaml does not have.
-    let whole = Verifier::compile(&settings)
-        .is_ok_and(|compiled| compiled.verifier.verify(&parts.request(), now).as_str() == vector["expect"]);
+    let whole = Verifier::compile(&settings).is_ok_and(|compiled| {
+        compiled.verifier.verify(&parts.request(), now).as_str() == vector["expect"]
+    });
     whole
         && !reads_framing
         && !confirms
@@ -133,10 +181,19 @@ fn can_be_sent(vector: &Value) -> bool {
 }
 
 fn config(db: &TestDb, samples: &[Sample]) -> Config {
-    let sources: Map<String, Value> =
-        samples.iter().map(|sample| (sample.source.clone(), sample.config())).collect();
+    let sources: Map<String, Value> = samples
+        .iter()
+        .map(|sample| (sample.source.clone(), sample.config()))
+        .collect();
     let text = json!({"database_url": db.url_for("ingest"), "sources": sources}).to_string();
-    parse("hooks.yaml", &text, Path::new("."), Service::Ingest, &|_| None).expect("a good file")
+    parse(
+        "hooks.yaml",
+        &text,
+        Path::new("."),
+        Service::Ingest,
+        &|_| None,
+    )
+    .expect("a good file")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -148,13 +205,24 @@ async fn recorded_requests_get_the_expected_response_over_http() {
     let running = app::build(
         config(&db, &samples),
         &Addresses::free(),
-        Dependencies { clock, ..Dependencies::default() },
+        Dependencies {
+            clock,
+            ..Dependencies::default()
+        },
     )
     .await;
     let running = running.expect("it starts");
     until(TIMEOUT, "ingest to be ready", async || {
-        let response = exchange(running.skeleton.admin_address, &request("GET", "/readyz", &[], b"")).await;
-        if response.status == 200 { Ok(()) } else { Err(response.text()) }
+        let response = exchange(
+            running.skeleton.admin_address,
+            &request("GET", "/readyz", &[], b""),
+        )
+        .await;
+        if response.status == 200 {
+            Ok(())
+        } else {
+            Err(response.text())
+        }
     })
     .await;
     let mut complaints = Vec::new();
@@ -162,9 +230,21 @@ async fn recorded_requests_get_the_expected_response_over_http() {
         hand.set(sample.record.timestamp().expect("a timestamp"));
         complaints.extend(sample.complaint(&sample.send(running.skeleton.address).await));
     }
-    assert!(complaints.is_empty(), "{} of {}:\n{}", complaints.len(), samples.len(), complaints.join("\n"));
+    assert!(
+        complaints.is_empty(),
+        "{} of {}:\n{}",
+        complaints.len(),
+        samples.len(),
+        complaints.join("\n")
+    );
     running.stop().await;
-    let stored: i64 = db.query_one("select count(*) from events", &[]).await.get(0);
-    let good = samples.iter().filter(|sample| sample.vector["expect"] == "ok").count();
+    let stored: i64 = db
+        .query_one("select count(*) from events", &[])
+        .await
+        .get(0);
+    let good = samples
+        .iter()
+        .filter(|sample| sample.vector["expect"] == "ok")
+        .count();
     assert_eq!(stored, i64::try_from(good).expect("a small number"));
 }

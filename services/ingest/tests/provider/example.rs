@@ -18,9 +18,20 @@ async fn main() {
     for n in 1..=250 {
         let at = hour_ago + Duration::seconds(n);
         github.list(&format!("guid-{n}"), at, 502);
-        stripe.fail(&format!("evt_{n}"), if n % 2 == 0 { "invoice.paid" } else { "invoice.voided" }, at);
+        stripe.fail(
+            &format!("evt_{n}"),
+            if n % 2 == 0 {
+                "invoice.paid"
+            } else {
+                "invoice.voided"
+            },
+            at,
+        );
     }
     println!("{} {}", github.api.url(""), stripe.api.url(""));
     let waiting = tokio::task::spawn_blocking(|| std::io::stdin().read_to_end(&mut Vec::new()));
-    waiting.await.expect("standard input").expect("standard input");
+    waiting
+        .await
+        .expect("standard input")
+        .expect("standard input");
 }

@@ -82,16 +82,33 @@ impl GitHub {
 
     /// Adds a delivery to the list.
     pub fn list(&self, guid: &str, at: OffsetDateTime, status: u16) {
-        self.state.deliveries.lock().push(Delivery { guid: guid.to_owned(), at, redelivery: false, status });
+        self.state.deliveries.lock().push(Delivery {
+            guid: guid.to_owned(),
+            at,
+            redelivery: false,
+            status,
+        });
     }
 
     /// How often each event was requested.
     pub fn requested(&self) -> BTreeMap<String, usize> {
         let deliveries = self.state.deliveries.lock().clone();
         let mut requested = BTreeMap::new();
-        for request in self.api.requests().iter().filter(|request| request.method() == "POST") {
-            let id = request.path().split('/').rev().nth(1).and_then(|id| id.parse::<usize>().ok());
-            let delivery = id.and_then(|id| deliveries.get(id - 1)).expect("a listed delivery");
+        for request in self
+            .api
+            .requests()
+            .iter()
+            .filter(|request| request.method() == "POST")
+        {
+            let id = request
+                .path()
+                .split('/')
+                .rev()
+                .nth(1)
+                .and_then(|id| id.parse::<usize>().ok());
+            let delivery = id
+                .and_then(|id| deliveries.get(id - 1))
+                .expect("a listed delivery");
             *requested.entry(delivery.guid.clone()).or_default() += 1;
         }
         requested
@@ -108,15 +125,27 @@ async fn push(target: SocketAddr, guid: &str) -> u16 {
 impl State {
     fn response(self: &Arc<Self>, request: &Request, base: &str) -> Script {
         let others = ["/orgs/acme/hooks/7", APP_HOOK];
-        let hook = others.into_iter().find(|hook| request.path().starts_with(hook)).unwrap_or(HOOK);
+        let hook = others
+            .into_iter()
+            .find(|hook| request.path().starts_with(hook))
+            .unwrap_or(HOOK);
         // An app sends a JSON web token. A unit test checks its signature.
-        let is_app = request.header("authorization").is_some_and(|value| value.split('.').count() == 3);
-        let allowed = if hook == APP_HOOK { is_app } else { has_token(request, TOKEN) };
+        let is_app = request
+            .header("authorization")
+            .is_some_and(|value| value.split('.').count() == 3);
+        let allowed = if hook == APP_HOOK {
+            is_app
+        } else {
+            has_token(request, TOKEN)
+        };
         if !allowed {
             return reply(401, &json!({"message": "Bad credentials", "status": "401"}));
         }
         let path = request.path().strip_prefix(hook).unwrap_or_default();
-        match (request.method(), path.split('/').skip(1).collect::<Vec<_>>().as_slice()) {
+        match (
+            request.method(),
+            path.split('/').skip(1).collect::<Vec<_>>().as_slice(),
+        ) {
             ("GET", ["deliveries"]) => self.page(request, &format!("{base}{hook}")),
             ("POST", ["deliveries", id, "attempts"]) => self.redeliver(id),
             _ => reply(404, &json!({"message": "Not Found", "status": "404"})),
@@ -126,13 +155,22 @@ impl State {
     /// A page of deliveries, newest first. The cursor is the id of its first delivery.
     fn page(&self, request: &Request, base: &str) -> Script {
         let query: BTreeMap<_, _> = query(request).into_iter().collect();
-        let size = query.get("per_page").map_or(30, |size| size.parse().expect("a number"));
+        let size = query
+            .get("per_page")
+            .map_or(30, |size| size.parse().expect("a number"));
         let deliveries = self.deliveries.lock();
         let first = match query.get("cursor") {
-            Some(cursor) => cursor.strip_prefix("v1_").and_then(|id| id.parse().ok()).expect("a cursor"),
+            Some(cursor) => cursor
+                .strip_prefix("v1_")
+                .and_then(|id| id.parse().ok())
+                .expect("a cursor"),
             None => deliveries.len(),
         };
-        let page: Vec<Value> = (1..=first).rev().take(size).map(|id| deliveries[id - 1].show(id)).collect();
+        let page: Vec<Value> = (1..=first)
+            .rev()
+            .take(size)
+            .map(|id| deliveries[id - 1].show(id))
+            .collect();
         let script = reply(200, &Value::Array(page));
         match first.checked_sub(size) {
             None | Some(0) => script,
@@ -145,7 +183,10 @@ impl State {
 
     /// Sends the event as soon as ingest is back.
     fn redeliver(self: &Arc<Self>, id: &str) -> Script {
-        let known = id.parse::<usize>().ok().and_then(|id| self.deliveries.lock().get(id - 1).cloned());
+        let known = id
+            .parse::<usize>()
+            .ok()
+            .and_then(|id| self.deliveries.lock().get(id - 1).cloned());
         let Some(delivery) = known else {
             return reply(404, &json!({"message": "Not Found", "status": "404"}));
         };
@@ -153,10 +194,19 @@ impl State {
             let (state, guid) = (self.clone(), delivery.guid.clone());
             tokio::spawn(async move {
                 let mut target = state.target.subscribe();
-                let target = target.wait_for(Option::is_some).await.expect("the sender").expect("a target");
+                let target = target
+                    .wait_for(Option::is_some)
+                    .await
+                    .expect("the sender")
+                    .expect("a target");
                 let at = OffsetDateTime::now_utc();
                 let status = push(target, &guid).await;
-                state.deliveries.lock().push(Delivery { guid, at, redelivery: true, status });
+                state.deliveries.lock().push(Delivery {
+                    guid,
+                    at,
+                    redelivery: true,
+                    status,
+                });
             });
         }
         reply(202, &json!({}))

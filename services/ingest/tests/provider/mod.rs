@@ -15,17 +15,29 @@ pub const SECRET: &str = "s3cret-of-the-tests";
 
 /// Sends a webhook to a source, and returns the status. 502 means that ingest is away.
 async fn deliver(target: SocketAddr, source: &str, headers: &Headers, body: &[u8]) -> u16 {
-    let Ok(mut connection) = RawConnection::try_connect(target).await else { return 502 };
-    let post = request("POST", &format!("/ingest/{source}"), &borrowed(headers), body);
+    let Ok(mut connection) = RawConnection::try_connect(target).await else {
+        return 502;
+    };
+    let post = request(
+        "POST",
+        &format!("/ingest/{source}"),
+        &borrowed(headers),
+        body,
+    );
     match connection.send(&post).await {
-        Ok(()) => connection.recv().await.map_or(502, |response| response.status),
+        Ok(()) => connection
+            .recv()
+            .await
+            .map_or(502, |response| response.status),
         Err(_) => 502,
     }
 }
 
 fn has_token(request: &Request, token: &str) -> bool {
     // The clients spell the scheme differently.
-    let given = request.header("authorization").and_then(|value| value.split_once(' '));
+    let given = request
+        .header("authorization")
+        .and_then(|value| value.split_once(' '));
     given.is_some_and(|(_, given)| given == token)
 }
 
@@ -35,5 +47,7 @@ fn query(request: &Request) -> Vec<(String, String)> {
 }
 
 fn reply(status: u16, body: &Value) -> Script {
-    Script::status(status).header("Content-Type", "application/json; charset=utf-8").body(body.to_string())
+    Script::status(status)
+        .header("Content-Type", "application/json; charset=utf-8")
+        .body(body.to_string())
 }

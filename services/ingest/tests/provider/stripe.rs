@@ -52,7 +52,10 @@ impl Stripe {
 
     /// All events have got a 200.
     pub fn mark_delivered(&self) {
-        self.failed.lock().iter_mut().for_each(|event| event["pending_webhooks"] = 0.into());
+        self.failed
+            .lock()
+            .iter_mut()
+            .for_each(|event| event["pending_webhooks"] = 0.into());
     }
 
     /// Tries again to deliver every event. The body differs from what the API returns.
@@ -72,7 +75,10 @@ impl Stripe {
 fn response(request: &Request, events: &[Value]) -> Script {
     if !has_token(request, KEY) {
         let message = "Invalid API Key provided";
-        return reply(401, &json!({"error": {"message": message, "type": "invalid_request_error"}}));
+        return reply(
+            401,
+            &json!({"error": {"message": message, "type": "invalid_request_error"}}),
+        );
     }
     let endpoint = json!({
         "id": "we_1",
@@ -98,17 +104,28 @@ fn response(request: &Request, events: &[Value]) -> Script {
 }
 
 fn list(url: &str, data: Vec<Value>, has_more: bool) -> Script {
-    reply(200, &json!({"object": "list", "data": data, "has_more": has_more, "url": url}))
+    reply(
+        200,
+        &json!({"object": "list", "data": data, "has_more": has_more, "url": url}),
+    )
 }
 
 /// A page of events, newest first.
 fn page(request: &Request, events: &[Value]) -> Script {
     let query = query(request);
-    let first = |name: &str| query.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str());
+    let first = |name: &str| {
+        query
+            .iter()
+            .find(|(known, _)| known == name)
+            .map(|(_, value)| value.as_str())
+    };
     let number = |name: &str| first(name).map(|value| value.parse::<i64>().expect("a number"));
     let only_failed = first("delivery_success") == Some("false");
-    let events: Vec<Value> =
-        events.iter().filter(|event| !only_failed || event["pending_webhooks"] != 0).cloned().collect();
+    let events: Vec<Value> = events
+        .iter()
+        .filter(|event| !only_failed || event["pending_webhooks"] != 0)
+        .cloned()
+        .collect();
     // `types[]`, or `types[0]` and so on.
     let types: Vec<&str> = query
         .iter()
@@ -122,8 +139,14 @@ fn page(request: &Request, events: &[Value]) -> Script {
             && (types.is_empty() || types.contains(&event["type"].as_str().expect("a type")))
     };
     let after = first("starting_after");
-    let newest = events.iter().rev().skip_while(|event| after.is_some_and(|id| event["id"] != id));
-    let mut found = newest.skip(usize::from(after.is_some())).filter(matches).cloned();
+    let newest = events
+        .iter()
+        .rev()
+        .skip_while(|event| after.is_some_and(|id| event["id"] != id));
+    let mut found = newest
+        .skip(usize::from(after.is_some()))
+        .filter(matches)
+        .cloned();
     let size = number("limit").unwrap_or(10) as usize;
     let data = found.by_ref().take(size).collect();
     list("/v1/events", data, found.next().is_some())

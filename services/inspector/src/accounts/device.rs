@@ -34,14 +34,21 @@ pub struct Started {
 
 fn user_code() -> String {
     let mut rng = rand::rng();
-    let mut letters =
-        || -> String { (0..4).map(|_| ALPHABET[rng.random_range(0..ALPHABET.len())] as char).collect() };
+    let mut letters = || -> String {
+        (0..4)
+            .map(|_| ALPHABET[rng.random_range(0..ALPHABET.len())] as char)
+            .collect()
+    };
     format!("{}-{}", letters(), letters())
 }
 
 /// Normalises a typed code: any case, with or without the dash.
 pub fn normal_code(text: &str) -> String {
-    let letters: String = text.chars().filter(char::is_ascii_alphanumeric).take(8).collect();
+    let letters: String = text
+        .chars()
+        .filter(char::is_ascii_alphanumeric)
+        .take(8)
+        .collect();
     let upper = letters.to_ascii_uppercase();
     match upper.len() {
         8 => format!("{}-{}", &upper[..4], &upper[4..]),
@@ -49,11 +56,22 @@ pub fn normal_code(text: &str) -> String {
     }
 }
 
-pub async fn start(state: &State, incoming: &Incoming, scopes: Vec<String>) -> Result<Started, Error> {
+pub async fn start(
+    state: &State,
+    incoming: &Incoming,
+    scopes: Vec<String>,
+) -> Result<Started, Error> {
     let db = state.connection().await?;
-    rate_limit::take(&db, rate_limit::DEVICE_START, &rate_limit::address_key(incoming.origin.address))
-        .await?;
-    let started = Started { device_code: random_text(), user_code: user_code() };
+    rate_limit::take(
+        &db,
+        rate_limit::DEVICE_START,
+        &rate_limit::address_key(incoming.origin.address),
+    )
+    .await?;
+    let started = Started {
+        device_code: random_text(),
+        user_code: user_code(),
+    };
     let id = Uuid::new_v4();
     let new = NewPairing {
         id,
@@ -75,7 +93,11 @@ pub async fn start(state: &State, incoming: &Incoming, scopes: Vec<String>) -> R
 #[derive(Debug)]
 pub enum Poll {
     Pending,
-    Ready { token: hooks_core::Secret, user_id: Uuid, scopes: Vec<String> },
+    Ready {
+        token: hooks_core::Secret,
+        user_id: Uuid,
+        scopes: Vec<String>,
+    },
 }
 
 pub async fn poll(state: &State, incoming: &Incoming, device_code: &str) -> Result<Poll, Error> {
@@ -88,18 +110,21 @@ pub async fn poll(state: &State, incoming: &Incoming, device_code: &str) -> Resu
     };
     rate_limit::take(&db, rate_limit::DEVICE_POLL, &poller).await?;
     transaction(&db, async {
-        let pairing =
-            store::pairings::lock_by_device(&db, &hash).await?.ok_or(Error::NotFound("device code"))?;
+        let pairing = store::pairings::lock_by_device(&db, &hash)
+            .await?
+            .ok_or(Error::NotFound("device code"))?;
         match pairing.state {
-            PairingState::Pending if pairing.expired => {
-                Err(Error::gone(ErrorCode::Expired, "the pairing has expired; start a new one"))
-            }
+            PairingState::Pending if pairing.expired => Err(Error::gone(
+                ErrorCode::Expired,
+                "the pairing has expired; start a new one",
+            )),
             PairingState::Pending => Ok(Poll::Pending),
             PairingState::Denied => Err(Error::Forbidden("the pairing was denied")),
             PairingState::Approved if !pairing.expired => fetch(&db, incoming, &pairing).await,
-            PairingState::Approved | PairingState::Done => {
-                Err(Error::gone(ErrorCode::Fetched, "the token was already fetched; start a new pairing"))
-            }
+            PairingState::Approved | PairingState::Done => Err(Error::gone(
+                ErrorCode::Fetched,
+                "the token was already fetched; start a new pairing",
+            )),
         }
     })
     .await
@@ -110,8 +135,12 @@ async fn fetch(db: &Connection, incoming: &Incoming, pairing: &Pairing) -> Resul
     let (Some(owner_id), Some(scopes)) = (pairing.user_id, pairing.granted_scopes.clone()) else {
         return Err(Error::Internal);
     };
-    let owner = store::users::get(db, owner_id).await?.filter(|owner| owner.deactivated_at.is_none());
-    let owner = owner.ok_or(Error::Forbidden("the account that approved the pairing is deactivated"))?;
+    let owner = store::users::get(db, owner_id)
+        .await?
+        .filter(|owner| owner.deactivated_at.is_none());
+    let owner = owner.ok_or(Error::Forbidden(
+        "the account that approved the pairing is deactivated",
+    ))?;
     if store::oidc::is_unverified(db, owner_id).await? {
         return Err(Error::Forbidden(
             "the account that approved the pairing must sign in with single sign-on",
@@ -119,7 +148,10 @@ async fn fetch(db: &Connection, incoming: &Incoming, pairing: &Pairing) -> Resul
     }
     // Of concurrent polls, only one gets the token.
     if !store::pairings::finish(db, pairing.id).await? {
-        return Err(Error::gone(ErrorCode::Fetched, "the token was already fetched; start a new pairing"));
+        return Err(Error::gone(
+            ErrorCode::Fetched,
+            "the token was already fetched; start a new pairing",
+        ));
     }
     let text = token::mint();
     let new = TokenRecord {
@@ -134,11 +166,18 @@ async fn fetch(db: &Connection, incoming: &Incoming, pairing: &Pairing) -> Resul
         not_after: None,
     };
     let row = store::tokens::create(db, &new).await?;
-    let caller = Caller { user: Some(owner), ..Caller::default() };
+    let caller = Caller {
+        user: Some(owner),
+        ..Caller::default()
+    };
     let entry = Entry::new("token.create", format!("token:{}", row.id))
         .details(serde_json::json!({"kind": "pat", "scopes": scopes, "via": "device_pairing"}));
     record(db, &caller.actor(&incoming.origin), entry).await?;
-    Ok(Poll::Ready { token: text, user_id: owner_id, scopes })
+    Ok(Poll::Ready {
+        token: text,
+        user_id: owner_id,
+        scopes,
+    })
 }
 
 /// Approves a pairing for the signed-in user, who must enter their password again unless they use single sign-on.
@@ -150,35 +189,56 @@ pub async fn approve(
     password: &str,
     granted: &[String],
 ) -> Result<(), Error> {
-    let Some(user) = &caller.user else { return Err(Error::Unauthorized) };
+    let Some(user) = &caller.user else {
+        return Err(Error::Unauthorized);
+    };
     let db = state.connection().await?;
     rate_limit::take(&db, rate_limit::DEVICE_APPROVE, &user.id.to_string()).await?;
     let stored = store::users::by_email(&db, &user.email).await?;
     let is_connected = store::oidc::issuer(&db, user.id).await?.is_some();
     drop(db);
-    if !is_connected && stored.as_ref().is_some_and(|(_, hash)| hash == password::NONE) {
+    if !is_connected
+        && stored
+            .as_ref()
+            .is_some_and(|(_, hash)| hash == password::NONE)
+    {
         return Err(Error::conflict(
             ErrorCode::NoPassword,
             "this account has no password; set one under Account first",
         ));
     }
     let hash = stored.as_ref().map(|(_, hash)| hash.as_str());
-    let is_correct = is_connected || state.hasher.verify(password::Requester::Known, password, hash).await?;
+    let is_correct = is_connected
+        || state
+            .hasher
+            .verify(password::Requester::Known, password, hash)
+            .await?;
     let db = state.connection().await?;
     if !is_correct {
-        let entry = Entry::new("device_pairing.approve", "device_pairing:(wrong password)").rejected();
+        let entry =
+            Entry::new("device_pairing.approve", "device_pairing:(wrong password)").rejected();
         record(&db, &caller.actor(&incoming.origin), entry).await?;
         return Err(Error::BadCredentials);
     }
     let pairing = open(store::pairings::by_code(&db, &normal_code(code)).await?)?;
     if granted.is_empty() {
-        return Err(Error::invalid_as(ErrorCode::NoScopes, "grant at least one scope"));
+        return Err(Error::invalid_as(
+            ErrorCode::NoScopes,
+            "grant at least one scope",
+        ));
     }
-    if granted.iter().any(|scope| !pairing.requested_scopes.contains(scope)) {
-        return Err(Error::Forbidden("the command line did not request one of the granted scopes"));
+    if granted
+        .iter()
+        .any(|scope| !pairing.requested_scopes.contains(scope))
+    {
+        return Err(Error::Forbidden(
+            "the command line did not request one of the granted scopes",
+        ));
     }
     if !granted.iter().all(|scope| may_grant_scope(user, scope)) {
-        return Err(Error::Forbidden("this account does not have one of the granted scopes"));
+        return Err(Error::Forbidden(
+            "this account does not have one of the granted scopes",
+        ));
     }
     if !store::pairings::approve(&db, pairing.id, user.id, granted).await? {
         return Err(Error::conflict(
@@ -186,12 +246,20 @@ pub async fn approve(
             "the pairing was already approved or denied",
         ));
     }
-    let entry = Entry::new("device_pairing.approve", format!("device_pairing:{}", pairing.id))
-        .details(serde_json::json!({ "scopes": granted }));
+    let entry = Entry::new(
+        "device_pairing.approve",
+        format!("device_pairing:{}", pairing.id),
+    )
+    .details(serde_json::json!({ "scopes": granted }));
     Ok(record(&db, &caller.actor(&incoming.origin), entry).await?)
 }
 
-pub async fn deny(state: &State, incoming: &Incoming, caller: &Caller, code: &str) -> Result<(), Error> {
+pub async fn deny(
+    state: &State,
+    incoming: &Incoming,
+    caller: &Caller,
+    code: &str,
+) -> Result<(), Error> {
     let db = state.connection().await?;
     let pairing = store::pairings::by_code(&db, &normal_code(code)).await?;
     let pairing = pairing.ok_or(Error::NotFound("user_code"))?;
@@ -201,7 +269,10 @@ pub async fn deny(state: &State, incoming: &Incoming, caller: &Caller, code: &st
             "the pairing was already approved or denied",
         ));
     }
-    let entry = Entry::new("device_pairing.deny", format!("device_pairing:{}", pairing.id));
+    let entry = Entry::new(
+        "device_pairing.deny",
+        format!("device_pairing:{}", pairing.id),
+    );
     Ok(record(&db, &caller.actor(&incoming.origin), entry).await?)
 }
 
@@ -215,7 +286,10 @@ pub fn open(pairing: Option<Pairing>) -> Result<Pairing, Error> {
         ));
     }
     if pairing.expired {
-        return Err(Error::gone(ErrorCode::PairingExpired, "the pairing has expired; start a new one"));
+        return Err(Error::gone(
+            ErrorCode::PairingExpired,
+            "the pairing has expired; start a new one",
+        ));
     }
     Ok(pairing)
 }

@@ -25,10 +25,17 @@ pub async fn create(context: &RequestContext, input: NewInvite) -> Result<Create
 }
 
 /// Creates an invite that connects an existing account to whoever signs in with it. It replaces earlier ones.
-pub async fn create_connect_link(context: &RequestContext, id: Uuid) -> Result<CreatedInvite, Error> {
-    let user = store::users::get(&*context.connection().await?, id).await?.ok_or(Error::NotFound("user"))?;
+pub async fn create_connect_link(
+    context: &RequestContext,
+    id: Uuid,
+) -> Result<CreatedInvite, Error> {
+    let user = store::users::get(&*context.connection().await?, id)
+        .await?
+        .ok_or(Error::NotFound("user"))?;
     if context.state.config.inspector.oidc.is_none() {
-        return Err(Error::invalid("single sign-on is not configured: set `inspector.oidc` in hooks.yaml"));
+        return Err(Error::invalid(
+            "single sign-on is not configured: set `inspector.oidc` in hooks.yaml",
+        ));
     }
     if user.deactivated_at.is_some() {
         return Err(Error::conflict(
@@ -49,8 +56,13 @@ async fn issue(
     input: NewInvite,
     connects_user: Option<Uuid>,
 ) -> Result<CreatedInvite, Error> {
-    let NewInvite { role, sources, ttl_seconds } = input;
-    let sources = clean_scopes(&sources.unwrap_or_default()).map_err(|error| error.within("sources"))?;
+    let NewInvite {
+        role,
+        sources,
+        ttl_seconds,
+    } = input;
+    let sources =
+        clean_scopes(&sources.unwrap_or_default()).map_err(|error| error.within("sources"))?;
     if role != Role::Admin && sources.iter().any(|source| source == "admin") {
         return Err(Error::invalid_field(
             "sources",
@@ -64,7 +76,9 @@ async fn issue(
             "must be at least 1; omit it for the default of 7 days",
         ));
     }
-    let lifetime = ttl_seconds.unwrap_or(DEFAULT_LIFETIME_SECONDS).min(MAX_LIFETIME_SECONDS);
+    let lifetime = ttl_seconds
+        .unwrap_or(DEFAULT_LIFETIME_SECONDS)
+        .min(MAX_LIFETIME_SECONDS);
     let (id, code) = (Uuid::new_v4(), invite::mint());
     let new = InviteRecord {
         id,
@@ -96,8 +110,15 @@ async fn issue(
     })
     .await?;
     let code = code.expose_secret().to_owned();
-    let connect = if connects_user.is_some() { "connect=1&" } else { "" };
-    let url = format!("{}/signup?{connect}code={code}", context.incoming.base_url(&context.state));
+    let connect = if connects_user.is_some() {
+        "connect=1&"
+    } else {
+        ""
+    };
+    let url = format!(
+        "{}/signup?{connect}code={code}",
+        context.incoming.base_url(&context.state)
+    );
     let unknown_sources = unknown_sources(context, &sources);
     let credential_in_body = credential_in_body_for(context, role, &sources);
     Ok(CreatedInvite {
@@ -122,9 +143,10 @@ pub async fn revoke(context: &RequestContext, name: &str) -> Result<(), Error> {
                 let entry = Entry::new("invite.revoke", format!("invite:{id}"));
                 Ok(record(&db, &context.actor(), entry).await?)
             }
-            Revoked::Consumed => {
-                Err(Error::conflict(ErrorCode::InviteConsumed, "this invite was already used"))
-            }
+            Revoked::Consumed => Err(Error::conflict(
+                ErrorCode::InviteConsumed,
+                "this invite was already used",
+            )),
             Revoked::Unknown => Err(Error::NotFound("invite")),
         }
     })

@@ -26,8 +26,12 @@ pub async fn find<'a>(
     incoming: &'a Incoming,
     user_id: Uuid,
 ) -> Result<Option<&'a str>, Error> {
-    let Some(secret) = incoming.cookies.get(&cookie_name(user_id)) else { return Ok(None) };
-    Ok(known_browsers::exists(db, user_id, &hash(secret), LIFETIME).await?.then_some(secret))
+    let Some(secret) = incoming.cookies.get(&cookie_name(user_id)) else {
+        return Ok(None);
+    };
+    Ok(known_browsers::exists(db, user_id, &hash(secret), LIFETIME)
+        .await?
+        .then_some(secret))
 }
 
 /// Records a sign-in. Returns the cookie to set. An unknown cookie is replaced, because somebody may have planted it.
@@ -37,13 +41,24 @@ pub async fn remember(
     incoming: &Incoming,
     user_id: Uuid,
 ) -> Result<String, Error> {
-    let secret = find(db, incoming, user_id).await?.map_or_else(random_text, str::to_owned);
+    let secret = find(db, incoming, user_id)
+        .await?
+        .map_or_else(random_text, str::to_owned);
     known_browsers::record(db, user_id, &hash(&secret), MAX_PER_USER).await?;
-    Ok(set_cookie(&cookie_name(user_id), &secret, LIFETIME.as_secs(), incoming.secure_cookies(state)))
+    Ok(set_cookie(
+        &cookie_name(user_id),
+        &secret,
+        LIFETIME.as_secs(),
+        incoming.secure_cookies(state),
+    ))
 }
 
 /// Forgets all browsers of a user, except the one that sent the request.
-pub async fn forget_others(db: &Connection, incoming: &Incoming, user_id: Uuid) -> Result<(), Error> {
+pub async fn forget_others(
+    db: &Connection,
+    incoming: &Incoming,
+    user_id: Uuid,
+) -> Result<(), Error> {
     let own = incoming.cookies.get(&cookie_name(user_id)).map(hash);
     Ok(known_browsers::keep_one(db, user_id, own.as_deref()).await?)
 }

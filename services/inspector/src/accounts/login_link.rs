@@ -41,14 +41,20 @@ pub async fn sign_in(
     let db = state.connection().await?;
     if !links.consume(code) {
         // Only failures are limited, because strangers who come through a tunnel have the developer's address.
-        rate_limit::take(&db, rate_limit::LOGIN_ADDRESS, &rate_limit::address_key(incoming.origin.address))
-            .await?;
+        rate_limit::take(
+            &db,
+            rate_limit::LOGIN_ADDRESS,
+            &rate_limit::address_key(incoming.origin.address),
+        )
+        .await?;
         let entry = Entry::new("session.create", "sign-in link").rejected();
         record(&db, &Caller::default().actor(&incoming.origin), entry).await?;
         return Ok(None);
     }
     let user = administrator(&db, incoming).await?;
-    session::begin(state, &db, incoming, previous_session, user).await.map(Some)
+    session::begin(state, &db, incoming, previous_session, user)
+        .await
+        .map(Some)
 }
 
 /// The first administrator. If nobody has an account, creates one without a password.
@@ -56,7 +62,12 @@ async fn administrator(db: &Connection, incoming: &Incoming) -> Result<User, Err
     if !store::users::any(db).await? {
         transaction(db, create_administrator(db, incoming)).await?;
     }
-    let missing = || Error::conflict(ErrorCode::NoAdmin, "there is no active administrator to sign in as");
+    let missing = || {
+        Error::conflict(
+            ErrorCode::NoAdmin,
+            "there is no active administrator to sign in as",
+        )
+    };
     store::users::first_admin(db).await?.ok_or_else(missing)
 }
 
@@ -65,8 +76,16 @@ async fn create_administrator(db: &Connection, incoming: &Incoming) -> Result<()
     // Another link may have created the account in the meantime.
     if store::users::create(db, &user, password::NONE).await? {
         store::invites::end_bootstrap(db).await?;
-        let caller = Caller { user: Some(user.clone()), ..Caller::default() };
-        record(db, &caller.actor(&incoming.origin), crate::accounts::signup::created(&user)).await?;
+        let caller = Caller {
+            user: Some(user.clone()),
+            ..Caller::default()
+        };
+        record(
+            db,
+            &caller.actor(&incoming.origin),
+            crate::accounts::signup::created(&user),
+        )
+        .await?;
     }
     Ok(())
 }

@@ -59,7 +59,9 @@ pub async fn identify(
     }
     // Nobody sees an event before it is known where its credentials are.
     if !caller.is_anonymous() && state.schemes.needs_locations() {
-        state.schemes.add_locations(sources::store::sources::locations(&*state.connection().await?).await?);
+        state
+            .schemes
+            .add_locations(sources::store::sources::locations(&*state.connection().await?).await?);
     }
     Ok((caller, cookie))
 }
@@ -72,18 +74,23 @@ pub async fn again(state: &State, caller: &Caller) -> Result<Option<Caller>, Err
     if let Some(token) = &caller.token {
         let row = store::tokens::get(&db, token.id).await?;
         now.rights = store::tokens::rights(&db, token.id).await?;
-        let row = row.filter(|row| now.rights.is_some() && row.owner_user_id == token.owner_user_id);
+        let row =
+            row.filter(|row| now.rights.is_some() && row.owner_user_id == token.owner_user_id);
         let Some(row) = row else { return Ok(None) };
         now.token = Some(row);
     }
     if let Some(browser) = &caller.browser
-        && store::sessions::find(&db, browser.session_id).await?.is_none()
+        && store::sessions::find(&db, browser.session_id)
+            .await?
+            .is_none()
     {
         return Ok(None);
     }
     if let Some(user) = &caller.user {
         let user = store::users::get(&db, user.id).await?;
-        let Some(user) = user.filter(|user| user.deactivated_at.is_none()) else { return Ok(None) };
+        let Some(user) = user.filter(|user| user.deactivated_at.is_none()) else {
+            return Ok(None);
+        };
         now.user = Some(user);
     }
     Ok(Some(now))
@@ -110,7 +117,9 @@ async fn by_token(state: &State, incoming: &Incoming, text: &str) -> Result<Call
                 Some(oidc) if issuer.as_ref() == Some(&oidc.issuer) => {
                     format!("Sign in at {}/login", oidc.base_url())
                 }
-                Some(_) => "Ask an administrator for a link that connects single sign-on".to_owned(),
+                Some(_) => {
+                    "Ask an administrator for a link that connects single sign-on".to_owned()
+                }
                 None => "Ask an administrator for a new password".to_owned(),
             }));
         }
@@ -124,5 +133,10 @@ async fn by_token(state: &State, incoming: &Incoming, text: &str) -> Result<Call
     if let Err(error) = store::tokens::note_use(&db, row.id).await {
         log::debug!("cannot record the use of a token: {error}");
     }
-    Ok(Caller { user, browser: None, token: Some(row), rights: Some(rights) })
+    Ok(Caller {
+        user,
+        browser: None,
+        token: Some(row),
+        rights: Some(rights),
+    })
 }

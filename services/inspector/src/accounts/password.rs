@@ -35,7 +35,10 @@ pub struct Hasher {
 
 impl Default for Hasher {
     fn default() -> Self {
-        Self { strangers: Arc::new(Semaphore::new(1)), known: Arc::new(Semaphore::new(1)) }
+        Self {
+            strangers: Arc::new(Semaphore::new(1)),
+            known: Arc::new(Semaphore::new(1)),
+        }
     }
 }
 
@@ -46,14 +49,21 @@ fn argon2() -> Argon2<'static> {
 
 fn hash_now(password: &str) -> Option<String> {
     let salt = SaltString::generate(&mut OsRng);
-    Some(argon2().hash_password(password.as_bytes(), &salt).ok()?.to_string())
+    Some(
+        argon2()
+            .hash_password(password.as_bytes(), &salt)
+            .ok()?
+            .to_string(),
+    )
 }
 
 impl Hasher {
     /// Hashes a new password. Only for known requesters.
     pub async fn hash(&self, password: &str) -> Result<String, Error> {
         let password = password.to_owned();
-        self.off_thread(Requester::Known, move || hash_now(&password)).await?.ok_or(Error::Internal)
+        self.off_thread(Requester::Known, move || hash_now(&password))
+            .await?
+            .ok_or(Error::Internal)
     }
 
     /// Whether the password matches the stored hash. If there is none, a dummy hash is checked, so that response times
@@ -70,10 +80,17 @@ impl Hasher {
         self.off_thread(requester, move || {
             let known = stored.is_some();
             let stored = stored.unwrap_or_else(|| {
-                DUMMY.get_or_init(|| hash_now("nobody has this").unwrap_or_default()).clone()
+                DUMMY
+                    .get_or_init(|| hash_now("nobody has this").unwrap_or_default())
+                    .clone()
             });
-            let Ok(parsed) = PasswordHash::new(&stored) else { return false };
-            argon2().verify_password(password.as_bytes(), &parsed).is_ok() && known
+            let Ok(parsed) = PasswordHash::new(&stored) else {
+                return false;
+            };
+            argon2()
+                .verify_password(password.as_bytes(), &parsed)
+                .is_ok()
+                && known
         })
         .await
     }
@@ -87,7 +104,9 @@ impl Hasher {
             Requester::Stranger => &self.strangers,
             Requester::Known => &self.known,
         };
-        let turn = timeout(MAX_WAIT, queue.clone().acquire_owned()).await.map_err(|_| Error::Unavailable)?;
+        let turn = timeout(MAX_WAIT, queue.clone().acquire_owned())
+            .await
+            .map_err(|_| Error::Unavailable)?;
         let permit = turn.map_err(|_| Error::Internal)?;
         // The thread owns the turn, because it goes on if the client hangs up.
         tokio::task::spawn_blocking(move || {
@@ -102,9 +121,9 @@ impl Hasher {
 /// Fails if single sign-on is the only way to sign in.
 pub fn expect_enabled(config: &hooks_core::Config) -> Result<(), Error> {
     match config.inspector.requires_oidc() {
-        true => {
-            Err(Error::Forbidden("single sign-on is required, so passwords and sign-in links are disabled"))
-        }
+        true => Err(Error::Forbidden(
+            "single sign-on is required, so passwords and sign-in links are disabled",
+        )),
         false => Ok(()),
     }
 }
@@ -112,7 +131,9 @@ pub fn expect_enabled(config: &hooks_core::Config) -> Result<(), Error> {
 pub fn check_policy(password: &str, email: &str) -> Result<(), Error> {
     let reject = |message: String| Err(Error::invalid_as(ErrorCode::WeakPassword, message));
     if password.chars().count() < MIN_LENGTH {
-        return reject(format!("the password must have at least {MIN_LENGTH} characters"));
+        return reject(format!(
+            "the password must have at least {MIN_LENGTH} characters"
+        ));
     }
     if password.len() > MAX_LENGTH {
         return reject(format!("the password must have at most {MAX_LENGTH} bytes"));
@@ -133,7 +154,10 @@ mod tests {
     async fn password_matches_only_its_own_hash() {
         let hasher = Hasher::default();
         let stored = hasher.hash("correct horse battery").await.expect("a hash");
-        assert!(stored.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"), "{stored}");
+        assert!(
+            stored.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"),
+            "{stored}"
+        );
         assert!(
             hasher
                 .verify(Requester::Stranger, "correct horse battery", Some(&stored))
@@ -141,10 +165,23 @@ mod tests {
                 .expect("checked")
         );
         assert!(
-            !hasher.verify(Requester::Stranger, "wrong horse battery", Some(&stored)).await.expect("checked")
+            !hasher
+                .verify(Requester::Stranger, "wrong horse battery", Some(&stored))
+                .await
+                .expect("checked")
         );
-        assert!(!hasher.verify(Requester::Stranger, "nobody has this", None).await.expect("checked"));
-        assert!(!hasher.verify(Requester::Stranger, NONE, Some(NONE)).await.expect("checked"));
+        assert!(
+            !hasher
+                .verify(Requester::Stranger, "nobody has this", None)
+                .await
+                .expect("checked")
+        );
+        assert!(
+            !hasher
+                .verify(Requester::Stranger, NONE, Some(NONE))
+                .await
+                .expect("checked")
+        );
     }
 
     #[tokio::test]
@@ -160,16 +197,28 @@ mod tests {
     #[tokio::test]
     async fn known_requesters_do_not_wait_for_strangers() {
         let hasher = Hasher::default();
-        let _attack = hasher.strangers.acquire().await.expect("the turn of the strangers");
+        let _attack = hasher
+            .strangers
+            .acquire()
+            .await
+            .expect("the turn of the strangers");
         let stored = hasher.hash("correct horse battery").await.expect("a hash");
         assert!(
-            hasher.verify(Requester::Known, "correct horse battery", Some(&stored)).await.expect("checked")
+            hasher
+                .verify(Requester::Known, "correct horse battery", Some(&stored))
+                .await
+                .expect("checked")
         );
     }
 
     #[test]
     fn short_and_guessable_passwords_are_rejected() {
-        for bad in ["short", "ada-lovelace-1", "Ada@Example.com", &"x".repeat(257)] {
+        for bad in [
+            "short",
+            "ada-lovelace-1",
+            "Ada@Example.com",
+            &"x".repeat(257),
+        ] {
             assert!(check_policy(bad, "ada@example.com").is_err(), "{bad}");
         }
         assert!(check_policy("correct horse battery", "ada@example.com").is_ok());

@@ -14,27 +14,72 @@ pub struct Limit {
     pub seconds: u32,
 }
 
-pub const LOGIN_ADDRESS: Limit = Limit { name: "login-address", burst: 20, seconds: 12 };
+pub const LOGIN_ADDRESS: Limit = Limit {
+    name: "login-address",
+    burst: 20,
+    seconds: 12,
+};
 /// Counts only failures, because a success returns its attempt.
-pub const LOGIN_ACCOUNT: Limit = Limit { name: "login-account", burst: 8, seconds: 60 };
+pub const LOGIN_ACCOUNT: Limit = Limit {
+    name: "login-account",
+    burst: 8,
+    seconds: 60,
+};
 /// Replaces [`LOGIN_ADDRESS`] for a browser that has signed in to the account before. Strangers may share its address.
-pub const LOGIN_BROWSER: Limit = Limit { name: "login-browser", ..LOGIN_ADDRESS };
+pub const LOGIN_BROWSER: Limit = Limit {
+    name: "login-browser",
+    ..LOGIN_ADDRESS
+};
 /// Replaces [`LOGIN_ACCOUNT`] for such a browser.
-pub const LOGIN_BROWSER_FAILURES: Limit = Limit { name: "login-browser-failures", ..LOGIN_ACCOUNT };
+pub const LOGIN_BROWSER_FAILURES: Limit = Limit {
+    name: "login-browser-failures",
+    ..LOGIN_ACCOUNT
+};
 /// Each start of single sign-on stores a row.
-pub const OIDC_START: Limit = Limit { name: "oidc-start", ..LOGIN_ADDRESS };
-pub const SIGNUP_ADDRESS: Limit = Limit { name: "signup-address", burst: 10, seconds: 30 };
-pub const DEVICE_START: Limit = Limit { name: "device-start", burst: 10, seconds: 6 };
+pub const OIDC_START: Limit = Limit {
+    name: "oidc-start",
+    ..LOGIN_ADDRESS
+};
+pub const SIGNUP_ADDRESS: Limit = Limit {
+    name: "signup-address",
+    burst: 10,
+    seconds: 30,
+};
+pub const DEVICE_START: Limit = Limit {
+    name: "device-start",
+    burst: 10,
+    seconds: 6,
+};
 /// For each pairing, and for unknown codes of each address. A command line polls every five seconds.
-pub const DEVICE_POLL: Limit = Limit { name: "device-poll", burst: 60, seconds: 1 };
-pub const DEVICE_APPROVE: Limit = Limit { name: "device-approve", burst: 10, seconds: 6 };
+pub const DEVICE_POLL: Limit = Limit {
+    name: "device-poll",
+    burst: 60,
+    seconds: 1,
+};
+pub const DEVICE_APPROVE: Limit = Limit {
+    name: "device-approve",
+    burst: 10,
+    seconds: 6,
+};
 
 /// Audit rows for sign-ins beyond the limits above, for each address. Anyone can send as many as they like.
-pub const LIMITED_LOGIN: Limit = Limit { name: "limited-login", burst: 1, seconds: 60 };
+pub const LIMITED_LOGIN: Limit = Limit {
+    name: "limited-login",
+    burst: 1,
+    seconds: 60,
+};
 /// Audit rows per reason, for each known token or for each address.
-pub const REJECTED_TOKEN: Limit = Limit { name: "refused-token", burst: 1, seconds: 60 };
+pub const REJECTED_TOKEN: Limit = Limit {
+    name: "refused-token",
+    burst: 1,
+    seconds: 60,
+};
 /// Audit rows for unknown tokens from all addresses together.
-pub const REJECTED_TOKENS: Limit = Limit { name: "refused-tokens", burst: 30, seconds: 10 };
+pub const REJECTED_TOKENS: Limit = Limit {
+    name: "refused-tokens",
+    burst: 30,
+    seconds: 10,
+};
 
 /// Whether an attempt is left. Writes nothing.
 pub async fn has_one(db: &Connection, limit: Limit, subject: &str) -> Result<bool, Error> {
@@ -57,7 +102,11 @@ pub async fn give_back(db: &Connection, limit: Limit, subject: &str) -> Result<(
 
 /// Hashed, so that the table contains no personal addresses and all keys are short.
 fn key(limit: Limit, subject: &str) -> String {
-    format!("{}:{}", limit.name, hex::encode(&Sha256::digest(subject.as_bytes())[..16]))
+    format!(
+        "{}:{}",
+        limit.name,
+        hex::encode(&Sha256::digest(subject.as_bytes())[..16])
+    )
 }
 
 /// The key for an address. An IPv6 /64 network counts as one address, because one household has that many.

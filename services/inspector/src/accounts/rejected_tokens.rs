@@ -11,10 +11,18 @@ use hooks_core::db::Connection;
 use serde_json::json;
 
 /// Records a token that was valid once. Returns the error for its sender.
-pub async fn ended(db: &Connection, origin: &Origin, token: Token, reason: &str) -> Result<Error, Error> {
+pub async fn ended(
+    db: &Connection,
+    origin: &Origin,
+    token: Token,
+    reason: &str,
+) -> Result<Error, Error> {
     let subject = format!("token:{}", token.id);
     if take_all(db, &[(REJECTED_TOKEN, &format!("{subject} {reason}"))]).await? {
-        let caller = Caller { token: Some(token), ..Caller::default() };
+        let caller = Caller {
+            token: Some(token),
+            ..Caller::default()
+        };
         record_rejection(db, &caller, origin, subject, reason).await?;
     }
     Ok(Error::Unauthorized)
@@ -24,7 +32,14 @@ pub async fn ended(db: &Connection, origin: &Origin, token: Token, reason: &str)
 pub async fn unknown(db: &Connection, origin: &Origin) -> Result<Error, Error> {
     let address = rate_limit::address_key(origin.address);
     if take_all(db, &[(REJECTED_TOKEN, &address), (REJECTED_TOKENS, "all")]).await? {
-        record_rejection(db, &Caller::default(), origin, "token:(unknown)".to_owned(), "unknown").await?;
+        record_rejection(
+            db,
+            &Caller::default(),
+            origin,
+            "token:(unknown)".to_owned(),
+            "unknown",
+        )
+        .await?;
     }
     Ok(Error::Unauthorized)
 }
@@ -52,6 +67,8 @@ async fn record_rejection(
     subject: String,
     reason: &str,
 ) -> Result<(), Error> {
-    let entry = Entry::new("token.use", subject).rejected().details(json!({ "reason": reason }));
+    let entry = Entry::new("token.use", subject)
+        .rejected()
+        .details(json!({ "reason": reason }));
     Ok(record(db, &caller.actor(origin), entry).await?)
 }

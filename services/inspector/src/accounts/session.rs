@@ -40,13 +40,24 @@ pub async fn resume(
     incoming: &Incoming,
     cookie: &str,
 ) -> Result<(Caller, Option<String>), Error> {
-    let Some((id, secret)) = split(cookie) else { return Ok((Caller::default(), None)) };
+    let Some((id, secret)) = split(cookie) else {
+        return Ok((Caller::default(), None));
+    };
     let db = state.connection().await?;
-    let Some(row) = store::sessions::find(&db, id).await? else { return Ok((Caller::default(), None)) };
-    if !bool::from(Sha256::digest(secret.as_bytes()).as_slice().ct_eq(&row.secret_hash)) {
+    let Some(row) = store::sessions::find(&db, id).await? else {
+        return Ok((Caller::default(), None));
+    };
+    if !bool::from(
+        Sha256::digest(secret.as_bytes())
+            .as_slice()
+            .ct_eq(&row.secret_hash),
+    ) {
         return Ok((Caller::default(), None));
     }
-    let Some(user) = store::users::get(&db, row.user_id).await?.filter(|p| p.deactivated_at.is_none()) else {
+    let Some(user) = store::users::get(&db, row.user_id)
+        .await?
+        .filter(|p| p.deactivated_at.is_none())
+    else {
         return Ok((Caller::default(), None));
     };
     // Only users keep their session alive, not their open pages.
@@ -54,15 +65,32 @@ pub async fn resume(
         let ttl = state.config.inspector.session_ttl;
         // The pages must also open while the database accepts no writes, because they say why.
         let prolonged = store::sessions::prolong(&db, id, ttl).await;
-        let prolonged = prolonged.inspect_err(|error| log::debug!("cannot extend a session: {error}"));
-        prolonged
-            .is_ok()
-            .then(|| set_cookie(SESSION_COOKIE, cookie, ttl.as_secs(), incoming.secure_cookies(state)))
+        let prolonged =
+            prolonged.inspect_err(|error| log::debug!("cannot extend a session: {error}"));
+        prolonged.is_ok().then(|| {
+            set_cookie(
+                SESSION_COOKIE,
+                cookie,
+                ttl.as_secs(),
+                incoming.secure_cookies(state),
+            )
+        })
     } else {
         None
     };
-    let browser = Browser { session_id: id, csrf: csrf::session_token(secret) };
-    Ok((Caller { user: Some(user), browser: Some(browser), token: None, rights: None }, renewed))
+    let browser = Browser {
+        session_id: id,
+        csrf: csrf::session_token(secret),
+    };
+    Ok((
+        Caller {
+            user: Some(user),
+            browser: Some(browser),
+            token: None,
+            rights: None,
+        },
+        renewed,
+    ))
 }
 
 /// Signs in with a password. Every attempt counts against the client's address. Failed attempts also count against the
@@ -91,7 +119,10 @@ pub async fn sign_in(
         rate_limit::take(&db, failures, browser.unwrap_or(&account)).await
     };
     if let Err(error) = limited.await {
-        if rate_limit::take(&db, rate_limit::LIMITED_LOGIN, &address).await.is_ok() {
+        if rate_limit::take(&db, rate_limit::LIMITED_LOGIN, &address)
+            .await
+            .is_ok()
+        {
             record_rejection(&db, incoming, &account, "rate_limited").await?;
         }
         return Err(error);
@@ -109,7 +140,9 @@ pub async fn sign_in(
         record_rejection(&db, incoming, &account, "bad_credentials").await?;
         return Err(Error::BadCredentials);
     }
-    let Some((user, _)) = found else { return Err(Error::BadCredentials) };
+    let Some((user, _)) = found else {
+        return Err(Error::BadCredentials);
+    };
     rate_limit::give_back(&db, failures, browser.unwrap_or(&account)).await?;
     if user.deactivated_at.is_some() {
         record_rejection(&db, incoming, &account, "deactivated").await?;
@@ -147,7 +180,9 @@ pub(super) async fn begin(
     user: User,
 ) -> Result<SignedIn, Error> {
     if store::oidc::is_unverified(db, user.id).await? {
-        return Err(Error::Forbidden("this account must sign in with single sign-on"));
+        return Err(Error::Forbidden(
+            "this account must sign in with single sign-on",
+        ));
     }
     let (id, secret) = (Uuid::new_v4(), random_text());
     let ttl = state.config.inspector.session_ttl;
@@ -164,24 +199,61 @@ pub(super) async fn begin(
     };
     store::sessions::create(db, &new).await?;
     let csrf = csrf::session_token(&secret);
-    let browser = Browser { session_id: id, csrf: csrf.clone() };
-    let caller = Caller { user: Some(user.clone()), browser: Some(browser), token: None, rights: None };
-    record(db, &caller.actor(&incoming.origin), Entry::new("session.create", format!("session:{id}")))
-        .await?;
+    let browser = Browser {
+        session_id: id,
+        csrf: csrf.clone(),
+    };
+    let caller = Caller {
+        user: Some(user.clone()),
+        browser: Some(browser),
+        token: None,
+        rights: None,
+    };
+    record(
+        db,
+        &caller.actor(&incoming.origin),
+        Entry::new("session.create", format!("session:{id}")),
+    )
+    .await?;
     let value = format!("{id}.{secret}");
-    let cookie = set_cookie(SESSION_COOKIE, &value, ttl.as_secs(), incoming.secure_cookies(state));
-    let cookies = [cookie, known_browser::remember(state, db, incoming, user.id).await?];
-    Ok(SignedIn { user, csrf, cookies })
+    let cookie = set_cookie(
+        SESSION_COOKIE,
+        &value,
+        ttl.as_secs(),
+        incoming.secure_cookies(state),
+    );
+    let cookies = [
+        cookie,
+        known_browser::remember(state, db, incoming, user.id).await?,
+    ];
+    Ok(SignedIn {
+        user,
+        csrf,
+        cookies,
+    })
 }
 
 /// Ends the caller's session. Returns the cookie that removes it from the browser.
-pub async fn sign_out(state: &State, incoming: &Incoming, caller: &Caller) -> Result<String, Error> {
+pub async fn sign_out(
+    state: &State,
+    incoming: &Incoming,
+    caller: &Caller,
+) -> Result<String, Error> {
     if let Some(browser) = &caller.browser {
         let db = state.connection().await?;
         let id = browser.session_id;
         store::sessions::delete(&db, id, None).await?;
-        record(&db, &caller.actor(&incoming.origin), Entry::new("session.delete", format!("session:{id}")))
-            .await?;
+        record(
+            &db,
+            &caller.actor(&incoming.origin),
+            Entry::new("session.delete", format!("session:{id}")),
+        )
+        .await?;
     }
-    Ok(set_cookie(SESSION_COOKIE, "", 0, incoming.secure_cookies(state)))
+    Ok(set_cookie(
+        SESSION_COOKIE,
+        "",
+        0,
+        incoming.secure_cookies(state),
+    ))
 }

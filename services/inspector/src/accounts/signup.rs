@@ -22,21 +22,37 @@ pub struct Signup<'a> {
 }
 
 /// Consumes an invite and creates the user in one transaction, so that an invite works only once.
-pub async fn sign_up(state: &State, incoming: &Incoming, signup: &Signup<'_>) -> Result<User, Error> {
+pub async fn sign_up(
+    state: &State,
+    incoming: &Incoming,
+    signup: &Signup<'_>,
+) -> Result<User, Error> {
     password::expect_enabled(&state.config)?;
     let [code, email, name] = [signup.code, signup.email, signup.name].map(str::trim);
-    if [code, email, name, signup.password].iter().any(|text| text.is_empty()) {
-        return Err(Error::invalid("code, email, name and password are required"));
+    if [code, email, name, signup.password]
+        .iter()
+        .any(|text| text.is_empty())
+    {
+        return Err(Error::invalid(
+            "code, email, name and password are required",
+        ));
     }
     let checks = [check_email(email), check_name(name)];
-    let errors: Vec<_> =
-        checks.into_iter().filter_map(Result::err).flat_map(|error| error.by_field()).collect();
+    let errors: Vec<_> = checks
+        .into_iter()
+        .filter_map(Result::err)
+        .flat_map(|error| error.by_field())
+        .collect();
     if !errors.is_empty() {
         return Err(errors.into());
     }
     let db = state.connection().await?;
-    rate_limit::take(&db, rate_limit::SIGNUP_ADDRESS, &rate_limit::address_key(incoming.origin.address))
-        .await?;
+    rate_limit::take(
+        &db,
+        rate_limit::SIGNUP_ADDRESS,
+        &rate_limit::address_key(incoming.origin.address),
+    )
+    .await?;
     let found = match usable(store::invites::look(&db, &invite::hash(code)).await?) {
         Ok(found) => found,
         Err(error) => {
@@ -46,7 +62,9 @@ pub async fn sign_up(state: &State, incoming: &Incoming, signup: &Signup<'_>) ->
         }
     };
     if found.connects_user.is_some() {
-        return Err(Error::Forbidden("this link only connects an existing account to single sign-on"));
+        return Err(Error::Forbidden(
+            "this link only connects an existing account to single sign-on",
+        ));
     }
     password::check_policy(signup.password, email)?;
     // Hashing may have to wait. Do not hold a connection meanwhile.
@@ -55,9 +73,14 @@ pub async fn sign_up(state: &State, incoming: &Incoming, signup: &Signup<'_>) ->
     let db = state.connection().await?;
     transaction(&db, async {
         let invite = usable(store::invites::claim(&db, found.id).await?)?;
-        join(&db, incoming, &invite, email, name, &hash).await?.ok_or_else(|| {
-            Error::conflict(ErrorCode::EmailInUse, "an account with this email address exists already")
-        })
+        join(&db, incoming, &invite, email, name, &hash)
+            .await?
+            .ok_or_else(|| {
+                Error::conflict(
+                    ErrorCode::EmailInUse,
+                    "an account with this email address exists already",
+                )
+            })
     })
     .await
 }
@@ -76,7 +99,10 @@ pub(super) async fn join(
         return Ok(None);
     }
     store::invites::consume(db, invite.id, user.id).await?;
-    let caller = Caller { user: Some(user.clone()), ..Caller::default() };
+    let caller = Caller {
+        user: Some(user.clone()),
+        ..Caller::default()
+    };
     let consumed = Entry::new("invite.consume", format!("invite:{}", invite.id));
     record(db, &caller.actor(&incoming.origin), consumed).await?;
     record(db, &caller.actor(&incoming.origin), created(&user)).await?;
@@ -84,7 +110,8 @@ pub(super) async fn join(
 }
 
 pub(super) fn created(user: &User) -> Entry {
-    let details = serde_json::json!({"email": user.email, "role": user.role, "scopes": user.sources});
+    let details =
+        serde_json::json!({"email": user.email, "role": user.role, "scopes": user.sources});
     Entry::new("user.create", format!("user:{}", user.id)).details(details)
 }
 
@@ -92,9 +119,10 @@ pub(super) fn created(user: &User) -> Entry {
 pub(super) fn usable(claim: Option<Claim>) -> Result<Claim, Error> {
     match claim {
         None => Err(Error::NotFound("invite")),
-        Some(claim) if claim.consumed => {
-            Err(Error::conflict(ErrorCode::InviteConsumed, "this invite was already used"))
-        }
+        Some(claim) if claim.consumed => Err(Error::conflict(
+            ErrorCode::InviteConsumed,
+            "this invite was already used",
+        )),
         Some(claim) if claim.expired => Err(Error::gone(
             ErrorCode::InviteExpired,
             "this invite has expired or was revoked; ask for a new one",
@@ -106,14 +134,19 @@ pub(super) fn usable(claim: Option<Claim>) -> Result<Claim, Error> {
 /// Checks that the text is a single address. Does not check whether mail arrives there.
 pub fn check_email(email: &str) -> Result<(), Error> {
     let parts = email.split_once('@');
-    let plain =
-        !email.chars().any(|c| c.is_whitespace() || name::is_invisible(c) || "<>\"(),;:\\".contains(c));
-    let fits =
-        parts.is_some_and(|(local, domain)| !local.is_empty() && !domain.is_empty() && !domain.contains('@'));
+    let plain = !email
+        .chars()
+        .any(|c| c.is_whitespace() || name::is_invisible(c) || "<>\"(),;:\\".contains(c));
+    let fits = parts.is_some_and(|(local, domain)| {
+        !local.is_empty() && !domain.is_empty() && !domain.contains('@')
+    });
     if fits && plain && email.len() <= 254 {
         Ok(())
     } else {
-        Err(Error::invalid_field("email", "must be an address such as ada@example.com"))
+        Err(Error::invalid_field(
+            "email",
+            "must be an address such as ada@example.com",
+        ))
     }
 }
 
@@ -128,8 +161,18 @@ mod tests {
     #[test]
     fn email_must_be_a_single_address() {
         assert!(check_email("ada@example.com").is_ok());
-        for bad in ["", "ada", "@x", "a@", "a@b@c", "a b@c", "a@b\r\nBcc: x", "a\u{202e}@b", "<a@b>", "a,b@c"]
-        {
+        for bad in [
+            "",
+            "ada",
+            "@x",
+            "a@",
+            "a@b@c",
+            "a b@c",
+            "a@b\r\nBcc: x",
+            "a\u{202e}@b",
+            "<a@b>",
+            "a,b@c",
+        ] {
             assert!(check_email(bad).is_err(), "{bad}");
         }
     }

@@ -10,7 +10,9 @@ use hooks_core::ExposeSecret as _;
 use hooks_core::audit::{Entry, record};
 use hooks_core::db::Connection;
 use hooks_core::db::{notify_once, transaction};
-use hooks_core::token::{self, ACCOUNT_SCOPE, ADMIN_SCOPE, CREDENTIALS_SCOPE, OPERATOR_SCOPE, is_special};
+use hooks_core::token::{
+    self, ACCOUNT_SCOPE, ADMIN_SCOPE, CREDENTIALS_SCOPE, OPERATOR_SCOPE, is_special,
+};
 use serde_json::json;
 use uuid::Uuid;
 
@@ -27,7 +29,10 @@ pub fn may_grant_scope(user: &User, scope: &str) -> bool {
 }
 
 /// Creates a token without an owner. Only administrators may do this.
-pub async fn create_system(context: &RequestContext, input: NewToken) -> Result<CreatedToken, Error> {
+pub async fn create_system(
+    context: &RequestContext,
+    input: NewToken,
+) -> Result<CreatedToken, Error> {
     let input = input.validated()?;
     let kind = input.kind.unwrap_or(TokenKind::Listener);
     create(context, &input, kind, None).await
@@ -36,10 +41,16 @@ pub async fn create_system(context: &RequestContext, input: NewToken) -> Result<
 /// Creates a token owned by the caller, with scopes that the caller has. A token without the scope `admin` cannot
 /// create one that has `admin` or `credentials`.
 pub async fn create_own(context: &RequestContext, input: NewToken) -> Result<CreatedToken, Error> {
-    let Some(user) = &context.caller.user else { return Err(Error::Unauthorized) };
+    let Some(user) = &context.caller.user else {
+        return Err(Error::Unauthorized);
+    };
     let mut input = input.validated()?;
     let kind = input.kind.unwrap_or(TokenKind::Pat);
-    let lacks_admin = context.caller.token.as_ref().is_some_and(|token| !token.has_scope(ADMIN_SCOPE));
+    let lacks_admin = context
+        .caller
+        .token
+        .as_ref()
+        .is_some_and(|token| !token.has_scope(ADMIN_SCOPE));
     let needs_admin = |scope: &str| [ADMIN_SCOPE, CREDENTIALS_SCOPE].contains(&scope);
     let exceeds = |scope: &String| {
         !may_grant_scope(user, scope)
@@ -48,10 +59,14 @@ pub async fn create_own(context: &RequestContext, input: NewToken) -> Result<Cre
     };
     // Seeing a source's events does not include publishing to it.
     if kind == TokenKind::Publish && (!user.is_admin() || lacks_admin) {
-        return Err(Error::Forbidden("only administrators can create publish tokens"));
+        return Err(Error::Forbidden(
+            "only administrators can create publish tokens",
+        ));
     }
     if input.scopes.iter().any(exceeds) {
-        return Err(Error::Forbidden("you can only grant scopes that you have yourself"));
+        return Err(Error::Forbidden(
+            "you can only grant scopes that you have yourself",
+        ));
     }
     if kind == TokenKind::Pat && !input.scopes.iter().any(|scope| scope == ACCOUNT_SCOPE) {
         input.scopes.push(ACCOUNT_SCOPE.to_owned());
@@ -67,7 +82,9 @@ async fn create(
 ) -> Result<CreatedToken, Error> {
     let db = context.connection().await?;
     let text = token::mint();
-    let lifetime = input.expires_in_seconds.map(|seconds| seconds.min(MAX_LIFETIME_SECONDS) as f64);
+    let lifetime = input
+        .expires_in_seconds
+        .map(|seconds| seconds.min(MAX_LIFETIME_SECONDS) as f64);
     let new = TokenRecord {
         id: Uuid::new_v4(),
         name: &input.name,
@@ -101,7 +118,11 @@ async fn create(
 
 /// Revokes a token and ends its open streams. With `owner`, only a token of that user. False if there was nothing to
 /// revoke.
-pub async fn revoke(context: &RequestContext, id: Uuid, owner: Option<Uuid>) -> Result<bool, Error> {
+pub async fn revoke(
+    context: &RequestContext,
+    id: Uuid,
+    owner: Option<Uuid>,
+) -> Result<bool, Error> {
     let db = context.connection().await?;
     let done = transaction(&db, async {
         let done = store::tokens::revoke(&db, id, owner).await?;
@@ -141,7 +162,11 @@ pub fn check_user_sources(sources: &[String]) -> Result<(), Error> {
 }
 
 /// Those of a user's sources that have their credential in the body. None for an administrator.
-pub fn credential_in_body_for(context: &RequestContext, role: Role, sources: &[String]) -> Vec<String> {
+pub fn credential_in_body_for(
+    context: &RequestContext,
+    role: Role,
+    sources: &[String],
+) -> Vec<String> {
     credential_in_body(context, if role == Role::Admin { &[] } else { sources })
 }
 
@@ -157,5 +182,9 @@ fn credential_in_body(context: &RequestContext, sources: &[String]) -> Vec<Strin
 /// Scopes that name unconfigured sources. They are allowed, because a source may be added later, but they cause a
 /// warning.
 pub fn unknown_sources(context: &RequestContext, scopes: &[String]) -> Vec<String> {
-    scopes.iter().filter(|scope| !is_special(scope) && !context.state.knows_source(scope)).cloned().collect()
+    scopes
+        .iter()
+        .filter(|scope| !is_special(scope) && !context.state.knows_source(scope))
+        .cloned()
+        .collect()
 }

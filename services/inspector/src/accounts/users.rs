@@ -4,7 +4,9 @@ use super::tokens::{check_user_sources, credential_in_body_for, hint};
 use super::{password, store};
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use hooks_api::accounts::{DeactivateUserResponse, UpdateUserRequest, UpdatedUser, User, clean_scopes};
+use hooks_api::accounts::{
+    DeactivateUserResponse, UpdateUserRequest, UpdatedUser, User, clean_scopes,
+};
 use hooks_api::{ErrorCode, Role};
 use hooks_core::audit::{Entry, record};
 use hooks_core::db::transaction;
@@ -29,23 +31,37 @@ pub async fn update(
     if let Some(name) = &name {
         crate::accounts::signup::check_name(name)?;
     }
-    let sources =
-        change.sources.as_deref().map(clean_scopes).transpose().map_err(|error| error.within("sources"))?;
+    let sources = change
+        .sources
+        .as_deref()
+        .map(clean_scopes)
+        .transpose()
+        .map_err(|error| error.within("sources"))?;
     check_user_sources(sources.as_deref().unwrap_or_default())?;
-    let change = UpdateUserRequest { name, sources, role: change.role };
+    let change = UpdateUserRequest {
+        name,
+        sources,
+        role: change.role,
+    };
     let db = context.connection().await?;
     let changed = transaction(&db, async {
         let admins = store::users::lock_admins(&db).await?;
         if change.role.is_some_and(|role| role != Role::Admin) && admins == [id] {
             return Err(last_admin());
         }
-        let user = store::users::update(&db, id, &change).await?.ok_or(Error::NotFound("user"))?;
+        let user = store::users::update(&db, id, &change)
+            .await?
+            .ok_or(Error::NotFound("user"))?;
         let entry = Entry::new("user.update", format!("user:{id}"))
             .details(json!({"name": change.name, "role": change.role, "scopes": change.sources}));
         record(&db, &context.actor(), entry).await?;
         let credential_in_body = credential_in_body_for(context, user.role, &user.sources);
         if user.is_admin() || change.role.is_none() {
-            return Ok(UpdatedUser { user, unowned_tokens: Vec::new(), credential_in_body });
+            return Ok(UpdatedUser {
+                user,
+                unowned_tokens: Vec::new(),
+                credential_in_body,
+            });
         }
         store::invites::end_by_creator(&db, id).await?;
         Ok(UpdatedUser {
@@ -66,21 +82,30 @@ pub async fn deactivate(
     confirm: &str,
 ) -> Result<DeactivateUserResponse, Error> {
     let db = context.connection().await?;
-    let user = store::users::get(&db, id).await?.ok_or(Error::NotFound("user"))?;
+    let user = store::users::get(&db, id)
+        .await?
+        .ok_or(Error::NotFound("user"))?;
     if !user.email.eq_ignore_ascii_case(confirm.trim()) {
-        return Err(Error::invalid_field("confirm", "must be the user's email address"));
+        return Err(Error::invalid_field(
+            "confirm",
+            "must be the user's email address",
+        ));
     }
     let ended = transaction(&db, async {
         if store::users::lock_admins(&db).await? == [id] {
             return Err(last_admin());
         }
         if !store::users::deactivate(&db, id).await? {
-            return Err(Error::conflict(ErrorCode::AlreadyDeactivated, "this user is already deactivated"));
+            return Err(Error::conflict(
+                ErrorCode::AlreadyDeactivated,
+                "this user is already deactivated",
+            ));
         }
         let tokens = store::tokens::revoke_by_owner(&db, id).await?;
         let sessions = store::sessions::delete_by_user(&db, id, None).await?;
-        let entry = Entry::new("user.deactivate", format!("user:{id}"))
-            .details(json!({"email": user.email, "tokens_revoked": tokens, "sessions_ended": sessions}));
+        let entry = Entry::new("user.deactivate", format!("user:{id}")).details(
+            json!({"email": user.email, "tokens_revoked": tokens, "sessions_ended": sessions}),
+        );
         record(&db, &context.actor(), entry).await?;
         store::invites::end_by_creator(&db, id).await?;
         store::invites::end_connect_links(&db, id).await?;
@@ -98,7 +123,9 @@ pub async fn deactivate(
 /// Reactivates a user. Their former sessions and tokens stay invalid.
 pub async fn reactivate(context: &RequestContext, id: Uuid) -> Result<(), Error> {
     let db = context.connection().await?;
-    store::users::get(&db, id).await?.ok_or(Error::NotFound("user"))?;
+    store::users::get(&db, id)
+        .await?
+        .ok_or(Error::NotFound("user"))?;
     transaction(&db, async {
         if store::users::reactivate(&db, id).await? {
             let entry = Entry::new("user.reactivate", format!("user:{id}"));
@@ -113,7 +140,9 @@ pub async fn reactivate(context: &RequestContext, id: Uuid) -> Result<(), Error>
 pub async fn reset_password(context: &RequestContext, id: Uuid, new: &str) -> Result<(), Error> {
     password::expect_enabled(&context.state.config)?;
     let db = context.connection().await?;
-    let user = store::users::get(&db, id).await?.ok_or(Error::NotFound("user"))?;
+    let user = store::users::get(&db, id)
+        .await?
+        .ok_or(Error::NotFound("user"))?;
     if context.caller.user_id() == Some(id)
         && context.state.config.inspector.oidc.is_some()
         && store::oidc::issuer(&db, id).await?.is_some()
@@ -131,9 +160,17 @@ pub async fn reset_password(context: &RequestContext, id: Uuid, new: &str) -> Re
 
 /// Changes the caller's password and ends their other sessions. The current password must match, unless the account has
 /// none.
-pub async fn change_own_password(context: &RequestContext, current: &str, new: &str) -> Result<(), Error> {
+pub async fn change_own_password(
+    context: &RequestContext,
+    current: &str,
+    new: &str,
+) -> Result<(), Error> {
     let user = confirm_password(context, current, "user.password_change").await?;
-    let kept = context.caller.browser.as_ref().map(|browser| browser.session_id);
+    let kept = context
+        .caller
+        .browser
+        .as_ref()
+        .map(|browser| browser.session_id);
     store_password(context, &user, new, kept, "user.password_change").await
 }
 
@@ -145,10 +182,16 @@ pub async fn confirm_password(
     action: &'static str,
 ) -> Result<User, Error> {
     password::expect_enabled(&context.state.config)?;
-    let Some(user) = context.caller.user.clone() else { return Err(Error::Unauthorized) };
+    let Some(user) = context.caller.user.clone() else {
+        return Err(Error::Unauthorized);
+    };
     let db = context.connection().await?;
-    crate::accounts::rate_limit::take(&db, crate::accounts::rate_limit::DEVICE_APPROVE, &user.id.to_string())
-        .await?;
+    crate::accounts::rate_limit::take(
+        &db,
+        crate::accounts::rate_limit::DEVICE_APPROVE,
+        &user.id.to_string(),
+    )
+    .await?;
     let stored = store::users::by_email(&db, &user.email).await?;
     if store::oidc::issuer(&db, user.id).await?.is_some() {
         return Err(Error::Forbidden(
@@ -158,7 +201,11 @@ pub async fn confirm_password(
     drop(db);
     let hash = stored.as_ref().map(|(_, hash)| hash.as_str());
     if hash != Some(password::NONE)
-        && !context.state.hasher.verify(password::Requester::Known, current, hash).await?
+        && !context
+            .state
+            .hasher
+            .verify(password::Requester::Known, current, hash)
+            .await?
     {
         let db = context.connection().await?;
         let entry = Entry::new(action, format!("user:{}", user.id)).rejected();
@@ -189,8 +236,8 @@ async fn store_password(
         if kept_session.is_some() {
             super::known_browser::forget_others(&db, &context.incoming, user.id).await?;
         }
-        let entry =
-            Entry::new(action, format!("user:{}", user.id)).details(json!({ "sessions_ended": sessions }));
+        let entry = Entry::new(action, format!("user:{}", user.id))
+            .details(json!({ "sessions_ended": sessions }));
         Ok(record(&db, &context.actor(), entry).await?)
     })
     .await
@@ -198,8 +245,17 @@ async fn store_password(
 
 /// Changes the caller's name.
 pub async fn rename_self(context: &RequestContext, name: &str) -> Result<User, Error> {
-    let Some(id) = context.caller.user_id() else { return Err(Error::Unauthorized) };
-    update(context, id, UpdateUserRequest { name: Some(name.to_owned()), ..UpdateUserRequest::default() })
-        .await
-        .map(|updated| updated.user)
+    let Some(id) = context.caller.user_id() else {
+        return Err(Error::Unauthorized);
+    };
+    update(
+        context,
+        id,
+        UpdateUserRequest {
+            name: Some(name.to_owned()),
+            ..UpdateUserRequest::default()
+        },
+    )
+    .await
+    .map(|updated| updated.user)
 }

@@ -70,11 +70,17 @@ pub async fn list(
 ) -> Result<Json<Page<AuditEvent>>, Error> {
     let page = store::entries::page(&*context.connection().await?, &filter(query)?).await?;
     let next = page.next.map(|id| paging::link(&context, &id));
-    Ok(Json(Page { items: page.rows.into_iter().map(AuditEvent::from).collect(), next }))
+    Ok(Json(Page {
+        items: page.rows.into_iter().map(AuditEvent::from).collect(),
+        next,
+    }))
 }
 
 pub async fn show(context: RequestContext) -> Result<Json<AuditEvent>, Error> {
-    let id = context.param("id").parse().map_err(|_| Error::NotFound("audit entry"))?;
+    let id = context
+        .param("id")
+        .parse()
+        .map_err(|_| Error::NotFound("audit entry"))?;
     let row = store::entries::get(&*context.connection().await?, id).await?;
     Ok(Json(row.ok_or(Error::NotFound("audit entry"))?.into()))
 }
@@ -84,15 +90,37 @@ pub async fn export(
     context: RequestContext,
     Query(query): Query<AuditExportQuery>,
 ) -> Result<Response, Error> {
-    let AuditExportQuery { actor, action, target, outcome, from, until, format } = query;
+    let AuditExportQuery {
+        actor,
+        action,
+        target,
+        outcome,
+        from,
+        until,
+        format,
+    } = query;
     let format = format.unwrap_or(ExportFormat::Csv);
     let (media, head, row): (_, _, fn(&AuditEvent) -> String) = match format {
         ExportFormat::Csv => ("text/csv; charset=utf-8", CSV_HEAD, csv_line),
         ExportFormat::Jsonl => ("application/jsonl", "", json_line),
     };
-    let query = AuditQuery { actor, action, target, outcome, from, until, limit: Some(BATCH), cursor: None };
+    let query = AuditQuery {
+        actor,
+        action,
+        target,
+        outcome,
+        from,
+        until,
+        limit: Some(BATCH),
+        cursor: None,
+    };
     let first = batch(&context.state, filter(query)?).await?;
-    let begin = Export { state: context.state.clone(), ready: Some(first), row, head };
+    let begin = Export {
+        state: context.state.clone(),
+        ready: Some(first),
+        row,
+        head,
+    };
     let chunks = stream::try_unfold(begin, Export::step);
     let name = format!("attachment; filename=\"audit.{format}\"");
     Ok(Response::stream(media, chunks).with("Content-Disposition", name))
@@ -106,19 +134,30 @@ struct Export {
     head: &'static str,
 }
 
-async fn batch(state: &State, filter: AuditFilter) -> Result<(Vec<AuditRow>, Option<AuditFilter>), Error> {
+async fn batch(
+    state: &State,
+    filter: AuditFilter,
+) -> Result<(Vec<AuditRow>, Option<AuditFilter>), Error> {
     let (owned, owned_filter) = (state.clone(), filter.clone());
     let read = state.runtime.spawn(async move {
         let db = owned.connection().await?;
         store::entries::page(&db, &owned_filter).await
     });
     let page = read.await.map_err(|_| Error::Internal)??;
-    Ok((page.rows, page.next.map(|id| AuditFilter { before: Some(id), ..filter })))
+    Ok((
+        page.rows,
+        page.next.map(|id| AuditFilter {
+            before: Some(id),
+            ..filter
+        }),
+    ))
 }
 
 impl Export {
     async fn step(mut self) -> Result<Option<(Bytes, Self)>, std::io::Error> {
-        let Some((rows, more)) = self.ready.take() else { return Ok(None) };
+        let Some((rows, more)) = self.ready.take() else {
+            return Ok(None);
+        };
         let mut text = std::mem::take(&mut self.head).to_owned();
         for row in rows {
             text.push_str(&(self.row)(&AuditEvent::from(row)));
@@ -143,7 +182,11 @@ const CSV_HEAD: &str = "id,at,actor,actor_user_id,actor_token_id,actor_session_i
 
 fn csv_line(event: &AuditEvent) -> String {
     let id = |id: &Option<Uuid>| id.map(|id| id.to_string()).unwrap_or_default();
-    let metadata = event.metadata.as_ref().map(Value::to_string).unwrap_or_default();
+    let metadata = event
+        .metadata
+        .as_ref()
+        .map(Value::to_string)
+        .unwrap_or_default();
     let fields = [
         event.id.clone(),
         event.at.to_string(),
@@ -160,7 +203,12 @@ fn csv_line(event: &AuditEvent) -> String {
         event.affected.to_string(),
         metadata,
     ];
-    fields.iter().map(|field| csv_field(field)).collect::<Vec<_>>().join(",") + "\r\n"
+    fields
+        .iter()
+        .map(|field| csv_field(field))
+        .collect::<Vec<_>>()
+        .join(",")
+        + "\r\n"
 }
 
 /// Quotes a field as RFC 4180 requires. Text that a spreadsheet would run as a formula gets an apostrophe.
@@ -189,6 +237,9 @@ mod tests {
     #[test]
     fn target_is_split_into_type_and_id() {
         assert_eq!(target("token:1"), ("token".into(), "1".into()));
-        assert_eq!(target("sub_1"), ("push_subscription".into(), "sub_1".into()));
+        assert_eq!(
+            target("sub_1"),
+            ("push_subscription".into(), "sub_1".into())
+        );
     }
 }

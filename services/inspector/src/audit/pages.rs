@@ -29,7 +29,10 @@ const GROUPS: [(&str, &str); 10] = [
 ];
 
 pub async fn list(context: RequestContext) -> Result<Response, Error> {
-    let filter = AuditFilter { limit: ROWS, ..filter(context.query.deserialize()?)? };
+    let filter = AuditFilter {
+        limit: ROWS,
+        ..filter(context.query.deserialize()?)?
+    };
     let db = context.connection().await?;
     let found = store::entries::page(&db, &filter).await?;
     let next = found.next.map(|id| paging::link(&context, &id));
@@ -67,7 +70,10 @@ fn filters(context: &RequestContext, filtered: bool) -> Markup {
     // Links can ask for a single action, which is not one of the groups.
     let requested = context.query.get("action");
     let single = requested.filter(|action| GROUPS.iter().all(|(group, _)| group != action));
-    let groups: Vec<(&str, &str)> = GROUPS.into_iter().chain(single.map(|action| (action, action))).collect();
+    let groups: Vec<(&str, &str)> = GROUPS
+        .into_iter()
+        .chain(single.map(|action| (action, action)))
+        .collect();
     html! { form.row method="get" action="/audit" {
         (text(context, "actor", "User", "ada@example.com"))
         (choice("action", "Action", &groups, requested))
@@ -81,7 +87,9 @@ fn filters(context: &RequestContext, filtered: bool) -> Markup {
 
 /// The ids in an entry for which a name can be looked up.
 fn named_ids(event: &AuditEvent) -> impl Iterator<Item = &str> {
-    [event.actor.as_str(), event.target_id.as_str()].into_iter().chain(detail(event, "subscription"))
+    [event.actor.as_str(), event.target_id.as_str()]
+        .into_iter()
+        .chain(detail(event, "subscription"))
 }
 
 /// A text in the details.
@@ -92,8 +100,15 @@ fn detail<'a>(event: &'a AuditEvent, name: &str) -> Option<&'a str> {
 fn row(event: &AuditEvent, names: &HashMap<String, String>) -> Markup {
     let rejected = event.outcome == AuditOutcome::Rejected;
     let lookup_name = |id: &str| names.get(&id.to_lowercase()).cloned();
-    let token = || event.actor.strip_prefix("token ").map(|name| format!("The token “{name}”"));
-    let actor = lookup_name(&event.actor).or_else(token).unwrap_or_else(|| event.actor.clone());
+    let token = || {
+        event
+            .actor
+            .strip_prefix("token ")
+            .map(|name| format!("The token “{name}”"))
+    };
+    let actor = lookup_name(&event.actor)
+        .or_else(token)
+        .unwrap_or_else(|| event.actor.clone());
     let target_name = lookup_name(&event.target_id);
     html! { tr {
         td { (exact(event.at.0)) }
@@ -157,12 +172,23 @@ fn phrase(event: &AuditEvent, rejected: bool) -> String {
         "delivery.retry" => "retried the delivery of",
         "delivery.cancel" => "cancelled the delivery of",
         "delivery.retry_many" => return format!("retried {}", counted(event.affected, "delivery")),
-        "delivery.cancel_many" => return format!("cancelled {} to", counted(event.affected, "delivery")),
+        "delivery.cancel_many" => {
+            return format!("cancelled {} to", counted(event.affected, "delivery"));
+        }
         "event.replay" => {
-            let number = event.metadata.as_ref().and_then(|details| details.get("sequence")?.as_i64());
-            let ignored =
-                event.metadata.as_ref().and_then(|details| details.get("ignored_filter")?.as_bool());
-            let how = if ignored == Some(true) { ", ignoring the filter," } else { "" };
+            let number = event
+                .metadata
+                .as_ref()
+                .and_then(|details| details.get("sequence")?.as_i64());
+            let ignored = event
+                .metadata
+                .as_ref()
+                .and_then(|details| details.get("ignored_filter")?.as_bool());
+            let how = if ignored == Some(true) {
+                ", ignoring the filter,"
+            } else {
+                ""
+            };
             return format!(
                 "replayed {}/{}{how} to",
                 detail(event, "source").unwrap_or("an event"),
@@ -173,7 +199,9 @@ fn phrase(event: &AuditEvent, rejected: bool) -> String {
         "event.erase" if event.target_id.contains('/') => "erased",
         "event.erase" => {
             let details = event.metadata.as_ref();
-            return match details.and_then(|details| details.get("deleted_rejected_requests")?.as_i64()) {
+            return match details
+                .and_then(|details| details.get("deleted_rejected_requests")?.as_i64())
+            {
                 Some(rejected @ 1..) if event.affected == 0 => {
                     format!("deleted {}", counted(rejected, "rejected request"))
                 }
@@ -193,7 +221,9 @@ fn target(event: &AuditEvent, name: Option<&str>) -> Markup {
         "push_subscription" => format!("/push/{id}"),
         "delivery" => format!("/deliveries/{id}"),
         "source" => format!("/sources/{}", encode(id)),
-        "user" if event.action == "user.create" || event.action == "user.password_change" => return html! {},
+        "user" if event.action == "user.create" || event.action == "user.password_change" => {
+            return html! {};
+        }
         "user" => "/users".to_owned(),
         "token" if event.action == "token.use" => return html! {},
         "token" => "/tokens".to_owned(),
@@ -207,18 +237,30 @@ fn target(event: &AuditEvent, name: Option<&str>) -> Markup {
 
 /// The details that the sentence does not say already.
 fn details(event: &AuditEvent, target_name: Option<&str>) -> Vec<(String, String)> {
-    let Some(Value::Object(members)) = &event.metadata else { return Vec::new() };
+    let Some(Value::Object(members)) = &event.metadata else {
+        return Vec::new();
+    };
     let text = |value: &Value| match value {
         Value::String(text) => text.clone(),
-        Value::Array(items) => items.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(", "),
+        Value::Array(items) => items
+            .iter()
+            .filter_map(Value::as_str)
+            .collect::<Vec<_>>()
+            .join(", "),
         Value::Null => String::new(),
         other => other.to_string(),
     };
-    let all = members.iter().map(|(name, value)| match (name.strip_suffix("_seconds"), value.as_f64()) {
-        (Some("ttl"), Some(seconds)) => ("valid for".to_owned(), duration(seconds)),
-        (Some(name), Some(seconds)) => (name.to_owned(), duration(seconds)),
-        _ => (name.clone(), text(value)),
-    });
-    let is_new = |(_, text): &(String, String)| !text.is_empty() && target_name != Some(text.as_str());
-    all.filter(|_| event.action != "event.replay").filter(is_new).collect()
+    let all =
+        members.iter().map(
+            |(name, value)| match (name.strip_suffix("_seconds"), value.as_f64()) {
+                (Some("ttl"), Some(seconds)) => ("valid for".to_owned(), duration(seconds)),
+                (Some(name), Some(seconds)) => (name.to_owned(), duration(seconds)),
+                _ => (name.clone(), text(value)),
+            },
+        );
+    let is_new =
+        |(_, text): &(String, String)| !text.is_empty() && target_name != Some(text.as_str());
+    all.filter(|_| event.action != "event.replay")
+        .filter(is_new)
+        .collect()
 }

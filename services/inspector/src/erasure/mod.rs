@@ -16,10 +16,19 @@ use serde_json::json;
 use std::collections::BTreeSet;
 
 /// Erases the events, deletes the rejected requests and adds one entry to the audit log, in one transaction.
-async fn erase(db: &Connection, actor: &Actor, erasure: &NewErasure) -> Result<ErasureResult, Error> {
-    let NewErasure { events, rejected_requests } = erasure;
+async fn erase(
+    db: &Connection,
+    actor: &Actor,
+    erasure: &NewErasure,
+) -> Result<ErasureResult, Error> {
+    let NewErasure {
+        events,
+        rejected_requests,
+    } = erasure;
     if rejected_requests.len() > MAX_EVENTS {
-        return Err(Error::invalid(format!("rejected_requests: must have at most {MAX_EVENTS} items")));
+        return Err(Error::invalid(format!(
+            "rejected_requests: must have at most {MAX_EVENTS} items"
+        )));
     }
     if !events.is_empty() || rejected_requests.is_empty() {
         check_count(events)?;
@@ -38,7 +47,9 @@ fn check_count(events: &[EventKey]) -> Result<(), Error> {
     if (1..=MAX_EVENTS).contains(&events.len()) {
         return Ok(());
     }
-    Err(Error::invalid(format!("events: must have 1 to {MAX_EVENTS} items")))
+    Err(Error::invalid(format!(
+        "events: must have 1 to {MAX_EVENTS} items"
+    )))
 }
 
 fn audit_entry(events: &[EventKey], result: ErasureResult) -> Entry {
@@ -53,5 +64,7 @@ fn audit_entry(events: &[EventKey], result: ErasureResult) -> Entry {
         "cancelled_deliveries": result.cancelled_deliveries,
         "deleted_rejected_requests": result.deleted_rejected_requests,
     });
-    Entry::new("event.erase", subject).affected(result.erased).details(details)
+    Entry::new("event.erase", subject)
+        .affected(result.erased)
+        .details(details)
 }

@@ -32,15 +32,22 @@ impl Needle {
     pub fn new(text: &str) -> Result<Self, Error> {
         if !LENGTH.contains(&text.trim().chars().count()) {
             let (min, max) = LENGTH.into_inner();
-            return Err(Error::invalid(format!("containing: must have {min} to {max} characters")));
+            return Err(Error::invalid(format!(
+                "containing: must have {min} to {max} characters"
+            )));
         }
         Ok(Self(fold_case(text.trim())))
     }
 
     pub fn search(&self, target: &[u8], headers: &[Header], body: &Bytes) -> Finding {
         let text = body_text(headers, body);
-        let head = headers.iter().flat_map(|(name, value)| [name.as_slice(), value.as_slice()]);
-        if head.chain([target, text.as_ref().unwrap_or(body).as_ref()]).any(|part| self.is_in(part)) {
+        let head = headers
+            .iter()
+            .flat_map(|(name, value)| [name.as_slice(), value.as_slice()]);
+        if head
+            .chain([target, text.as_ref().unwrap_or(body).as_ref()])
+            .any(|part| self.is_in(part))
+        {
             return Finding::Present;
         }
         match text {
@@ -53,7 +60,9 @@ impl Needle {
         let text = as_text(bytes);
         // Forms write a space as a plus.
         self.is_in_decoded(&text)
-            || self.0.contains(' ') && text.contains('+') && self.is_in_decoded(&text.replace('+', " "))
+            || self.0.contains(' ')
+                && text.contains('+')
+                && self.is_in_decoded(&text.replace('+', " "))
     }
 
     /// Compares before and after each step of decoding, because the text may itself look encoded.
@@ -63,8 +72,13 @@ impl Needle {
             return true;
         }
         let mut text = Cow::Borrowed(text);
-        for decode in [[decode_json_escapes, decode_percent]; ROUNDS].into_iter().flatten() {
-            let Some(decoded) = decode(&text) else { continue };
+        for decode in [[decode_json_escapes, decode_percent]; ROUNDS]
+            .into_iter()
+            .flatten()
+        {
+            let Some(decoded) = decode(&text) else {
+                continue;
+            };
             if is_in(&decoded) {
                 return true;
             }
@@ -136,8 +150,12 @@ fn json_escape(after: &str) -> Option<(char, usize)> {
 fn unicode_escape(after: &str) -> Option<(char, usize)> {
     let unit = |text: &str| u16::from_str_radix(text.get(..4)?, 16).ok();
     let first = unit(after.get(1..)?)?;
-    let second = after.get(5..).and_then(|rest| unit(rest.strip_prefix("\\u")?));
-    let character = char::decode_utf16(std::iter::once(first).chain(second)).next()?.ok()?;
+    let second = after
+        .get(5..)
+        .and_then(|rest| unit(rest.strip_prefix("\\u")?));
+    let character = char::decode_utf16(std::iter::once(first).chain(second))
+        .next()?
+        .ok()?;
     Some((character, if character.len_utf16() == 1 { 5 } else { 11 }))
 }
 
@@ -146,8 +164,15 @@ mod tests {
     use super::*;
 
     fn search(text: &str, headers: &[(&str, &str)], body: &[u8]) -> Finding {
-        let headers: Vec<Header> = headers.iter().map(|&(name, value)| (name.into(), value.into())).collect();
-        Needle::new(text).expect("a valid text").search(b"/", &headers, &Bytes::copy_from_slice(body))
+        let headers: Vec<Header> = headers
+            .iter()
+            .map(|&(name, value)| (name.into(), value.into()))
+            .collect();
+        Needle::new(text).expect("a valid text").search(
+            b"/",
+            &headers,
+            &Bytes::copy_from_slice(body),
+        )
     }
 
     #[test]
@@ -155,8 +180,14 @@ mod tests {
         for (text, body) in [
             ("ada@example.com", &b"To: Ada <ADA@Example.com>"[..]),
             ("ada@example.com", br#"{"ada\u0040example.com": 1"#),
-            ("ada@example.com", br#"{"Message": "{\"to\": \"ada\\u0040example.com\"}"}"#),
-            ("ada@example.com", b"payload=%7B%22url%22%3A%22%2F%3Fto%3Dada%2540example.com%22%7D"),
+            (
+                "ada@example.com",
+                br#"{"Message": "{\"to\": \"ada\\u0040example.com\"}"}"#,
+            ),
+            (
+                "ada@example.com",
+                b"payload=%7B%22url%22%3A%22%2F%3Fto%3Dada%2540example.com%22%7D",
+            ),
             ("ada+shop@example.com", b"to=ada%2Bshop%40example.com"),
             ("ada+shop@example.com", b"to=ada+shop%40example.com"),
             ("Zoë Strauß", b"payload=%22ZO%5Cu00cb+STRAUSS%22"),
@@ -165,24 +196,50 @@ mod tests {
             ("100%25", b"100%25"),
             ("ada@example.com", b"\x00\xff\x0fada@example.com\x80"),
         ] {
-            assert_eq!(search(text, &[], body), Finding::Present, "{}", String::from_utf8_lossy(body));
+            assert_eq!(
+                search(text, &[], body),
+                Finding::Present,
+                "{}",
+                String::from_utf8_lossy(body)
+            );
         }
-        let utf16: Vec<u8> = "ada@example.com".encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let utf16: Vec<u8> = "ada@example.com"
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect();
         let charset = [("Content-Type", "text/plain; charset=utf-16le")];
-        assert_eq!(search("ada@example.com", &charset, &utf16), Finding::Present);
+        assert_eq!(
+            search("ada@example.com", &charset, &utf16),
+            Finding::Present
+        );
     }
 
     #[test]
     fn similar_text_is_not_found() {
-        for body in ["", "ada@example.org", "ada shop@example.com", r"é\é\uéééé%é"] {
-            assert_eq!(search("ada+shop@example.com", &[], body.as_bytes()), Finding::Absent, "{body}");
+        for body in [
+            "",
+            "ada@example.org",
+            "ada shop@example.com",
+            r"é\é\uéééé%é",
+        ] {
+            assert_eq!(
+                search("ada+shop@example.com", &[], body.as_bytes()),
+                Finding::Absent,
+                "{body}"
+            );
         }
     }
 
     #[test]
     fn binary_and_broken_bodies_are_unreadable_unless_the_head_has_the_text() {
         assert_eq!(search("ada", &[], b"\x89PNG\xff"), Finding::Unreadable);
-        assert_eq!(search("ada", &[("Content-Encoding", "gzip")], b"\x1f\x8b\xff"), Finding::Unreadable);
-        assert_eq!(search("ada", &[("X-User", "Ada")], b"\x89PNG\xff"), Finding::Present);
+        assert_eq!(
+            search("ada", &[("Content-Encoding", "gzip")], b"\x1f\x8b\xff"),
+            Finding::Unreadable
+        );
+        assert_eq!(
+            search("ada", &[("X-User", "Ada")], b"\x89PNG\xff"),
+            Finding::Present
+        );
     }
 }

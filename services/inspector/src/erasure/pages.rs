@@ -10,7 +10,10 @@ use hooks_api::erasure::{EventKey, NewErasure};
 use maud::html;
 
 fn event_key(context: &RequestContext) -> Result<EventKey, Error> {
-    Ok(EventKey { source: context.param("source").to_owned(), sequence: context.sequence()? })
+    Ok(EventKey {
+        source: context.param("source").to_owned(),
+        sequence: context.sequence()?,
+    })
 }
 
 /// Asks on a page of its own, because a dialog needs scripts.
@@ -35,13 +38,21 @@ pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
             a.button href=(here) { "Cancel" }
         }
     } };
-    Ok(detail(&context, (&event.to_string(), &here), &format!("Erase {event}?"), content))
+    Ok(detail(
+        &context,
+        (&event.to_string(), &here),
+        &format!("Erase {event}?"),
+        content,
+    ))
 }
 
 pub async fn erase(context: RequestContext) -> Result<Response, Error> {
     let event = event_key(&context)?;
     let here = event_path(&event.source, event.sequence, "");
-    let erasure = NewErasure { events: vec![event], ..NewErasure::default() };
+    let erasure = NewErasure {
+        events: vec![event],
+        ..NewErasure::default()
+    };
     super::erase(&*context.connection().await?, &context.actor(), &erasure).await?;
     Ok(Response::see(here))
 }

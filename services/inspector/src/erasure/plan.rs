@@ -28,17 +28,27 @@ pub async fn plan(context: &RequestContext, query: ErasureQuery) -> Result<Erasu
         (true, None, Some(text)) => {
             let needle = Needle::new(text)?;
             let heads = chosen_heads(context, &db, &query.sources).await?;
-            let scan = Scan { needle, sources: query.sources, from: query.from, until: query.until };
-            scan.run(&db, &heads, paging::decode(query.cursor.as_deref())?).await
+            let scan = Scan {
+                needle,
+                sources: query.sources,
+                from: query.from,
+                until: query.until,
+            };
+            scan.run(&db, &heads, paging::decode(query.cursor.as_deref())?)
+                .await
         }
-        _ => Err(Error::invalid("exactly one of `events`, `q` and `containing` is required")),
+        _ => Err(Error::invalid(
+            "exactly one of `events`, `q` and `containing` is required",
+        )),
     }
 }
 
 async fn named(db: &Connection, query: &ErasureQuery) -> Result<ErasurePlan, Error> {
     check_count(&query.events)?;
     if !query.sources.is_empty() || query.from.or(query.until).is_some() || query.cursor.is_some() {
-        return Err(Error::invalid("events: cannot be combined with other members"));
+        return Err(Error::invalid(
+            "events: cannot be combined with other members",
+        ));
     }
     let mut plan = ErasurePlan::default();
     for event in &query.events {
@@ -53,26 +63,53 @@ async fn matching(
     db: &Connection,
     query: ErasureQuery,
 ) -> Result<ErasurePlan, Error> {
-    let ErasureQuery { q, sources, from, until, cursor, .. } = query;
+    let ErasureQuery {
+        q,
+        sources,
+        from,
+        until,
+        cursor,
+        ..
+    } = query;
     let mut filter = event_filter(
         context,
-        EventQuery { q, from, until, limit: Some(MAX_PAGE_SIZE), ..EventQuery::default() },
+        EventQuery {
+            q,
+            from,
+            until,
+            limit: Some(MAX_PAGE_SIZE),
+            ..EventQuery::default()
+        },
     )?;
     if filter.search.is_empty() {
         return Err(Error::invalid("q: must have at least one condition"));
     }
     filter.behind = parse_cursor_key(paging::decode(cursor.as_deref())?)?;
-    let sources = VisibleSources::Only(chosen_heads(context, db, &sources).await?.into_keys().collect());
+    let sources = VisibleSources::Only(
+        chosen_heads(context, db, &sources)
+            .await?
+            .into_keys()
+            .collect(),
+    );
     let page = crate::events::list(db, &sources, &filter).await?;
-    let events =
-        page.rows.into_iter().filter(|(row, _)| row.erased_at.is_none()).map(|(row, _)| PlannedEvent {
+    let events = page
+        .rows
+        .into_iter()
+        .filter(|(row, _)| row.erased_at.is_none())
+        .map(|(row, _)| PlannedEvent {
             source: row.source,
             sequence: row.sequence,
             event_type: row.event_type,
             received_at: Timestamp(row.received_at),
         });
-    let next = page.next.map(|position| paging::encode(&cursor_key(&position)));
-    Ok(ErasurePlan { events: events.collect(), next, ..ErasurePlan::default() })
+    let next = page
+        .next
+        .map(|position| paging::encode(&cursor_key(&position)));
+    Ok(ErasurePlan {
+        events: events.collect(),
+        next,
+        ..ErasurePlan::default()
+    })
 }
 
 /// The last sequence of each chosen source, or of all. A misspelt name is an error, because an empty plan would say
@@ -82,13 +119,19 @@ async fn chosen_heads(
     db: &Connection,
     chosen: &[String],
 ) -> Result<BTreeMap<String, i64>, Error> {
-    let mut all: BTreeMap<_, _> =
-        heads(db).await?.into_iter().map(|head| (head.source, head.sequence)).collect();
-    if let Some(name) =
-        chosen.iter().find(|name| !all.contains_key(*name) && !context.state.knows_source(name))
+    let mut all: BTreeMap<_, _> = heads(db)
+        .await?
+        .into_iter()
+        .map(|head| (head.source, head.sequence))
+        .collect();
+    if let Some(name) = chosen
+        .iter()
+        .find(|name| !all.contains_key(*name) && !context.state.knows_source(name))
     {
         let name: String = name.chars().filter(|c| !c.is_control()).take(64).collect();
-        return Err(Error::invalid(format!("sources: there is no source `{name}`")));
+        return Err(Error::invalid(format!(
+            "sources: there is no source `{name}`"
+        )));
     }
     all.retain(|name, _| chosen.is_empty() || chosen.contains(name));
     Ok(all)

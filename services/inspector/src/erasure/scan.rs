@@ -44,16 +44,27 @@ impl Scan {
             while let Some(reached) = self.step_rejected(db, after, deadline, &mut plan).await? {
                 after = reached;
                 if Instant::now() > deadline || plan.rejected_requests.len() >= MAX_EVENTS {
-                    return Ok(ErasurePlan { next: Some(paging::encode(&(REJECTED, after))), ..plan });
+                    return Ok(ErasurePlan {
+                        next: Some(paging::encode(&(REJECTED, after))),
+                        ..plan
+                    });
                 }
             }
         }
         for (source, head) in heads.range(first.clone()..) {
             let mut after = if *source == first { first_after } else { 0 };
             while after < *head {
-                after = self.step(db, source, after, deadline, &mut plan).await?.unwrap_or(*head);
-                if Instant::now() > deadline || plan.events.len() + plan.unreadable.len() >= MAX_EVENTS {
-                    return Ok(ErasurePlan { next: Some(paging::encode(&(source, after))), ..plan });
+                after = self
+                    .step(db, source, after, deadline, &mut plan)
+                    .await?
+                    .unwrap_or(*head);
+                if Instant::now() > deadline
+                    || plan.events.len() + plan.unreadable.len() >= MAX_EVENTS
+                {
+                    return Ok(ErasurePlan {
+                        next: Some(paging::encode(&(source, after))),
+                        ..plan
+                    });
                 }
             }
         }
@@ -75,11 +86,21 @@ impl Scan {
         let examined = examine(batch, deadline, move |request: Rejected| {
             let mut headers = decode_headers(&request.headers);
             // A reason can quote a body that is not stored.
-            headers.extend(request.reasons.into_iter().map(|reason| (Vec::new(), reason.into_bytes())));
-            (request.id, needle.search(&request.target, &headers, &request.body.into()))
+            headers.extend(
+                request
+                    .reasons
+                    .into_iter()
+                    .map(|reason| (Vec::new(), reason.into_bytes())),
+            );
+            (
+                request.id,
+                needle.search(&request.target, &headers, &request.body.into()),
+            )
         });
         let examined = examined.await?;
-        let found = examined.iter().filter(|(_, finding)| *finding != Finding::Absent);
+        let found = examined
+            .iter()
+            .filter(|(_, finding)| *finding != Finding::Absent);
         plan.rejected_requests.extend(found.map(|(id, _)| id));
         Ok(examined.last().map(|(id, _)| *id))
     }
@@ -93,14 +114,23 @@ impl Scan {
         deadline: Instant,
         plan: &mut ErasurePlan,
     ) -> Result<Option<i64>, Error> {
-        let Some(span) = day_after(db, source, after).await? else { return Ok(None) };
-        let from = self.from.map_or(span.day.start(), |from| from.0.max(span.day.start()));
-        let until = self.until.map_or(span.day.end(), |until| until.0.min(span.day.end()));
+        let Some(span) = day_after(db, source, after).await? else {
+            return Ok(None);
+        };
+        let from = self
+            .from
+            .map_or(span.day.start(), |from| from.0.max(span.day.start()));
+        let until = self
+            .until
+            .map_or(span.day.end(), |until| until.0.min(span.day.end()));
         let batch = store::contents(db, source, after, from..until).await?;
         let needle = self.needle.clone();
         let examined = examine(batch, deadline, move |content: Content| {
             let headers = decode_headers(&content.headers);
-            (content.event, needle.search(&content.target, &headers, &content.body.into()))
+            (
+                content.event,
+                needle.search(&content.target, &headers, &content.body.into()),
+            )
         });
         let mut reached = span.last_sequence;
         for (event, finding) in examined.await? {

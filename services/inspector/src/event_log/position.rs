@@ -22,13 +22,22 @@ pub struct Position {
 impl Position {
     /// Builds a position from sources and their newest sequences.
     pub fn from_heads<'a>(heads: impl IntoIterator<Item = (&'a str, i64)>) -> Self {
-        let seen = heads.into_iter().map(|(source, sequence)| (source.to_owned(), sequence)).collect();
-        Self { seen, partial: false }
+        let seen = heads
+            .into_iter()
+            .map(|(source, sequence)| (source.to_owned(), sequence))
+            .collect();
+        Self {
+            seen,
+            partial: false,
+        }
     }
 
     /// The newest sequence seen of a source; None if unknown.
     pub fn get(&self, source: &str) -> Option<i64> {
-        self.seen.get(source).copied().or((!self.partial).then_some(0))
+        self.seen
+            .get(source)
+            .copied()
+            .or((!self.partial).then_some(0))
     }
 
     /// Records that an event was seen. False if it had been seen before.
@@ -65,7 +74,11 @@ impl fmt::Display for Position {
             }
             text.push_str(&part);
         }
-        f.write_str(if partial { &text } else { text.trim_end_matches(',') })?;
+        f.write_str(if partial {
+            &text
+        } else {
+            text.trim_end_matches(',')
+        })?;
         f.write_str(if partial { OTHERS } else { "" })
     }
 }
@@ -85,7 +98,11 @@ impl FromStr for Position {
                 continue;
             }
             let (source, sequence) = part.rsplit_once(':').ok_or(wrong)?;
-            let sequence = sequence.parse().ok().filter(|n: &i64| *n >= 0).ok_or(wrong)?;
+            let sequence = sequence
+                .parse()
+                .ok()
+                .filter(|n: &i64| *n >= 0)
+                .ok_or(wrong)?;
             position.seen.insert(source.to_owned(), sequence);
         }
         Ok(position)
@@ -101,19 +118,30 @@ mod tests {
         let names: Vec<String> = (0..50).map(|n| format!("source-{n}")).collect();
         let position = Position::from_heads(names.iter().map(String::as_str).zip(1_000..));
         assert_eq!(position.to_string().parse(), Ok(position.clone()));
-        assert_eq!((position.get("source-1"), position.get("new")), (Some(1_001), Some(0)));
-        assert_eq!(Position::default().to_string().parse(), Ok(Position::default()));
+        assert_eq!(
+            (position.get("source-1"), position.get("new")),
+            (Some(1_001), Some(0))
+        );
+        assert_eq!(
+            Position::default().to_string().parse(),
+            Ok(Position::default())
+        );
     }
 
     #[test]
     fn positions_of_sources_that_do_not_fit_are_unknown() {
         let names: Vec<String> = (0..400).map(|n| format!("source-{n:03}")).collect();
-        let text = Position::from_heads(names.iter().map(|name| (name.as_str(), i64::MAX))).to_string();
+        let text =
+            Position::from_heads(names.iter().map(|name| (name.as_str(), i64::MAX))).to_string();
         assert!(text.len() <= MAX_LENGTH && text.ends_with(",*"), "{text}");
         let read: Position = text.parse().expect("a position");
         assert_eq!(read.to_string(), text);
         assert_eq!(
-            (read.get("source-000"), read.get("source-399"), read.get("new")),
+            (
+                read.get("source-000"),
+                read.get("source-399"),
+                read.get("new")
+            ),
             (Some(i64::MAX), None, None)
         );
     }
@@ -121,18 +149,31 @@ mod tests {
     #[test]
     fn an_event_advances_the_position_once() {
         let mut position: Position = "a:3".parse().expect("a position");
-        assert_eq!([3, 4, 4, 2].map(|n| position.advance("a", n)), [false, true, false, false]);
+        assert_eq!(
+            [3, 4, 4, 2].map(|n| position.advance("a", n)),
+            [false, true, false, false]
+        );
         assert_eq!([1, 1].map(|n| position.advance("b", n)), [true, false]);
         assert_eq!(position.to_string(), "a:4,b:1");
-        assert_eq!([4, 2, 3].map(|n| position.go_back("a", n)), [false, true, false]);
+        assert_eq!(
+            [4, 2, 3].map(|n| position.go_back("a", n)),
+            [false, true, false]
+        );
         assert!(position.advance("a", 3) && !position.go_back("c", 0));
     }
 
     #[test]
     fn invalid_positions_are_rejected() {
-        for text in
-            ["a", "a:", "a:x", "a:-1", "a:1,,b:2", "17", "a:99999999999999999999", &"a:1,".repeat(2_000)]
-        {
+        for text in [
+            "a",
+            "a:",
+            "a:x",
+            "a:-1",
+            "a:1,,b:2",
+            "17",
+            "a:99999999999999999999",
+            &"a:1,".repeat(2_000),
+        ] {
             assert!(text.parse::<Position>().is_err(), "{text}");
         }
     }

@@ -70,7 +70,10 @@ struct Remembered {
 
 impl Remembered {
     fn add(&mut self, source: &str, locations: &Locations) {
-        merge(self.locations.entry(source.to_owned()).or_default(), locations);
+        merge(
+            self.locations.entry(source.to_owned()).or_default(),
+            locations,
+        );
     }
 }
 
@@ -86,7 +89,10 @@ fn merge(known: &mut Locations, more: &Locations) {
 impl Schemes {
     /// The schemes of a newer snapshot. Compiles only the sources that have changed.
     pub fn updated(&self, sources: &Snapshot) -> Self {
-        let mut next = Self { remembered: self.remembered.clone(), ..Self::default() };
+        let mut next = Self {
+            remembered: self.remembered.clone(),
+            ..Self::default()
+        };
         for source in sources.iter() {
             let scheme = match self.compiled.get(&source.name) {
                 Some((known, scheme)) if Arc::ptr_eq(known, source) => scheme.clone(),
@@ -99,7 +105,8 @@ impl Schemes {
             if source.managed.is_none() {
                 merge(&mut next.in_file, &scheme.locations);
             }
-            next.compiled.insert(source.name.clone(), (source.clone(), scheme));
+            next.compiled
+                .insert(source.name.clone(), (source.clone(), scheme));
         }
         next
     }
@@ -110,7 +117,10 @@ impl Schemes {
 
     /// Whether it is time for [`Self::add_locations`].
     pub fn needs_locations(&self) -> bool {
-        self.remembered.read().read_at.is_none_or(|at| at.elapsed() > LOCATIONS_FRESH)
+        self.remembered
+            .read()
+            .read_at
+            .is_none_or(|at| at.elapsed() > LOCATIONS_FRESH)
     }
 
     /// Takes the locations from the table `sources`.
@@ -125,7 +135,13 @@ impl Schemes {
     /// Reads a source's locations. If none are known, those of every source in hooks.yaml count, because it may have
     /// been renamed there.
     fn with_locations<T>(&self, source: &str, read: impl FnOnce(&Locations) -> T) -> T {
-        read(self.remembered.read().locations.get(source).unwrap_or(&self.in_file))
+        read(
+            self.remembered
+                .read()
+                .locations
+                .get(source)
+                .unwrap_or(&self.in_file),
+        )
     }
 
     /// Whether a header's value must be masked.
@@ -144,15 +160,27 @@ impl Schemes {
     }
 
     /// The headers of an event, without credentials and their copies.
-    pub fn shown_headers(&self, source: &str, target: &[u8], headers: &[Header]) -> Vec<(String, String)> {
-        let masked = self.with_locations(source, |locations| locations.masked_headers(target, headers));
+    pub fn shown_headers(
+        &self,
+        source: &str,
+        target: &[u8],
+        headers: &[Header],
+    ) -> Vec<(String, String)> {
+        let masked = self.with_locations(source, |locations| {
+            locations.masked_headers(target, headers)
+        });
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        masked.iter().map(|(name, value)| (text(name), text(value))).collect()
+        masked
+            .iter()
+            .map(|(name, value)| (text(name), text(value)))
+            .collect()
     }
 
     /// Masks the source's credential in the body of an event that a page shows. Returns whether there was one.
     pub fn mask_body(&self, event: &mut Event) -> bool {
-        let masked = self.locations(&event.source).masked_body(&event.headers, &event.body);
+        let masked = self
+            .locations(&event.source)
+            .masked_body(&event.headers, &event.body);
         masked.map(|body| event.body = body.into()).is_some()
     }
 
@@ -166,15 +194,34 @@ fn scheme(source: &Source, config: &Config) -> Scheme {
     let verifier = source.verifier.as_str().unwrap_or("custom").to_owned();
     let mut settings = source.verification(config);
     settings.verify_token = Some(Secret::from(NO_SECRET));
-    let needs_secret = source.managed.as_ref().is_some_and(|managed| managed.secrets == 0)
-        && Verifier::compile(&Settings { secret_is_optional: true, ..settings.clone() })
-            .is_ok_and(|compiled| compiled.verifier.needs_secret());
-    let credentials =
-        Scheme { needs_secret, locations: Locations::from_verifier(&source.verifier), ..Scheme::default() };
-    let with =
-        |secret: &str| Verifier::compile(&Settings { secrets: vec![secret.into()], ..settings.clone() });
-    let Some(compiled) = PLACEHOLDERS.into_iter().find_map(|secret| with(secret).ok()) else {
-        return Scheme { verifier, ..credentials };
+    let needs_secret = source
+        .managed
+        .as_ref()
+        .is_some_and(|managed| managed.secrets == 0)
+        && Verifier::compile(&Settings {
+            secret_is_optional: true,
+            ..settings.clone()
+        })
+        .is_ok_and(|compiled| compiled.verifier.needs_secret());
+    let credentials = Scheme {
+        needs_secret,
+        locations: Locations::from_verifier(&source.verifier),
+        ..Scheme::default()
+    };
+    let with = |secret: &str| {
+        Verifier::compile(&Settings {
+            secrets: vec![secret.into()],
+            ..settings.clone()
+        })
+    };
+    let Some(compiled) = PLACEHOLDERS
+        .into_iter()
+        .find_map(|secret| with(secret).ok())
+    else {
+        return Scheme {
+            verifier,
+            ..credentials
+        };
     };
     let compiled = compiled.verifier;
     let summary = compiled.summary();
@@ -186,7 +233,10 @@ fn scheme(source: &Source, config: &Config) -> Scheme {
         what: summary.iter().map(|check| check.what.clone()).collect(),
         body_protected: summary.iter().all(|check| check.body_protected),
         time_protected,
-        handshakes: summary.iter().flat_map(|check| check.handshakes.iter().copied()).collect(),
+        handshakes: summary
+            .iter()
+            .flat_map(|check| check.handshakes.iter().copied())
+            .collect(),
         ..credentials
     }
 }
@@ -201,7 +251,14 @@ mod tests {
     fn snapshot(sources: &str) -> Snapshot {
         let text = format!("database_url: postgres://localhost/hooks\nsources: {{{sources}}}");
         Snapshot::of_file(
-            &parse("hooks.yaml", &text, Path::new("."), Service::Inspector, &|_| None).expect("valid"),
+            &parse(
+                "hooks.yaml",
+                &text,
+                Path::new("."),
+                Service::Inspector,
+                &|_| None,
+            )
+            .expect("valid"),
         )
     }
 
@@ -212,7 +269,10 @@ mod tests {
     fn unchanged_sources_are_not_compiled_again() {
         let sources = snapshot(NEW);
         let first = Schemes::default().updated(&sources);
-        assert!(Arc::ptr_eq(&first.compiled["new"].1, &first.updated(&sources).compiled["new"].1));
+        assert!(Arc::ptr_eq(
+            &first.compiled["new"].1,
+            &first.updated(&sources).compiled["new"].1
+        ));
     }
 
     #[test]
@@ -233,7 +293,10 @@ mod tests {
 
     #[test]
     fn key_is_masked_in_a_header_that_repeats_the_url() {
-        let header = (b"X-Original-Uri".to_vec(), b"/ingest/try?key=abc&a=1".to_vec());
+        let header = (
+            b"X-Original-Uri".to_vec(),
+            b"/ingest/try?key=abc&a=1".to_vec(),
+        );
         assert_eq!(
             Schemes::default().shown_headers("try", b"/", &[header])[0].1,
             format!("/ingest/try?key={MASK}&a=1")
@@ -243,15 +306,29 @@ mod tests {
     #[test]
     fn credentials_are_masked_in_headers_and_queries() {
         let schemes = Schemes::default();
-        let shown =
-            |name: &str| schemes.shown_headers("s", b"/", &[(name.into(), "value".into())]).remove(0).1;
-        for name in ["Authorization", "COOKIE", "X-Gitlab-Token", "x-api-key", "Client-Secret"] {
+        let shown = |name: &str| {
+            schemes
+                .shown_headers("s", b"/", &[(name.into(), "value".into())])
+                .remove(0)
+                .1
+        };
+        for name in [
+            "Authorization",
+            "COOKIE",
+            "X-Gitlab-Token",
+            "x-api-key",
+            "Client-Secret",
+        ] {
             assert_eq!(shown(name), MASK, "{name}");
         }
         assert_eq!(shown("X-Event"), "value");
         let target = schemes.shown_target("s", b"/ingest/s?token=abc&a=1&KEY=x");
         assert_eq!(target, format!("/ingest/s?token={MASK}&a=1&KEY={MASK}"));
-        let target = schemes.shown_target("s", b"/ingest/s?access%5Ftoken=abc&%6Bey=x&a%20b=%41&%zz=1");
-        assert_eq!(target, format!("/ingest/s?access%5Ftoken={MASK}&%6Bey={MASK}&a%20b=%41&%zz=1"));
+        let target =
+            schemes.shown_target("s", b"/ingest/s?access%5Ftoken=abc&%6Bey=x&a%20b=%41&%zz=1");
+        assert_eq!(
+            target,
+            format!("/ingest/s?access%5Ftoken={MASK}&%6Bey={MASK}&a%20b=%41&%zz=1")
+        );
     }
 }

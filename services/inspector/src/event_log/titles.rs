@@ -32,18 +32,29 @@ pub struct Title {
 impl Title {
     pub fn of(schemes: &Schemes, event: &Event) -> Self {
         let body = parse(&event.headers, &event.body);
-        Self::new(event.event_type.as_deref(), &event.method, fields(schemes, &event.source).zip(body))
+        Self::new(
+            event.event_type.as_deref(),
+            &event.method,
+            fields(schemes, &event.source).zip(body),
+        )
     }
 
     pub fn text(&self) -> String {
-        self.facts.iter().fold(self.name.clone(), |text, fact| text + " · " + fact.as_str())
+        self.facts
+            .iter()
+            .fold(self.name.clone(), |text, fact| text + " · " + fact.as_str())
     }
 
     fn new(event_type: Option<&str>, method: &str, body: Option<(&SummaryFields, Value)>) -> Self {
-        let summary = body.map(|(fields, body)| fields.read(&body)).unwrap_or_default();
+        let summary = body
+            .map(|(fields, body)| fields.read(&body))
+            .unwrap_or_default();
         let (name, facts) = (event_name(event_type, method), summary.facts);
         match summary.action.filter(|_| event_type.is_some()) {
-            Some(action) => Self { name: format!("{name} {action}"), facts },
+            Some(action) => Self {
+                name: format!("{name} {action}"),
+                facts,
+            },
             None => Self { name, facts },
         }
     }
@@ -67,10 +78,21 @@ impl Titles {
         events: &[ListPosition],
     ) -> Result<Self, Error> {
         let mut days: BTreeMap<Date, Vec<Requested<'_>>> = BTreeMap::new();
-        for ListPosition { at, source, sequence } in events {
+        for ListPosition {
+            at,
+            source,
+            sequence,
+        } in events
+        {
             let with_body = fields(schemes, source).is_some();
-            let requested = Requested { source, sequence: *sequence, with_body };
-            days.entry(Day::containing(*at).0).or_default().push(requested);
+            let requested = Requested {
+                source,
+                sequence: *sequence,
+                with_body,
+            };
+            days.entry(Day::containing(*at).0)
+                .or_default()
+                .push(requested);
         }
         let mut inputs = Vec::new();
         for (day, requested) in days {
@@ -78,12 +100,16 @@ impl Titles {
         }
         let schemes = schemes.clone();
         let entry = move |input: SummaryInput| {
-            let body =
-                fields(&schemes, &input.source).zip(parse(&decode_headers(&input.headers), &input.body));
-            ((input.source, input.sequence), Title::new(input.event_type.as_deref(), &input.method, body))
+            let body = fields(&schemes, &input.source)
+                .zip(parse(&decode_headers(&input.headers), &input.body));
+            (
+                (input.source, input.sequence),
+                Title::new(input.event_type.as_deref(), &input.method, body),
+            )
         };
         // Parsing the bodies takes a while, which must not hold up other requests.
-        let titles = tokio::task::spawn_blocking(move || Self(inputs.into_iter().map(entry).collect()));
+        let titles =
+            tokio::task::spawn_blocking(move || Self(inputs.into_iter().map(entry).collect()));
         titles.await.map_err(|_| Error::Internal)
     }
 

@@ -27,7 +27,11 @@ pub enum LiveUpdate {
     Event(Arc<EventRow>, Instant),
     /// The position of a source moves from `from` to `last` without single events: either too many arrived at once, or
     /// the log lost its newest events in a failover.
-    Jump { source: String, from: i64, last: i64 },
+    Jump {
+        source: String,
+        from: i64,
+        last: i64,
+    },
 }
 
 /// The hub to which live pages subscribe.
@@ -42,7 +46,11 @@ pub struct Live {
 
 impl Default for Live {
     fn default() -> Self {
-        Self { updates: broadcast::channel(BUFFER).0, sent: Arc::default(), hint: watch::channel(0).0 }
+        Self {
+            updates: broadcast::channel(BUFFER).0,
+            sent: Arc::default(),
+            hint: watch::channel(0).0,
+        }
     }
 }
 
@@ -98,7 +106,12 @@ impl Live {
         let db = pool.get().await?;
         let heads = sources::heads(&db).await?;
         let Some(sent) = sent.as_mut() else {
-            *sent = Some(heads.iter().map(|head| (head.source.clone(), head.sequence)).collect());
+            *sent = Some(
+                heads
+                    .iter()
+                    .map(|head| (head.source.clone(), head.sequence))
+                    .collect(),
+            );
             return Ok(heads);
         };
         for head in &heads {
@@ -119,19 +132,32 @@ impl Live {
 /// The updates of a source between a sequence and its head, oldest first.
 pub async fn since(db: &Connection, head: &Head, seen: i64) -> Result<Vec<LiveUpdate>, StoreError> {
     let missing = head.sequence - seen;
-    if let Some(at) = head.received_at.filter(|_| (0..=MAX_SINGLE_EVENTS).contains(&missing)) {
+    if let Some(at) = head
+        .received_at
+        .filter(|_| (0..=MAX_SINGLE_EVENTS).contains(&missing))
+    {
         let read_at = Instant::now();
-        let rows = events::after(db, &head.source, seen, head.sequence, Day::containing(at)).await?;
+        let rows =
+            events::after(db, &head.source, seen, head.sequence, Day::containing(at)).await?;
         if rows.len() as i64 == missing {
-            return Ok(rows.into_iter().map(|row| LiveUpdate::Event(Arc::new(row), read_at)).collect());
+            return Ok(rows
+                .into_iter()
+                .map(|row| LiveUpdate::Event(Arc::new(row), read_at))
+                .collect());
         }
     }
-    Ok(vec![LiveUpdate::Jump { source: head.source.clone(), from: seen, last: head.sequence }])
+    Ok(vec![LiveUpdate::Jump {
+        source: head.source.clone(),
+        from: seen,
+        last: head.sequence,
+    }])
 }
 
 /// Waits for a notification of new events, and takes all others that are waiting. Never returns without LISTEN.
 async fn next(hints: &mut Option<mpsc::Receiver<Hint>>, managed: &LiveSources) {
-    let Some(receiver) = hints else { return std::future::pending().await };
+    let Some(receiver) = hints else {
+        return std::future::pending().await;
+    };
     let mut has_events = false;
     while !(has_events && receiver.is_empty()) {
         match receiver.recv().await {

@@ -52,7 +52,9 @@ impl EventFilter {
     /// Whether the search finds the event. `event` has the headers and the body of `row`.
     pub fn matches(&self, row: &EventRow, event: &Event<'_>) -> bool {
         row.erased_at.is_none()
-            && self.search.matches(&row.ids(), event, &self.schemes.locations(&row.source))
+            && self
+                .search
+                .matches(&row.ids(), event, &self.schemes.locations(&row.source))
     }
 
     pub fn covers(&self, source: &str) -> bool {
@@ -81,9 +83,18 @@ pub async fn list(
     if sources.is_empty() {
         return Ok(page);
     }
-    let newest =
-        [filter.until, filter.behind.as_ref().map(|position| position.at)].into_iter().flatten().min();
-    let first = filter.from.map_or(OffsetDateTime::UNIX_EPOCH.date(), |from| Day::containing(from).0);
+    let newest = [
+        filter.until,
+        filter.behind.as_ref().map(|position| position.at),
+    ]
+    .into_iter()
+    .flatten()
+    .min();
+    let first = filter
+        .from
+        .map_or(OffsetDateTime::UNIX_EPOCH.date(), |from| {
+            Day::containing(from).0
+        });
     let last = newest.map_or(Date::MAX, |at| Day::containing(at).0);
     let mut days = days::days(db, &sources, first, last).await?;
     let further = (days.len() as i64 > MAX_DAYS).then(|| days.pop()).flatten();
@@ -102,7 +113,11 @@ pub async fn list(
         }
     }
     // The next page begins at the end of the next day, which sorts before all its events.
-    page.next = further.map(|day| ListPosition { at: day.end(), source: String::new(), sequence: i64::MAX });
+    page.next = further.map(|day| ListPosition {
+        at: day.end(),
+        source: String::new(),
+        sequence: i64::MAX,
+    });
     Ok(page)
 }
 
@@ -113,8 +128,16 @@ pub async fn older(
     filter: &EventFilter,
     event: &ListPosition,
 ) -> Result<Option<EventRow>, Error> {
-    let page =
-        list(db, visible, &EventFilter { behind: Some(event.clone()), limit: 1, ..filter.clone() }).await?;
+    let page = list(
+        db,
+        visible,
+        &EventFilter {
+            behind: Some(event.clone()),
+            limit: 1,
+            ..filter.clone()
+        },
+    )
+    .await?;
     Ok(page.rows.into_iter().next().map(|(row, _)| row))
 }
 
@@ -135,7 +158,9 @@ pub async fn newer(
     let end = filter.until.unwrap_or_else(OffsetDateTime::now_utc);
     let (mut from, mut period) = (event.at.max(filter.from.unwrap_or(event.at)), FIRST_PERIOD);
     for _ in 0..MAX_PERIODS {
-        let until = from.saturating_add(period).min(end.saturating_add(FIRST_PERIOD));
+        let until = from
+            .saturating_add(period)
+            .min(end.saturating_add(FIRST_PERIOD));
         let part = EventFilter {
             from: Some(from),
             until: Some(filter.until.map_or(until, |end| end.min(until))),
@@ -148,7 +173,11 @@ pub async fn newer(
             period /= GROWTH;
             continue;
         }
-        if let Some((row, _)) = page.rows.into_iter().rfind(|(row, _)| row.position().is_before(event)) {
+        if let Some((row, _)) = page
+            .rows
+            .into_iter()
+            .rfind(|(row, _)| row.position().is_before(event))
+        {
             return Ok(Some(row));
         }
         if until > end {
@@ -170,7 +199,11 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     /// Adds the events of a day to the page. If the page is full or enough rows were read, returns where to continue.
-    async fn day(&mut self, day: Day, page: &mut FoundEvents) -> Result<Option<ListPosition>, Error> {
+    async fn day(
+        &mut self,
+        day: Day,
+        page: &mut FoundEvents,
+    ) -> Result<Option<ListPosition>, Error> {
         loop {
             let filtered = !self.filter.search.is_empty() || self.filter.push.is_some();
             let missing = self.filter.limit - page.rows.len();
@@ -180,7 +213,9 @@ impl Reader<'_> {
             self.looked_at += read;
             let mut states = events::push_states(self.db, &rows).await?;
             for row in rows {
-                let push = states.remove(&(row.source.clone(), row.sequence)).unwrap_or_default();
+                let push = states
+                    .remove(&(row.source.clone(), row.sequence))
+                    .unwrap_or_default();
                 if self.filter.push.is_some_and(|state| !push.matches(state)) {
                     continue;
                 }
@@ -207,11 +242,21 @@ impl Reader<'_> {
             until: self.filter.until,
             behind: self.behind.as_ref(),
         };
-        let (search, mut ranges) = (&self.filter.search, events::ranges(self.db, &day_filter).await?);
+        let (search, mut ranges) = (
+            &self.filter.search,
+            events::ranges(self.db, &day_filter).await?,
+        );
         if search.is_empty() {
             let rows = events::list(self.db, day, &ranges, limit).await?;
-            let end = rows.last().filter(|_| rows.len() as i64 == limit).map(EventRow::position);
-            return Ok(Batch { read: rows.len(), rows, end });
+            let end = rows
+                .last()
+                .filter(|_| rows.len() as i64 == limit)
+                .map(EventRow::position);
+            return Ok(Batch {
+                read: rows.len(),
+                rows,
+                end,
+            });
         }
         // Whatever the index cannot exclude is a candidate.
         let unindexed = match search.terms().is_empty() && search.body_terms().is_empty() {
@@ -221,8 +266,9 @@ impl Reader<'_> {
         let mut found = Vec::new();
         if !unindexed.is_empty() {
             let rows = events::list(self.db, day, &unindexed, limit).await?;
-            let has_enough =
-                |source: &str| rows.iter().filter(|row| row.source == source).count() as i64 == limit;
+            let has_enough = |source: &str| {
+                rows.iter().filter(|row| row.source == source).count() as i64 == limit
+            };
             ranges.retain(|range| !has_enough(&range.source));
             found.extend(rows.into_iter().map(|row| (row.source, row.sequence)));
         }
@@ -247,7 +293,11 @@ struct Batch {
 
 /// Keeps the candidates that match. Stops early if the time for the page is up.
 fn compare(filter: &EventFilter, hits: Vec<events::Hit>, limit: i64, began: Instant) -> Batch {
-    let mut batch = Batch { read: 0, rows: Vec::new(), end: None };
+    let mut batch = Batch {
+        read: 0,
+        rows: Vec::new(),
+        end: None,
+    };
     for hit in hits {
         let row = &hit.row;
         let headers = decode_headers(&hit.headers);

@@ -30,10 +30,14 @@ pub async fn replay(
         return Err(Error::Forbidden(IGNORING_NEEDS_ADMIN));
     }
     if !targets.listeners && targets.push == PushTargets::None {
-        return Err(Error::invalid("no target given: set `listeners`, `push`, or both"));
+        return Err(Error::invalid(
+            "no target given: set `listeners`, `push`, or both",
+        ));
     }
     if targets.ignore_filter && !matches!(targets.push, PushTargets::Only(_)) {
-        return Err(Error::invalid("to ignore a filter, name the subscription that receives the event"));
+        return Err(Error::invalid(
+            "to ignore a filter, name the subscription that receives the event",
+        ));
     }
     let db = context.connection().await?;
     Ok(replay_event(&db, &context.actor(), source, sequence, targets).await?)

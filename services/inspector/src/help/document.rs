@@ -12,7 +12,9 @@ const MAX_UNFOLDED_LINES: usize = 400;
 
 pub static DOCUMENTS: LazyLock<Vec<Document>> = LazyLock::new(|| {
     let markdown = FILES.iter().filter(|(name, _)| name.ends_with(".md"));
-    markdown.map(|(name, text)| Document::parse(name, text)).collect()
+    markdown
+        .map(|(name, text)| Document::parse(name, text))
+        .collect()
 });
 
 #[derive(Debug)]
@@ -52,17 +54,32 @@ impl Document {
         let events = events(name, markdown);
         let parts = events.chunk_by(|_, next| !matches!(next, Event::Start(Tag::Heading { .. })));
         let sections: Vec<Section> = parts.filter_map(Section::parse).collect();
-        let title = sections.first().map(|first| first.heading.clone()).unwrap_or_default();
-        let deepest = sections.iter().map(|section| section.level.min(HeadingLevel::H3)).max();
+        let title = sections
+            .first()
+            .map(|first| first.heading.clone())
+            .unwrap_or_default();
+        let deepest = sections
+            .iter()
+            .map(|section| section.level.min(HeadingLevel::H3))
+            .max();
         let folded = deepest.filter(|_| markdown.lines().count() > MAX_UNFOLDED_LINES);
-        Self { path: path_of(name), title, sections, folded }
+        Self {
+            path: path_of(name),
+            title,
+            sections,
+            folded,
+        }
     }
 }
 
 impl Section {
     fn parse(events: &[Event<'_>]) -> Option<Self> {
-        let Some(&Event::Start(Tag::Heading { level, .. })) = events.first() else { return None };
-        let end = events.iter().position(|event| *event == Event::End(TagEnd::Heading(level)))?;
+        let Some(&Event::Start(Tag::Heading { level, .. })) = events.first() else {
+            return None;
+        };
+        let end = events
+            .iter()
+            .position(|event| *event == Event::End(TagEnd::Heading(level)))?;
         let (heading, body) = (plain_text(&events[1..end]), &events[end + 1..]);
         let mut html = String::new();
         pulldown_cmark::html::push_html(&mut html, body.iter().cloned());
@@ -82,11 +99,18 @@ impl Section {
 }
 
 pub fn file(name: &str) -> Option<&'static str> {
-    FILES.iter().find(|(known, _)| *known == name).map(|(_, text)| *text)
+    FILES
+        .iter()
+        .find(|(known, _)| *known == name)
+        .map(|(_, text)| *text)
 }
 
 fn path_of(name: &str) -> String {
-    if name == "README.md" { INDEX.to_owned() } else { format!("{INDEX}/{}", name.trim_end_matches(".md")) }
+    if name == "README.md" {
+        INDEX.to_owned()
+    } else {
+        format!("{INDEX}/{}", name.trim_end_matches(".md"))
+    }
 }
 
 /// Parses Markdown, and points its links and images at the inspector.
@@ -100,8 +124,9 @@ fn events<'a>(name: &str, markdown: &'a str) -> Vec<Event<'a>> {
                     *dest_url = to.into();
                     events.push(event);
                 } else {
-                    let is_inside =
-                        |event: &Event<'_>| !matches!(event, Event::End(TagEnd::Link | TagEnd::Image));
+                    let is_inside = |event: &Event<'_>| {
+                        !matches!(event, Event::End(TagEnd::Link | TagEnd::Image))
+                    };
                     events.extend(parser.by_ref().take_while(is_inside));
                 }
             }
@@ -116,9 +141,8 @@ fn events<'a>(name: &str, markdown: &'a str) -> Vec<Event<'a>> {
 fn plain_text(events: &[Event<'_>]) -> String {
     let parts = events.iter().map(|event| match event {
         Event::Text(text) | Event::Code(text) => &**text,
-        Event::SoftBreak | Event::Start(Tag::Paragraph | Tag::Item | Tag::TableCell | Tag::CodeBlock(_)) => {
-            " "
-        }
+        Event::SoftBreak
+        | Event::Start(Tag::Paragraph | Tag::Item | Tag::TableCell | Tag::CodeBlock(_)) => " ",
         _ => "",
     });
     parts.collect()
@@ -134,11 +158,17 @@ fn anchor(heading: &str) -> String {
 
 /// Where a link in the document `from` leads. None for files of the repository that are not served.
 fn address(from: &str, link: &str) -> Option<String> {
-    let target = Url::parse(&format!("file:///shared/docs/{from}")).ok()?.join(link).ok()?;
+    let target = Url::parse(&format!("file:///shared/docs/{from}"))
+        .ok()?
+        .join(link)
+        .ok()?;
     if target.scheme() != "file" {
         return Some(link.to_owned());
     }
     let name = target.path().strip_prefix("/shared/docs/")?;
-    let fragment = target.fragment().map(|fragment| format!("#{fragment}")).unwrap_or_default();
+    let fragment = target
+        .fragment()
+        .map(|fragment| format!("#{fragment}"))
+        .unwrap_or_default();
     file(name).map(|_| path_of(name) + &fragment)
 }

@@ -13,31 +13,50 @@ use pulldown_cmark::HeadingLevel;
 
 const BACK: (&str, &str) = ("Documentation", INDEX);
 /// A diagram has its colours for both themes in a `style` element.
-const DIAGRAM_POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
+const DIAGRAM_POLICY: &str =
+    "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
 
 pub async fn index(context: RequestContext) -> Result<Response, Error> {
     let query = context.query.get("q").unwrap_or_default().trim();
     if query.is_empty() {
         let index = Document::at(INDEX).ok_or(Error::NotFound("page"))?;
-        return Ok(page_with(&context, &index.title, search::form(""), content(index)));
+        return Ok(page_with(
+            &context,
+            &index.title,
+            search::form(""),
+            content(index),
+        ));
     }
     let results = html! { article.document { (search::results(query)) } (sidebar(INDEX)) };
-    Ok(detail_with(&context, BACK, "Search results", search::form(query), results))
+    Ok(detail_with(
+        &context,
+        BACK,
+        "Search results",
+        search::form(query),
+        results,
+    ))
 }
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let name = format!("{}/{}", context.param("folder"), context.param("name"));
     if let Some(diagram) = document::file(&name).filter(|_| name.ends_with(".svg")) {
-        return Ok(
-            Response::new(200, "image/svg+xml", diagram).with("Content-Security-Policy", DIAGRAM_POLICY)
-        );
+        return Ok(Response::new(200, "image/svg+xml", diagram)
+            .with("Content-Security-Policy", DIAGRAM_POLICY));
     }
     let document = Document::at(&format!("{INDEX}/{name}")).ok_or(Error::NotFound("page"))?;
-    Ok(detail_with(&context, BACK, &document.title, search::form(""), content(document)))
+    Ok(detail_with(
+        &context,
+        BACK,
+        &document.title,
+        search::form(""),
+        content(document),
+    ))
 }
 
 fn content(document: &Document) -> Markup {
-    let parts = document.sections.chunk_by(|_, next| document.folded.is_some_and(|level| next.level > level));
+    let parts = document
+        .sections
+        .chunk_by(|_, next| document.folded.is_some_and(|level| next.level > level));
     html! {
         (table_of_contents(document))
         article.document {
@@ -71,8 +90,11 @@ fn heading(section: &Section, id: Option<&str>) -> Markup {
 }
 
 fn table_of_contents(document: &Document) -> Markup {
-    let sections: Vec<_> =
-        document.sections.iter().filter(|section| section.level == HeadingLevel::H2).collect();
+    let sections: Vec<_> = document
+        .sections
+        .iter()
+        .filter(|section| section.level == HeadingLevel::H2)
+        .collect();
     html! { @if sections.len() > 2 {
         nav.contents aria-label="On this page" {
             strong { "On this page" }
@@ -88,7 +110,9 @@ fn sidebar(here: &str) -> Markup {
         Some(folder) if here.starts_with(folder) => Some("true"),
         _ => None,
     };
-    let groups = Document::at(INDEX).into_iter().flat_map(|index| &index.sections);
+    let groups = Document::at(INDEX)
+        .into_iter()
+        .flat_map(|index| &index.sections);
     html! { nav.documents aria-label="Documentation" {
         @for group in groups.filter(|group| !group.links.is_empty()) {
             details open[group.links.iter().any(|link| current(link).is_some())] {

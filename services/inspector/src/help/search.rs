@@ -50,10 +50,12 @@ pub fn results(query: &str) -> Markup {
 
 /// Removes punctuation and a common ending, so that "retries" also finds "retry". Short words stay whole.
 fn stem(word: &str) -> &str {
-    let word =
-        Some(word.trim_matches(['"', '`', '?', ',', '.'])).filter(|rest| !rest.is_empty()).unwrap_or(word);
-    let mut stems =
-        ["ies", "ing", "ed", "es", "s", "e", "y"].into_iter().filter_map(|end| word.strip_suffix(end));
+    let word = Some(word.trim_matches(['"', '`', '?', ',', '.']))
+        .filter(|rest| !rest.is_empty())
+        .unwrap_or(word);
+    let mut stems = ["ies", "ing", "ed", "es", "s", "e", "y"]
+        .into_iter()
+        .filter_map(|end| word.strip_suffix(end));
     stems.find(|stem| stem.len() > 3).unwrap_or(word)
 }
 
@@ -70,9 +72,17 @@ fn score(document: &Document, section: &Section, stems: &[&str]) -> Option<usize
 
 /// The words around the first match.
 fn excerpt(text: &str, stems: &[&str]) -> Markup {
-    let is_match = |word: &str| stems.iter().any(|&stem| word.to_ascii_lowercase().contains(stem));
+    let is_match = |word: &str| {
+        stems
+            .iter()
+            .any(|&stem| word.to_ascii_lowercase().contains(stem))
+    };
     let words: Vec<&str> = text.split_whitespace().collect();
-    let start = words.iter().position(|word| is_match(word)).unwrap_or(0).saturating_sub(EXCERPT_WORDS / 3);
+    let start = words
+        .iter()
+        .position(|word| is_match(word))
+        .unwrap_or(0)
+        .saturating_sub(EXCERPT_WORDS / 3);
     html! {
         @if start > 0 { "… " }
         @for word in words.iter().skip(start).take(EXCERPT_WORDS) {

@@ -46,11 +46,15 @@ impl Access {
         match self {
             Access::Public => "",
             Access::Browser => "this requires a signed-in browser session, not a token",
-            Access::User => "this requires a user: sign in, or use a personal token with the scope `account`",
+            Access::User => {
+                "this requires a user: sign in, or use a personal token with the scope `account`"
+            }
             Access::Reader => {
                 "this token cannot read events: use a personal token whose scopes include a source or `account`"
             }
-            Access::Operator | Access::Admin if caller.user.as_ref().is_some_and(User::is_admin) => {
+            Access::Operator | Access::Admin
+                if caller.user.as_ref().is_some_and(User::is_admin) =>
+            {
                 "this requires a token with the scope `admin`: get one with `hooksctl login --admin`"
             }
             Access::Operator => NEEDS_OPERATOR,

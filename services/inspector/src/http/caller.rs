@@ -78,9 +78,15 @@ impl Caller {
 
     /// Whether the caller may read anything. Listener tokens read from the subscribe service, not here.
     pub fn may_read(&self) -> bool {
-        let Some(token) = &self.token else { return self.user.is_some() };
+        let Some(token) = &self.token else {
+            return self.user.is_some();
+        };
         self.is_admin()
-            || token.is_pat() && token.scopes.iter().any(|scope| scope == ACCOUNT_SCOPE || !is_special(scope))
+            || token.is_pat()
+                && token
+                    .scopes
+                    .iter()
+                    .any(|scope| scope == ACCOUNT_SCOPE || !is_special(scope))
     }
 
     /// The sources that the caller may see. A token never sees more than its owner.
@@ -95,7 +101,8 @@ impl Caller {
 
     /// The user behind the caller, also if that is a token without an owner.
     pub fn creator(&self) -> Option<Uuid> {
-        self.user_id().or_else(|| self.token.as_ref()?.created_by_user_id)
+        self.user_id()
+            .or_else(|| self.token.as_ref()?.created_by_user_id)
     }
 
     /// When the caller's token expires. Nothing that it creates gives access for longer.

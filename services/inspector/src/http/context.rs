@@ -35,7 +35,8 @@ impl Incoming {
 
     /// Whether an open page sent the request by itself: it keeps a part current, or waits for new events.
     pub fn is_background(&self) -> bool {
-        self.header("x-hooks-refresh").is_some() || self.header("accept") == Some("text/event-stream")
+        self.header("x-hooks-refresh").is_some()
+            || self.header("accept") == Some("text/event-stream")
     }
 
     /// Whether cookies get `Secure`.
@@ -47,7 +48,11 @@ impl Incoming {
     pub fn base_url(&self, state: &State) -> String {
         match &state.config.public_url {
             Some(url) => url.clone(),
-            None => format!("{}://{}", if self.https { "https" } else { "http" }, self.host),
+            None => format!(
+                "{}://{}",
+                if self.https { "https" } else { "http" },
+                self.host
+            ),
         }
     }
 }
@@ -88,7 +93,11 @@ impl RequestContext {
 
     /// The path parameter `sequence`.
     pub fn sequence(&self) -> Result<i64, Error> {
-        self.param("sequence").parse().ok().filter(|n| *n > 0).ok_or(Error::NotFound("event"))
+        self.param("sequence")
+            .parse()
+            .ok()
+            .filter(|n| *n > 0)
+            .ok_or(Error::NotFound("event"))
     }
 
     pub async fn connection(&self) -> Result<PooledConnection, Error> {
@@ -118,7 +127,11 @@ impl RequestContext {
     /// Rejects JSON bodies with members on routes that take no body, because their content would be ignored.
     pub fn expect_no_members(&self) -> Result<(), Error> {
         let kind = self.incoming.header("content-type").unwrap_or_default();
-        if is_type(kind, "application/json") { self.json::<Nothing>().map(drop) } else { Ok(()) }
+        if is_type(kind, "application/json") {
+            self.json::<Nothing>().map(drop)
+        } else {
+            Ok(())
+        }
     }
 
     pub fn form(&self) -> Result<Pairs, Error> {
@@ -135,5 +148,10 @@ impl RequestContext {
 struct Nothing {}
 
 pub(super) fn is_type(given: &str, wanted: &str) -> bool {
-    given.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case(wanted)
+    given
+        .split(';')
+        .next()
+        .unwrap_or_default()
+        .trim()
+        .eq_ignore_ascii_case(wanted)
 }

@@ -11,11 +11,16 @@ pub struct Cookies(#[debug(skip)] HashMap<String, String>);
 impl Cookies {
     /// Reads the `Cookie` headers. Of two cookies with the same name, the first counts.
     pub fn parse<'a>(headers: impl Iterator<Item = &'a [u8]>) -> Self {
-        let pairs =
-            headers.filter_map(|header| std::str::from_utf8(header).ok()).flat_map(|text| text.split(';'));
+        let pairs = headers
+            .filter_map(|header| std::str::from_utf8(header).ok())
+            .flat_map(|text| text.split(';'));
         let mut found = HashMap::new();
-        for (name, value) in pairs.filter_map(|pair| pair.trim().strip_prefix(PREFIX)?.split_once('=')) {
-            found.entry(name.to_owned()).or_insert_with(|| value.to_owned());
+        for (name, value) in
+            pairs.filter_map(|pair| pair.trim().strip_prefix(PREFIX)?.split_once('='))
+        {
+            found
+                .entry(name.to_owned())
+                .or_insert_with(|| value.to_owned());
         }
         Self(found)
     }
@@ -43,14 +48,24 @@ mod tests {
 
     #[test]
     fn a_cookie_is_found_among_others() {
-        let headers = [&b"a=1; hooks_session=x.y"[..], b"\xff", b"hooks_b=2; hooks_session=z"];
+        let headers = [
+            &b"a=1; hooks_session=x.y"[..],
+            b"\xff",
+            b"hooks_b=2; hooks_session=z",
+        ];
         let cookies = Cookies::parse(headers.into_iter());
-        assert_eq!(["session", "b", "a"].map(|name| cookies.get(name)), [Some("x.y"), Some("2"), None]);
+        assert_eq!(
+            ["session", "b", "a"].map(|name| cookies.get(name)),
+            [Some("x.y"), Some("2"), None]
+        );
     }
 
     #[test]
     fn only_reserved_names_can_be_set() {
-        assert!(!sets_unreserved_cookie("Set-Cookie", &set_cookie("theme", "dark", 1, false)));
+        assert!(!sets_unreserved_cookie(
+            "Set-Cookie",
+            &set_cookie("theme", "dark", 1, false)
+        ));
         assert!(sets_unreserved_cookie("set-cookie", "theme=dark"));
     }
 }

@@ -22,18 +22,30 @@ pub fn session_token(session_secret: &str) -> String {
 /// browser send one. For requests without credentials, such as signing in, only the origin is checked.
 ///
 /// Public routes never act for the session whose cookie came along, so they do not need its token.
-pub fn check(caller: &Caller, public: bool, incoming: &Incoming, field: Option<&str>) -> Result<(), Error> {
+pub fn check(
+    caller: &Caller,
+    public: bool,
+    incoming: &Incoming,
+    field: Option<&str>,
+) -> Result<(), Error> {
     if caller.token.is_some() || incoming.headers.contains_key("authorization") {
         return Ok(());
     }
     let browser = caller.browser.as_ref().filter(|_| !public);
     check_origin(browser.is_some(), incoming)?;
-    let Some(browser) = browser else { return Ok(()) };
-    let given = incoming.header("x-hooks-csrf").or(field).unwrap_or_default();
+    let Some(browser) = browser else {
+        return Ok(());
+    };
+    let given = incoming
+        .header("x-hooks-csrf")
+        .or(field)
+        .unwrap_or_default();
     if bool::from(given.as_bytes().ct_eq(browser.csrf.as_bytes())) {
         Ok(())
     } else {
-        Err(Error::Csrf("csrf: the CSRF token is missing or outdated; reload the page"))
+        Err(Error::Csrf(
+            "csrf: the CSRF token is missing or outdated; reload the page",
+        ))
     }
 }
 
@@ -65,39 +77,93 @@ mod tests {
         Incoming {
             host: "localhost:8082".into(),
             prefix: String::new(),
-            headers: headers.iter().map(|(name, value)| (*name, (*value).to_owned())).collect(),
+            headers: headers
+                .iter()
+                .map(|(name, value)| (*name, (*value).to_owned()))
+                .collect(),
             ..Incoming::default()
         }
     }
 
     fn signed_in() -> Caller {
-        let browser = Browser { session_id: uuid::Uuid::nil(), csrf: session_token("s") };
-        Caller { browser: Some(browser), ..Caller::default() }
+        let browser = Browser {
+            session_id: uuid::Uuid::nil(),
+            csrf: session_token("s"),
+        };
+        Caller {
+            browser: Some(browser),
+            ..Caller::default()
+        }
     }
 
     #[test]
     fn session_needs_origin_and_token() {
         let ours = ("origin", "http://localhost:8082");
         let token = session_token("s");
-        assert!(check(&signed_in(), false, &incoming(&[ours, ("x-hooks-csrf", &token)]), None).is_ok());
+        assert!(
+            check(
+                &signed_in(),
+                false,
+                &incoming(&[ours, ("x-hooks-csrf", &token)]),
+                None
+            )
+            .is_ok()
+        );
         assert!(check(&signed_in(), false, &incoming(&[ours]), Some(&token)).is_ok());
         assert!(check(&signed_in(), false, &incoming(&[ours]), None).is_err());
         assert!(check(&signed_in(), false, &incoming(&[]), Some(&token)).is_err());
-        assert!(check(&signed_in(), false, &incoming(&[("origin", "null")]), Some(&token)).is_err());
-        assert!(check(&signed_in(), false, &incoming(&[("origin", "http://evil")]), Some(&token)).is_err());
         assert!(
-            check(&signed_in(), false, &incoming(&[ours, ("sec-fetch-site", "cross-site")]), Some(&token))
-                .is_err()
+            check(
+                &signed_in(),
+                false,
+                &incoming(&[("origin", "null")]),
+                Some(&token)
+            )
+            .is_err()
+        );
+        assert!(
+            check(
+                &signed_in(),
+                false,
+                &incoming(&[("origin", "http://evil")]),
+                Some(&token)
+            )
+            .is_err()
+        );
+        assert!(
+            check(
+                &signed_in(),
+                false,
+                &incoming(&[ours, ("sec-fetch-site", "cross-site")]),
+                Some(&token)
+            )
+            .is_err()
         );
         let hidden = incoming(&[("origin", "null"), ("sec-fetch-site", "same-origin")]);
         assert!(check(&signed_in(), false, &hidden, Some(&token)).is_ok());
         assert!(check(&signed_in(), false, &hidden, None).is_err());
-        assert!(check(&signed_in(), false, &incoming(&[ours]), Some(&session_token("other"))).is_err());
+        assert!(
+            check(
+                &signed_in(),
+                false,
+                &incoming(&[ours]),
+                Some(&session_token("other"))
+            )
+            .is_err()
+        );
     }
 
     #[test]
     fn anonymous_change_is_accepted_from_programs_but_not_from_other_sites() {
         assert!(check(&Caller::default(), true, &incoming(&[]), None).is_ok());
-        assert!(check(&Caller::default(), true, &incoming(&[("origin", "http://evil")]), None).is_err());
+        assert!(
+            check(
+                &Caller::default(),
+                true,
+                &incoming(&[("origin", "http://evil")]),
+                None
+            )
+            .is_err()
+        );
     }
 }

@@ -16,7 +16,11 @@ pub struct Described {
 
 impl Described {
     pub fn new<T: utoipa::ToSchema>() -> Self {
-        Self { name: || T::name().into_owned(), schema: T::schema, others: T::schemas }
+        Self {
+            name: || T::name().into_owned(),
+            schema: T::schema,
+            others: T::schemas,
+        }
     }
 }
 

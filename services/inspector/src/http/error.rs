@@ -25,7 +25,9 @@ pub enum Error {
     Csrf(&'static str),
     #[error("no such {0}")]
     NotFound(&'static str),
-    #[error("no such rejected request: this source does not record them (`record_rejected: false`)")]
+    #[error(
+        "no such rejected request: this source does not record them (`record_rejected: false`)"
+    )]
     RejectedNotRecorded,
     #[error("method not allowed; this path supports {0}")]
     MethodNotAllowed(String),
@@ -74,19 +76,31 @@ impl Error {
     }
 
     pub fn invalid_as(code: ErrorCode, message: impl Into<String>) -> Self {
-        Error::InvalidAs { code, message: message.into() }
+        Error::InvalidAs {
+            code,
+            message: message.into(),
+        }
     }
 
     pub fn conflict(code: ErrorCode, message: impl Into<String>) -> Self {
-        Error::Conflict { code, message: message.into() }
+        Error::Conflict {
+            code,
+            message: message.into(),
+        }
     }
 
     pub fn unprocessable(code: ErrorCode, message: impl Into<String>) -> Self {
-        Error::Unprocessable { code, message: message.into() }
+        Error::Unprocessable {
+            code,
+            message: message.into(),
+        }
     }
 
     pub fn gone(code: ErrorCode, message: impl Into<String>) -> Self {
-        Error::Gone { code, message: message.into() }
+        Error::Gone {
+            code,
+            message: message.into(),
+        }
     }
 
     /// What a user must correct in a form. Empty if no field is at fault.
@@ -94,9 +108,8 @@ impl Error {
         let field = match (self, self.code()) {
             (Error::Invalid(errors), _) => return errors.clone(),
             (Error::BadCredentials, _) => return vec![FieldError::new("password", "is wrong")],
-            (Error::NotFound("invite"), _) | (_, ErrorCode::InviteConsumed | ErrorCode::InviteExpired) => {
-                "code"
-            }
+            (Error::NotFound("invite"), _)
+            | (_, ErrorCode::InviteConsumed | ErrorCode::InviteExpired) => "code",
             (_, ErrorCode::NameTaken | ErrorCode::SourceDeleted) => "name",
             (_, ErrorCode::UnknownSource) => "source",
             (_, ErrorCode::SourceKindFixed) => "verifier",

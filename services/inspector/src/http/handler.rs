@@ -92,9 +92,15 @@ impl<T: DeserializeOwned + IntoParams> Input for Query<T> {
     fn extract(context: &RequestContext) -> Result<Self, Error> {
         // `?subscription=$ID` with an unset variable must not list everybody's deliveries.
         let may_be_empty = |name: &str| matches!(name, "after" | "cursor" | "q" | "prefix");
-        if let Some(name) = context.query.names().find(|name| !may_be_empty(name) && !context.query.has(name))
+        if let Some(name) = context
+            .query
+            .names()
+            .find(|name| !may_be_empty(name) && !context.query.has(name))
         {
-            return Err(Error::invalid_field(name, "is empty: give it a value, or omit it"));
+            return Err(Error::invalid_field(
+                name,
+                "is empty: give it a value, or omit it",
+            ));
         }
         context.query.deserialize().map(Self)
     }

@@ -14,22 +14,41 @@ fn host_name(host: &str) -> Option<String> {
         && url.query().is_none()
         && url.username().is_empty()
         && !host.contains(['/', '?', '#', '@', '\\']);
-    plain.then(|| url.host_str().map(str::to_ascii_lowercase)).flatten()
+    plain
+        .then(|| url.host_str().map(str::to_ascii_lowercase))
+        .flatten()
 }
 
 /// Allowed are loopback names, `inspector.hosts`, and the host of `public_url`.
 pub fn is_allowed_host(host: &str, config: &Config) -> bool {
-    let Some(name) = host_name(host) else { return false };
-    if is_loopback(&name) || config.inspector.hosts.iter().any(|known| known.eq_ignore_ascii_case(&name)) {
+    let Some(name) = host_name(host) else {
+        return false;
+    };
+    if is_loopback(&name)
+        || config
+            .inspector
+            .hosts
+            .iter()
+            .any(|known| known.eq_ignore_ascii_case(&name))
+    {
         return true;
     }
-    let public = config.public_url.as_deref().and_then(|url| Url::parse(url).ok());
-    public.as_ref().and_then(Url::host_str).is_some_and(|known| known.eq_ignore_ascii_case(&name))
+    let public = config
+        .public_url
+        .as_deref()
+        .and_then(|url| Url::parse(url).ok());
+    public
+        .as_ref()
+        .and_then(Url::host_str)
+        .is_some_and(|known| known.eq_ignore_ascii_case(&name))
 }
 
 fn is_loopback(name: &str) -> bool {
     let bare = name.trim_start_matches('[').trim_end_matches(']');
-    is_localhost(name) || bare.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+    is_localhost(name)
+        || bare
+            .parse::<IpAddr>()
+            .is_ok_and(|address| address.is_loopback())
 }
 
 /// Whether a client on this machine sent the request itself. A tunnel also connects from loopback, but its requests
@@ -47,18 +66,28 @@ pub fn is_direct(peer: Option<IpAddr>, host: &str, headers: &HeaderMap) -> bool 
 /// The path of `public_url`, such as `/hooks`, if the request came through that address. Otherwise empty. The proxy has
 /// removed it from the request, so links need it again.
 pub fn prefix(host: &str, direct: bool, config: &Config) -> String {
-    let public = config.public_url.as_deref().and_then(|url| Url::parse(url).ok());
+    let public = config
+        .public_url
+        .as_deref()
+        .and_then(|url| Url::parse(url).ok());
     // Proxies may leave out the port.
     let came_through = |url: &Url| {
         host_name(host).as_deref() == url.host_str() && (!direct || same_host(url.as_str(), host))
     };
-    public.filter(came_through).map(|url| url.path().trim_end_matches('/').to_owned()).unwrap_or_default()
+    public
+        .filter(came_through)
+        .map(|url| url.path().trim_end_matches('/').to_owned())
+        .unwrap_or_default()
 }
 
 /// Whether the URL of an `Origin` or `Referer` header has this host. The default ports may be omitted.
 pub fn same_host(url: &str, host: &str) -> bool {
-    let Ok(url) = Url::parse(url) else { return false };
-    let Some(name) = url.host_str() else { return false };
+    let Ok(url) = Url::parse(url) else {
+        return false;
+    };
+    let Some(name) = url.host_str() else {
+        return false;
+    };
     if !matches!(url.scheme(), "http" | "https")
         || host_name(host).as_deref() != Some(&name.to_ascii_lowercase())
     {
@@ -81,14 +110,20 @@ pub fn is_https(
     config: &Config,
 ) -> bool {
     if from_trusted_proxy && let Some(proto) = forwarded_proto {
-        return proto.split(',').next_back().is_some_and(|last| last.trim().eq_ignore_ascii_case("https"));
+        return proto
+            .split(',')
+            .next_back()
+            .is_some_and(|last| last.trim().eq_ignore_ascii_case("https"));
     }
-    let public = config.public_url.as_deref().and_then(|url| Url::parse(url).ok());
+    let public = config
+        .public_url
+        .as_deref()
+        .and_then(|url| Url::parse(url).ok());
     public.is_some_and(|url| {
         url.scheme() == "https"
-            && url
-                .host_str()
-                .is_some_and(|known| host_name(host).as_deref() == Some(&known.to_ascii_lowercase()))
+            && url.host_str().is_some_and(|known| {
+                host_name(host).as_deref() == Some(&known.to_ascii_lowercase())
+            })
     })
 }
 
@@ -103,7 +138,9 @@ mod tests {
         for bad in ["", "a/b", "evil@localhost", "localhost#x", "localhost\\x"] {
             assert_eq!(host_name(bad), None, "{bad}");
         }
-        assert!(is_loopback("127.3.4.5") && is_loopback("[::1]") && !is_loopback("localhost.evil.com"));
+        assert!(
+            is_loopback("127.3.4.5") && is_loopback("[::1]") && !is_loopback("localhost.evil.com")
+        );
     }
 
     #[test]
@@ -121,10 +158,21 @@ mod tests {
             assert!(!direct(peer, "localhost:8082", "accept"), "{peer}");
         }
         assert!(direct("::1", "127.0.0.1:8082", "accept") && direct("::1", "[::1]:8082", "accept"));
-        for host in ["hooks.example.com", "192.0.2.2:8082", "localhost.example.com", ""] {
+        for host in [
+            "hooks.example.com",
+            "192.0.2.2:8082",
+            "localhost.example.com",
+            "",
+        ] {
             assert!(!direct("127.0.0.1", host, "accept"), "{host}");
         }
-        for header in ["forwarded", "via", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-host"] {
+        for header in [
+            "forwarded",
+            "via",
+            "x-forwarded-for",
+            "x-forwarded-proto",
+            "x-forwarded-host",
+        ] {
             assert!(!direct("127.0.0.1", "localhost:8082", header), "{header}");
         }
     }
@@ -132,7 +180,10 @@ mod tests {
     #[test]
     fn origin_must_match_host_and_port() {
         assert!(same_host("http://localhost:8082", "localhost:8082"));
-        assert!(same_host("https://hooks.example.com", "hooks.example.com:443"));
+        assert!(same_host(
+            "https://hooks.example.com",
+            "hooks.example.com:443"
+        ));
         for (url, host) in [
             ("null", "localhost"),
             ("http://localhost:1", "localhost:2"),

@@ -20,7 +20,9 @@ mod serve;
 
 pub use context::{Incoming, RequestContext};
 pub use cookie::{Cookies, set_cookie};
-pub use handler::{Created, Json, Members, NoContent, OkOrAccepted, OptionalJson, Query, WithHeader};
+pub use handler::{
+    Created, Json, Members, NoContent, OkOrAccepted, OptionalJson, Query, WithHeader,
+};
 pub use host::{is_allowed_host, is_https, same_host, shares_cookies};
 pub use pairs::{Pairs, encode, period_start};
 pub use response::{Body, Response};

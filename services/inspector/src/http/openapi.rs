@@ -28,15 +28,27 @@ fn build(routes: &[Route], server: &str) -> Value {
     let mut schemas: BTreeMap<String, Value> = BTreeMap::new();
     collect(Described::new::<ErrorResponse>(), &mut schemas);
     for route in routes.iter().filter(|route| !route.is_page()) {
-        for described in [route.description.body, route.description.response].into_iter().flatten() {
+        for described in [route.description.body, route.description.response]
+            .into_iter()
+            .flatten()
+        {
             collect(described, &mut schemas);
         }
-        paths.entry(route.path).or_default().insert(route.method.as_str().to_lowercase(), operation(route));
+        paths
+            .entry(route.path)
+            .or_default()
+            .insert(route.method.as_str().to_lowercase(), operation(route));
     }
-    let mut schemas: BTreeMap<String, Value> =
-        schemas.iter().map(|(name, schema)| (name.clone(), merge_flattened(schema, &schemas))).collect();
+    let mut schemas: BTreeMap<String, Value> = schemas
+        .iter()
+        .map(|(name, schema)| (name.clone(), merge_flattened(schema, &schemas)))
+        .collect();
     for route in routes {
-        let Some(schema) = route.description.body.and_then(|body| schemas.get_mut(&(body.name)())) else {
+        let Some(schema) = route
+            .description
+            .body
+            .and_then(|body| schemas.get_mut(&(body.name)()))
+        else {
             continue;
         };
         schema["additionalProperties"] = json!(false);
@@ -92,11 +104,15 @@ const REFERENCE: &str = "#/components/schemas/";
 
 /// Merges flattened structs into the single object that clients see.
 fn merge_flattened(schema: &Value, all: &BTreeMap<String, Value>) -> Value {
-    let name = schema["$ref"].as_str().and_then(|reference| reference.strip_prefix(REFERENCE));
+    let name = schema["$ref"]
+        .as_str()
+        .and_then(|reference| reference.strip_prefix(REFERENCE));
     if let Some(part) = name.and_then(|name| all.get(name)) {
         return merge_flattened(part, all);
     }
-    let Some(parts) = schema["allOf"].as_array() else { return schema.clone() };
+    let Some(parts) = schema["allOf"].as_array() else {
+        return schema.clone();
+    };
     let (mut properties, mut required) = (Map::new(), Vec::new());
     for part in parts.iter().map(|part| merge_flattened(part, all)) {
         properties.extend(part["properties"].as_object().cloned().unwrap_or_default());
@@ -117,7 +133,10 @@ fn operation(route: &Route) -> Value {
     let mut operation = Map::new();
     operation.insert("summary".into(), json!(route.description.summary));
     operation.insert("operationId".into(), json!(route.description.operation_id));
-    operation.insert("tags".into(), json!([route.path.split('/').nth(2).unwrap_or_default()]));
+    operation.insert(
+        "tags".into(),
+        json!([route.path.split('/').nth(2).unwrap_or_default()]),
+    );
     let parameters = parameters(route);
     if !parameters.is_empty() {
         operation.insert("parameters".into(), Value::Array(parameters));
@@ -135,7 +154,10 @@ fn operation(route: &Route) -> Value {
 }
 
 fn parameters(route: &Route) -> Vec<Value> {
-    let in_path = route.path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
+    let in_path = route
+        .path
+        .split('/')
+        .filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
     let in_path = in_path.map(|name| {
         let schema = if name == "sequence" {
             json!({"type": "integer", "minimum": 1})
@@ -160,7 +182,10 @@ fn query_parameter(parameter: &Parameter) -> Value {
     // A parameter may be missing, but never null.
     let mut schema = parameter["schema"].take();
     let is_value = |schema: &&Value| schema["type"] != "null";
-    if let Some(inner) = schema["oneOf"].as_array().and_then(|choices| choices.iter().find(is_value)) {
+    if let Some(inner) = schema["oneOf"]
+        .as_array()
+        .and_then(|choices| choices.iter().find(is_value))
+    {
         schema = inner.clone();
     }
     if let Some(first) = schema["type"].get(0) {
@@ -179,12 +204,18 @@ fn responses(description: &Description) -> Value {
     done.insert("description".into(), json!("Done"));
     match description.response {
         Some(response) => {
-            done.insert("content".into(), json!({"application/json": {"schema": refer(response)}}));
+            done.insert(
+                "content".into(),
+                json!({"application/json": {"schema": refer(response)}}),
+            );
         }
         None if description.media.is_empty() => {}
         None => {
-            let content: Map<_, _> =
-                description.media.iter().map(|media| (media.to_string(), raw(media))).collect();
+            let content: Map<_, _> = description
+                .media
+                .iter()
+                .map(|media| (media.to_string(), raw(media)))
+                .collect();
             done.insert("content".into(), Value::Object(content));
         }
     }
@@ -211,11 +242,16 @@ fn raw(media: &str) -> Value {
 }
 
 fn security(route: &Route) -> Value {
-    let session =
-        if route.method.changes() { json!({"session": [], "csrf": []}) } else { json!({"session": []}) };
+    let session = if route.method.changes() {
+        json!({"session": [], "csrf": []})
+    } else {
+        json!({"session": []})
+    };
     match route.access {
         Access::Public => json!([]),
         Access::Browser => json!([session]),
-        Access::User | Access::Reader | Access::Operator | Access::Admin => json!([{"token": []}, session]),
+        Access::User | Access::Reader | Access::Operator | Access::Admin => {
+            json!([{"token": []}, session])
+        }
     }
 }

@@ -23,7 +23,8 @@ pub fn decode<T: DeserializeOwned>(cursor: Option<&str>) -> Result<Option<T>, Er
     let Some(text) = cursor else { return Ok(None) };
     let bytes = URL_SAFE_NO_PAD.decode(text).ok();
     let key = bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok());
-    key.map(Some).ok_or(Error::invalid("cursor: must come from a `next` link"))
+    key.map(Some)
+        .ok_or(Error::invalid("cursor: must come from a `next` link"))
 }
 
 pub fn encode<T: Serialize>(key: &T) -> String {
@@ -40,13 +41,20 @@ pub fn page<T, K: Serialize>(
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let has_more = rows.len() > limit;
     rows.truncate(limit);
-    let next = rows.last().filter(|_| has_more).map(|row| link(context, &key(row)));
+    let next = rows
+        .last()
+        .filter(|_| has_more)
+        .map(|row| link(context, &key(row)));
     Page { items: rows, next }
 }
 
 /// The link to the page after a key.
 pub fn link<K: Serialize>(context: &RequestContext, key: &K) -> String {
-    format!("{}?{}", context.incoming.path, context.query.with("cursor", Some(&encode(key))))
+    format!(
+        "{}?{}",
+        context.incoming.path,
+        context.query.with("cursor", Some(&encode(key)))
+    )
 }
 
 /// The key of lists that are sorted by age.
@@ -57,8 +65,14 @@ pub fn by_age(at: Timestamp, id: Uuid) -> ByAge {
 }
 
 pub fn parse_age(key: Option<ByAge>) -> Result<Option<(OffsetDateTime, Uuid)>, Error> {
-    let Some((nanos, id)) = key else { return Ok(None) };
-    let at =
-        OffsetDateTime::from_unix_timestamp_nanos(nanos).ok().filter(|at| (1970..=9999).contains(&at.year()));
-    Ok(Some((at.ok_or(Error::invalid("cursor: must come from a `next` link"))?, id)))
+    let Some((nanos, id)) = key else {
+        return Ok(None);
+    };
+    let at = OffsetDateTime::from_unix_timestamp_nanos(nanos)
+        .ok()
+        .filter(|at| (1970..=9999).contains(&at.year()));
+    Ok(Some((
+        at.ok_or(Error::invalid("cursor: must come from a `next` link"))?,
+        id,
+    )))
 }

@@ -8,7 +8,11 @@ use std::str::FromStr;
 use time::OffsetDateTime;
 
 /// Everything except the unreserved characters of RFC 3986.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
 
 pub fn encode(text: &str) -> String {
     utf8_percent_encode(text, RESERVED).to_string()
@@ -22,11 +26,20 @@ impl Pairs {
     /// Parses `a=1&b=2`. Invalid UTF-8 is replaced.
     pub fn parse(text: &str) -> Self {
         let pairs = url::form_urlencoded::parse(text.as_bytes());
-        Self(pairs.map(|(name, value)| (name.into_owned(), value.into_owned())).collect())
+        Self(
+            pairs
+                .map(|(name, value)| (name.into_owned(), value.into_owned()))
+                .collect(),
+        )
     }
 
     pub fn from_slice(pairs: &[(&str, &str)]) -> Self {
-        Self(pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect())
+        Self(
+            pairs
+                .iter()
+                .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+                .collect(),
+        )
     }
 
     /// Reads the pairs into a struct. The first value of a name counts, and unknown names are ignored.
@@ -48,7 +61,10 @@ impl Pairs {
     }
 
     pub fn get(&self, name: &str) -> Option<&str> {
-        let found = self.0.iter().find(|(known, value)| known == name && !value.is_empty())?;
+        let found = self
+            .0
+            .iter()
+            .find(|(known, value)| known == name && !value.is_empty())?;
         Some(&found.1)
     }
 
@@ -58,7 +74,10 @@ impl Pairs {
     }
 
     pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> + 'a {
-        let same = self.0.iter().filter(move |(known, value)| known == name && !value.is_empty());
+        let same = self
+            .0
+            .iter()
+            .filter(move |(known, value)| known == name && !value.is_empty());
         same.map(|(_, value)| value.as_str())
     }
 
@@ -72,26 +91,37 @@ impl Pairs {
 
     /// True for `1`, `true`, `on` and `yes`.
     pub fn flag(&self, name: &str) -> bool {
-        self.get(name).is_some_and(|value| matches!(value, "1" | "true" | "on" | "yes"))
+        self.get(name)
+            .is_some_and(|value| matches!(value, "1" | "true" | "on" | "yes"))
     }
 
     /// The value of one name, such as a state or a role.
     pub fn value<T: FromStr<Err = FieldError>>(&self, name: &str) -> Result<Option<T>, Error> {
-        Ok(self.get(name).map(T::from_str).transpose().map_err(|error| error.within(name))?)
+        Ok(self
+            .get(name)
+            .map(T::from_str)
+            .transpose()
+            .map_err(|error| error.within(name))?)
     }
 
     pub fn number(&self, name: &str, low: i64, high: i64) -> Result<Option<i64>, Error> {
-        let Some(text) = self.get(name) else { return Ok(None) };
+        let Some(text) = self.get(name) else {
+            return Ok(None);
+        };
         match text.parse::<i64>() {
             Ok(number) if (low..=high).contains(&number) => Ok(Some(number)),
-            _ => Err(Error::invalid_field(name, format!("must be a whole number from {low} to {high}"))),
+            _ => Err(Error::invalid_field(
+                name,
+                format!("must be a whole number from {low} to {high}"),
+            )),
         }
     }
 
     pub fn timestamp(&self, name: &str) -> Result<Option<OffsetDateTime>, Error> {
         self.get(name)
             .map(|text| {
-                hooks_api::timestamp::parse(text).map_err(|error| Error::invalid(format!("{name}: {error}")))
+                hooks_api::timestamp::parse(text)
+                    .map_err(|error| Error::invalid(format!("{name}: {error}")))
             })
             .transpose()
     }
@@ -103,15 +133,21 @@ impl Pairs {
 
     /// Only the pairs with these names.
     pub fn only(&self, names: &[&str]) -> Self {
-        Self(self.0.iter().filter(|(name, _)| names.contains(&name.as_str())).cloned().collect())
+        Self(
+            self.0
+                .iter()
+                .filter(|(name, _)| names.contains(&name.as_str()))
+                .cloned()
+                .collect(),
+        )
     }
 
     /// Text without NUL characters, which PostgreSQL cannot store.
     pub fn text(&self, name: &str) -> Result<Option<String>, Error> {
         match self.get(name) {
-            Some(text) if text.contains('\0') => {
-                Err(Error::invalid(format!("{name}: must not contain NUL characters")))
-            }
+            Some(text) if text.contains('\0') => Err(Error::invalid(format!(
+                "{name}: must not contain NUL characters"
+            ))),
             other => Ok(other.map(str::to_owned)),
         }
     }
@@ -119,7 +155,11 @@ impl Pairs {
     /// The query string, without `?`, with one value replaced or removed.
     pub fn with(&self, name: &str, value: Option<&str>) -> String {
         let kept = self.0.iter().filter(|(known, _)| known != name).cloned();
-        Self(kept.chain(value.map(|value| (name.to_owned(), value.to_owned()))).collect()).to_string()
+        Self(
+            kept.chain(value.map(|value| (name.to_owned(), value.to_owned())))
+                .collect(),
+        )
+        .to_string()
     }
 }
 
@@ -132,8 +172,19 @@ impl FromIterator<(String, String)> for Pairs {
 /// The query string, without `?` and without empty values.
 impl std::fmt::Display for Pairs {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        for (at, (name, value)) in self.0.iter().filter(|(_, value)| !value.is_empty()).enumerate() {
-            write!(f, "{}{}={}", if at == 0 { "" } else { "&" }, encode(name), encode(value))?;
+        for (at, (name, value)) in self
+            .0
+            .iter()
+            .filter(|(_, value)| !value.is_empty())
+            .enumerate()
+        {
+            write!(
+                f,
+                "{}{}={}",
+                if at == 0 { "" } else { "&" },
+                encode(name),
+                encode(value)
+            )?;
         }
         Ok(())
     }
@@ -157,20 +208,36 @@ mod tests {
 
     #[test]
     fn query_takes_the_first_value_that_is_not_empty() {
-        let query: EventQuery =
-            Pairs::parse("limit=&limit=7&limit=8&type=push&view=hex").deserialize().unwrap();
-        assert_eq!((query.limit, query.event_type.as_deref()), (Some(7), Some("push")));
+        let query: EventQuery = Pairs::parse("limit=&limit=7&limit=8&type=push&view=hex")
+            .deserialize()
+            .unwrap();
+        assert_eq!(
+            (query.limit, query.event_type.as_deref()),
+            (Some(7), Some("push"))
+        );
     }
 
     #[test]
     fn query_error_names_the_parameter_and_what_was_expected() {
         for (text, message) in [
             ("limit=501", "limit: must be a whole number from 1 to 500"),
-            ("push=lost", "push: must be delivered, failed, pending or none"),
-            ("until=soon", "until: must be a time such as 2026-05-09T14:00:00Z"),
+            (
+                "push=lost",
+                "push: must be delivered, failed, pending or none",
+            ),
+            (
+                "until=soon",
+                "until: must be a time such as 2026-05-09T14:00:00Z",
+            ),
             ("q=%00", "q: must not contain NUL characters"),
         ] {
-            assert_eq!(Pairs::parse(text).deserialize::<EventQuery>().unwrap_err().to_string(), message);
+            assert_eq!(
+                Pairs::parse(text)
+                    .deserialize::<EventQuery>()
+                    .unwrap_err()
+                    .to_string(),
+                message
+            );
         }
     }
 

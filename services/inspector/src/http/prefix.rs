@@ -4,7 +4,14 @@
 use super::response::{Body, Response};
 
 /// The attributes whose values are paths.
-const ATTRIBUTES: [&str; 6] = ["href", "src", "action", "formaction", "data-live", "data-live-count"];
+const ATTRIBUTES: [&str; 6] = [
+    "href",
+    "src",
+    "action",
+    "formaction",
+    "data-live",
+    "data-live-count",
+];
 
 /// Adds the prefix to the links of a page, to a redirect, and to the path of a cookie.
 pub fn add(prefix: &str, mut response: Response) -> Response {
@@ -32,7 +39,9 @@ pub fn in_html(prefix: &str, html: &str) -> String {
         let (text, tag) = piece.split_at(piece.find('<').unwrap_or(piece.len()));
         out.push_str(text);
         for part in tag.split_inclusive("=\"/") {
-            let name = part.strip_suffix("=\"/").and_then(|before| before.rsplit(' ').next());
+            let name = part
+                .strip_suffix("=\"/")
+                .and_then(|before| before.rsplit(' ').next());
             match name.is_some_and(|name| ATTRIBUTES.contains(&name)) {
                 true => out.extend([&part[..part.len() - 1], &prefix, "/"]),
                 false => out.push_str(part),
@@ -46,8 +55,10 @@ pub fn in_html(prefix: &str, html: &str) -> String {
 mod tests {
     #[test]
     fn only_links_get_the_prefix() {
-        let html =
-            r#"<a title="/x" href="/events">a href="/payload"</a><input value="/next"><a href="https://x/">"#;
-        assert_eq!(super::in_html("/hooks", html), html.replace("\"/events", "\"/hooks/events"));
+        let html = r#"<a title="/x" href="/events">a href="/payload"</a><input value="/next"><a href="https://x/">"#;
+        assert_eq!(
+            super::in_html("/hooks", html),
+            html.replace("\"/events", "\"/hooks/events")
+        );
     }
 }

@@ -25,11 +25,17 @@ pub struct Response {
 
 impl Response {
     pub fn empty(status: u16) -> Self {
-        Self { status, headers: Vec::new(), body: Body::Empty }
+        Self {
+            status,
+            headers: Vec::new(),
+            body: Body::Empty,
+        }
     }
 
     pub fn new(status: u16, content_type: &str, body: impl Into<Bytes>) -> Self {
-        Self::empty(status).with("Content-Type", content_type).body(Body::Whole(body.into()))
+        Self::empty(status)
+            .with("Content-Type", content_type)
+            .body(Body::Whole(body.into()))
     }
 
     /// Serialisation cannot fail: all views are plain structs of text, numbers and times.
@@ -49,7 +55,9 @@ impl Response {
         content_type: &str,
         chunks: impl Stream<Item = Result<Bytes, std::io::Error>> + Send + 'static,
     ) -> Self {
-        Self::empty(200).with("Content-Type", content_type).body(Body::Stream(Box::pin(chunks)))
+        Self::empty(200)
+            .with("Content-Type", content_type)
+            .body(Body::Stream(Box::pin(chunks)))
     }
 
     /// Redirects to another page after a form was processed.
@@ -68,7 +76,10 @@ impl Response {
     }
 
     pub fn header(&self, name: &str) -> Option<&str> {
-        let found = self.headers.iter().find(|(known, _)| known.eq_ignore_ascii_case(name))?;
+        let found = self
+            .headers
+            .iter()
+            .find(|(known, _)| known.eq_ignore_ascii_case(name))?;
         Some(&found.1)
     }
 }

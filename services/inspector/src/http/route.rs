@@ -7,7 +7,8 @@ use super::handler::Handler;
 use super::{Pairs, RequestContext, Response};
 use futures_util::future::BoxFuture;
 
-type BoxedHandler = Box<dyn Fn(RequestContext) -> BoxFuture<'static, Result<Response, Error>> + Send + Sync>;
+type BoxedHandler =
+    Box<dyn Fn(RequestContext) -> BoxFuture<'static, Result<Response, Error>> + Send + Sync>;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Method {
     Get,
@@ -65,7 +66,10 @@ impl Route {
         access: Access,
         handler: H,
     ) -> Self {
-        let mut description = Description { statuses: &[200], ..Description::default() };
+        let mut description = Description {
+            statuses: &[200],
+            ..Description::default()
+        };
         H::describe(&mut description);
         let handler: BoxedHandler = Box::new(move |context| Handler::call(handler, context));
         Self {
@@ -91,11 +95,17 @@ impl Route {
     }
 
     pub(crate) fn idempotent(self) -> Self {
-        Self { idempotent: true, ..self }
+        Self {
+            idempotent: true,
+            ..self
+        }
     }
 
     pub(crate) fn large_body(self) -> Self {
-        Self { max_body_bytes: LARGE_BODY_BYTES, ..self }
+        Self {
+            max_body_bytes: LARGE_BODY_BYTES,
+            ..self
+        }
     }
 
     pub(crate) fn media(mut self, media: &'static [&'static str]) -> Self {
@@ -113,11 +123,19 @@ impl Route {
         if self.is_page() {
             return Ok(());
         }
-        match query.names().find(|name| !self.description.query.iter().any(|known| known.name == *name)) {
+        match query.names().find(|name| {
+            !self
+                .description
+                .query
+                .iter()
+                .any(|known| known.name == *name)
+        }) {
             None => Ok(()),
             Some(name) => {
                 let name: String = name.chars().filter(|c| !c.is_control()).take(40).collect();
-                Err(Error::invalid(format!("{name}: is not a parameter of this route")))
+                Err(Error::invalid(format!(
+                    "{name}: is not a parameter of this route"
+                )))
             }
         }
     }

@@ -75,9 +75,10 @@ pub fn configure(config: &mut web::ServiceConfig, table: &'static [Route]) {
         let mut resource = web::resource(path);
         let mut allowed = Vec::new();
         for route in routes {
-            let handler = move |request: HttpRequest, payload: web::Payload, state: web::Data<State>| {
-                serve(route, request, payload, state)
-            };
+            let handler =
+                move |request: HttpRequest, payload: web::Payload, state: web::Data<State>| {
+                    serve(route, request, payload, state)
+                };
             allowed.push(route.method.as_str());
             resource = resource.route(web::method(route.method.to_actix()).to(handler));
             if route.method == Method::Get {
@@ -89,19 +90,27 @@ pub fn configure(config: &mut web::ServiceConfig, table: &'static [Route]) {
         config.service(resource.default_service(web::to(
             move |request: HttpRequest, state: web::Data<State>| {
                 let error = Error::MethodNotAllowed(allowed.clone());
-                async move { reject(&incoming(&request, &state.current()), &Caller::default(), error) }
+                async move {
+                    reject(
+                        &incoming(&request, &state.current()),
+                        &Caller::default(),
+                        error,
+                    )
+                }
             },
         )));
     }
-    config.default_service(web::to(|request: HttpRequest, state: web::Data<State>| async move {
-        let state = state.current();
-        let incoming = incoming(&request, &state);
-        let error = match host::is_allowed_host(&incoming.host, &state.config) {
-            true => Error::NotFound("page"),
-            false => Error::WrongHost,
-        };
-        reject(&incoming, &Caller::default(), error)
-    }));
+    config.default_service(web::to(
+        |request: HttpRequest, state: web::Data<State>| async move {
+            let state = state.current();
+            let incoming = incoming(&request, &state);
+            let error = match host::is_allowed_host(&incoming.host, &state.config) {
+                true => Error::NotFound("page"),
+                false => Error::WrongHost,
+            };
+            reject(&incoming, &Caller::default(), error)
+        },
+    ));
 }
 
 async fn serve(
@@ -130,8 +139,14 @@ async fn serve(
             finish(&incoming, response)
         }
         Err(Error::Unauthorized) if route.is_page() && route.method == Method::Get => {
-            let next = request.uri().path_and_query().map_or("/", |path| path.as_str());
-            finish(&incoming, Response::see(format!("/login?next={}", crate::http::encode(next))))
+            let next = request
+                .uri()
+                .path_and_query()
+                .map_or("/", |path| path.as_str());
+            finish(
+                &incoming,
+                Response::see(format!("/login?next={}", crate::http::encode(next))),
+            )
         }
         Err(error) => reject(&incoming, &caller, error),
     }
@@ -161,16 +176,25 @@ async fn admit(
     let body = read(payload, route.max_body_bytes, state.body_time).await?;
     if route.method.changes() {
         state.pool.expect_commits()?;
-        let form =
-            is_type(incoming.header("content-type").unwrap_or_default(), "application/x-www-form-urlencoded");
+        let form = is_type(
+            incoming.header("content-type").unwrap_or_default(),
+            "application/x-www-form-urlencoded",
+        );
         let field = form.then(|| Pairs::parse(&String::from_utf8_lossy(&body)));
         let public = route.access == Access::Public;
-        csrf::check(caller, public, incoming, field.as_ref().and_then(|pairs| pairs.get("csrf_token")))?;
+        csrf::check(
+            caller,
+            public,
+            incoming,
+            field.as_ref().and_then(|pairs| pairs.get("csrf_token")),
+        )?;
     }
     let query = Pairs::parse(&incoming.query_string);
     route.check_query(&query)?;
     let params = request.match_info().iter();
-    let params = params.map(|(name, value)| (name.to_owned(), decode(value))).collect();
+    let params = params
+        .map(|(name, value)| (name.to_owned(), decode(value)))
+        .collect();
     let context = RequestContext {
         // Identifying the caller may have loaded the sources.
         state: state.current(),
@@ -194,13 +218,17 @@ async fn identify(
     state: &State,
     incoming: &Incoming,
 ) -> Result<(Caller, Option<String>), Error> {
-    let cookie = incoming.cookies.get(accounts::SESSION_COOKIE).map(str::to_owned);
+    let cookie = incoming
+        .cookies
+        .get(accounts::SESSION_COOKIE)
+        .map(str::to_owned);
     if cookie.is_none() && incoming.header("authorization").is_none() {
         return Ok((Caller::default(), None));
     }
     let (state, incoming) = (state.clone(), incoming.clone());
     let runtime = state.runtime.clone();
-    let found = runtime.spawn(async move { accounts::identify(&state, &incoming, cookie.as_deref()).await });
+    let found = runtime
+        .spawn(async move { accounts::identify(&state, &incoming, cookie.as_deref()).await });
     match found.await.map_err(|_| Error::Internal)? {
         Err(Error::Unauthorized | Error::SignInRequired(_)) if route.access == Access::Public => {
             Ok((Caller::default(), None))
@@ -210,14 +238,26 @@ async fn identify(
 }
 
 /// Runs the handler on the runtime that owns the database connections. A panic fails only this request.
-async fn work(route: &'static Route, context: RequestContext, state: &State) -> Result<Response, Error> {
+async fn work(
+    route: &'static Route,
+    context: RequestContext,
+    state: &State,
+) -> Result<Response, Error> {
     let task = async move {
         let work = (route.handler)(context.clone());
-        let result = if route.idempotent { idempotency::once(&context, work).await } else { work.await };
+        let result = if route.idempotent {
+            idempotency::once(&context, work).await
+        } else {
+            work.await
+        };
         match result {
             // A standby cancels reads that conflict with replication.
             Err(Error::Unavailable | Error::Internal) if context.may_use_standby => {
-                (route.handler)(RequestContext { may_use_standby: false, ..context }).await
+                (route.handler)(RequestContext {
+                    may_use_standby: false,
+                    ..context
+                })
+                .await
             }
             result => result,
         }
@@ -245,33 +285,59 @@ async fn read(mut payload: web::Payload, limit: usize, time: Duration) -> Result
         }
         Ok(body.freeze())
     };
-    timeout(time, reading).await.map_err(|_| Error::SlowBody(time.as_secs()))?
+    timeout(time, reading)
+        .await
+        .map_err(|_| Error::SlowBody(time.as_secs()))?
 }
 
 fn incoming(request: &HttpRequest, state: &State) -> Incoming {
     let headers = request.headers();
-    let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok()).map(str::to_owned);
+    let text = |name: &str| {
+        headers
+            .get(name)
+            .and_then(|value| value.to_str().ok())
+            .map(str::to_owned)
+    };
     let peer = request.peer_addr().map(|address| address.ip());
-    let forwarded: Vec<&[u8]> = headers.get_all("x-forwarded-for").map(HeaderValue::as_bytes).collect();
+    let forwarded: Vec<&[u8]> = headers
+        .get_all("x-forwarded-for")
+        .map(HeaderValue::as_bytes)
+        .collect();
     let trusted = &state.config.trusted_proxies;
-    let from_proxy = peer.is_some_and(|peer| trusted.iter().any(|net| net.contains(&peer.to_canonical())));
-    let host = text("host").or_else(|| request.uri().host().map(str::to_owned)).unwrap_or_default();
+    let from_proxy =
+        peer.is_some_and(|peer| trusted.iter().any(|net| net.contains(&peer.to_canonical())));
+    let host = text("host")
+        .or_else(|| request.uri().host().map(str::to_owned))
+        .unwrap_or_default();
     let given_id = headers.get("x-request-id").map(HeaderValue::as_bytes);
     // Compose publishes the port only on loopback, or `dev` is None. Connections then come from the gateway of its
     // network.
     let in_compose = state.dev.as_ref().is_some_and(|dev| dev.in_compose);
-    let direct = host::is_direct(if in_compose { Some(LOOPBACK[0]) } else { peer }, &host, headers);
+    let direct = host::is_direct(
+        if in_compose { Some(LOOPBACK[0]) } else { peer },
+        &host,
+        headers,
+    );
     Incoming {
         method: request.method().to_string(),
         path: request.path().to_owned(),
         query_string: request.query_string().to_owned(),
-        https: host::is_https(&host, text("x-forwarded-proto").as_deref(), from_proxy, &state.config),
+        https: host::is_https(
+            &host,
+            text("x-forwarded-proto").as_deref(),
+            from_proxy,
+            &state.config,
+        ),
         prefix: host::prefix(&host, direct, &state.config),
         direct,
         host,
         origin: Origin {
             address: remote::sender(peer, forwarded.into_iter(), trusted),
-            user_agent: text("user-agent").unwrap_or_default().chars().take(256).collect(),
+            user_agent: text("user-agent")
+                .unwrap_or_default()
+                .chars()
+                .take(256)
+                .collect(),
             request_id: ids::request_id_or_new(given_id, state.clock.now()),
         },
         headers: handler_headers(headers),
@@ -286,7 +352,9 @@ fn handler_headers(headers: &HeaderMap) -> std::collections::HashMap<&'static st
 
 /// Decodes a path parameter once. Invalid UTF-8 is replaced, so it matches nothing.
 fn decode(text: &str) -> String {
-    percent_encoding::percent_decode_str(text).decode_utf8_lossy().into_owned()
+    percent_encoding::percent_decode_str(text)
+        .decode_utf8_lossy()
+        .into_owned()
 }
 
 fn reject(incoming: &Incoming, caller: &Caller, error: Error) -> HttpResponse {
@@ -295,12 +363,18 @@ fn reject(incoming: &Incoming, caller: &Caller, error: Error) -> HttpResponse {
         request_id = incoming.origin.request_id, method = incoming.method, path = incoming.path, status,
         code = error.code().as_str(); "error response"
     );
-    let wants_page = incoming.header("accept").is_some_and(|accept| accept.contains("text/html"));
+    let wants_page = incoming
+        .header("accept")
+        .is_some_and(|accept| accept.contains("text/html"));
     let mut response = if wants_page && !incoming.path.starts_with("/api/") {
         crate::ui::layout::error_page(incoming, caller, &error)
     } else {
         let request_id = incoming.origin.request_id.clone();
-        let error = ErrorDetail { code: error.code(), message: error.to_string(), request_id };
+        let error = ErrorDetail {
+            code: error.code(),
+            message: error.to_string(),
+            request_id,
+        };
         Response::json(status, &ErrorResponse { error })
     };
     match &error {
@@ -315,9 +389,14 @@ fn reject(incoming: &Incoming, caller: &Caller, error: Error) -> HttpResponse {
         _ => {}
     }
     let mut response = finish(incoming, response);
-    if matches!(error, Error::TooLarge(_) | Error::BrokenBody | Error::SlowBody(_)) {
+    if matches!(
+        error,
+        Error::TooLarge(_) | Error::BrokenBody | Error::SlowBody(_)
+    ) {
         // The rest of the body is not read, so the connection cannot be reused.
-        response.head_mut().set_connection_type(actix_web::http::ConnectionType::Close);
+        response
+            .head_mut()
+            .set_connection_type(actix_web::http::ConnectionType::Close);
     }
     response
 }
@@ -336,7 +415,10 @@ fn finish(incoming: &Incoming, response: Response) -> HttpResponse {
             builder.append_header((name, value));
         }
     }
-    for header in DEFAULT_HEADERS.into_iter().filter(|(name, _)| response.header(name).is_none()) {
+    for header in DEFAULT_HEADERS
+        .into_iter()
+        .filter(|(name, _)| response.header(name).is_none())
+    {
         builder.insert_header(header);
     }
     builder.insert_header(("X-Request-Id", incoming.origin.request_id.as_str()));

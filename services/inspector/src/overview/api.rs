@@ -27,7 +27,8 @@ pub async fn read(context: &RequestContext, period: Period) -> Result<(Overview,
     };
     let span = series::span(&db, counter, &subjects, period).await?;
     let ingest_rate = series::rate(&db, counter, &subjects, span).await?;
-    let (mut pending, mut oldest, mut backlog, mut processes) = (Vec::new(), Vec::new(), None, Vec::new());
+    let (mut pending, mut oldest, mut backlog, mut processes) =
+        (Vec::new(), Vec::new(), None, Vec::new());
     let (mut rejected, mut workers) = (Vec::new(), Vec::new());
     if visible == VisibleSources::All {
         pending = series::values(&db, TOTAL, "pending", span, Aggregate::Max).await?;
@@ -38,8 +39,11 @@ pub async fn read(context: &RequestContext, period: Period) -> Result<(Overview,
         processes = sources::store::listeners::processes(&db).await?;
     }
     let heads = heads.iter().filter(|head| visible.covers(&head.source));
-    let hashes: std::collections::BTreeSet<_> =
-        processes.iter().filter(|process| process.alive).map(|process| process.config_hash.clone()).collect();
+    let hashes: std::collections::BTreeSet<_> = processes
+        .iter()
+        .filter(|process| process.alive)
+        .map(|process| process.config_hash.clone())
+        .collect();
     let rejected_since = span.to - period::length(period.min(REJECTIONS_KEPT));
     let overview = Overview {
         at: Timestamp(OffsetDateTime::now_utc()),

@@ -53,12 +53,19 @@ impl FromStr for Cause {
             .or_else(|_| text.parse().map(Self::Network))
             .or_else(|_| text.parse().map(Self::Outcome))
             .or_else(|_| text.parse().map(Self::Ended))
-            .map_err(|_| "must be a status such as 503, or an error such as timeout".to_owned().into())
+            .map_err(|_| {
+                "must be a status such as 503, or an error such as timeout"
+                    .to_owned()
+                    .into()
+            })
     }
 }
 
 impl<'a> FromSql<'a> for Cause {
-    fn from_sql(kind: &Type, raw: &'a [u8]) -> Result<Self, Box<dyn std::error::Error + Sync + Send>> {
+    fn from_sql(
+        kind: &Type,
+        raw: &'a [u8],
+    ) -> Result<Self, Box<dyn std::error::Error + Sync + Send>> {
         Ok(<&str>::from_sql(kind, raw)?.parse::<Self>()?)
     }
 

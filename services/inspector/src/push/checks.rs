@@ -36,17 +36,36 @@ pub(super) async fn slow_errors(
     wanted: &Settings,
     checked: Option<&Settings>,
 ) -> Result<Vec<FieldError>, OperatorError> {
-    let token_url = |settings: &Settings| settings.oauth2.as_ref().map(|oauth2| oauth2.token_url.clone());
+    let token_url = |settings: &Settings| {
+        settings
+            .oauth2
+            .as_ref()
+            .map(|oauth2| oauth2.token_url.clone())
+    };
     let mut errors = Vec::new();
     for (field, url, old) in [
-        ("url", Some(wanted.url.clone()), checked.map(|checked| checked.url.clone())),
-        ("oauth2.token_url", token_url(wanted), checked.and_then(token_url)),
+        (
+            "url",
+            Some(wanted.url.clone()),
+            checked.map(|checked| checked.url.clone()),
+        ),
+        (
+            "oauth2.token_url",
+            token_url(wanted),
+            checked.and_then(token_url),
+        ),
     ] {
         if let Some(url) = url.filter(|url| Some(url) != old.as_ref()) {
-            errors.extend(check_destination(context, &url).await.err().map(|error| error.within(field)));
+            errors.extend(
+                check_destination(context, &url)
+                    .await
+                    .err()
+                    .map(|error| error.within(field)),
+            );
         }
     }
-    let is_new = |script: &&String| checked.is_none_or(|checked| checked.transform.as_ref() != Some(script));
+    let is_new =
+        |script: &&String| checked.is_none_or(|checked| checked.transform.as_ref() != Some(script));
     // `Settings::errors` reports the size.
     let fits = |script: &&String| script.len() <= hooks_outgoing::script::MAX_SCRIPT_BYTES;
     if let Some(script) = wanted.transform.as_ref().filter(is_new).filter(fits) {
@@ -76,10 +95,23 @@ async fn check_destination(context: &SettingsContext, url: &str) -> Result<(), F
 
 /// Adds what is wrong with the certificates and the key, unless `errors` already concern `tls`.
 pub(super) fn check_pem(settings: &Settings, errors: &mut Vec<FieldError>) {
-    let Some(Tls { ca, cert, key }) = &settings.tls else { return };
-    if errors.iter().any(|error| error.field.split('.').next() == Some("tls")) {
+    let Some(Tls { ca, cert, key }) = &settings.tls else {
+        return;
+    };
+    if errors
+        .iter()
+        .any(|error| error.field.split('.').next() == Some("tls"))
+    {
         return;
     }
-    let pem = Pem { ca: ca.as_deref(), cert: cert.as_deref(), key: key.as_ref().map(SecretText::expose) };
-    errors.extend(pem.check().err().map(|error| FieldError::new(format!("tls.{}", error.field()), error)));
+    let pem = Pem {
+        ca: ca.as_deref(),
+        cert: cert.as_deref(),
+        key: key.as_ref().map(SecretText::expose),
+    };
+    errors.extend(
+        pem.check()
+            .err()
+            .map(|error| FieldError::new(format!("tls.{}", error.field()), error)),
+    );
 }

@@ -84,21 +84,27 @@ pub async fn retry(db: &Connection, actor: &Actor, id: &DeliveryId) -> Result<()
         }
         keys.check(db).await?;
         let day = Day::containing(found.received_at);
-        let mut changed =
-            db.run(RETRY_DELIVERY, &[&id, &day.start(), &day.end(), &Json(&keys.hashes)]).await?;
+        let mut changed = db
+            .run(
+                RETRY_DELIVERY,
+                &[&id, &day.start(), &day.end(), &Json(&keys.hashes)],
+            )
+            .await?;
         if changed > 0 || found.state == DeliveryState::Pending {
             changed += db.run(END_BACKOFF, &[&found.subscription_id]).await?;
         }
         if changed > 0 {
-            return Ok::<_, OperatorError>(record(db, actor, Entry::new("delivery.retry", id)).await?);
+            return Ok::<_, OperatorError>(
+                record(db, actor, Entry::new("delivery.retry", id)).await?,
+            );
         }
         // Read the state again under the lock: it explains why nothing changed.
         match find(db, id).await?.state {
             DeliveryState::Pending => Ok(()),
             DeliveryState::Failed => Err(OperatorError::EventExpired),
-            state @ (DeliveryState::Processing | DeliveryState::Delivered | DeliveryState::Cancelled) => {
-                Err(OperatorError::NotRetryable { state })
-            }
+            state @ (DeliveryState::Processing
+            | DeliveryState::Delivered
+            | DeliveryState::Cancelled) => Err(OperatorError::NotRetryable { state }),
         }
     })
     .await?;
@@ -112,10 +118,14 @@ pub async fn plan_retry(db: &Connection, filter: &Filter) -> Result<Plan, Operat
     for row in plan_rows(db, filter).await? {
         plan.add(row.get("count"), row.get("oldest"));
         plan.add(0, row.get("newest"));
-        plan.pending +=
-            if row.get::<_, DeliveryState>("state") == DeliveryState::Pending { row.get("count") } else { 0 };
+        plan.pending += if row.get::<_, DeliveryState>("state") == DeliveryState::Pending {
+            row.get("count")
+        } else {
+            0
+        };
         plan.unchecked += row.get::<_, i64>("unchecked");
-        let (sources, sequences): (Vec<String>, Vec<i64>) = (row.get("sources"), row.get("sequences"));
+        let (sources, sequences): (Vec<String>, Vec<i64>) =
+            (row.get("sources"), row.get("sequences"));
         if sources.is_empty() {
             continue;
         }
@@ -138,19 +148,38 @@ pub async fn plan_retry(db: &Connection, filter: &Filter) -> Result<Plan, Operat
 async fn plan_rows(db: &Connection, filter: &Filter) -> Result<Vec<Row>, OperatorError> {
     let cause = filter.cause_text();
     Ok(db
-        .rows(PLAN_RETRY, &[&filter.params()[..], &[&filter.state, &filter.within, &cause]].concat())
+        .rows(
+            PLAN_RETRY,
+            &[
+                &filter.params()[..],
+                &[&filter.state, &filter.within, &cause],
+            ]
+            .concat(),
+        )
         .await?)
 }
 
 /// Retries every failed or waiting delivery that matches the filter, as [`retry`] does, in batches. Each batch has its
 /// own audit row, so everything is audited even if the action breaks off. If nothing matches, there is one audit row,
 /// too.
-pub async fn retry_where(db: &Connection, actor: &Actor, filter: &Filter) -> Result<Plan, OperatorError> {
+pub async fn retry_where(
+    db: &Connection,
+    actor: &Actor,
+    filter: &Filter,
+) -> Result<Plan, OperatorError> {
     let mut done = Plan::default();
     for row in plan_rows(db, filter).await? {
         let subscription: SubscriptionId = row.get("subscription_id");
-        let source = if filter.within.is_some() { row.get("source") } else { filter.source.clone() };
-        let narrowed = Filter { subscription: Some(subscription.clone()), source, ..filter.clone() };
+        let source = if filter.within.is_some() {
+            row.get("source")
+        } else {
+            filter.source.clone()
+        };
+        let narrowed = Filter {
+            subscription: Some(subscription.clone()),
+            source,
+            ..filter.clone()
+        };
         if row.get::<_, DeliveryState>("state") == DeliveryState::Pending {
             send_now(db, actor, &subscription, &narrowed, &mut done).await?;
             continue;
@@ -177,18 +206,29 @@ async fn send_now(
     done: &mut Plan,
 ) -> Result<(), OperatorError> {
     let cause = filter.cause_text();
-    let waiting = db.rows(PICK_WAITING, &[&filter.params()[..], &[&cause]].concat()).await?;
+    let waiting = db
+        .rows(PICK_WAITING, &[&filter.params()[..], &[&cause]].concat())
+        .await?;
     let ids: Vec<String> = waiting.into_iter().map(|row| row.get("id")).collect();
     for ids in ids.chunks(BATCH as usize) {
         let rows = transaction(db, async {
             lock(db, subscription).await?;
-            authorize(db, actor, subscription, Action::Deliveries(filter.source.as_deref())).await?;
+            authorize(
+                db,
+                actor,
+                subscription,
+                Action::Deliveries(filter.source.as_deref()),
+            )
+            .await?;
             db.run(END_BACKOFF, &[&filter.subscription]).await?;
             let rows = db.rows(SEND_NOW, &[&ids]).await?;
-            audit_replayed(db, actor, filter, rows.len() as i64).await.map(|()| rows)
+            audit_replayed(db, actor, filter, rows.len() as i64)
+                .await
+                .map(|()| rows)
         })
         .await?;
-        rows.iter().for_each(|row| done.add(1, row.get("received_at")));
+        rows.iter()
+            .for_each(|row| done.add(1, row.get("received_at")));
         done.pending += rows.len() as i64;
         notify_once(db, "!push").await;
     }
@@ -206,8 +246,14 @@ async fn audit_replayed(
         "ids": filter.ids.as_ref().map(Vec::len), "cause": filter.cause_text(),
     });
     Ok::<_, OperatorError>(
-        record(db, actor, Entry::new("delivery.retry_many", "deliveries").affected(count).details(details))
-            .await?,
+        record(
+            db,
+            actor,
+            Entry::new("delivery.retry_many", "deliveries")
+                .affected(count)
+                .details(details),
+        )
+        .await?,
     )
 }
 
@@ -221,7 +267,12 @@ async fn replay_batch(
     done: &mut Plan,
 ) -> Result<Option<String>, OperatorError> {
     let cause = filter.cause_text();
-    let picked = db.rows(PICK_FAILED, &[&filter.params()[..], &[&after, &BATCH, &cause]].concat()).await?;
+    let picked = db
+        .rows(
+            PICK_FAILED,
+            &[&filter.params()[..], &[&after, &BATCH, &cause]].concat(),
+        )
+        .await?;
     let mut last: Option<String> = picked.get(BATCH as usize - 1).map(|row| row.get("id"));
     let (mut keys, began) = (NewKeys::of(db, subscription).await?, Instant::now());
     let mut days: BTreeMap<(Day, String), (Vec<DeliveryId>, Vec<i64>)> = BTreeMap::new();
@@ -242,13 +293,23 @@ async fn replay_batch(
     }
     let work = async {
         lock_live(db, subscription).await?;
-        authorize(db, actor, subscription, Action::Deliveries(filter.source.as_deref())).await?;
+        authorize(
+            db,
+            actor,
+            subscription,
+            Action::Deliveries(filter.source.as_deref()),
+        )
+        .await?;
         keys.check(db).await?;
         let mut batch = Plan::default();
         let hashes = Json(&keys.hashes);
         for ((day, source), (ids, sequences)) in days {
-            for row in
-                db.rows(RETRY_PICKED, &[&ids, &day.start(), &day.end(), &hashes, &source, &sequences]).await?
+            for row in db
+                .rows(
+                    RETRY_PICKED,
+                    &[&ids, &day.start(), &day.end(), &hashes, &source, &sequences],
+                )
+                .await?
             {
                 batch.add(1, row.get("received_at"));
             }
@@ -275,9 +336,17 @@ pub async fn cancel(db: &Connection, actor: &Actor, id: &DeliveryId) -> Result<(
     transaction(db, async {
         let found = find(db, id).await?;
         lock(db, &found.subscription_id).await?;
-        authorize(db, actor, &found.subscription_id, Action::Deliveries(Some(&found.source))).await?;
+        authorize(
+            db,
+            actor,
+            &found.subscription_id,
+            Action::Deliveries(Some(&found.source)),
+        )
+        .await?;
         if db.row(CANCEL_DELIVERY, &[&id]).await?.is_none() {
-            return Err(OperatorError::NotCancellable { state: find(db, id).await?.state });
+            return Err(OperatorError::NotCancellable {
+                state: find(db, id).await?.state,
+            });
         }
         db.run(END_FAILING, &[&found.subscription_id]).await?;
         Ok::<_, OperatorError>(record(db, actor, Entry::new("delivery.cancel", id)).await?)
@@ -321,13 +390,20 @@ async fn cancel_in_batches(
         let count = transaction(db, async {
             lock(db, subscription).await?;
             authorize(db, actor, subscription, Action::Deliveries(source)).await?;
-            let count =
-                db.rows(statement, &[&subscription, &from, &until, &source, &BATCH]).await?.len() as i64;
+            let count = db
+                .rows(statement, &[&subscription, &from, &until, &source, &BATCH])
+                .await?
+                .len() as i64;
             if count < BATCH {
                 db.run(END_FAILING, &[&subscription]).await?;
             }
             if count > 0 || cancelled == 0 {
-                record(db, actor, Entry::new("delivery.cancel_many", subscription).affected(count)).await?;
+                record(
+                    db,
+                    actor,
+                    Entry::new("delivery.cancel_many", subscription).affected(count),
+                )
+                .await?;
             }
             Ok::<_, OperatorError>(count)
         })
@@ -341,7 +417,10 @@ async fn cancel_in_batches(
 
 /// Counts the events that a subscription has not reached yet. They are pending too, but have no delivery.
 pub async fn backlog(db: &Connection, subscription: &SubscriptionId) -> Result<i64, OperatorError> {
-    Ok(db.row(COUNT_BACKLOG, &[&subscription]).await?.map_or(0, |row| row.get("behind")))
+    Ok(db
+        .row(COUNT_BACKLOG, &[&subscription])
+        .await?
+        .map_or(0, |row| row.get("behind")))
 }
 
 /// Skips the events that [`backlog`] counts, so that they get no delivery. Returns their number.
@@ -356,7 +435,12 @@ pub async fn cancel_backlog(
         let count = backlog(db, subscription).await?;
         db.run(SKIP_BACKLOG, &[&subscription]).await?;
         if count > 0 {
-            record(db, actor, Entry::new("delivery.cancel_many", subscription).affected(count)).await?;
+            record(
+                db,
+                actor,
+                Entry::new("delivery.cancel_many", subscription).affected(count),
+            )
+            .await?;
         }
         Ok(count)
     })
@@ -390,7 +474,8 @@ impl Found {
     ) -> Result<bool, OperatorError> {
         match recipient {
             Some(recipient)
-                if self.state == DeliveryState::Failed && self.matched_filter_id != recipient.filter_id =>
+                if self.state == DeliveryState::Failed
+                    && self.matched_filter_id != recipient.filter_id =>
             {
                 Ok(!recipient.matches(db, &self.source, self.sequence).await?)
             }
@@ -409,7 +494,10 @@ struct NewKeys {
 
 impl NewKeys {
     async fn of(db: &Connection, subscription: &SubscriptionId) -> Result<Self, OperatorError> {
-        Ok(Self { recipient: db.find(RECIPIENT, &[subscription]).await?, hashes: BTreeMap::new() })
+        Ok(Self {
+            recipient: db.find(RECIPIENT, &[subscription]).await?,
+            hashes: BTreeMap::new(),
+        })
     }
 
     async fn add(&mut self, db: &Connection, found: &Found) -> Result<(), OperatorError> {
@@ -418,8 +506,11 @@ impl NewKeys {
             && found.matched_filter_id != recipient.filter_id
             && recipient.ordering_key.is_some()
         {
-            let hash = recipient.key_hash(db, &found.source, found.sequence).await?;
-            self.hashes.insert(found.id.to_string(), hash.map(|hash| hash.to_string()));
+            let hash = recipient
+                .key_hash(db, &found.source, found.sequence)
+                .await?;
+            self.hashes
+                .insert(found.id.to_string(), hash.map(|hash| hash.to_string()));
         }
         Ok(())
     }
@@ -429,16 +520,20 @@ impl NewKeys {
         if let Some(recipient) = &self.recipient
             && Recipient::find(db, &recipient.id).await?.ordering_key != recipient.ordering_key
         {
-            return Err(
-                FieldError::new("subscription", "its ordering key has just changed; retry again").into()
-            );
+            return Err(FieldError::new(
+                "subscription",
+                "its ordering key has just changed; retry again",
+            )
+            .into());
         }
         Ok(())
     }
 }
 
 async fn find(db: &Connection, id: &DeliveryId) -> Result<Found, OperatorError> {
-    db.find(FIND_DELIVERY, &[&id]).await?.ok_or_else(|| OperatorError::NoDelivery(id.to_owned()))
+    db.find(FIND_DELIVERY, &[&id])
+        .await?
+        .ok_or_else(|| OperatorError::NoDelivery(id.to_owned()))
 }
 
 impl Filter {
@@ -448,7 +543,14 @@ impl Filter {
 
     /// The first parameters of `plan_retry`.
     fn params(&self) -> [&(dyn ToSql + Sync); 6] {
-        [&self.subscription, &self.source, &self.from, &self.until, &self.status, &self.ids]
+        [
+            &self.subscription,
+            &self.source,
+            &self.from,
+            &self.until,
+            &self.status,
+            &self.ids,
+        ]
     }
 }
 

@@ -13,8 +13,8 @@ use hooks_api::push::{
     Attempt, Delivery, DeliveryDetail, OrderingKey, QueuePosition, RetrySchedule, UnsentTry,
 };
 use hooks_api::{
-    DeliveryId, DeliveryState, DueReason, FailureReason, SignatureRenewal, SubscriptionState, Timestamp,
-    WindowReason,
+    DeliveryId, DeliveryState, DueReason, FailureReason, SignatureRenewal, SubscriptionState,
+    Timestamp, WindowReason,
 };
 use hooks_core::db::{Connection, FromRow};
 use hooks_filter::Document;
@@ -66,7 +66,9 @@ pub async fn show(
     schedule: &RetrySchedule,
     schemes: &Schemes,
 ) -> Result<DeliveryDetail, OperatorError> {
-    let found = show_all(db, &[id.to_owned()], schedule, Some(schemes)).await?.pop();
+    let found = show_all(db, &[id.to_owned()], schedule, Some(schemes))
+        .await?
+        .pop();
     found.ok_or_else(|| OperatorError::NoDelivery(id.to_owned()))
 }
 
@@ -84,11 +86,18 @@ pub async fn show_all(
     let mut attempts = attempts(db, ids).await?;
     let mut all = Vec::new();
     for delivery in deliveries {
-        let Some(at) = surroundings.iter().position(|row| row.id == delivery.id) else { continue };
+        let Some(at) = surroundings.iter().position(|row| row.id == delivery.id) else {
+            continue;
+        };
         let surroundings = surroundings.swap_remove(at);
-        let mut history: Vec<Attempt> =
-            attempts.extract_if(.., |(id, _)| *id == delivery.id).map(|(_, attempt)| attempt).collect();
-        let rejected = history.iter().find(|attempt| !attempt.late).filter(|last| is_rejected(last));
+        let mut history: Vec<Attempt> = attempts
+            .extract_if(.., |(id, _)| *id == delivery.id)
+            .map(|(_, attempt)| attempt)
+            .collect();
+        let rejected = history
+            .iter()
+            .find(|attempt| !attempt.late)
+            .filter(|last| is_rejected(last));
         let rejected = rejected.filter(|last| last.signature != Some(SignatureRenewal::Renewed));
         let stale_signature = match rejected.filter(|_| surroundings.signing == "hooks") {
             Some(last) => signature_age(db, &delivery, last.started_at.0).await?,
@@ -118,7 +127,9 @@ pub async fn show_all(
 
 /// A 4xx response that concerns the request itself, not timing or rate limits.
 fn is_rejected(attempt: &Attempt) -> bool {
-    attempt.status.is_some_and(|status| (400..500).contains(&status) && !matches!(status, 408 | 410 | 429))
+    attempt
+        .status
+        .is_some_and(|status| (400..500).contains(&status) && !matches!(status, 408 | 410 | 429))
 }
 
 async fn signature_age(
@@ -126,30 +137,47 @@ async fn signature_age(
     delivery: &Delivery,
     at: OffsetDateTime,
 ) -> Result<Option<Duration>, OperatorError> {
-    let key: [&(dyn ToSql + Sync); 3] = [&delivery.source, &delivery.sequence, &delivery.received_at.0];
-    let signed_at: Option<OffsetDateTime> =
-        db.row(SIGNED_AT, &key).await?.and_then(|row| row.get("provider_timestamp"));
+    let key: [&(dyn ToSql + Sync); 3] = [
+        &delivery.source,
+        &delivery.sequence,
+        &delivery.received_at.0,
+    ];
+    let signed_at: Option<OffsetDateTime> = db
+        .row(SIGNED_AT, &key)
+        .await?
+        .and_then(|row| row.get("provider_timestamp"));
     Ok(signed_at.map(|signed_at| at - signed_at))
 }
 
 impl Surroundings {
     fn planned_at(&self, delivery: &Delivery) -> Option<Timestamp> {
         let waits = delivery.state == DeliveryState::Pending && self.hold(delivery).is_none();
-        delivery.next_attempt_at.filter(|at| waits && at.0 > self.now)
+        delivery
+            .next_attempt_at
+            .filter(|at| waits && at.0 > self.now)
     }
 
-    fn status_message(&self, delivery: &Delivery, schedule: &RetrySchedule, key: Option<&str>) -> String {
+    fn status_message(
+        &self,
+        delivery: &Delivery,
+        schedule: &RetrySchedule,
+        key: Option<&str>,
+    ) -> String {
         match delivery.state {
             DeliveryState::Delivered => "Delivered.".to_owned(),
             DeliveryState::Cancelled if delivery.cancelled_by_script => {
                 "Cancelled by the subscription's script.".to_owned()
             }
-            DeliveryState::Cancelled if self.erased => "Cancelled, because the event was erased.".to_owned(),
+            DeliveryState::Cancelled if self.erased => {
+                "Cancelled, because the event was erased.".to_owned()
+            }
             DeliveryState::Cancelled => "Cancelled by an operator.".to_owned(),
             DeliveryState::Failed => match delivery.failure {
                 Some(FailureReason::Exhausted) => {
                     let since = match delivery.cycle_attempts + self.queue.unsent {
-                        latest if latest < delivery.tries => format!(", {latest} since the last retry"),
+                        latest if latest < delivery.tries => {
+                            format!(", {latest} since the last retry")
+                        }
                         _ => String::new(),
                     };
                     format!(
@@ -157,7 +185,9 @@ impl Surroundings {
                         counted(delivery.tries, "attempt")
                     )
                 }
-                Some(FailureReason::Gone) => "Failed: the receiver responded with 410 Gone.".to_owned(),
+                Some(FailureReason::Gone) => {
+                    "Failed: the receiver responded with 410 Gone.".to_owned()
+                }
                 Some(FailureReason::Expired) => {
                     "Failed: retention deleted the event before it could be sent.".to_owned()
                 }
@@ -173,9 +203,9 @@ impl Surroundings {
                     None => "A worker stopped while sending it. Another one takes over.".to_owned(),
                 },
             },
-            DeliveryState::Pending => {
-                self.hold(delivery).unwrap_or_else(|| self.waiting(delivery, schedule, key))
-            }
+            DeliveryState::Pending => self
+                .hold(delivery)
+                .unwrap_or_else(|| self.waiting(delivery, schedule, key)),
         }
     }
 
@@ -188,7 +218,10 @@ impl Surroundings {
             if delivery.due_reason == DueReason::RetryAfter {
                 return format!("Next attempt in {wait}, as the receiver asked (Retry-After).");
             }
-            let own = self.schedule.as_ref().and_then(|value| RetrySchedule::from_value(value).ok());
+            let own = self
+                .schedule
+                .as_ref()
+                .and_then(|value| RetrySchedule::from_value(value).ok());
             let all = own.as_ref().unwrap_or(schedule).max_attempts();
             return format!(
                 "Next attempt in {wait} (attempt {} of {all}).",
@@ -196,7 +229,10 @@ impl Surroundings {
             );
         }
         if self.ordered && self.queue.ahead > 0 {
-            format!("Waiting for {}, to keep the order.", capped(self.queue.ahead, "earlier event"))
+            format!(
+                "Waiting for {}, to keep the order.",
+                capped(self.queue.ahead, "earlier event")
+            )
         } else if self.queue.in_flight >= self.window_size {
             format!(
                 "Waiting: {} in progress, as many as the receiver gets at a time.",
@@ -210,14 +246,19 @@ impl Surroundings {
     }
 
     fn waiting_for_turn(&self, delivery: &Delivery, key: Option<&str>) -> String {
-        let Some(sequence) = self.blocker_sequence else { return "Next in the order of its key.".to_owned() };
+        let Some(sequence) = self.blocker_sequence else {
+            return "Next in the order of its key.".to_owned();
+        };
         let key = key.map(|key| format!(" ({key})")).unwrap_or_default();
         let failed = match self.blocker_failures.unwrap_or_default() {
             0 => String::new(),
             1 => " and has failed once".to_owned(),
             count => format!(" and has failed {count} times"),
         };
-        format!("Waiting for {}/{sequence}, which has the same key{key}{failed}.", delivery.source)
+        format!(
+            "Waiting for {}/{sequence}, which has the same key{key}{failed}.",
+            delivery.source
+        )
     }
 
     /// Reads the key from the delivery's own event. None if a changed setting now gives another one.
@@ -227,12 +268,17 @@ impl Surroundings {
         delivery: &Delivery,
         schemes: &Schemes,
     ) -> Result<Option<String>, OperatorError> {
-        let event = events::show(db, &delivery.source, delivery.sequence, MAX_KEY_BODY_BYTES).await?;
-        let Some(((event, _), key)) = event.zip(self.ordering_key.clone().map(OrderingKey::from)) else {
+        let event =
+            events::show(db, &delivery.source, delivery.sequence, MAX_KEY_BODY_BYTES).await?;
+        let Some(((event, _), key)) = event.zip(self.ordering_key.clone().map(OrderingKey::from))
+        else {
             return Ok(None);
         };
-        let (id, hash, locations) =
-            (delivery.subscription_id.clone(), self.key_hash, schemes.locations(&delivery.source));
+        let (id, hash, locations) = (
+            delivery.subscription_id.clone(),
+            self.key_hash,
+            schemes.locations(&delivery.source),
+        );
         let read = tokio::task::spawn_blocking(move || {
             let document = Document::event(&filter_input(&event));
             visible_key(&key, &event, &document, &locations)
@@ -245,7 +291,10 @@ impl Surroundings {
     fn hold(&self, delivery: &Delivery) -> Option<String> {
         if delivery.subscription_state != SubscriptionState::Active {
             let cause = cause(self.state_by.as_deref(), self.state_reason.as_deref());
-            return Some(format!("The subscription is {}{cause}.", delivery.subscription_state));
+            return Some(format!(
+                "The subscription is {}{cause}.",
+                delivery.subscription_state
+            ));
         }
         if self.source_paused {
             return Some("The source is paused.".to_owned());
@@ -257,5 +306,8 @@ impl Surroundings {
 }
 
 pub(super) fn show_time(at: OffsetDateTime) -> String {
-    at.replace_nanosecond(0).unwrap_or(at).format(&Rfc3339).unwrap_or_default()
+    at.replace_nanosecond(0)
+        .unwrap_or(at)
+        .format(&Rfc3339)
+        .unwrap_or_default()
 }

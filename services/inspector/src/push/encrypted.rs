@@ -17,7 +17,11 @@ pub(super) async fn read(
     id: &SubscriptionId,
 ) -> Result<Result<EncryptedSettings, OpenError>, OperatorError> {
     let row = db.row(ENCRYPTED_SETTINGS, &[&vec![id]]).await?;
-    Ok(open(keyring, id, row.as_ref().and_then(|row| row.get("encrypted_settings"))))
+    Ok(open(
+        keyring,
+        id,
+        row.as_ref().and_then(|row| row.get("encrypted_settings")),
+    ))
 }
 
 /// Adds the encrypted settings, with masks in place of secrets. Skips those that cannot be decrypted, because one
@@ -27,14 +31,18 @@ pub async fn add_masked(
     keyring: &Keyring,
     subscriptions: &mut [Subscription],
 ) -> Result<(), OperatorError> {
-    let with_settings =
-        subscriptions.iter_mut().filter(|subscription| !subscription.encrypted_names.is_empty());
-    let mut by_id: HashMap<_, _> =
-        with_settings.map(|found| (found.id.clone(), &mut found.settings)).collect();
+    let with_settings = subscriptions
+        .iter_mut()
+        .filter(|subscription| !subscription.encrypted_names.is_empty());
+    let mut by_id: HashMap<_, _> = with_settings
+        .map(|found| (found.id.clone(), &mut found.settings))
+        .collect();
     if by_id.is_empty() {
         return Ok(());
     }
-    let rows = db.rows(ENCRYPTED_SETTINGS, &[&by_id.keys().collect::<Vec<_>>()]).await?;
+    let rows = db
+        .rows(ENCRYPTED_SETTINGS, &[&by_id.keys().collect::<Vec<_>>()])
+        .await?;
     for row in rows {
         let id: SubscriptionId = row.get("id");
         let opened = open(keyring, &id, row.get("encrypted_settings"));

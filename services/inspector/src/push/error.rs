@@ -2,7 +2,9 @@
 
 use crate::http::error::Error;
 use hooks_api::push::encrypted::EncryptedSetting;
-use hooks_api::{DeliveryId, DeliveryState, ErrorCode, FieldError, SubscriptionId, SubscriptionState};
+use hooks_api::{
+    DeliveryId, DeliveryState, ErrorCode, FieldError, SubscriptionId, SubscriptionState,
+};
 use hooks_core::db::StoreError;
 
 /// Why an operator's action failed. It changed nothing.
@@ -43,7 +45,10 @@ pub enum OperatorError {
          request: {}",
         names.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ")
     )]
-    UnreadableSettings { names: Vec<EncryptedSetting>, error: hooks_core::sealed::OpenError },
+    UnreadableSettings {
+        names: Vec<EncryptedSetting>,
+        error: hooks_core::sealed::OpenError,
+    },
     #[error("the script cannot be run now: {0}")]
     ScriptsUnavailable(hooks_outgoing::script::Error),
     #[error(transparent)]
@@ -58,14 +63,18 @@ impl From<tokio_postgres::Error> for OperatorError {
 
 impl From<FieldError> for OperatorError {
     fn from(error: FieldError) -> Self {
-        Self::Invalid { errors: vec![error] }
+        Self::Invalid {
+            errors: vec![error],
+        }
     }
 }
 
 impl From<hooks_outgoing::script::Error> for OperatorError {
     fn from(error: hooks_outgoing::script::Error) -> Self {
         match error {
-            hooks_outgoing::script::Error::Script(error) => FieldError::new("transform", error).into(),
+            hooks_outgoing::script::Error::Script(error) => {
+                FieldError::new("transform", error).into()
+            }
             error => Self::ScriptsUnavailable(error),
         }
     }
@@ -78,15 +87,23 @@ impl From<OperatorError> for Error {
             OperatorError::NoSubscription(_) => Error::NotFound("push subscription"),
             OperatorError::NoDelivery(_) => Error::NotFound("delivery"),
             OperatorError::NoEvent { .. } => Error::NotFound("event"),
-            OperatorError::EventErased { source_name, sequence } => {
-                Error::EventErased { source_name, sequence }
-            }
+            OperatorError::EventErased {
+                source_name,
+                sequence,
+            } => Error::EventErased {
+                source_name,
+                sequence,
+            },
             OperatorError::NoSource(_) => Error::invalid_as(ErrorCode::UnknownSource, message),
             OperatorError::Invalid { errors } => errors.into(),
             OperatorError::Forbidden(reason) => Error::Forbidden(reason),
             OperatorError::NameTaken => Error::conflict(ErrorCode::NameTaken, message),
-            OperatorError::NotRetryable { .. } => Error::conflict(ErrorCode::DeliveryNotRetryable, message),
-            OperatorError::NotActive { .. } => Error::conflict(ErrorCode::PushSubscriptionNotActive, message),
+            OperatorError::NotRetryable { .. } => {
+                Error::conflict(ErrorCode::DeliveryNotRetryable, message)
+            }
+            OperatorError::NotActive { .. } => {
+                Error::conflict(ErrorCode::PushSubscriptionNotActive, message)
+            }
             OperatorError::NotCancellable { .. } => {
                 Error::conflict(ErrorCode::DeliveryNotCancellable, message)
             }

@@ -39,7 +39,10 @@ pub async fn replay_event(
         }
     }
     let matches = recipients::matches(db, &all, source, sequence).await?;
-    let mut replayed = ReplayResult { listeners: targets.listeners, ..ReplayResult::default() };
+    let mut replayed = ReplayResult {
+        listeners: targets.listeners,
+        ..ReplayResult::default()
+    };
     for (recipient, is_match) in all.iter().zip(matches) {
         let id = recipient.id.clone();
         if !is_match && !targets.ignore_filter {
@@ -47,7 +50,15 @@ pub async fn replay_event(
             continue;
         }
         if !targets.dry_run {
-            match queue(db, actor, recipient, is_match, (source, sequence, received_at)).await {
+            match queue(
+                db,
+                actor,
+                recipient,
+                is_match,
+                (source, sequence, received_at),
+            )
+            .await
+            {
                 Ok(delivery) => replayed.deliveries.push(delivery),
                 Err(OperatorError::InFlight | OperatorError::Forbidden(UNREACHED_NEEDS_ADMIN))
                     if all.len() > 1 =>
@@ -113,23 +124,45 @@ async fn to_listeners(
     transaction(db, async {
         let head = db.row(LOCK_REPLAY_HEAD, &[]).await?;
         let number: i64 = head.map_or(1, |row| row.get("last_number"));
-        db.run(INSERT_REPLAY_REQUEST, &[&number, &source, &sequence, &received_at, &actor.name]).await?;
+        db.run(
+            INSERT_REPLAY_REQUEST,
+            &[&number, &source, &sequence, &received_at, &actor.name],
+        )
+        .await?;
         Ok::<_, OperatorError>(
-            record(db, actor, Entry::new("event.replay_to_listeners", format!("{source}/{sequence}")))
-                .await?,
+            record(
+                db,
+                actor,
+                Entry::new("event.replay_to_listeners", format!("{source}/{sequence}")),
+            )
+            .await?,
         )
     })
     .await
 }
 
 /// When an event was received. Fails if it was erased. Reads only the day that contains its sequence.
-async fn find(db: &Connection, source: &str, sequence: i64) -> Result<OffsetDateTime, OperatorError> {
-    let missing = || OperatorError::NoEvent { source_name: source.to_owned(), sequence };
-    let day = day_containing(db, source, sequence).await?.ok_or_else(missing)?;
-    let row = db.row(FIND_EVENT, &[&source, &sequence, &day.start(), &day.end()]).await?;
+async fn find(
+    db: &Connection,
+    source: &str,
+    sequence: i64,
+) -> Result<OffsetDateTime, OperatorError> {
+    let missing = || OperatorError::NoEvent {
+        source_name: source.to_owned(),
+        sequence,
+    };
+    let day = day_containing(db, source, sequence)
+        .await?
+        .ok_or_else(missing)?;
+    let row = db
+        .row(FIND_EVENT, &[&source, &sequence, &day.start(), &day.end()])
+        .await?;
     let row = row.ok_or_else(missing)?;
     if row.get("is_erased") {
-        return Err(OperatorError::EventErased { source_name: source.to_owned(), sequence });
+        return Err(OperatorError::EventErased {
+            source_name: source.to_owned(),
+            sequence,
+        });
     }
     Ok(row.get("received_at"))
 }

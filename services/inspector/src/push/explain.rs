@@ -10,8 +10,12 @@ use time::OffsetDateTime;
 /// Who paused or disabled a subscription, and why, such as ` by ada: a move`. The reasons of the relay itself stand
 /// alone.
 pub fn cause(by: Option<&str>, reason: Option<&str>) -> String {
-    let reason = reason.map(|reason| format!(": {}", describe_state_reason(by, reason))).unwrap_or_default();
-    by.filter(|by| *by != DISABLED_BY_WORKER).map(|by| format!(" {}", audit::by(by))).unwrap_or_default()
+    let reason = reason
+        .map(|reason| format!(": {}", describe_state_reason(by, reason)))
+        .unwrap_or_default();
+    by.filter(|by| *by != DISABLED_BY_WORKER)
+        .map(|by| format!(" {}", audit::by(by)))
+        .unwrap_or_default()
         + &reason
 }
 
@@ -22,13 +26,21 @@ fn failing(subscription: &Subscription, since: time::Duration) -> String {
         (Some(status), _) => format!(": the receiver responds with {}", status_text(status)),
         (None, None) => String::new(),
     };
-    format!("Failing for {}{cause}.", duration(since.as_seconds_f64().max(1.0).floor()))
+    format!(
+        "Failing for {}{cause}.",
+        duration(since.as_seconds_f64().max(1.0).floor())
+    )
 }
 
 fn next_try(subscription: &Subscription, activity: &Activity, now: OffsetDateTime) -> String {
-    let pause = subscription.backoff_until.map_or(0.0, |at| (at.0 - now).as_seconds_f64());
-    let order =
-        if subscription.settings.ordered { " Later events wait for it, to keep the order." } else { "" };
+    let pause = subscription
+        .backoff_until
+        .map_or(0.0, |at| (at.0 - now).as_seconds_f64());
+    let order = if subscription.settings.ordered {
+        " Later events wait for it, to keep the order."
+    } else {
+        ""
+    };
     match pause.max(-activity.due_seconds.unwrap_or_default()) {
         wait if wait > 0.0 && activity.in_flight == 0 => {
             format!(" Next attempt in {}.{order}", duration(wait.ceil()))
@@ -55,7 +67,10 @@ pub fn status_message(
         SubscriptionState::Disabled | SubscriptionState::Deleted => Some("Disabled"),
     };
     if let Some(state) = stopped {
-        let cause = cause(subscription.state_by.as_deref(), subscription.state_reason.as_deref());
+        let cause = cause(
+            subscription.state_by.as_deref(),
+            subscription.state_reason.as_deref(),
+        );
         return format!("{state}{cause}.{backlog}");
     }
     if subscription.source_paused {
@@ -64,7 +79,10 @@ pub fn status_message(
     if pending == 0 {
         return match subscription.failed {
             0 if subscription.matches_nothing() => {
-                format!("None of the last {} matched its filter.", counted(subscription.unmatched, "event"))
+                format!(
+                    "None of the last {} matched its filter.",
+                    counted(subscription.unmatched, "event")
+                )
             }
             0 if subscription.settings.r#where.is_some() => {
                 "Up to date. Waiting for events that match its filter.".to_owned()
@@ -87,15 +105,24 @@ pub fn status_message(
         return format!("Lagging, because {}. {waiting} {more}", cause.reason());
     }
     if subscription.open == 0 && subscription.settings.r#where.is_some() {
-        return format!("Applying its filter to {}.", counted(subscription.behind, "event"));
+        return format!(
+            "Applying its filter to {}.",
+            counted(subscription.behind, "event")
+        );
     }
     if let Some(cause) = failing {
         return format!("{cause}{backlog}{}", next_try(subscription, activity, now));
     }
     if let Some(until) = subscription.backoff_until {
-        return format!("{}{backlog}", backing_off(subscription.window_reason, until.0 - now));
+        return format!(
+            "{}{backlog}",
+            backing_off(subscription.window_reason, until.0 - now)
+        );
     }
-    let sending = format!("Sending, {} in progress", counted(activity.in_flight, "request"));
+    let sending = format!(
+        "Sending, {} in progress",
+        counted(activity.in_flight, "request")
+    );
     match activity.due_seconds {
         _ if activity.in_flight >= subscription.settings.max_in_flight => {
             format!("{sending}, the limit of this subscription.")
@@ -104,9 +131,13 @@ pub fn status_message(
             "Sending one event at a time, to keep the order.".to_owned()
         }
         _ if activity.in_flight > 0
-            && (activity.in_flight >= subscription.window || subscription.window_reason.is_some()) =>
+            && (activity.in_flight >= subscription.window
+                || subscription.window_reason.is_some()) =>
         {
-            format!("{}.", window::sending(subscription.window.into(), subscription.window_reason))
+            format!(
+                "{}.",
+                window::sending(subscription.window.into(), subscription.window_reason)
+            )
         }
         Some(seconds) if seconds < 0.0 && activity.in_flight == 0 => {
             let order = if subscription.settings.ordered {
@@ -114,7 +145,10 @@ pub fn status_message(
             } else {
                 ""
             };
-            format!("Retrying. Next attempt in {}.{order}", duration((-seconds).ceil()))
+            format!(
+                "Retrying. Next attempt in {}.{order}",
+                duration((-seconds).ceil())
+            )
         }
         _ if activity.capacity == 0 && subscription.settings.rate.is_some() => {
             "Sending at the rate limit.".to_owned()
@@ -132,7 +166,10 @@ mod tests {
     use time::Duration;
 
     fn lag(events: i64) -> Lag {
-        Lag { events, ..Lag::default() }
+        Lag {
+            events,
+            ..Lag::default()
+        }
     }
 
     fn example() -> Subscription {
@@ -140,7 +177,10 @@ mod tests {
         Subscription {
             id: "sub_1".into(),
             source: "orders".into(),
-            settings: Settings { max_in_flight: 2, ..Settings::default() },
+            settings: Settings {
+                max_in_flight: 2,
+                ..Settings::default()
+            },
             created_at: at,
             created_by: "ada".into(),
             declared: false,
@@ -174,23 +214,46 @@ mod tests {
     #[test]
     fn status_names_the_first_cause_that_applies() {
         let now = OffsetDateTime::UNIX_EPOCH + Duration::DAY;
-        let idle = Activity { capacity: 2, due_seconds: Some(4.0), ..Activity::default() };
-        let message =
-            |subscription: &Subscription, activity: &Activity| status_message(subscription, activity, 1, now);
+        let idle = Activity {
+            capacity: 2,
+            due_seconds: Some(4.0),
+            ..Activity::default()
+        };
+        let message = |subscription: &Subscription, activity: &Activity| {
+            status_message(subscription, activity, 1, now)
+        };
         let subscription = example();
-        assert_eq!(message(&subscription, &idle), "Sending, 0 requests in progress.");
         assert_eq!(
-            message(&Subscription { open: 0, lag: lag(0), ..subscription.clone() }, &idle),
+            message(&subscription, &idle),
+            "Sending, 0 requests in progress."
+        );
+        assert_eq!(
+            message(
+                &Subscription {
+                    open: 0,
+                    lag: lag(0),
+                    ..subscription.clone()
+                },
+                &idle
+            ),
             "Up to date."
         );
-        let failed = Subscription { open: 0, lag: lag(0), failed: 2, ..subscription.clone() };
+        let failed = Subscription {
+            open: 0,
+            lag: lag(0),
+            failed: 2,
+            ..subscription.clone()
+        };
         assert_eq!(message(&failed, &idle), "2 deliveries failed.");
         let paused = Subscription {
             state: SubscriptionState::Paused,
             state_by: Some("ada".into()),
             ..subscription.clone()
         };
-        assert_eq!(message(&paused, &idle), "Paused by ada. 3 deliveries are pending.");
+        assert_eq!(
+            message(&paused, &idle),
+            "Paused by ada. 3 deliveries are pending."
+        );
         let gone = Subscription {
             state: SubscriptionState::Disabled,
             state_by: Some("push-worker".into()),
@@ -199,7 +262,10 @@ mod tests {
             lag: lag(0),
             ..subscription.clone()
         };
-        assert_eq!(message(&gone, &idle), "Disabled: the receiver responded with 410 Gone.");
+        assert_eq!(
+            message(&gone, &idle),
+            "Disabled: the receiver responded with 410 Gone."
+        );
         assert_eq!(
             status_message(&subscription, &idle, 0, now),
             "No push-worker is running. 3 deliveries are pending."
@@ -209,37 +275,98 @@ mod tests {
             last_status: Some(502),
             ..subscription.clone()
         };
-        let cause =
-            "Failing for 14 min: the receiver responds with 502 Bad Gateway. 3 deliveries are pending.";
+        let cause = "Failing for 14 min: the receiver responds with 502 Bad Gateway. 3 deliveries are pending.";
         assert_eq!(message(&failing, &idle), cause);
-        let silent = Subscription { backoff_until: Some((now + Duration::MINUTE).into()), ..failing };
-        assert_eq!(message(&silent, &idle), format!("{cause} Next attempt in 60 s."));
+        let silent = Subscription {
+            backoff_until: Some((now + Duration::MINUTE).into()),
+            ..failing
+        };
+        assert_eq!(
+            message(&silent, &idle),
+            format!("{cause} Next attempt in 60 s.")
+        );
         assert!(
-            message(&subscription, &Activity { in_flight: 2, ..idle.clone() })
-                .contains("the limit of this subscription")
+            message(
+                &subscription,
+                &Activity {
+                    in_flight: 2,
+                    ..idle.clone()
+                }
+            )
+            .contains("the limit of this subscription")
         );
         let limited = Subscription {
             window: 1,
             window_reason: Some(WindowReason::RateLimited),
             ..subscription.clone()
         };
-        let busy = Activity { in_flight: 1, ..idle.clone() };
-        assert_eq!(message(&limited, &busy), "Sending 1 at a time, because the receiver responds with 429.");
-        let later = Activity { due_seconds: Some(-9.5), ..idle.clone() };
-        assert_eq!(message(&subscription, &later), "Retrying. Next attempt in 10 s.");
-        let with = |settings| Subscription { settings, ..subscription.clone() };
-        let ordered = with(Settings { ordered: true, ..subscription.settings.clone() });
+        let busy = Activity {
+            in_flight: 1,
+            ..idle.clone()
+        };
+        assert_eq!(
+            message(&limited, &busy),
+            "Sending 1 at a time, because the receiver responds with 429."
+        );
+        let later = Activity {
+            due_seconds: Some(-9.5),
+            ..idle.clone()
+        };
+        assert_eq!(
+            message(&subscription, &later),
+            "Retrying. Next attempt in 10 s."
+        );
+        let with = |settings| Subscription {
+            settings,
+            ..subscription.clone()
+        };
+        let ordered = with(Settings {
+            ordered: true,
+            ..subscription.settings.clone()
+        });
         assert!(
-            message(&ordered, &Activity { in_flight: 1, ..later.clone() })
-                .starts_with("Sending one event at a time")
+            message(
+                &ordered,
+                &Activity {
+                    in_flight: 1,
+                    ..later.clone()
+                }
+            )
+            .starts_with("Sending one event at a time")
         );
         assert!(message(&ordered, &later).ends_with("to keep the order."));
-        let filtered = with(Settings { r#where: Some("type=push".into()), ..subscription.settings.clone() });
-        let caught_up = Subscription { open: 0, lag: lag(0), ..filtered };
+        let filtered = with(Settings {
+            r#where: Some("type=push".into()),
+            ..subscription.settings.clone()
+        });
+        let caught_up = Subscription {
+            open: 0,
+            lag: lag(0),
+            ..filtered
+        };
         assert!(message(&caught_up, &idle).starts_with("Up to date. Waiting for events"));
-        let behind = Subscription { behind: 1_500, lag: lag(1_500), ..caught_up };
-        assert_eq!(message(&behind, &idle), "Applying its filter to 1,500 events.");
-        let slow = with(Settings { rate: Some(1.0), ..subscription.settings.clone() });
-        assert_eq!(message(&slow, &Activity { capacity: 0, ..idle.clone() }), "Sending at the rate limit.");
+        let behind = Subscription {
+            behind: 1_500,
+            lag: lag(1_500),
+            ..caught_up
+        };
+        assert_eq!(
+            message(&behind, &idle),
+            "Applying its filter to 1,500 events."
+        );
+        let slow = with(Settings {
+            rate: Some(1.0),
+            ..subscription.settings.clone()
+        });
+        assert_eq!(
+            message(
+                &slow,
+                &Activity {
+                    capacity: 0,
+                    ..idle.clone()
+                }
+            ),
+            "Sending at the rate limit."
+        );
     }
 }

@@ -23,15 +23,21 @@ const MAX_EXAMPLES: usize = 2;
 
 /// The subscriptions whose filter excludes the event, by id, each with the condition that does.
 pub async fn exclusions(event: Event, all: &[Subscription]) -> HashMap<SubscriptionId, Exclusion> {
-    let filters = all
-        .iter()
-        .filter_map(|subscription| Some((subscription.id.clone(), subscription.settings.r#where.clone()?)));
+    let filters = all.iter().filter_map(|subscription| {
+        Some((
+            subscription.id.clone(),
+            subscription.settings.r#where.clone()?,
+        ))
+    });
     let filters: Vec<_> = filters.collect();
     // Parsing a large body takes a while, which must not hold up other requests.
     let applied = tokio::task::spawn_blocking(move || {
         let document = Document::event(&filter_input(&event));
         let explain = |filter| Filter::try_from(&filter).ok()?.explain(&document);
-        filters.into_iter().filter_map(|(id, filter)| Some((id, explain(filter)?))).collect()
+        filters
+            .into_iter()
+            .filter_map(|(id, filter)| Some((id, explain(filter)?)))
+            .collect()
     });
     applied.await.expect("filters do not panic")
 }
@@ -43,11 +49,16 @@ pub async fn stored_exclusions(
     body_bytes: i64,
     all: &[Subscription],
 ) -> Result<HashMap<SubscriptionId, Exclusion>, Error> {
-    if all.iter().all(|subscription| subscription.settings.r#where.is_none()) {
+    if all
+        .iter()
+        .all(|subscription| subscription.settings.r#where.is_none())
+    {
         return Ok(HashMap::new());
     }
     let whole = match body_bytes > event.body.len() as i64 {
-        true => events::show(db, &event.source, event.sequence, i64::MAX).await?.map(|(event, _)| event),
+        true => events::show(db, &event.source, event.sequence, i64::MAX)
+            .await?
+            .map(|(event, _)| event),
         false => Some(event.clone()),
     };
     Ok(exclusions(whole.ok_or(Error::NotFound("event"))?, all).await)
@@ -63,7 +74,10 @@ fn add(preview: &mut FilterPreview, filter: &Filter, event: &Event) {
         }
         Some(exclusion) => {
             let condition = exclusion.to_string();
-            let known = preview.excluded.iter().position(|excluded| excluded.condition == condition);
+            let known = preview
+                .excluded
+                .iter()
+                .position(|excluded| excluded.condition == condition);
             let at = known.unwrap_or_else(|| {
                 preview.excluded.push(ExcludedBy {
                     condition,
@@ -97,18 +111,28 @@ pub(super) async fn fold_newest<T: Send + 'static>(
 ) -> Result<T, Error> {
     let db = context.connection().await?;
     let (mut count, mut bytes) = (0, 0);
-    for day in days::days(&db, &[source.to_owned()], OffsetDateTime::UNIX_EPOCH.date(), Date::MAX).await? {
+    for day in days::days(
+        &db,
+        &[source.to_owned()],
+        OffsetDateTime::UNIX_EPOCH.date(),
+        Date::MAX,
+    )
+    .await?
+    {
         let mut before = i64::MAX;
         while count < last && bytes < MAX_BYTES {
             let batch = BATCH.min(last - count);
-            let read = events::newest(&db, source, day, before, batch, (MAX_BYTES - bytes) as i64).await?;
+            let read =
+                events::newest(&db, source, day, before, batch, (MAX_BYTES - bytes) as i64).await?;
             let Some(oldest) = read.last() else { break };
             before = oldest.sequence;
             count += read.len() as i64;
             bytes += read.iter().map(|event| event.body.len()).sum::<usize>();
             let visit = visit.clone();
             let visited = tokio::task::spawn_blocking(move || {
-                let flow = read.into_iter().try_for_each(|event| visit(&mut state, event));
+                let flow = read
+                    .into_iter()
+                    .try_for_each(|event| visit(&mut state, event));
                 (state, flow)
             });
             match visited.await.map_err(|_| Error::Internal)? {
@@ -144,10 +168,17 @@ pub async fn newest_matching(
     wanted: usize,
 ) -> Result<Vec<Event>, Error> {
     let collect = move |found: &mut Vec<Event>, event: Event| {
-        if filter.explain(&Document::event(&filter_input(&event))).is_none() {
+        if filter
+            .explain(&Document::event(&filter_input(&event)))
+            .is_none()
+        {
             found.push(event);
         }
-        if found.len() < wanted { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        if found.len() < wanted {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        }
     };
     fold_newest(context, source, DEFAULT_EVENTS, Vec::new(), collect).await
 }

@@ -22,7 +22,9 @@ pub struct Recipient {
 
 impl Recipient {
     pub async fn find(db: &Connection, id: &SubscriptionId) -> Result<Self, OperatorError> {
-        db.find(RECIPIENT, &[&id]).await?.ok_or_else(|| OperatorError::NoSubscription(id.clone()))
+        db.find(RECIPIENT, &[&id])
+            .await?
+            .ok_or_else(|| OperatorError::NoSubscription(id.clone()))
     }
 
     pub async fn all(db: &Connection, source: &str) -> Result<Vec<Self>, OperatorError> {
@@ -36,15 +38,25 @@ impl Recipient {
         source: &str,
         sequence: i64,
     ) -> Result<Option<Uuid>, OperatorError> {
-        let Some(key) = self.ordering_key.clone().map(OrderingKey::from) else { return Ok(None) };
-        let Some((event, _)) = events::show(db, source, sequence, i64::MAX).await? else { return Ok(None) };
+        let Some(key) = self.ordering_key.clone().map(OrderingKey::from) else {
+            return Ok(None);
+        };
+        let Some((event, _)) = events::show(db, source, sequence, i64::MAX).await? else {
+            return Ok(None);
+        };
         let id = self.id.clone();
-        let hashed =
-            tokio::task::spawn_blocking(move || key.hash(&id, &Document::event(&filter_input(&event))));
+        let hashed = tokio::task::spawn_blocking(move || {
+            key.hash(&id, &Document::event(&filter_input(&event)))
+        });
         Ok(hashed.await.expect("keys do not panic"))
     }
 
-    pub async fn matches(&self, db: &Connection, source: &str, sequence: i64) -> Result<bool, OperatorError> {
+    pub async fn matches(
+        &self,
+        db: &Connection,
+        source: &str,
+        sequence: i64,
+    ) -> Result<bool, OperatorError> {
         Ok(matches(db, std::slice::from_ref(self), source, sequence).await? == [true])
     }
 }
@@ -56,17 +68,26 @@ pub async fn matches(
     source: &str,
     sequence: i64,
 ) -> Result<Vec<bool>, OperatorError> {
-    let filters: Vec<_> = recipients.iter().map(|recipient| recipient.filter.clone()).collect();
+    let filters: Vec<_> = recipients
+        .iter()
+        .map(|recipient| recipient.filter.clone())
+        .collect();
     let event = match filters.iter().any(Option::is_some) {
         true => events::show(db, source, sequence, i64::MAX).await?,
         false => None,
     };
-    let Some((event, _)) = event else { return Ok(filters.iter().map(Option::is_none).collect()) };
+    let Some((event, _)) = event else {
+        return Ok(filters.iter().map(Option::is_none).collect());
+    };
     // Parsing a large body takes a while, which must not hold up other requests.
     let applied = tokio::task::spawn_blocking(move || {
         let document = Document::event(&filter_input(&event));
-        let accepts = |filter: &Value| Filter::try_from(filter).is_ok_and(|filter| filter.matches(&document));
-        filters.iter().map(|filter| filter.as_ref().is_none_or(accepts)).collect()
+        let accepts =
+            |filter: &Value| Filter::try_from(filter).is_ok_and(|filter| filter.matches(&document));
+        filters
+            .iter()
+            .map(|filter| filter.as_ref().is_none_or(accepts))
+            .collect()
     });
     Ok(applied.await.expect("filters do not panic"))
 }

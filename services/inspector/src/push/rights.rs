@@ -12,7 +12,8 @@ use hooks_core::db::{Connection, FromRow};
 pub const IGNORING_NEEDS_ADMIN: &str = "ignoring a filter requires an administrator";
 pub const SKIPPING_NEEDS_ADMIN: &str =
     "skipping a backlog requires an administrator; set `until` to cancel only existing deliveries";
-const CROSSING_NEEDS_ADMIN: &str = "deliveries to a subscription of another source require an administrator";
+const CROSSING_NEEDS_ADMIN: &str =
+    "deliveries to a subscription of another source require an administrator";
 pub(super) const UNREACHED_NEEDS_ADMIN: &str =
     "the subscription has not reached this event yet; sending it early requires an administrator";
 
@@ -49,8 +50,12 @@ pub(super) async fn authorize(
     if actor.request_id.is_none() {
         return Ok(Role::Admin);
     }
-    let rights: Option<Rights> =
-        db.find(ACTOR_RIGHTS, &[&subscription, &actor.token_id, &actor.session_id]).await?;
+    let rights: Option<Rights> = db
+        .find(
+            ACTOR_RIGHTS,
+            &[&subscription, &actor.token_id, &actor.session_id],
+        )
+        .await?;
     let rights = rights
         .filter(|rights| rights.sees_source)
         .ok_or_else(|| OperatorError::NoSubscription(subscription.clone()))?;
@@ -62,7 +67,9 @@ pub(super) async fn authorize(
         Action::PauseOrResume if rights.paused_by_admin => {
             "an administrator has paused this subscription, so resuming it requires an administrator"
         }
-        Action::Deliveries(source) if source != Some(rights.source.as_str()) => CROSSING_NEEDS_ADMIN,
+        Action::Deliveries(source) if source != Some(rights.source.as_str()) => {
+            CROSSING_NEEDS_ADMIN
+        }
         Action::Replay(source, _) if source != rights.source => CROSSING_NEEDS_ADMIN,
         // Cancelling that delivery would skip a part of the backlog.
         Action::Replay(_, sequence) if sequence > rights.cursor => UNREACHED_NEEDS_ADMIN,

@@ -5,7 +5,9 @@ use super::filter;
 use crate::event_log::store::erased;
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use hooks_api::push::{PreviewedEvent, ScriptPreview, ScriptPreviewRequest, ScriptResult, Subscription};
+use hooks_api::push::{
+    PreviewedEvent, ScriptPreview, ScriptPreviewRequest, ScriptResult, Subscription,
+};
 use hooks_api::{FieldError, Timestamp};
 use hooks_core::event::Event;
 use hooks_filter::Filter;
@@ -38,20 +40,43 @@ pub async fn preview(
     request: ScriptPreviewRequest,
 ) -> Result<ScriptPreview, Error> {
     let started = Instant::now();
-    let (last, max) =
-        (request.last.unwrap_or(ScriptPreviewRequest::DEFAULT_EVENTS), ScriptPreviewRequest::MAX_EVENTS);
+    let (last, max) = (
+        request.last.unwrap_or(ScriptPreviewRequest::DEFAULT_EVENTS),
+        ScriptPreviewRequest::MAX_EVENTS,
+    );
     if !(1..=max).contains(&last) {
-        return Err(Error::invalid(format!("last: must be a whole number from 1 to {max}")));
+        return Err(Error::invalid(format!(
+            "last: must be a whole number from 1 to {max}"
+        )));
     }
     let settings = &subscription.settings;
-    let missing = || invalid("transform", "is required, because the subscription has no script");
-    let script = request.transform.as_ref().or(settings.transform.as_ref()).ok_or_else(missing)?;
-    context.state.scripts.check(script).await.map_err(OperatorError::from)?;
+    let missing = || {
+        invalid(
+            "transform",
+            "is required, because the subscription has no script",
+        )
+    };
+    let script = request
+        .transform
+        .as_ref()
+        .or(settings.transform.as_ref())
+        .ok_or_else(missing)?;
+    context
+        .state
+        .scripts
+        .check(script)
+        .await
+        .map_err(OperatorError::from)?;
     let events = newest(context, subscription, last as usize).await?;
     let mut preview = ScriptPreview::default();
     for event in events {
         let (result, logs) = run(context, subscription, script, &event).await?;
-        let Event { sequence, received_at, event_type, .. } = event;
+        let Event {
+            sequence,
+            received_at,
+            event_type,
+            ..
+        } = event;
         preview.events.push(PreviewedEvent {
             sequence,
             received_at: Timestamp(received_at),
@@ -65,18 +90,29 @@ pub async fn preview(
     }
     // Scripts can run for longer than an erasure may take.
     let source = &subscription.source;
-    let shown: Vec<_> = preview.events.iter().map(|event| (source.as_str(), event.sequence)).collect();
+    let shown: Vec<_> = preview
+        .events
+        .iter()
+        .map(|event| (source.as_str(), event.sequence))
+        .collect();
     let erased = erased::among(&*context.connection().await?, &shown).await?;
-    preview.events.retain(|event| !erased.contains(&(source.clone(), event.sequence)));
+    preview
+        .events
+        .retain(|event| !erased.contains(&(source.clone(), event.sequence)));
     Ok(preview)
 }
 
 /// Tries the script of a subscription that was just saved, if it has one. Never fails, because the change is done.
 pub async fn warnings(context: &RequestContext, subscription: &Subscription) -> Vec<String> {
-    let Some(script) = &subscription.settings.transform else { return Vec::new() };
+    let Some(script) = &subscription.settings.transform else {
+        return Vec::new();
+    };
     match tokio::time::timeout(TRIAL_TIME, first_failure(context, subscription, script)).await {
         Ok(Ok(failure)) => failure.into_iter().collect(),
-        _ => vec!["the script could not be tried on recent events; run `hooksctl push preview`".to_owned()],
+        _ => vec![
+            "the script could not be tried on recent events; run `hooksctl push preview`"
+                .to_owned(),
+        ],
     }
 }
 
@@ -96,12 +132,17 @@ async fn first_failure(
         )));
     }
     for event in events {
-        let (ScriptResult::Error { message }, _) = run(context, subscription, script, &event).await? else {
+        let (ScriptResult::Error { message }, _) =
+            run(context, subscription, script, &event).await?
+        else {
             continue;
         };
         // The message can quote an event that was erased meanwhile.
         let db = context.connection().await?;
-        if erased::among(&db, &[(source, event.sequence)]).await?.is_empty() {
+        if erased::among(&db, &[(source, event.sequence)])
+            .await?
+            .is_empty()
+        {
             let sequence = event.sequence;
             return Ok(Some(format!(
                 "the script fails for {source}/{sequence}, so such events are not sent: {message}"
@@ -114,7 +155,8 @@ async fn first_failure(
 /// Has the members that all alerts have, so that scripts for them pass.
 fn sample(source: &str) -> Event {
     let (now, event_type) = (OffsetDateTime::now_utc(), "hooks.test");
-    let body = json!({"type": event_type, "text": "This is a test from hooks.", "at": Timestamp(now)});
+    let body =
+        json!({"type": event_type, "text": "This is a test from hooks.", "at": Timestamp(now)});
     Event {
         source: source.to_owned(),
         sequence: 0,
@@ -168,7 +210,9 @@ async fn run(
         signing: None,
         secrets: Vec::new(),
     };
-    let body = locations.masked_body(&event.headers, &event.body).map_or(event.body.clone(), Into::into);
+    let body = locations
+        .masked_body(&event.headers, &event.body)
+        .map_or(event.body.clone(), Into::into);
     let event = hooks_outgoing::Event {
         source: &event.source,
         sequence: event.sequence,
@@ -183,15 +227,28 @@ async fn run(
     };
     let draft = match Draft::new(&event, &plan) {
         Ok(draft) => draft.without_hidden_headers(&event),
-        Err(error) => return Ok((ScriptResult::Error { message: error.to_string() }, Vec::new())),
+        Err(error) => {
+            return Ok((
+                ScriptResult::Error {
+                    message: error.to_string(),
+                },
+                Vec::new(),
+            ));
+        }
     };
-    let script =
-        Script { runner: &context.state.scripts, key: &subscription.id, text: script, wait: TURN_WAIT };
+    let script = Script {
+        runner: &context.state.scripts,
+        key: &subscription.id,
+        text: script,
+        wait: TURN_WAIT,
+    };
     let run = draft.transform(&event, &plan, script).await;
     let result = match run.result {
         Ok(Outcome::Send(draft)) => shown(*draft),
         Ok(Outcome::Cancel) => ScriptResult::Cancel,
-        Err(script::Error::Script(error)) => ScriptResult::Error { message: error.to_string() },
+        Err(script::Error::Script(error)) => ScriptResult::Error {
+            message: error.to_string(),
+        },
         Err(error) => return Err(error.into()),
     };
     Ok((result, run.logs))
@@ -201,7 +258,11 @@ fn shown(Draft { request, url, .. }: Draft) -> ScriptResult {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     ScriptResult::Send {
         url: url.into(),
-        headers: request.headers.iter().map(|(name, value)| [text(name), text(value)]).collect(),
+        headers: request
+            .headers
+            .iter()
+            .map(|(name, value)| [text(name), text(value)])
+            .collect(),
         body: text(&request.body[..request.body.len().min(MAX_SHOWN_BYTES)]),
         body_bytes: request.body.len(),
         method: request.method,

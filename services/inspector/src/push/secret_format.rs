@@ -33,7 +33,10 @@ fn standard_secret(secret: &Secret) -> Option<Secret> {
     let text = secret.expose_secret();
     let text = text.strip_prefix("v1,").unwrap_or(text);
     let encoded = text.strip_prefix("whsec_").unwrap_or(text);
-    STANDARD.decode(encoded).is_ok().then(|| Secret::from(format!("whsec_{encoded}")))
+    STANDARD
+        .decode(encoded)
+        .is_ok()
+        .then(|| Secret::from(format!("whsec_{encoded}")))
 }
 
 /// Creates a secret as the Standard Webhooks specification describes it: 32 random bytes.

@@ -40,16 +40,40 @@ pub async fn rotate_secret(
         let row = db.row(SECRETS, &[&Some(id)]).await?;
         let row = row.ok_or_else(|| OperatorError::NoSubscription(id.to_owned()))?;
         let secret = fit_secret(row.get("signing"), secret.unwrap_or_else(mint_secret))?;
-        let present = context.keyring.open(row.get("secret"), Location { row: id, column: "secret" })?;
-        let sealed = context.keyring.seal(&secret, Location { row: id, column: "secret" });
+        let present = context.keyring.open(
+            row.get("secret"),
+            Location {
+                row: id,
+                column: "secret",
+            },
+        )?;
+        let sealed = context.keyring.seal(
+            &secret,
+            Location {
+                row: id,
+                column: "secret",
+            },
+        );
         // A second rotation within the overlap replaces the current secret. The receiver still has the previous one, so
         // keep that.
         let keeps_previous: bool = row.get("previous_holds");
-        let place = Location { row: id, column: "previous_secret" };
+        let place = Location {
+            row: id,
+            column: "previous_secret",
+        };
         let previous = (!keeps_previous).then(|| context.keyring.seal(&present, place));
-        db.run(ROTATE_SECRET, &[&id, &sealed, &previous, &overlap.as_secs_f64()]).await?;
+        db.run(
+            ROTATE_SECRET,
+            &[&id, &sealed, &previous, &overlap.as_secs_f64()],
+        )
+        .await?;
         let details = json!({"overlap_seconds": overlap.as_secs()});
-        record(db, &context.actor, Entry::new("push.rotate_secret", id).details(details)).await?;
+        record(
+            db,
+            &context.actor,
+            Entry::new("push.rotate_secret", id).details(details),
+        )
+        .await?;
         Ok::<_, OperatorError>(secret)
     })
     .await?;

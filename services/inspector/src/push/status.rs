@@ -24,17 +24,33 @@ pub struct Status {
 }
 
 /// The status of each of these subscriptions, in their order.
-pub async fn read(db: &Connection, subscriptions: &[Subscription]) -> Result<Vec<Status>, StoreError> {
-    let ids: Vec<_> = subscriptions.iter().map(|subscription| &subscription.id).collect();
-    let newest = if ids.len() == 1 { NEWEST_OF_ONE } else { NEWEST_OF_MANY };
+pub async fn read(
+    db: &Connection,
+    subscriptions: &[Subscription],
+) -> Result<Vec<Status>, StoreError> {
+    let ids: Vec<_> = subscriptions
+        .iter()
+        .map(|subscription| &subscription.id)
+        .collect();
+    let newest = if ids.len() == 1 {
+        NEWEST_OF_ONE
+    } else {
+        NEWEST_OF_MANY
+    };
     let mut activities = store::status::activity(db, &ids, newest).await?;
     let processes = sources::store::listeners::processes(db).await?;
-    let workers =
-        processes.iter().filter(|process| process.alive && process.service == "push-worker").count();
+    let workers = processes
+        .iter()
+        .filter(|process| process.alive && process.service == "push-worker")
+        .count();
     let now = OffsetDateTime::now_utc();
     let status = |subscription: &Subscription| {
         let activity = activities.remove(&subscription.id).unwrap_or_default();
-        Status { message: status_message(subscription, &activity, workers, now), activity, workers }
+        Status {
+            message: status_message(subscription, &activity, workers, now),
+            activity,
+            workers,
+        }
     };
     Ok(subscriptions.iter().map(status).collect())
 }

@@ -26,7 +26,11 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::types::Json;
 
 fn or_invalid(errors: Vec<FieldError>) -> Result<(), OperatorError> {
-    if errors.is_empty() { Ok(()) } else { Err(OperatorError::Invalid { errors }) }
+    if errors.is_empty() {
+        Ok(())
+    } else {
+        Err(OperatorError::Invalid { errors })
+    }
 }
 
 /// A new subscription. Its secret is shown only now.
@@ -48,14 +52,31 @@ pub async fn create(
 ) -> Result<Created, OperatorError> {
     let mut errors = new.errors();
     // Nothing is stored yet, so every mask is an error.
-    errors.extend(new.settings.clone().unmasked(&Settings::default()).err().unwrap_or_default());
+    errors.extend(
+        new.settings
+            .clone()
+            .unmasked(&Settings::default())
+            .err()
+            .unwrap_or_default(),
+    );
     check_pem(&new.settings, &mut errors);
     errors.extend(slow_errors(context, &new.settings, None).await?);
     or_invalid(errors)?;
-    let Settings { name, url, signing, .. } = &new.settings;
-    let secret = fit_secret(signing, new.secret.clone().map_or_else(mint_secret, Secret::from))?;
+    let Settings {
+        name, url, signing, ..
+    } = &new.settings;
+    let secret = fit_secret(
+        signing,
+        new.secret.clone().map_or_else(mint_secret, Secret::from),
+    )?;
     let id = SubscriptionId::from(ids::subscription_id(OffsetDateTime::now_utc()));
-    let sealed = context.keyring.seal(&secret, Location { row: &id, column: "secret" });
+    let sealed = context.keyring.seal(
+        &secret,
+        Location {
+            row: &id,
+            column: "secret",
+        },
+    );
     let start = match new.start {
         Start::Latest => None,
         Start::After(sequence) => Some(sequence),
@@ -64,15 +85,25 @@ pub async fn create(
         let created = db
             .row(
                 INSERT_SUBSCRIPTION,
-                &[&id, &new.source, name, url, &sealed, &context.actor.name, &start, &new.declared],
+                &[
+                    &id,
+                    &new.source,
+                    name,
+                    url,
+                    &sealed,
+                    &context.actor.name,
+                    &start,
+                    &new.declared,
+                ],
             )
             .await
             .map_err(taken_or_lost)?;
         let created = created.ok_or_else(|| OperatorError::NoSource(new.source.clone()))?;
         let (cursor, newest): (i64, i64) = (created.get("cursor"), created.get("newest"));
         if cursor > newest {
-            let message =
-                format!("must not be after the newest event, {newest}; `latest` starts with new events");
+            let message = format!(
+                "must not be after the newest event, {newest}; `latest` starts with new events"
+            );
             return Err(FieldError::new("start", message).into());
         }
         write_settings(db, context, &id, &new.settings).await?;
@@ -81,12 +112,20 @@ pub async fn create(
             details[setting.as_str()] = MASK.into();
         }
         Ok::<_, OperatorError>(
-            record(db, &context.actor, Entry::new("push.create", &id).details(details)).await?,
+            record(
+                db,
+                &context.actor,
+                Entry::new("push.create", &id).details(details),
+            )
+            .await?,
         )
     })
     .await?;
     notify_once(db, "!push").await;
-    Ok(Created { subscription: show(db, &id).await?, secret })
+    Ok(Created {
+        subscription: show(db, &id).await?,
+        secret,
+    })
 }
 
 async fn write_settings(
@@ -98,8 +137,16 @@ async fn write_settings(
     let encrypted = settings.encrypted().without_empty();
     let sealed = encrypted_settings::seal(&context.keyring, id, &encrypted);
     // PostgreSQL can log parameters, so the JSON must not have the secrets either.
-    let plain = settings.clone().with_encrypted(EncryptedSettings::default());
-    match db.run(WRITE_SETTINGS, &[&id, &Json(plain), &sealed, &encrypted.names()]).await {
+    let plain = settings
+        .clone()
+        .with_encrypted(EncryptedSettings::default());
+    match db
+        .run(
+            WRITE_SETTINGS,
+            &[&id, &Json(plain), &sealed, &encrypted.names()],
+        )
+        .await
+    {
         Ok(0) => Err(OperatorError::NoSubscription(id.to_owned())),
         Ok(_) => Ok(()),
         Err(error) => Err(taken_or_lost(error)),
@@ -115,18 +162,28 @@ fn taken_or_lost(error: tokio_postgres::Error) -> OperatorError {
 }
 
 /// All subscriptions, or those of one source, without their encrypted settings.
-pub async fn list(db: &Connection, source: Option<&str>) -> Result<Vec<Subscription>, OperatorError> {
-    Ok(db.list(LIST_SUBSCRIPTIONS, &[&source, &None::<&str>]).await?)
+pub async fn list(
+    db: &Connection,
+    source: Option<&str>,
+) -> Result<Vec<Subscription>, OperatorError> {
+    Ok(db
+        .list(LIST_SUBSCRIPTIONS, &[&source, &None::<&str>])
+        .await?)
 }
 
 /// The source of the subscription with this name.
 pub async fn source_of(db: &Connection, name: &str) -> Result<Option<String>, OperatorError> {
-    Ok(db.row(SOURCE_OF, &[&name]).await?.map(|row| row.get("source")))
+    Ok(db
+        .row(SOURCE_OF, &[&name])
+        .await?
+        .map(|row| row.get("source")))
 }
 
 /// One subscription, even if it is deleted, without its encrypted settings.
 pub async fn show(db: &Connection, id: &SubscriptionId) -> Result<Subscription, OperatorError> {
-    let found = db.find(LIST_SUBSCRIPTIONS, &[&None::<&str>, &Some(id)]).await?;
+    let found = db
+        .find(LIST_SUBSCRIPTIONS, &[&None::<&str>, &Some(id)])
+        .await?;
     found.ok_or_else(|| OperatorError::NoSubscription(id.to_owned()))
 }
 
@@ -147,27 +204,54 @@ async fn edit(
     changes: &Map<String, Value>,
 ) -> Result<Edit, OperatorError> {
     let invalid = |errors| OperatorError::Invalid { errors };
-    let Subscription { source, settings, encrypted_names, state, .. } = show(db, id).await?;
+    let Subscription {
+        source,
+        settings,
+        encrypted_names,
+        state,
+        ..
+    } = show(db, id).await?;
     if state == SubscriptionState::Deleted {
         return Err(OperatorError::NoSubscription(id.to_owned()));
     }
     let (stored, unreadable) = match encrypted::read(db, &context.keyring, id).await? {
         Ok(stored) => (stored, Vec::new()),
-        Err(_) if encrypted_names.iter().all(|name| changes.contains_key(name.as_str())) => {
+        Err(_)
+            if encrypted_names
+                .iter()
+                .all(|name| changes.contains_key(name.as_str())) =>
+        {
             (EncryptedSettings::default(), encrypted_names)
         }
-        Err(error) => return Err(OperatorError::UnreadableSettings { names: encrypted_names, error }),
+        Err(error) => {
+            return Err(OperatorError::UnreadableSettings {
+                names: encrypted_names,
+                error,
+            });
+        }
     };
     // Settings that the request leaves out are masked too, so the rules for `***` apply to them.
-    let requested = settings.clone().with_encrypted(stored.masked()).with(changes).map_err(invalid)?;
+    let requested = settings
+        .clone()
+        .with_encrypted(stored.masked())
+        .with(changes)
+        .map_err(invalid)?;
     let present = settings.with_encrypted(stored);
     let encrypted = requested.encrypted().without_empty();
-    let wanted = requested.with_encrypted(encrypted).unmasked(&present).map_err(invalid)?;
+    let wanted = requested
+        .with_encrypted(encrypted)
+        .unmasked(&present)
+        .map_err(invalid)?;
     let mut changed = SettingsChange::between(&present, &wanted).names();
     changed.extend(unreadable.into_iter().map(EncryptedSetting::as_str));
     changed.sort_unstable();
     changed.dedup();
-    Ok(Edit { source, present, wanted, changed: changed.into_iter().map(str::to_owned).collect() })
+    Ok(Edit {
+        source,
+        present,
+        wanted,
+        changed: changed.into_iter().map(str::to_owned).collect(),
+    })
 }
 
 /// Checks changes as [`update`] does, and saves nothing. Does not check whether a new name is taken.
@@ -260,7 +344,12 @@ pub async fn update(
         let _longer = allow_longer(db).await?;
         write_settings(db, context, id, &edit.wanted).await?;
         let details = without_credentials(changes, &edit.changed);
-        record(db, &context.actor, Entry::new("push.update", id).details(details)).await?;
+        record(
+            db,
+            &context.actor,
+            Entry::new("push.update", id).details(details),
+        )
+        .await?;
         let has_new_url = edit.wanted.url != edit.present.url;
         if has_new_url {
             db.run(RESET_WINDOW, &[&id]).await?;
@@ -288,8 +377,16 @@ async fn check_present_secret(
     id: &SubscriptionId,
     signing: &str,
 ) -> Result<(), OperatorError> {
-    let Some(row) = db.row(SECRETS, &[&Some(id)]).await? else { return Ok(()) };
-    let secret = context.keyring.open(row.get("secret"), Location { row: id, column: "secret" })?;
+    let Some(row) = db.row(SECRETS, &[&Some(id)]).await? else {
+        return Ok(());
+    };
+    let secret = context.keyring.open(
+        row.get("secret"),
+        Location {
+            row: id,
+            column: "secret",
+        },
+    )?;
     let reason = match fit_secret(signing, secret.clone()) {
         Ok(fitting) if fitting.expose_secret() == secret.expose_secret() => return Ok(()),
         Ok(_) => "it does not start with whsec_".to_owned(),
@@ -306,8 +403,14 @@ async fn check_present_secret(
 fn without_credentials(changes: &Map<String, Value>, changed: &[String]) -> Value {
     let mut logged = changes.clone();
     for name in EncryptedSetting::ALL.map(EncryptedSetting::as_str) {
-        if let Some(value) = logged.remove(name).filter(|_| changed.iter().any(|known| known == name)) {
-            logged.insert(name.to_owned(), if value.is_null() { value } else { MASK.into() });
+        if let Some(value) = logged
+            .remove(name)
+            .filter(|_| changed.iter().any(|known| known == name))
+        {
+            logged.insert(
+                name.to_owned(),
+                if value.is_null() { value } else { MASK.into() },
+            );
         }
     }
     if let Some(Value::String(url)) = logged.get_mut("url") {
@@ -327,7 +430,11 @@ pub async fn pause(
 }
 
 /// Resumes a paused or disabled subscription. Earlier failures no longer delay its requests.
-pub async fn resume(db: &Connection, actor: &Actor, id: &SubscriptionId) -> Result<(), OperatorError> {
+pub async fn resume(
+    db: &Connection,
+    actor: &Actor,
+    id: &SubscriptionId,
+) -> Result<(), OperatorError> {
     set_state(db, actor, id, SubscriptionState::Active, None).await?;
     backlog::restart(db, id).await?;
     notify_once(db, "!push").await;
@@ -344,19 +451,32 @@ async fn set_state(
     transaction(db, async {
         lock(db, id).await?;
         let is_admin = authorize(db, actor, id, Action::PauseOrResume).await? == Role::Admin;
-        if db.row(SET_STATE, &[&id, &state, &reason, &actor.name, &is_admin]).await?.is_none() {
+        if db
+            .row(SET_STATE, &[&id, &state, &reason, &actor.name, &is_admin])
+            .await?
+            .is_none()
+        {
             return Err(OperatorError::NoSubscription(id.to_owned()));
         }
         let details = reason.map(|reason| json!({"reason": reason}));
         Ok::<_, OperatorError>(
-            record(db, actor, Entry::new(format!("push.{state}"), id).details(details)).await?,
+            record(
+                db,
+                actor,
+                Entry::new(format!("push.{state}"), id).details(details),
+            )
+            .await?,
         )
     })
     .await
 }
 
 /// Deletes a subscription and cancels its deliveries, even those being sent. Returns their number.
-pub async fn delete(db: &Connection, actor: &Actor, id: &SubscriptionId) -> Result<i64, OperatorError> {
+pub async fn delete(
+    db: &Connection,
+    actor: &Actor,
+    id: &SubscriptionId,
+) -> Result<i64, OperatorError> {
     let cancelled = transaction(db, async {
         lock(db, id).await?;
         let _longer = allow_longer(db).await?;

@@ -36,5 +36,7 @@ pub async fn show(
     id: &str,
     role: Role,
 ) -> Result<Option<SubscriptionTest>, OperatorError> {
-    Ok(db.find(SHOW_TEST, &[&id, &subscription, &(role == Role::Admin)]).await?)
+    Ok(db
+        .find(SHOW_TEST, &[&id, &subscription, &(role == Role::Admin)])
+        .await?)
 }

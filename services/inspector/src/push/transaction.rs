@@ -11,13 +11,20 @@ pub(super) async fn lock(
     subscription: &SubscriptionId,
 ) -> Result<SubscriptionState, OperatorError> {
     let row = db.row(LOCK_CURSOR, &[&subscription]).await?;
-    Ok(row.ok_or_else(|| OperatorError::NoSubscription(subscription.to_owned()))?.get("state"))
+    Ok(row
+        .ok_or_else(|| OperatorError::NoSubscription(subscription.to_owned()))?
+        .get("state"))
 }
 
 /// As [`lock`], but fails if the subscription is deleted.
-pub(super) async fn lock_live(db: &Connection, subscription: &SubscriptionId) -> Result<(), OperatorError> {
+pub(super) async fn lock_live(
+    db: &Connection,
+    subscription: &SubscriptionId,
+) -> Result<(), OperatorError> {
     match lock(db, subscription).await? {
         SubscriptionState::Deleted => Err(OperatorError::NoSubscription(subscription.to_owned())),
-        SubscriptionState::Active | SubscriptionState::Paused | SubscriptionState::Disabled => Ok(()),
+        SubscriptionState::Active | SubscriptionState::Paused | SubscriptionState::Disabled => {
+            Ok(())
+        }
     }
 }

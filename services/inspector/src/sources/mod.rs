@@ -11,7 +11,14 @@ use crate::http::error::Error;
 use hooks_core::db::Connection;
 
 /// The sources in the log that the caller may see.
-pub async fn visible_sources(db: &Connection, visible: &VisibleSources) -> Result<Vec<String>, Error> {
+pub async fn visible_sources(
+    db: &Connection,
+    visible: &VisibleSources,
+) -> Result<Vec<String>, Error> {
     let heads = store::sources::heads(db).await?;
-    Ok(heads.into_iter().map(|head| head.source).filter(|name| visible.covers(name)).collect())
+    Ok(heads
+        .into_iter()
+        .map(|head| head.source)
+        .filter(|name| visible.covers(name))
+        .collect())
 }

@@ -24,7 +24,8 @@ pub async fn span(
     period: Period,
 ) -> Result<Span, StoreError> {
     let length = period::length(period);
-    let first = samples::beginning(db, series, subjects, OffsetDateTime::now_utc() - length).await?;
+    let first =
+        samples::beginning(db, series, subjects, OffsetDateTime::now_utc() - length).await?;
     let points = (MAX_SAMPLES / subjects.len().max(1) as i64).clamp(MIN_POINTS, MAX_POINTS);
     Ok(Span::fitted(length, first, points))
 }
@@ -41,16 +42,27 @@ pub async fn rate(
     for point in rates(&samples) {
         *sums.entry(point.at.0).or_default() += point.value;
     }
-    Ok(sums.into_iter().map(|(at, value)| Point { at: Timestamp(at), value }).collect())
+    Ok(sums
+        .into_iter()
+        .map(|(at, value)| Point {
+            at: Timestamp(at),
+            value,
+        })
+        .collect())
 }
 
 /// Events per minute between successive samples.
 pub fn rates(samples: &[Sample]) -> Vec<Point> {
-    let pairs = samples.windows(2).filter(|pair| pair[0].subject == pair[1].subject);
+    let pairs = samples
+        .windows(2)
+        .filter(|pair| pair[0].subject == pair[1].subject);
     let rates = pairs.map(|pair| {
         let minutes = ((pair[1].at - pair[0].at).as_seconds_f64() / 60.0).max(1.0);
         let grown = (pair[1].value - pair[0].value).max(0.0);
-        Point { at: Timestamp(pair[1].at), value: grown / minutes }
+        Point {
+            at: Timestamp(pair[1].at),
+            value: grown / minutes,
+        }
     });
     rates.collect()
 }
@@ -80,7 +92,13 @@ pub async fn values(
             Aggregate::Min => values.reduce(f64::min)?,
             Aggregate::Mean => values.sum::<f64>() / step.len() as f64,
         };
-        Some(Point { at: Timestamp(step.last()?.at), value })
+        Some(Point {
+            at: Timestamp(step.last()?.at),
+            value,
+        })
     };
-    Ok(samples.chunk_by(|a, b| step_of(a) == step_of(b)).filter_map(summarize).collect())
+    Ok(samples
+        .chunk_by(|a, b| step_of(a) == step_of(b))
+        .filter_map(summarize)
+        .collect())
 }

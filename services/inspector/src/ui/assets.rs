@@ -72,8 +72,10 @@ impl Asset {
 }
 
 /// The addresses, in the order of the assets.
-static PATHS: LazyLock<[String; 8]> =
-    LazyLock::new(|| ALL.each_ref().map(|asset| format!("/assets/{}", asset.file())));
+static PATHS: LazyLock<[String; 8]> = LazyLock::new(|| {
+    ALL.each_ref()
+        .map(|asset| format!("/assets/{}", asset.file()))
+});
 
 pub fn style_path() -> &'static str {
     &PATHS[0]
@@ -91,7 +93,9 @@ pub fn icon_path() -> &'static str {
 pub async fn file(context: RequestContext) -> Result<Response, Error> {
     let wanted = context.param("file");
     let same = |asset: &&Asset| {
-        let rest = wanted.strip_prefix(asset.name).and_then(|rest| rest.strip_suffix(asset.extension));
+        let rest = wanted
+            .strip_prefix(asset.name)
+            .and_then(|rest| rest.strip_suffix(asset.extension));
         rest.is_some_and(|rest| rest == "." || rest.starts_with('.') && rest.ends_with('.'))
     };
     let asset = ALL.iter().find(same).ok_or(Error::NotFound("page"))?;

@@ -11,7 +11,10 @@ const MAX_HEX_BYTES: usize = 4 * 1024;
 
 /// Types of images that browsers decode without running anything.
 pub fn is_image(content_type: &str) -> bool {
-    matches!(content_type, "image/png" | "image/jpeg" | "image/gif" | "image/webp")
+    matches!(
+        content_type,
+        "image/png" | "image/jpeg" | "image/gif" | "image/webp"
+    )
 }
 
 /// How a body is shown.
@@ -43,7 +46,8 @@ pub fn views(content_type: &str, body: &[u8]) -> Vec<View> {
         views.push(View::Image);
     }
     if let Ok(text) = std::str::from_utf8(body) {
-        let looks_like_json = content_type.contains("json") || text.trim_start().starts_with(['{', '[']);
+        let looks_like_json =
+            content_type.contains("json") || text.trim_start().starts_with(['{', '[']);
         // JSON first: curl sends it as a form unless told otherwise.
         if looks_like_json && serde_json::from_str::<Value>(text).is_ok() {
             views.push(View::Json);
@@ -86,11 +90,16 @@ fn pretty(text: &str) -> Markup {
 
 /// The last character boundary at or before `most`.
 fn boundary(text: &str, max: usize) -> usize {
-    (0..=max.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
+    (0..=max.min(text.len()))
+        .rev()
+        .find(|at| text.is_char_boundary(*at))
+        .unwrap_or(0)
 }
 
 fn form(text: &str) -> Markup {
-    let pairs: Vec<_> = url::form_urlencoded::parse(text.as_bytes()).take(1_000).collect();
+    let pairs: Vec<_> = url::form_urlencoded::parse(text.as_bytes())
+        .take(1_000)
+        .collect();
     html! { div.scroll tabindex="0" { table.rows id="body" {
         thead { tr { th { "Field" } th { "Value" } } }
         tbody {
@@ -110,11 +119,13 @@ fn hex(body: &[u8]) -> Markup {
             }
         }
         out.push(' ');
-        out.extend(
-            bytes
-                .iter()
-                .map(|byte| if byte.is_ascii_graphic() || *byte == b' ' { *byte as char } else { '.' }),
-        );
+        out.extend(bytes.iter().map(|byte| {
+            if byte.is_ascii_graphic() || *byte == b' ' {
+                *byte as char
+            } else {
+                '.'
+            }
+        }));
         out.push('\n');
     }
     html! {
@@ -142,7 +153,10 @@ mod tests {
     fn what_is_claimed_but_not_so_is_not_offered() {
         assert_eq!(views("application/json", b"{"), [View::Text, View::Hex]);
         assert_eq!(views("application/json", b"\xff"), [View::Hex]);
-        assert_eq!(views("text/plain", b"[1]"), [View::Json, View::Text, View::Hex]);
+        assert_eq!(
+            views("text/plain", b"[1]"),
+            [View::Json, View::Text, View::Hex]
+        );
         let form = "application/x-www-form-urlencoded";
         assert_eq!(views(form, b"{\"hello\":\"world\"}")[0], View::Json);
         assert_eq!(views(form, b"{a=1")[0], View::Form);

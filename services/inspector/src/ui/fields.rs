@@ -16,7 +16,12 @@ pub fn choice(name: &str, label: &str, options: &[(&str, &str)], chosen: Option<
 }
 
 /// A field of a stacked form. `control` gets the id for its `id` and the one for its `aria-describedby`.
-pub fn field(name: &str, label: &str, hint: &str, control: impl FnOnce(&str, &str) -> Markup) -> Markup {
+pub fn field(
+    name: &str,
+    label: &str,
+    hint: &str,
+    control: impl FnOnce(&str, &str) -> Markup,
+) -> Markup {
     let (id, describes) = (format!("field-{name}"), format!("hint-{name}"));
     html! { div.field {
         label for=(id) { (label) }
@@ -26,7 +31,13 @@ pub fn field(name: &str, label: &str, hint: &str, control: impl FnOnce(&str, &st
 }
 
 /// A field of a stacked form with fixed choices.
-pub fn select(name: &str, label: &str, hint: &str, options: &[(&str, &str)], chosen: &str) -> Markup {
+pub fn select(
+    name: &str,
+    label: &str,
+    hint: &str,
+    options: &[(&str, &str)],
+    chosen: &str,
+) -> Markup {
     field(name, label, hint, |id, describes| {
         html! { select id=(id) name=(name) aria-describedby=(describes) {
             @for (value, text) in options { option value=(value) selected[chosen == *value] { (text) } }
@@ -35,7 +46,14 @@ pub fn select(name: &str, label: &str, hint: &str, options: &[(&str, &str)], cho
 }
 
 /// A checkbox or radio button, with a hint beside its label.
-pub fn check(kind: &str, name: &str, value: &str, label: &str, hint: &str, checked: bool) -> Markup {
+pub fn check(
+    kind: &str,
+    name: &str,
+    value: &str,
+    label: &str,
+    hint: &str,
+    checked: bool,
+) -> Markup {
     html! { label.check {
         input type=(kind) name=(name) value=(value) checked[checked];
         span { (label) @if !hint.is_empty() { " " small { (hint) } } }
@@ -54,8 +72,10 @@ pub fn text(context: &RequestContext, name: &str, label: &str, example: &str) ->
 pub fn timestamp_field(context: &RequestContext, name: &str, label: &str) -> Markup {
     let format = format_description!("[year]-[month]-[day]T[hour]:[minute]:[second]");
     let given = context.query.get(name).unwrap_or_default();
-    let value =
-        hooks_api::timestamp::parse(given).ok().and_then(|at| at.format(format).ok()).unwrap_or_default();
+    let value = hooks_api::timestamp::parse(given)
+        .ok()
+        .and_then(|at| at.format(format).ok())
+        .unwrap_or_default();
     html! { label {
         (label) span data-utc { " (UTC)" } input type="datetime-local" step="1" name=(name) value=(value);
     } }
@@ -100,26 +120,40 @@ pub fn paging(context: &RequestContext, next: Option<&str>) -> Markup {
 
 pub const SIGNING: [(&str, &str); 2] = [
     ("hooks", "hooks (header X-Hooks-Signature)"),
-    ("standard_webhooks", "Standard Webhooks (header webhook-signature)"),
+    (
+        "standard_webhooks",
+        "Standard Webhooks (header webhook-signature)",
+    ),
 ];
 
 pub const SIGNATURE_HINT: &str = "How your service checks that a request comes from this relay.";
 
 /// A filter as it was written.
 pub fn filter_text(filter: &Value) -> String {
-    filter.as_str().map_or_else(|| filter.to_string(), str::to_owned)
+    filter
+        .as_str()
+        .map_or_else(|| filter.to_string(), str::to_owned)
 }
 
 /// A filter that was entered in a form. Without a filter, null.
 pub fn read_filter(text: &str) -> Value {
-    if text.trim().is_empty() { Value::Null } else { hooks_filter::setting(text) }
+    if text.trim().is_empty() {
+        Value::Null
+    } else {
+        hooks_filter::setting(text)
+    }
 }
 
 pub fn filter_field(value: &str) -> Markup {
-    field("where", "Filter", "Only matching events are sent. Leave empty for all events.", |id, hint| {
-        html! {
-            input id=(id) aria-describedby=(hint) name="where" value=(value) maxlength="8192"
-                placeholder="type=push body.amount>=1000" autocomplete="off" spellcheck="false";
-        }
-    })
+    field(
+        "where",
+        "Filter",
+        "Only matching events are sent. Leave empty for all events.",
+        |id, hint| {
+            html! {
+                input id=(id) aria-describedby=(hint) name="where" value=(value) maxlength="8192"
+                    placeholder="type=push body.amount>=1000" autocomplete="off" spellcheck="false";
+            }
+        },
+    )
 }

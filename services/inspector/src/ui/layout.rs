@@ -17,7 +17,11 @@ const TABS: [(&str, &str); 5] = [
 ];
 
 /// Pages for administrators that are not needed every day.
-const SETTINGS: [(&str, &str); 3] = [("/tokens", "Tokens"), ("/users", "Users"), ("/audit", "Audit log")];
+const SETTINGS: [(&str, &str); 3] = [
+    ("/tokens", "Tokens"),
+    ("/users", "Users"),
+    ("/audit", "Audit log"),
+];
 
 fn is_at(path: &str, here: &str) -> bool {
     here == path || path != "/" && here.starts_with(&format!("{path}/"))
@@ -52,13 +56,26 @@ pub fn page(context: &RequestContext, title: &str, content: Markup) -> Response 
 }
 
 /// A page with links or buttons beside its title.
-pub fn page_with(context: &RequestContext, title: &str, actions: Markup, content: Markup) -> Response {
+pub fn page_with(
+    context: &RequestContext,
+    title: &str,
+    actions: Markup,
+    content: Markup,
+) -> Response {
     let inside = html! { (head(title, actions)) (notice(context)) (content) };
-    Response::html(200, with_navigation(&context.caller, &context.incoming.path, title, inside))
+    Response::html(
+        200,
+        with_navigation(&context.caller, &context.incoming.path, title, inside),
+    )
 }
 
 /// A page about one item of a list, with a link back to the list. `list` is the name and the path of the list.
-pub fn detail(context: &RequestContext, list: (&str, &str), title: &str, content: Markup) -> Response {
+pub fn detail(
+    context: &RequestContext,
+    list: (&str, &str),
+    title: &str,
+    content: Markup,
+) -> Response {
     detail_with(context, list, title, html! {}, content)
 }
 
@@ -70,7 +87,12 @@ pub fn detail_with(
     actions: Markup,
     content: Markup,
 ) -> Response {
-    detail_page(context, list.0, title, item(context, list, title, actions, content))
+    detail_page(
+        context,
+        list.0,
+        title,
+        item(context, list, title, actions, content),
+    )
 }
 
 /// Whether the browser already shows the list beside this item. `split.js` then sends the header.
@@ -87,7 +109,12 @@ pub fn detail_beside(
     beside: Markup,
 ) -> Response {
     let item = item(context, list, title, html! {}, content);
-    detail_page(context, list.0, title, html! { div.split { div id="item" { (item) } (beside) } })
+    detail_page(
+        context,
+        list.0,
+        title,
+        html! { div.split { div id="item" { (item) } (beside) } },
+    )
 }
 
 fn item(
@@ -107,7 +134,10 @@ fn item(
 
 fn detail_page(context: &RequestContext, list: &str, title: &str, inside: Markup) -> Response {
     let title = format!("{title} · {list}");
-    Response::html(200, with_navigation(&context.caller, &context.incoming.path, &title, inside))
+    Response::html(
+        200,
+        with_navigation(&context.caller, &context.incoming.path, &title, inside),
+    )
 }
 
 fn head(title: &str, actions: Markup) -> Markup {
@@ -194,7 +224,10 @@ pub fn error_page(incoming: &Incoming, caller: &Caller, error: &Error) -> Respon
         None => anonymous_page(error.status(), title, content),
         Some(_) => {
             let inside = html! { h1 { (title) } (content) };
-            Response::html(error.status(), with_navigation(caller, &incoming.path, title, inside))
+            Response::html(
+                error.status(),
+                with_navigation(caller, &incoming.path, title, inside),
+            )
         }
     }
 }
@@ -231,7 +264,10 @@ pub fn sentence(text: &str) -> Markup {
 
 /// The hidden field that every form of a signed-in user has.
 pub fn csrf(caller: &Caller) -> Markup {
-    let token = caller.browser.as_ref().map_or("", |browser| browser.csrf.as_str());
+    let token = caller
+        .browser
+        .as_ref()
+        .map_or("", |browser| browser.csrf.as_str());
     html! { input type="hidden" name="csrf_token" value=(token); }
 }
 
@@ -249,9 +285,15 @@ fn notice(context: &RequestContext) -> Markup {
                 let count = context.query.number(name, 1, i64::MAX).ok()??;
                 Some(format!(" {label}: {}.", counted(count, "event")))
             });
-            format!("Sent again: {}.{}", counted(total, "event"), others.collect::<String>())
+            format!(
+                "Sent again: {}.{}",
+                counted(total, "event"),
+                others.collect::<String>()
+            )
         }
-        (Some("retried"), Some(total)) => format!("Retry started for {}.", counted(total, "delivery")),
+        (Some("retried"), Some(total)) => {
+            format!("Retry started for {}.", counted(total, "delivery"))
+        }
         (Some("cancelled"), Some(total)) => format!("Cancelled: {}.", counted(total, "delivery")),
         (Some(done), _) => match done {
             "replayed" => "Sent again.",

@@ -9,8 +9,16 @@ pub const SUBSCRIPTIONS: (&str, &str) = ("Subscriptions", "/push");
 pub const EVENT_FILTERS: [&str; 6] = ["source", "q", "push", "last", "from", "until"];
 
 /// The filters of a list of deliveries, and its page. The pages of its deliveries keep these parameters.
-pub const DELIVERY_LIST: [&str; 8] =
-    ["subscription", "source", "state", "cause", "last", "from", "until", "cursor"];
+pub const DELIVERY_LIST: [&str; 8] = [
+    "subscription",
+    "source",
+    "state",
+    "cause",
+    "last",
+    "from",
+    "until",
+    "cursor",
+];
 
 /// The type, or what is known of the request.
 pub fn event_name(event_type: Option<&str>, method: &str) -> String {

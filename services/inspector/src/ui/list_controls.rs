@@ -27,9 +27,18 @@ pub fn states(context: &RequestContext) -> Markup {
         links.push((format!("/events?{}", query.with("push", state)), name, here));
     }
     if context.caller.is_admin() {
-        links.push((format!("/rejected?{}", query.only(&["source"])), "Rejected", on_rejected));
+        links.push((
+            format!("/rejected?{}", query.only(&["source"])),
+            "Rejected",
+            on_rejected,
+        ));
     }
-    tabs("State", links.iter().map(|(path, name, here)| (path.as_str(), *name, *here)))
+    tabs(
+        "State",
+        links
+            .iter()
+            .map(|(path, name, here)| (path.as_str(), *name, *here)),
+    )
 }
 
 /// A choice that keeps the other filters. The page's script sends it as soon as somebody chooses.
@@ -61,8 +70,11 @@ pub fn choose(
 /// Links to the last minutes and hours, and fields for exact times.
 pub fn periods(context: &RequestContext, path: &str, filters: &[&str]) -> Markup {
     let query = context.query.only(filters);
-    let others: Vec<&str> =
-        filters.iter().copied().filter(|name| !["last", "from", "until"].contains(name)).collect();
+    let others: Vec<&str> = filters
+        .iter()
+        .copied()
+        .filter(|name| !["last", "from", "until"].contains(name))
+        .collect();
     let others = query.only(&others);
     let dated = query.has("from") || query.has("until");
     html! { div.periods {

@@ -15,12 +15,20 @@ pub fn length(period: Period) -> Duration {
 
 /// The period that the address names, or the page's default.
 pub fn chosen(context: &RequestContext, default: Period) -> Period {
-    context.query.get("span").and_then(|name| name.parse().ok()).unwrap_or(default)
+    context
+        .query
+        .get("span")
+        .and_then(|name| name.parse().ok())
+        .unwrap_or(default)
 }
 
 /// Links to the page at `path` for each period. `fragment` is empty, or `#` and the id of the plots.
 pub fn links(path: &str, fragment: &str, current: Period) -> Markup {
-    let names = [(Period::Hour, "1 hour"), (Period::Day, "24 hours"), (Period::Week, "7 days")];
+    let names = [
+        (Period::Hour, "1 hour"),
+        (Period::Day, "24 hours"),
+        (Period::Week, "7 days"),
+    ];
     html! { nav.group aria-label="Period" { @for (period, name) in names {
         a.button.small href=(format!("{path}?span={period}{fragment}"))
             aria-current=[(period == current).then_some("true")]

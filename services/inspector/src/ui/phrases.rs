@@ -40,7 +40,11 @@ pub fn counted(n: impl Into<i64>, noun: &str) -> String {
 
 /// Like [`counted`], for a count that stops above [`MAX_COUNTED`]: `1,000+ deliveries`.
 pub fn capped(n: i64, noun: &str) -> String {
-    if n > MAX_COUNTED { counted(MAX_COUNTED, noun).replacen(' ', "+ ", 1) } else { counted(n, noun) }
+    if n > MAX_COUNTED {
+        counted(MAX_COUNTED, noun).replacen(' ', "+ ", 1)
+    } else {
+        counted(n, noun)
+    }
 }
 
 /// `1,204`, or `at most 1,204`.
@@ -57,20 +61,26 @@ pub fn pending(lag: &Lag) -> String {
 
 /// `3 deliveries are pending, the longest for 6 h.`
 pub fn pending_since(lag: &Lag) -> String {
-    let longest = lag.oldest_seconds.map(|seconds| format!(", the longest for {}", duration(seconds)));
+    let longest = lag
+        .oldest_seconds
+        .map(|seconds| format!(", the longest for {}", duration(seconds)));
     format!("{}{}.", pending(lag), longest.unwrap_or_default())
 }
 
 /// The status of a subscription while its window pauses.
 pub fn backing_off(reason: Option<WindowReason>, wait: time::Duration) -> String {
-    let (wait, because) =
-        (duration(wait.as_seconds_f64().max(1.0)), hooks_api::push::window::because(reason));
+    let (wait, because) = (
+        duration(wait.as_seconds_f64().max(1.0)),
+        hooks_api::push::window::because(reason),
+    );
     format!("Sending nothing for {wait}{because}.")
 }
 
 /// An HTTP status with its name, such as `503 Service Unavailable`.
 pub fn status_text(status: i32) -> String {
-    let known = u16::try_from(status).ok().and_then(|code| actix_web::http::StatusCode::from_u16(code).ok());
+    let known = u16::try_from(status)
+        .ok()
+        .and_then(|code| actix_web::http::StatusCode::from_u16(code).ok());
     match known.and_then(|code| code.canonical_reason()) {
         Some(reason) => format!("{status} {reason}"),
         None => status.to_string(),
@@ -102,13 +112,25 @@ mod tests {
 
     #[test]
     fn durations_have_one_unit() {
-        assert_eq!([0.0, 0.025, 1.5, 90.0].map(duration), ["0", "25 ms", "1.5 s", "90 s"]);
+        assert_eq!(
+            [0.0, 0.025, 1.5, 90.0].map(duration),
+            ["0", "25 ms", "1.5 s", "90 s"]
+        );
     }
 
     #[test]
     fn numbers_are_grouped_and_have_the_right_noun() {
-        assert_eq!((grouped(1_234_567).as_str(), grouped(-7).as_str()), ("1,234,567", "-7"));
-        assert_eq!([counted(1, "attempt"), counted(1_000, "attempt")], ["1 attempt", "1,000 attempts"]);
-        assert_eq!([counted(1, "delivery"), counted(0, "delivery")], ["1 delivery", "0 deliveries"]);
+        assert_eq!(
+            (grouped(1_234_567).as_str(), grouped(-7).as_str()),
+            ("1,234,567", "-7")
+        );
+        assert_eq!(
+            [counted(1, "attempt"), counted(1_000, "attempt")],
+            ["1 attempt", "1,000 attempts"]
+        );
+        assert_eq!(
+            [counted(1, "delivery"), counted(0, "delivery")],
+            ["1 delivery", "0 deliveries"]
+        );
     }
 }

@@ -37,18 +37,24 @@ impl Unit {
     fn top(self, value: f64) -> f64 {
         if self == Unit::Seconds && value > 10.0 {
             const SPANS: [f64; 12] = [
-                20.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1_200.0, 3_600.0, 7_200.0, 21_600.0, 43_200.0,
-                86_400.0,
+                20.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1_200.0, 3_600.0, 7_200.0, 21_600.0,
+                43_200.0, 86_400.0,
             ];
             let days = (value / 86_400.0).ceil() * 86_400.0;
-            return SPANS.into_iter().find(|span| *span >= value).unwrap_or(days);
+            return SPANS
+                .into_iter()
+                .find(|span| *span >= value)
+                .unwrap_or(days);
         }
         if value <= 0.0 {
             return 1.0;
         }
         let power = 10f64.powf(value.log10().floor());
         let steps = [1.0, 2.0, 4.0, 6.0, 10.0];
-        let found = steps.into_iter().map(|step| step * power).find(|top| *top >= value * 0.9999);
+        let found = steps
+            .into_iter()
+            .map(|step| step * power)
+            .find(|top| *top >= value * 0.9999);
         let min = if self == Unit::Number { 2.0 } else { 0.0 };
         found.unwrap_or(10.0 * power).max(min)
     }
@@ -71,7 +77,12 @@ impl Span {
         let to = OffsetDateTime::now_utc();
         let length = (to - first.unwrap_or(to)).max(MIN_SPAN).min(chosen);
         let step = Duration::minutes((length.whole_minutes() + points - 1) / points);
-        Self { from: to - length, to, step, chosen }
+        Self {
+            from: to - length,
+            to,
+            step,
+            chosen,
+        }
     }
 
     /// The whole chosen period up to the end of this minute, in slots of two minutes, an hour or six hours.
@@ -82,7 +93,11 @@ impl Span {
             1 => 24,
             _ => 28,
         };
-        Axis { from: to - self.chosen, to, slots }
+        Axis {
+            from: to - self.chosen,
+            to,
+            slots,
+        }
     }
 }
 
@@ -114,14 +129,27 @@ impl Axis {
             }
             _ => ("clock", format_description!("[hour]:[minute]")),
         };
-        let text = at.to_offset(UtcOffset::UTC).format(format).unwrap_or_default();
+        let text = at
+            .to_offset(UtcOffset::UTC)
+            .format(format)
+            .unwrap_or_default();
         html! { time datetime=(Timestamp(at)) data-local=(kind) { (text) } }
     }
 
     /// Shows its values on hover and focus, and links to its period in `list`.
-    fn slot(self, period: &Range<OffsetDateTime>, list: &str, values: &str, is_partial: bool) -> Markup {
+    fn slot(
+        self,
+        period: &Range<OffsetDateTime>,
+        list: &str,
+        values: &str,
+        is_partial: bool,
+    ) -> Markup {
         let mark = if list.contains('?') { '&' } else { '?' };
-        let path = format!("{list}{mark}from={}&until={}", Timestamp(period.start), Timestamp(period.end));
+        let path = format!(
+            "{list}{mark}from={}&until={}",
+            Timestamp(period.start),
+            Timestamp(period.end)
+        );
         html! { a.partial[is_partial] href=(path) { span {
             (self.time(period.start)) " – " (self.time(period.end)) " " b { (values) }
         } } }
@@ -144,13 +172,20 @@ pub fn lines(
 ) -> Markup {
     let axis = span.axis();
     let within = |points: &[Point], period: &Range<OffsetDateTime>| -> Vec<Point> {
-        points.iter().filter(|point| period.contains(&point.at.0)).cloned().collect()
+        points
+            .iter()
+            .filter(|point| period.contains(&point.at.0))
+            .cloned()
+            .collect()
     };
     let shown = span.from.max(axis.from)..axis.to;
     let highest = |points: &[Point]| points.iter().map(|point| point.value).fold(0.0, f64::max);
     let (first, second, label) = (within(points, &shown), within(second.1, &shown), second.0);
     if first.len() < 2 && highest(&first).max(highest(&second)) == 0.0 {
-        return empty_plot(name, "No data yet. The first values appear within two minutes.");
+        return empty_plot(
+            name,
+            "No data yet. The first values appear within two minutes.",
+        );
     }
     let top = unit.top(highest(&first).max(highest(&second)));
     let (area, path) = trace(&first, top, span);
@@ -166,7 +201,11 @@ pub fn lines(
     let range = |points: &[Point]| {
         let lowest = unit.show(points.iter().map(|point| point.value).reduce(f64::min)?);
         let highest = unit.show(highest(points));
-        Some(if lowest == highest { highest } else { format!("{lowest} to {highest}") })
+        Some(if lowest == highest {
+            highest
+        } else {
+            format!("{lowest} to {highest}")
+        })
     };
     let slots = html! { @for period in axis.periods() {
         @let also = range(&within(&second, &period)).filter(|_| highest(&second) > 0.0);
@@ -191,9 +230,17 @@ const PARTS: [&str; 3] = ["failed", "retrying", "delivered"];
 
 fn part_text(bar: &Bar, part: usize) -> String {
     match bar[part] {
-        Count { n: 0, is_partial: true } => format!("{} not counted", PARTS[part]),
+        Count {
+            n: 0,
+            is_partial: true,
+        } => format!("{} not counted", PARTS[part]),
         Count { n, is_partial } => {
-            format!("{}{} {}", grouped(n), if is_partial { "+" } else { "" }, PARTS[part])
+            format!(
+                "{}{} {}",
+                grouped(n),
+                if is_partial { "+" } else { "" },
+                PARTS[part]
+            )
         }
     }
 }
@@ -208,7 +255,10 @@ pub fn deliveries(bars: &[Bar], axis: Axis, list: &str) -> Markup {
         is_partial: bars.iter().any(|bar| bar[part].is_partial),
     });
     if sum(&total) == 0 && !is_partial(&total) {
-        return empty_plot("Deliveries", "No stored delivery has a result for the events of this period.");
+        return empty_plot(
+            "Deliveries",
+            "No stored delivery has a result for the events of this period.",
+        );
     }
     let top = Unit::Number.top(bars.iter().map(sum).max().unwrap_or_default() as f64);
     let width = WIDTH / f64::from(axis.slots);
@@ -219,10 +269,15 @@ pub fn deliveries(bars: &[Bar], axis: Axis, list: &str) -> Markup {
             // One failure among thousands must be visible.
             let height = (count.n as f64 / top * HEIGHT).max(3.0);
             y -= height;
-            let _ = write!(path, "M{x:.1} {y:.1}h{:.1}v{height:.1}H{x:.1}Z", width * 0.7);
+            let _ = write!(
+                path,
+                "M{x:.1} {y:.1}h{:.1}v{height:.1}H{x:.1}Z",
+                width * 0.7
+            );
         }
     }
-    let drawn = html! { @for (class, d) in PARTS.iter().zip(&paths) { path class=(class) d=(d) {} } };
+    let drawn =
+        html! { @for (class, d) in PARTS.iter().zip(&paths) { path class=(class) d=(d) {} } };
     let legend = html! {
         @for part in [2, 1, 0] { span class=(format!("part {}", PARTS[part])) { (part_text(&total, part)) } " " }
         small {
@@ -239,7 +294,15 @@ pub fn deliveries(bars: &[Bar], axis: Axis, list: &str) -> Markup {
         }
         @else { (axis.slot(&period, list, &text(bar), is_partial(bar))) }
     } };
-    frame("Deliveries", &text(&total), legend, (Unit::Number, top), axis, drawn, slots)
+    frame(
+        "Deliveries",
+        &text(&total),
+        legend,
+        (Unit::Number, top),
+        axis,
+        drawn,
+        slots,
+    )
 }
 
 /// The area below a line and the line itself. Both are interrupted where samples are missing.
@@ -248,15 +311,22 @@ fn trace(points: &[Point], top: f64, span: Span) -> (String, String) {
     let y = |value: f64| HEIGHT - value / top * HEIGHT;
     let (mut area, mut path) = (String::new(), String::new());
     for piece in points.chunk_by(|a, b| b.at.0 - a.at.0 <= span.step * 2.5) {
-        let places: Vec<String> =
-            piece.iter().map(|point| format!("{:.1} {:.1}", axis.x(point.at.0), y(point.value))).collect();
-        let ends = [piece.first(), piece.last()].map(|point| point.map_or(0.0, |point| axis.x(point.at.0)));
+        let places: Vec<String> = piece
+            .iter()
+            .map(|point| format!("{:.1} {:.1}", axis.x(point.at.0), y(point.value)))
+            .collect();
+        let ends = [piece.first(), piece.last()]
+            .map(|point| point.map_or(0.0, |point| axis.x(point.at.0)));
         let places = places.join("L");
         let _ = write!(path, "M{places}");
         if piece.len() == 1 {
             path.push_str("h0.1");
         }
-        let _ = write!(area, "M{:.1} {HEIGHT}L{places}L{:.1} {HEIGHT}Z", ends[0], ends[1]);
+        let _ = write!(
+            area,
+            "M{:.1} {HEIGHT}L{places}L{:.1} {HEIGHT}Z",
+            ends[0], ends[1]
+        );
     }
     (area, path)
 }
@@ -314,21 +384,49 @@ mod tests {
             step: Duration::MINUTE,
             chosen: Duration::HOUR,
         };
-        let at = |minute: i64, value| Point { at: Timestamp(span.from + Duration::minutes(minute)), value };
-        let drawn = line("Rate", &[at(0, 1.0), at(1, 2.0), at(30, 0.0), at(59, 1.5)], Unit::Number, span)
-            .into_string();
-        let path = drawn.split("class=\"line\" d=\"").nth(1).and_then(|rest| rest.split('"').next());
-        assert_eq!(path, Some("M0.0 60.0L10.0 0.0M300.0 120.0h0.1M590.0 30.0h0.1"), "{drawn}");
-        assert!(drawn.contains("aria-label=\"Rate: max 2\"") && drawn.contains("23:20"), "{drawn}");
+        let at = |minute: i64, value| Point {
+            at: Timestamp(span.from + Duration::minutes(minute)),
+            value,
+        };
+        let drawn = line(
+            "Rate",
+            &[at(0, 1.0), at(1, 2.0), at(30, 0.0), at(59, 1.5)],
+            Unit::Number,
+            span,
+        )
+        .into_string();
+        let path = drawn
+            .split("class=\"line\" d=\"")
+            .nth(1)
+            .and_then(|rest| rest.split('"').next());
+        assert_eq!(
+            path,
+            Some("M0.0 60.0L10.0 0.0M300.0 120.0h0.1M590.0 30.0h0.1"),
+            "{drawn}"
+        );
+        assert!(
+            drawn.contains("aria-label=\"Rate: max 2\"") && drawn.contains("23:20"),
+            "{drawn}"
+        );
     }
 
     #[test]
     fn first_sample_of_a_new_installation_is_not_drawn_as_an_empty_line() {
         let span = Span::fitted(Duration::HOUR, None, MAX_POINTS);
-        let zero = [Point { at: Timestamp(span.to), value: 0.0 }];
+        let zero = [Point {
+            at: Timestamp(span.to),
+            value: 0.0,
+        }];
         for first in [&zero[..], &[]] {
-            let drawn =
-                lines("Rate", first, ("rejected", &zero), Unit::Number, span, "/events").into_string();
+            let drawn = lines(
+                "Rate",
+                first,
+                ("rejected", &zero),
+                Unit::Number,
+                span,
+                "/events",
+            )
+            .into_string();
             assert!(drawn.contains("No data yet."), "{drawn}");
         }
     }
@@ -336,11 +434,28 @@ mod tests {
     #[test]
     fn second_line_appears_only_if_it_is_not_zero() {
         let span = Span::fitted(Duration::HOUR, None, MAX_POINTS);
-        let at = |value| [Point { at: Timestamp(span.to), value }];
-        let drawn = |value| {
-            lines("Rate", &at(4.0), ("rejected", &at(value)), Unit::Number, span, "/events").into_string()
+        let at = |value| {
+            [Point {
+                at: Timestamp(span.to),
+                value,
+            }]
         };
-        assert!(drawn(2.0).contains("Rate: max 4, rejected: max 2"), "{}", drawn(2.0));
+        let drawn = |value| {
+            lines(
+                "Rate",
+                &at(4.0),
+                ("rejected", &at(value)),
+                Unit::Number,
+                span,
+                "/events",
+            )
+            .into_string()
+        };
+        assert!(
+            drawn(2.0).contains("Rate: max 4, rejected: max 2"),
+            "{}",
+            drawn(2.0)
+        );
         assert!(!drawn(0.0).contains("rejected"), "{}", drawn(0.0));
     }
 }

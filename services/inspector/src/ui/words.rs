@@ -10,7 +10,9 @@ use time::{OffsetDateTime, UtcOffset};
 pub fn to_the_second(at: impl Into<OffsetDateTime>) -> String {
     let at = at.into();
     let format = format_description!("[year]-[month]-[day] [hour]:[minute]:[second]");
-    at.to_offset(UtcOffset::UTC).format(format).unwrap_or_default()
+    at.to_offset(UtcOffset::UTC)
+        .format(format)
+        .unwrap_or_default()
 }
 
 /// How long ago, or in how long. The page's script updates it in the same words.
@@ -23,7 +25,11 @@ pub fn ago(at: OffsetDateTime, now: OffsetDateTime) -> String {
         s @ 3_600..172_800 => format!("{} h", s / 3_600),
         s => format!("{} d", s / 86_400),
     };
-    if seconds > 0 { format!("{span} ago") } else { format!("in {span}") }
+    if seconds > 0 {
+        format!("{span} ago")
+    } else {
+        format!("in {span}")
+    }
 }
 
 /// How long ago or in how long, with the exact time as its title.
@@ -110,7 +116,13 @@ pub fn badge(tone: Tone, words: impl Render) -> Markup {
 /// Text with a capital first letter.
 pub fn sentence_case(text: &str) -> String {
     let mut letters = text.chars();
-    letters.next().map(char::to_uppercase).into_iter().flatten().chain(letters).collect()
+    letters
+        .next()
+        .map(char::to_uppercase)
+        .into_iter()
+        .flatten()
+        .chain(letters)
+        .collect()
 }
 
 /// Text that has code between backticks, as messages for the terminal do. A backtick without a partner stays.
@@ -134,12 +146,20 @@ pub fn size(bytes: i64) -> String {
 
 /// A count such as 1,204. Above `max` it is `max` and a plus.
 pub fn count(n: i64, max: i64) -> String {
-    if n > max { format!("{}+", grouped(max)) } else { grouped(n) }
+    if n > max {
+        format!("{}+", grouped(max))
+    } else {
+        grouped(n)
+    }
 }
 
 /// How long a request took.
 pub fn took(ms: i32) -> String {
-    if ms < 1 { "<1 ms".to_owned() } else { duration(f64::from(ms) / 1000.0) }
+    if ms < 1 {
+        "<1 ms".to_owned()
+    } else {
+        duration(f64::from(ms) / 1000.0)
+    }
 }
 
 /// A share such as 33%. Only the whole is 100%.
@@ -162,21 +182,44 @@ mod tests {
         let now = OffsetDateTime::UNIX_EPOCH + Duration::days(1000);
         let told = |seconds: i64| ago(now - Duration::seconds(seconds), now);
         assert_eq!(
-            [told(0), told(59), told(600), told(7_300), told(300_000), told(-90)],
-            ["just now", "59 s ago", "10 min ago", "2 h ago", "3 d ago", "in 1 min"]
+            [
+                told(0),
+                told(59),
+                told(600),
+                told(7_300),
+                told(300_000),
+                told(-90)
+            ],
+            [
+                "just now",
+                "59 s ago",
+                "10 min ago",
+                "2 h ago",
+                "3 d ago",
+                "in 1 min"
+            ]
         );
     }
 
     #[test]
     fn counts_are_cut_and_shares_are_in_percent() {
-        assert_eq!((count(7, 1000).as_str(), count(1001, 1000).as_str()), ("7", "1,000+"));
-        assert_eq!((percent(1, 3).as_str(), percent(0, 0).as_str()), ("33%", "–"));
+        assert_eq!(
+            (count(7, 1000).as_str(), count(1001, 1000).as_str()),
+            ("7", "1,000+")
+        );
+        assert_eq!(
+            (percent(1, 3).as_str(), percent(0, 0).as_str()),
+            ("33%", "–")
+        );
         assert_eq!([percent(999, 1000), percent(7, 7)], ["99%", "100%"]);
     }
 
     #[test]
     fn only_pairs_of_backticks_mark_code() {
-        assert_eq!(prose("set `<a>`, not `b").into_string(), "set <code>&lt;a&gt;</code>, not `b");
+        assert_eq!(
+            prose("set `<a>`, not `b").into_string(),
+            "set <code>&lt;a&gt;</code>, not `b"
+        );
     }
 
     #[test]

@@ -72,7 +72,8 @@ const NOT_WALKED: &[&str] = &[
 
 /// Whether a table grows with the log or with the delivery history.
 fn is_big(table: &str) -> bool {
-    table.starts_with("events_2") || matches!(table, "search_terms" | "deliveries" | "attempts" | "audit")
+    table.starts_with("events_2")
+        || matches!(table, "search_terms" | "deliveries" | "attempts" | "audit")
 }
 
 /// `failed` is the number of failed deliveries. The plan of a bulk replay counts them all and reads the last attempt of
@@ -87,8 +88,11 @@ pub fn check(requests: &[Request], failed: i64) {
             errors.insert(format!("{} pages: {}", request.pages(), request.label));
         }
     }
-    let seen: BTreeSet<_> =
-        requests.iter().flat_map(|request| &request.ran).filter_map(|ran| ran.name).collect();
+    let seen: BTreeSet<_> = requests
+        .iter()
+        .flat_map(|request| &request.ran)
+        .filter_map(|ran| ran.name)
+        .collect();
     for sql in hooks_inspector::statements().iter() {
         let big = [
             "events ",
@@ -102,11 +106,16 @@ pub fn check(requests: &[Request], failed: i64) {
             "audit ",
         ];
         let words = ["from", "join", "update"];
-        let reads = big
-            .iter()
-            .any(|table| words.iter().any(|word| sql.text.contains(&format!("{word} hooks_relay.{table}"))));
+        let reads = big.iter().any(|table| {
+            words
+                .iter()
+                .any(|word| sql.text.contains(&format!("{word} hooks_relay.{table}")))
+        });
         if reads && !seen.contains(sql.name) && !NOT_WALKED.contains(&sql.name) {
-            errors.insert(format!("{} was not run: add a request to walk.rs that uses it", sql.name));
+            errors.insert(format!(
+                "{} was not run: add a request to walk.rs that uses it",
+                sql.name
+            ));
         }
     }
     assert!(
@@ -126,15 +135,27 @@ fn error(ran: &Ran, failed: i64) -> Option<String> {
     let name = ran.name.unwrap_or(&ran.text);
     let bound = match name {
         "statements::PLAN_RETRY" => DEFAULT_MAX + 5 * failed,
-        name => MORE.iter().find(|(known, _)| *known == name).map_or(DEFAULT_MAX, |(_, bound)| *bound),
+        name => MORE
+            .iter()
+            .find(|(known, _)| *known == name)
+            .map_or(DEFAULT_MAX, |(_, bound)| *bound),
     };
     if ran.pages > bound {
-        return Some(format!("{name} reads {} pages, more than {bound}", ran.pages));
+        return Some(format!(
+            "{name} reads {} pages, more than {bound}",
+            ran.pages
+        ));
     }
     if let Some(table) = ran.read_whole.iter().find(|table| is_big(table)) {
         return Some(format!("{name} reads all of {table}"));
     }
-    if ran.tables.iter().filter(|table| table.starts_with("events_2")).count() > 1 {
+    if ran
+        .tables
+        .iter()
+        .filter(|table| table.starts_with("events_2"))
+        .count()
+        > 1
+    {
         return Some(format!("{name} reads more than one day: {:?}", ran.tables));
     }
     None
@@ -145,7 +166,9 @@ pub fn report(requests: &[Request]) {
     let mut worst: BTreeMap<&str, (&Ran, &str)> = BTreeMap::new();
     for request in requests {
         for ran in &request.ran {
-            let known = worst.entry(ran.name.unwrap_or(&ran.text)).or_insert((ran, &request.label));
+            let known = worst
+                .entry(ran.name.unwrap_or(&ran.text))
+                .or_insert((ran, &request.label));
             if ran.pages > known.0.pages {
                 *known = (ran, &request.label);
             }
@@ -153,11 +176,21 @@ pub fn report(requests: &[Request]) {
     }
     for (name, (ran, label)) in worst {
         let name: String = name.chars().take(28).collect();
-        println!("{name:<28} {:>7} pages {:>7.1} ms  {label}", ran.pages, ran.milliseconds);
+        println!(
+            "{name:<28} {:>7} pages {:>7.1} ms  {label}",
+            ran.pages, ran.milliseconds
+        );
     }
-    let mut requests: Vec<_> = requests.iter().map(|request| (request.pages(), request)).collect();
+    let mut requests: Vec<_> = requests
+        .iter()
+        .map(|request| (request.pages(), request))
+        .collect();
     requests.sort_by_key(|(pages, _)| -pages);
     for (pages, request) in requests.iter().take(20) {
-        println!("{pages:>7} pages in {:>4} statements  {}", request.ran.len(), request.label);
+        println!(
+            "{pages:>7} pages in {:>4} statements  {}",
+            request.ran.len(),
+            request.label
+        );
     }
 }

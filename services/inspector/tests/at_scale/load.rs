@@ -12,8 +12,16 @@ use hooks_testkit::pg::{Cluster, Options};
 use std::time::Instant;
 
 /// Event types. Events use them in turn.
-pub const KINDS: [&str; 8] =
-    ["push", "issue.opened", "issue.closed", "payment.made", "payment.failed", "ping", "release", "star"];
+pub const KINDS: [&str; 8] = [
+    "push",
+    "issue.opened",
+    "issue.closed",
+    "payment.made",
+    "payment.failed",
+    "ping",
+    "release",
+    "star",
+];
 
 /// The headers of all events of a type.
 fn headers(kind: &str) -> Vec<Header> {
@@ -21,7 +29,10 @@ fn headers(kind: &str) -> Vec<Header> {
         ("Content-Type", "application/json"),
         ("User-Agent", "provider/1.0"),
         ("X-Event", kind),
-        ("X-Signature", "sha256=00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"),
+        (
+            "X-Signature",
+            "sha256=00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff",
+        ),
     ]
     .map(|(name, value)| (name.as_bytes().to_vec(), value.as_bytes().to_vec()))
     .to_vec()
@@ -44,7 +55,10 @@ pub async fn load() -> TestDb {
         let number = i32::try_from(number).expect("a few");
         let headers = encode_headers(&headers(kind));
         client
-            .execute("insert into fixture.kinds values ($1, $2, $3)", &[&number, kind, &headers])
+            .execute(
+                "insert into fixture.kinds values ($1, $2, $3)",
+                &[&number, kind, &headers],
+            )
             .await
             .expect("a kind");
     }
@@ -68,14 +82,19 @@ pub async fn load() -> TestDb {
         )
         .await
         .expect("plans are logged");
-    println!("created the large database in {:.0} s", began.elapsed().as_secs_f64());
+    println!(
+        "created the large database in {:.0} s",
+        began.elapsed().as_secs_f64()
+    );
     db
 }
 
 /// Creates the search index of those events.
 async fn index(db: &TestDb) {
     let target = Target::parse(&Secret::from(db.url())).expect("an address");
-    let session = connect(&target, &ConnectionOptions::service("fixture")).await.expect("connects");
+    let session = connect(&target, &ConnectionOptions::service("fixture"))
+        .await
+        .expect("connects");
     let term = |text: &str| {
         let search = Search::parse(text).expect(text);
         [search.terms(), search.body_terms()].concat()[0]
@@ -83,17 +102,35 @@ async fn index(db: &TestDb) {
     let common = KINDS.map(|kind| {
         let body = format!(r#"{{"data":{{"kind":"{kind}"}}}}"#).into();
         let headers = headers(kind);
-        let event = Event { event_type: Some(kind), method: "POST", target: b"/", headers: &headers, body };
+        let event = Event {
+            event_type: Some(kind),
+            method: "POST",
+            target: b"/",
+            headers: &headers,
+            body,
+        };
         search::event_terms(&[], &event, true, &hooks_verify::Locations::default())
     });
-    for row in db.query("select source, events::bigint from fixture.sources", &[]).await {
+    for row in db
+        .query("select source, events::bigint from fixture.sources", &[])
+        .await
+    {
         let (source, events): (String, i64) = (row.get(0), row.get(1));
         let mut postings = Postings::default();
         for n in 1..=events {
             postings.add(n, &common[n as usize % KINDS.len()]);
-            let (id, delivery) =
-                (format!("evt-{source}-{n}"), Search::default().and(&format!("d-{source}-{n}")));
-            postings.add(n, &[term(&format!("data.id={id}")), term(&id), delivery.terms()[0]]);
+            let (id, delivery) = (
+                format!("evt-{source}-{n}"),
+                Search::default().and(&format!("d-{source}-{n}")),
+            );
+            postings.add(
+                n,
+                &[
+                    term(&format!("data.id={id}")),
+                    term(&id),
+                    delivery.terms()[0],
+                ],
+            );
             if n == block_end(n) || n == events {
                 events::store::index::add(&session, &source, n, std::mem::take(&mut postings))
                     .await
@@ -106,10 +143,14 @@ async fn index(db: &TestDb) {
 /// Runs statements separated by empty lines. Triggers are off; the inserted rows satisfy all foreign keys.
 pub async fn run(db: &TestDb, statements: &str) {
     let client = db.client().await;
-    let settings = "set session_replication_role = replica; set synchronous_commit = off; set jit = off;
+    let settings =
+        "set session_replication_role = replica; set synchronous_commit = off; set jit = off;
         set maintenance_work_mem = '256MB'; set work_mem = '64MB'; set timezone = 'UTC'";
     client.batch_execute(settings).await.expect("settings");
     for statement in statements.split("\n\n") {
-        client.batch_execute(statement).await.unwrap_or_else(|error| panic!("{statement}: {error:?}"));
+        client
+            .batch_execute(statement)
+            .await
+            .unwrap_or_else(|error| panic!("{statement}: {error:?}"));
     }
 }

@@ -55,10 +55,21 @@ impl Walker<'_> {
         response.text()
     }
 
-    async fn send(&self, caller: &Browser, method: &str, path: &str, body: serde_json::Value) -> String {
+    async fn send(
+        &self,
+        caller: &Browser,
+        method: &str,
+        path: &str,
+        body: serde_json::Value,
+    ) -> String {
         mark(&self.log, &format!("{method} {path} {body}")).await;
         let response = self.app.call(As::Browser(caller), method, path, body).await;
-        assert!(response.status < 300, "{method} {path}: {} {}", response.status, response.text());
+        assert!(
+            response.status < 300,
+            "{method} {path}: {} {}",
+            response.status,
+            response.text()
+        );
         response.text()
     }
 
@@ -67,7 +78,9 @@ impl Walker<'_> {
         for _ in 0..pages {
             let response: serde_json::Value =
                 serde_json::from_str(&self.get(caller, "admin", &path).await).expect("JSON");
-            let Some(next) = response["next"].as_str() else { return };
+            let Some(next) = response["next"].as_str() else {
+                return;
+            };
             path = next.to_owned();
         }
     }
@@ -84,12 +97,18 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
     };
     let before = newest(&db).await;
     let app = TestApp::on(db, "").await;
-    until(Duration::from_secs(60), "the first sample", async || newest(&app.db).await > before).await;
+    until(Duration::from_secs(60), "the first sample", async || {
+        newest(&app.db).await > before
+    })
+    .await;
     let admin = app.user("admin", "ada@example.com", &[]).await;
     let busy = app.user("member", "busy@example.com", &["alpha"]).await;
     let quiet = app.user("member", "quiet@example.com", &["theta"]).await;
     let places = places(&app.db, 10).await;
-    let walker = Walker { app: &app, log: app.db.client().await };
+    let walker = Walker {
+        app: &app,
+        log: app.db.client().await,
+    };
     for (path, is_for_members) in walk::paths(&places) {
         walker.get(&admin, "admin", &path).await;
         if is_for_members {
@@ -97,14 +116,22 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
             walker.get(&quiet, "quiet", &path).await;
         }
     }
-    for path in
-        ["/api/events?limit=500", "/api/events?limit=500&source=alpha", "/api/events?type=star&limit=500"]
-    {
+    for path in [
+        "/api/events?limit=500",
+        "/api/events?limit=500&source=alpha",
+        "/api/events?type=star&limit=500",
+    ] {
         walker.leaf_through(&admin, path, 30).await;
     }
     let deep = format!("&limit=500&until={}", places.middle);
-    for path in ["/api/events?", "/api/events?source=alpha", "/api/events?type=star"] {
-        walker.leaf_through(&admin, &format!("{path}{deep}"), 5).await;
+    for path in [
+        "/api/events?",
+        "/api/events?source=alpha",
+        "/api/events?type=star",
+    ] {
+        walker
+            .leaf_through(&admin, &format!("{path}{deep}"), 5)
+            .await;
     }
     for path in [
         "/api/deliveries?limit=500",
@@ -121,7 +148,11 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
     mark(&walker.log, "the repetitions").await;
     let first = plans::read(app.db.cluster());
     let mut repeated = Vec::new();
-    for (index, request) in first.iter().enumerate().filter(|(_, request)| bounds::exceeds(request, failed)) {
+    for (index, request) in first
+        .iter()
+        .enumerate()
+        .filter(|(_, request)| bounds::exceeds(request, failed))
+    {
         for (name, caller) in [("admin", &admin), ("busy", &busy), ("quiet", &quiet)] {
             let path = request.label.strip_prefix("GET ");
             if let Some(path) = path.and_then(|rest| rest.strip_suffix(&format!(" as {name}"))) {
@@ -156,27 +187,73 @@ async fn change(walker: &Walker<'_>, admin: &Browser, places: &Places) {
         json!({"from": places.middle}),
         json!({"ids": [places.failed_delivery]}),
     ] {
-        walker.send(admin, "POST", "/api/deliveries/retry", plan(filter)).await;
+        walker
+            .send(admin, "POST", "/api/deliveries/retry", plan(filter))
+            .await;
     }
     walker
-        .send(admin, "POST", "/api/deliveries/retry", json!({"subscription": "sub_down", "status": 503}))
+        .send(
+            admin,
+            "POST",
+            "/api/deliveries/retry",
+            json!({"subscription": "sub_down", "status": 503}),
+        )
         .await;
     walker
-        .send(admin, "POST", "/api/deliveries/retry", json!({"subscription": "sub_busy", "state": "pending"}))
+        .send(
+            admin,
+            "POST",
+            "/api/deliveries/retry",
+            json!({"subscription": "sub_busy", "state": "pending"}),
+        )
         .await;
     for dry_run in [true, false] {
         let input = json!({"subscription": "sub_replayed", "dry_run": dry_run});
-        walker.send(admin, "POST", "/api/deliveries/cancel", input).await;
+        walker
+            .send(admin, "POST", "/api/deliveries/cancel", input)
+            .await;
     }
     let to = json!({"listeners": true, "push": "all"});
-    walker.send(admin, "POST", "/api/events/alpha/300000/replay", to).await;
+    walker
+        .send(admin, "POST", "/api/events/alpha/300000/replay", to)
+        .await;
     let action = |id: &str, what: &str| format!("/api/deliveries/{id}/{what}");
-    walker.send(admin, "POST", &action(&places.failed_delivery, "retry"), serde_json::Value::Null).await;
-    walker.send(admin, "POST", &action(&places.failed_delivery, "cancel"), serde_json::Value::Null).await;
+    walker
+        .send(
+            admin,
+            "POST",
+            &action(&places.failed_delivery, "retry"),
+            serde_json::Value::Null,
+        )
+        .await;
+    walker
+        .send(
+            admin,
+            "POST",
+            &action(&places.failed_delivery, "cancel"),
+            serde_json::Value::Null,
+        )
+        .await;
     for dry_run in [true, false] {
         let input = json!({"subscription": "sub_busy", "include_failed": true, "dry_run": dry_run});
-        walker.send(admin, "POST", "/api/deliveries/cancel", input).await;
+        walker
+            .send(admin, "POST", "/api/deliveries/cancel", input)
+            .await;
     }
-    walker.send(admin, "POST", "/api/push-subscriptions/sub_busy/test", serde_json::Value::Null).await;
-    walker.send(admin, "DELETE", "/api/push-subscriptions/sub_paused", serde_json::Value::Null).await;
+    walker
+        .send(
+            admin,
+            "POST",
+            "/api/push-subscriptions/sub_busy/test",
+            serde_json::Value::Null,
+        )
+        .await;
+    walker
+        .send(
+            admin,
+            "DELETE",
+            "/api/push-subscriptions/sub_paused",
+            serde_json::Value::Null,
+        )
+        .await;
 }

@@ -48,18 +48,30 @@ pub fn read(cluster: &Cluster) -> Vec<Request> {
     let mut lines = log.lines().peekable();
     while let Some(line) = lines.next() {
         if let Some((_, label)) = line.split_once(MARK) {
-            requests.push(Request { label: label.to_owned(), ran: Vec::new() });
+            requests.push(Request {
+                label: label.to_owned(),
+                ran: Vec::new(),
+            });
             continue;
         }
-        let Some((_, timing)) = line.split_once("LOG:  duration: ") else { continue };
+        let Some((_, timing)) = line.split_once("LOG:  duration: ") else {
+            continue;
+        };
         let mut plan = String::new();
         while let Some(more) = lines.next_if(|line| line.starts_with('\t')) {
             plan.push_str(more);
             plan.push('\n');
         }
-        let Some(request) = requests.last_mut() else { continue };
-        let plan: Value = serde_json::from_str(&plan).unwrap_or_else(|error| panic!("{error} in {plan}"));
-        let milliseconds = timing.split(' ').next().and_then(|text| text.parse().ok()).unwrap_or_default();
+        let Some(request) = requests.last_mut() else {
+            continue;
+        };
+        let plan: Value =
+            serde_json::from_str(&plan).unwrap_or_else(|error| panic!("{error} in {plan}"));
+        let milliseconds = timing
+            .split(' ')
+            .next()
+            .and_then(|text| text.parse().ok())
+            .unwrap_or_default();
         request.ran.push(ran(&plan, milliseconds));
     }
     requests
@@ -104,5 +116,8 @@ fn walk(plan: &Value, ran: &mut Ran) {
 }
 
 fn statement_name(text: &str) -> Option<&'static str> {
-    hooks_inspector::statements().iter().find(|sql| sql.text == text).map(|sql| sql.name)
+    hooks_inspector::statements()
+        .iter()
+        .find(|sql| sql.text == text)
+        .map(|sql| sql.name)
 }

@@ -96,7 +96,8 @@ pub fn paths(places: &Places) -> Vec<(String, bool)> {
         }
         let paths = requests(route, places)
             .unwrap_or_else(|| panic!("GET {}: add its requests to walk.rs", route.path));
-        let is_for_members = route.access == Access::Reader && (!route.is_page() || route.path == "/");
+        let is_for_members =
+            route.access == Access::Reader && (!route.is_page() || route.path == "/");
         all.extend(paths.into_iter().map(|path| (path, is_for_members)));
     }
     all
@@ -106,7 +107,13 @@ pub fn paths(places: &Places) -> Vec<(String, bool)> {
 fn requests(route: &Route, places: &Places) -> Option<Vec<String>> {
     assert_eq!(route.method, Method::Get);
     let path = route.path.strip_prefix("/api").unwrap_or(route.path);
-    let queries = |all: &[&str]| Some(all.iter().map(|query| (*query).to_owned()).collect::<Vec<_>>());
+    let queries = |all: &[&str]| {
+        Some(
+            all.iter()
+                .map(|query| (*query).to_owned())
+                .collect::<Vec<_>>(),
+        )
+    };
     let once = |to: &str| Some(vec![route.path.replace("{id}", to)]);
     let known = match path {
         "/events" if route.is_page() => queries(LISTS_OF_EVENTS),
@@ -120,19 +127,27 @@ fn requests(route: &Route, places: &Places) -> Option<Vec<String>> {
         "/deliveries" => queries(LISTS_OF_DELIVERIES),
         "/audit" => queries(AUDITS),
         // An export may contain the whole audit log. These are parts of it.
-        "/audit/export" => {
-            queries(&["action=rare.", "target=rare:1&format=jsonl", "from={middle}&until={middle}"])
-        }
+        "/audit/export" => queries(&[
+            "action=rare.",
+            "target=rare:1&format=jsonl",
+            "from={middle}&until={middle}",
+        ]),
         "/" | "/overview" => queries(&["", "span=day", "span=week"]),
         "/help" => queries(&[""]),
         "/listeners" | "/rejected" => queries(&["", "source=alpha"]),
         "/push-subscriptions" => queries(&["", "source=alpha"]),
-        "/tokens" => queries(&["", "include_revoked=1", "owner=system", "owner={user}", "kind=pat"]),
+        "/tokens" => queries(&[
+            "",
+            "include_revoked=1",
+            "owner=system",
+            "owner={user}",
+            "kind=pat",
+        ]),
         "/me/tokens" => queries(&["", "include_revoked=1"]),
         "/users" => queries(&["", "role=admin", "role=member"]),
         "/invites" => queries(&["", "consumed=true", "consumed=false"]),
-        "/sources" | "/push" | "/me" | "/me/sessions" | "/login" | "/signup" | "/enter" | "/device"
-        | "/oidc" | "/openapi.json" => queries(&[""]),
+        "/sources" | "/push" | "/me" | "/me/sessions" | "/login" | "/signup" | "/enter"
+        | "/device" | "/oidc" | "/openapi.json" => queries(&[""]),
         _ => None,
     };
     if let Some(known) = known {
@@ -147,7 +162,9 @@ fn requests(route: &Route, places: &Places) -> Option<Vec<String>> {
         "/login/oidc" => Some(Vec::new()),
         "/audit/{id}" => once("77"),
         "/events/replay" => Some(vec!["/events/replay?id=alpha/300000&id=theta/5".to_owned()]),
-        "/events/compare" => Some(vec!["/events/compare?id=alpha/300000&id=alpha/5".to_owned()]),
+        "/events/compare" => Some(vec![
+            "/events/compare?id=alpha/300000&id=alpha/5".to_owned(),
+        ]),
         "/deliveries/retry" | "/deliveries/cancel" => Some(
             ["", "?subscription=sub_busy", "?source=beta&last=1h"]
                 .map(|query| format!("{path}{query}"))
@@ -157,36 +174,60 @@ fn requests(route: &Route, places: &Places) -> Option<Vec<String>> {
         | "/events/{source}/{sequence}/body"
         | "/events/{source}/{sequence}/erase"
         | "/events/{source}/{sequence}/compare" => {
-            let events =
-                [("alpha", 1), ("alpha", 300_000), ("alpha", 600_000), ("theta", 5), ("alpha", 9_999_999)];
+            let events = [
+                ("alpha", 1),
+                ("alpha", 300_000),
+                ("alpha", 600_000),
+                ("theta", 5),
+                ("alpha", 9_999_999),
+            ];
             let address = |(source, sequence): (&str, i64)| {
-                route.path.replace("{source}", source).replace("{sequence}", &sequence.to_string())
+                route
+                    .path
+                    .replace("{source}", source)
+                    .replace("{sequence}", &sequence.to_string())
             };
             Some(events.map(address).to_vec())
         }
         "/deliveries/{id}" => Some(
-            [&places.failed_delivery, &places.pending_delivery, "dlv_nothing"]
-                .map(|id| route.path.replace("{id}", id))
-                .to_vec(),
+            [
+                &places.failed_delivery,
+                &places.pending_delivery,
+                "dlv_nothing",
+            ]
+            .map(|id| route.path.replace("{id}", id))
+            .to_vec(),
         ),
         "/push-subscriptions/{id}"
         | "/push-subscriptions/{id}/status"
         | "/push/{id}"
         | "/push/{id}/deliveries"
         | "/push/{id}/settings" => Some(
-            ["sub_busy", "sub_down", "sub_replayed", "sub_paused", "sub_ordered", "sub_keyed"]
-                .map(|id| route.path.replace("{id}", id))
-                .to_vec(),
+            [
+                "sub_busy",
+                "sub_down",
+                "sub_replayed",
+                "sub_paused",
+                "sub_ordered",
+                "sub_keyed",
+            ]
+            .map(|id| route.path.replace("{id}", id))
+            .to_vec(),
         ),
-        "/push-subscriptions/{id}/tests/{test}" | "/push/{id}/tests/{test}" => {
-            Some(vec![route.path.replace("{id}", "sub_busy").replace("{test}", "none")])
-        }
+        "/push-subscriptions/{id}/tests/{test}" | "/push/{id}/tests/{test}" => Some(vec![
+            route
+                .path
+                .replace("{id}", "sub_busy")
+                .replace("{test}", "none"),
+        ]),
         "/sources/{name}"
         | "/sources/{name}/setup"
         | "/sources/{name}/settings"
-        | "/sources/{name}/delete" => {
-            Some(["alpha", "theta"].map(|name| route.path.replace("{name}", name)).to_vec())
-        }
+        | "/sources/{name}/delete" => Some(
+            ["alpha", "theta"]
+                .map(|name| route.path.replace("{name}", name))
+                .to_vec(),
+        ),
         "/sources/{source}/filter" => Some(
             ["alpha", "theta"]
                 .map(|name| format!("/api/sources/{name}/filter?where=data.kind=ping&last=1000"))
@@ -194,7 +235,9 @@ fn requests(route: &Route, places: &Places) -> Option<Vec<String>> {
         ),
         "/sources/{source}/rejected" => Some(vec![route.path.replace("{source}", "alpha")]),
         "/sources/{source}/rejected/{id}" => Some(
-            ["latest", "1"].map(|id| route.path.replace("{source}", "alpha").replace("{id}", id)).to_vec(),
+            ["latest", "1"]
+                .map(|id| route.path.replace("{source}", "alpha").replace("{id}", id))
+                .to_vec(),
         ),
         "/help/{folder}/{name}" => Some(vec!["/help/guides/deliver".to_owned()]),
         "/assets/{file}" => Some(vec![route.path.replace("{file}", "style.css")]),
@@ -205,7 +248,9 @@ fn requests(route: &Route, places: &Places) -> Option<Vec<String>> {
 }
 
 fn fill(query: &str, places: &Places) -> String {
-    query.replace("{middle}", &places.middle).replace("{user}", &places.user)
+    query
+        .replace("{middle}", &places.middle)
+        .replace("{user}", &places.user)
 }
 
 /// Escapes spaces.

@@ -32,8 +32,12 @@ async fn callers(app: &TestApp) -> Callers {
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
     let operator = app.user("operator", "op@example.com", &["alpha"]).await;
     let gone = app.user("member", "gone@example.com", &["alpha"]).await;
-    let expired = app.token("pat", &["admin", "account"], Some(admin.user_id)).await;
-    let revoked = app.token("pat", &["admin", "account"], Some(admin.user_id)).await;
+    let expired = app
+        .token("pat", &["admin", "account"], Some(admin.user_id))
+        .await;
+    let revoked = app
+        .token("pat", &["admin", "account"], Some(admin.user_id))
+        .await;
     let of_gone = app.token("pat", &["account"], Some(gone.user_id)).await;
     app.db
         .execute(
@@ -47,7 +51,12 @@ async fn callers(app: &TestApp) -> Callers {
             &[&hooks_core::token::hash(&revoked)],
         )
         .await;
-    app.db.execute("update users set deactivated_at = now() where email = 'gone@example.com'", &[]).await;
+    app.db
+        .execute(
+            "update users set deactivated_at = now() where email = 'gone@example.com'",
+            &[],
+        )
+        .await;
     Callers {
         expired,
         revoked,
@@ -59,11 +68,19 @@ async fn callers(app: &TestApp) -> Callers {
         pat_admin: app.token("pat", &["admin"], None).await,
         pat_admin_of_member: app.token("pat", &["admin"], Some(member.user_id)).await,
         token_of_deactivated: of_gone,
-        pat_of_operator: app.token("pat", &["admin", "account"], Some(operator.user_id)).await,
+        pat_of_operator: app
+            .token("pat", &["admin", "account"], Some(operator.user_id))
+            .await,
         pat_operator: app.token("pat", &["operator", "alpha"], None).await,
-        pat_operator_of_member: app.token("pat", &["operator", "alpha"], Some(member.user_id)).await,
+        pat_operator_of_member: app
+            .token("pat", &["operator", "alpha"], Some(member.user_id))
+            .await,
         listener_of_operator: app
-            .token("listener", &["operator", "account", "alpha"], Some(operator.user_id))
+            .token(
+                "listener",
+                &["operator", "account", "alpha"],
+                Some(operator.user_id),
+            )
             .await,
         operator,
         member,
@@ -87,18 +104,37 @@ fn expected(route: &Route) -> Vec<(&'static str, Gate)> {
         _ => Status(401),
     };
     let bad = nobody;
-    let (listener, listener_admin, bare, source, account, admin_pat, admin_of_member, member, admin) =
-        match route.access {
-            Access::Public => return EVERYBODY.iter().map(|name| (*name, In)).collect(),
-            Access::Browser => (403, 403, 403, 403, 403, 403, 403, 0, 0),
-            Access::User => (403, 403, 403, 403, 0, 403, 403, 0, 0),
-            Access::Reader => (403, 0, 403, 0, 0, 0, 403, 0, 0),
-            Access::Operator | Access::Admin => (403, 0, 403, 403, 403, 0, 403, 403, 0),
-        };
+    let (
+        listener,
+        listener_admin,
+        bare,
+        source,
+        account,
+        admin_pat,
+        admin_of_member,
+        member,
+        admin,
+    ) = match route.access {
+        Access::Public => return EVERYBODY.iter().map(|name| (*name, In)).collect(),
+        Access::Browser => (403, 403, 403, 403, 403, 403, 403, 0, 0),
+        Access::User => (403, 403, 403, 403, 0, 403, 403, 0, 0),
+        Access::Reader => (403, 0, 403, 0, 0, 0, 403, 0, 0),
+        Access::Operator | Access::Admin => (403, 0, 403, 403, 403, 0, 403, 403, 0),
+    };
     let gate = |status: u16| if status == 0 { In } else { Status(status) };
-    let or_operator = |status| if route.access == Access::Operator { In } else { gate(status) };
+    let or_operator = |status| {
+        if route.access == Access::Operator {
+            In
+        } else {
+            gate(status)
+        }
+    };
     // A missing CSRF token only matters for changes.
-    let missing_csrf = if route.method.changes() { Status(403) } else { In };
+    let missing_csrf = if route.method.changes() {
+        Status(403)
+    } else {
+        In
+    };
     vec![
         ("nobody", nobody),
         ("nonsense", bad),
@@ -140,7 +176,9 @@ fn concrete(route: &Route) -> String {
 
 /// Recognises responses of the permission check by their codes. Anything else comes from a handler.
 fn gate_for(response: &hooks_testkit::http::RawResponse) -> Gate {
-    let to_sign_in = response.header("location").is_some_and(|to| to.starts_with("/login?next="));
+    let to_sign_in = response
+        .header("location")
+        .is_some_and(|to| to.starts_with("/login?next="));
     if response.status == 303 && to_sign_in {
         return Status(303);
     }
@@ -149,7 +187,9 @@ fn gate_for(response: &hooks_testkit::http::RawResponse) -> Gate {
         return Status(response.status);
     }
     let code = serde_json::from_slice::<serde_json::Value>(&response.body).ok();
-    let code = code.and_then(|json| Some(json["error"]["code"].as_str()?.to_owned())).unwrap_or_default();
+    let code = code
+        .and_then(|json| Some(json["error"]["code"].as_str()?.to_owned()))
+        .unwrap_or_default();
     match (response.status, code.as_str()) {
         (401, "unauthorized") => Status(401),
         (403, "forbidden" | "csrf") => Status(403),
@@ -212,7 +252,10 @@ async fn each_route_accepts_exactly_the_callers_in_the_table() {
                     app.open_stream(caller, &path).await
                 }
                 Method::Get => app.get(caller, &path).await,
-                method => app.call(caller, method.as_str(), &path, serde_json::Value::Null).await,
+                method => {
+                    app.call(caller, method.as_str(), &path, serde_json::Value::Null)
+                        .await
+                }
             };
             assert!(
                 response.status < 500,
@@ -251,7 +294,14 @@ async fn unknown_paths_and_methods_are_rejected() {
         let response = app.get(As::Token(&admin), path).await;
         assert_eq!(response.status, 404, "{path}: {}", response.text());
     }
-    let response = app.call(As::Token(&admin), "DELETE", "/api/tokens", serde_json::Value::Null).await;
+    let response = app
+        .call(
+            As::Token(&admin),
+            "DELETE",
+            "/api/tokens",
+            serde_json::Value::Null,
+        )
+        .await;
     assert_eq!(
         (response.status, response.header("allow")),
         (405, Some("GET, HEAD, POST")),

@@ -196,11 +196,22 @@ fn routes_have_the_intended_permissions() {
     ];
     let meant: BTreeSet<String> = meant
         .iter()
-        .flat_map(|(access, routes)| routes.iter().map(move |route| format!("{route} {access:?}")))
+        .flat_map(|(access, routes)| {
+            routes
+                .iter()
+                .map(move |route| format!("{route} {access:?}"))
+        })
         .collect();
     let served: BTreeSet<String> = table()
         .iter()
-        .map(|route| format!("{} {} {:?}", route.method.as_str(), route.path, route.access))
+        .map(|route| {
+            format!(
+                "{} {} {:?}",
+                route.method.as_str(),
+                route.path,
+                route.access
+            )
+        })
         .collect();
     let unplaced: Vec<_> = served.difference(&meant).collect();
     let gone: Vec<_> = meant.difference(&served).collect();

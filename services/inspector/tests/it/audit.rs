@@ -20,13 +20,23 @@ impl Secrets {
         let (_, cookie) = browser.cookie.split_once('=').expect("a cookie");
         self.0.extend([cookie.to_owned(), browser.csrf.clone()]);
         // The cookie is `<id>.<secret>`. The audit log contains the id.
-        self.0.extend(cookie.split_once('.').map(|(_, secret)| secret.to_owned()));
+        self.0
+            .extend(cookie.split_once('.').map(|(_, secret)| secret.to_owned()));
     }
 }
 
 fn done(response: &RawResponse) -> Value {
-    assert!((200..300).contains(&response.status), "{} {}", response.status, response.text());
-    if response.body.is_empty() { Value::Null } else { response.json() }
+    assert!(
+        (200..300).contains(&response.status),
+        "{} {}",
+        response.status,
+        response.text()
+    );
+    if response.body.is_empty() {
+        Value::Null
+    } else {
+        response.json()
+    }
 }
 
 struct Scenario {
@@ -39,8 +49,17 @@ impl Scenario {
     async fn begin() -> Self {
         let app = TestApp::open_with("push: {allow_destinations: [loopback]}").await;
         let ada = app.user("admin", "ada@example.com", &[]).await;
-        app.store("alpha", "1 hour", &[Stored { body: b"{}", ..Stored::default() }; 3]).await;
-        let captured = "insert into captured_secrets (source, sealed) values ('alpha', 'sealed-bytes')";
+        app.store(
+            "alpha",
+            "1 hour",
+            &[Stored {
+                body: b"{}",
+                ..Stored::default()
+            }; 3],
+        )
+        .await;
+        let captured =
+            "insert into captured_secrets (source, sealed) values ('alpha', 'sealed-bytes')";
         app.db.execute(captured, &[]).await;
         let mut secrets = Secrets(vec![PASSWORD.to_owned(), "sealed-bytes".to_owned()]);
         secrets.of_browser(&ada);
@@ -48,43 +67,89 @@ impl Scenario {
     }
 
     async fn act(&self, method: &str, path: &str, body: Value) -> Value {
-        done(&self.app.call(As::Browser(&self.ada), method, path, body).await)
+        done(
+            &self
+                .app
+                .call(As::Browser(&self.ada), method, path, body)
+                .await,
+        )
     }
 
     async fn rejected(&self, path: &str, body: Value, status: u16) {
-        let response = self.app.call(As::Browser(&self.ada), "POST", path, body).await;
+        let response = self
+            .app
+            .call(As::Browser(&self.ada), "POST", path, body)
+            .await;
         assert_eq!(response.status, status, "{path}: {}", response.text());
     }
 
     /// Creates, changes, deactivates and reactivates accounts; signs in and out, with right and wrong passwords.
     async fn users(&mut self) {
-        let spare = self.act("POST", "/api/invites", json!({"role": "member"})).await;
+        let spare = self
+            .act("POST", "/api/invites", json!({"role": "member"}))
+            .await;
         let code = self.secrets.note(&spare["code"]);
-        self.act("DELETE", &format!("/api/invites/{code}"), Value::Null).await;
-        let signup =
-            json!({"code": code, "email": "x@example.com", "name": "X", "password": "never made, this one"});
+        self.act("DELETE", &format!("/api/invites/{code}"), Value::Null)
+            .await;
+        let signup = json!({"code": code, "email": "x@example.com", "name": "X", "password": "never made, this one"});
         self.secrets.note(&signup["password"]);
-        assert_ne!(self.app.call(As::Nobody, "POST", "/api/auth/signup", signup).await.status, 201);
+        assert_ne!(
+            self.app
+                .call(As::Nobody, "POST", "/api/auth/signup", signup)
+                .await
+                .status,
+            201
+        );
         let bob = self.app.user("member", "bob@example.com", &["alpha"]).await;
         self.secrets.of_browser(&bob);
-        for (email, password) in [("bob@example.com", "a wrong guess"), ("a password typed as address", "x")]
-        {
+        for (email, password) in [
+            ("bob@example.com", "a wrong guess"),
+            ("a password typed as address", "x"),
+        ] {
             let input = json!({"email": email, "password": password});
-            assert_eq!(self.app.call(As::Nobody, "POST", "/api/auth/login", input).await.status, 401);
+            assert_eq!(
+                self.app
+                    .call(As::Nobody, "POST", "/api/auth/login", input)
+                    .await
+                    .status,
+                401
+            );
             self.secrets.0.push("a wrong guess".to_owned());
-            self.secrets.0.push("a password typed as address".to_owned());
+            self.secrets
+                .0
+                .push("a password typed as address".to_owned());
         }
-        done(&self.app.call(As::Browser(&bob), "POST", "/api/auth/logout", Value::Null).await);
+        done(
+            &self
+                .app
+                .call(As::Browser(&bob), "POST", "/api/auth/logout", Value::Null)
+                .await,
+        );
         let user = format!("/api/users/{}", bob.user_id);
-        self.act("PATCH", &user, json!({"sources": ["alpha", "beta"]})).await;
+        self.act("PATCH", &user, json!({"sources": ["alpha", "beta"]}))
+            .await;
         let reset = json!({"new_password": "quite another phrase"});
         self.secrets.note(&reset["new_password"]);
-        self.act("POST", &format!("{user}/reset-password"), reset).await;
-        self.act("POST", &format!("{user}/deactivate"), json!({"confirm": "bob@example.com"})).await;
+        self.act("POST", &format!("{user}/reset-password"), reset)
+            .await;
+        self.act(
+            "POST",
+            &format!("{user}/deactivate"),
+            json!({"confirm": "bob@example.com"}),
+        )
+        .await;
         let login = json!({"email": "bob@example.com", "password": "quite another phrase"});
-        assert_eq!(self.app.call(As::Nobody, "POST", "/api/auth/login", login).await.status, 403);
-        self.act("POST", &format!("{user}/reactivate"), Value::Null).await;
-        let change = json!({"current_password": "not the right one", "new_password": "a phrase of her own"});
+        assert_eq!(
+            self.app
+                .call(As::Nobody, "POST", "/api/auth/login", login)
+                .await
+                .status,
+            403
+        );
+        self.act("POST", &format!("{user}/reactivate"), Value::Null)
+            .await;
+        let change =
+            json!({"current_password": "not the right one", "new_password": "a phrase of her own"});
         self.secrets.note(&change["current_password"]);
         self.rejected("/api/me/password", change, 401).await;
         let change = json!({"current_password": PASSWORD, "new_password": "a phrase of her own"});
@@ -94,26 +159,48 @@ impl Scenario {
 
     /// Creates and revokes tokens with and without an owner; approves and denies pairings.
     async fn tokens(&mut self) {
-        let made = self.act("POST", "/api/tokens", json!({"name": "ci", "scopes": ["alpha"]})).await;
+        let made = self
+            .act(
+                "POST",
+                "/api/tokens",
+                json!({"name": "ci", "scopes": ["alpha"]}),
+            )
+            .await;
         self.secrets.note(&made["plaintext"]);
         let path = format!("/api/tokens/{}", made["id"].as_str().expect("an id"));
-        self.act("POST", &format!("{path}/revoke"), Value::Null).await;
-        let own = self.act("POST", "/api/me/tokens", json!({"name": "mine", "scopes": ["account"]})).await;
+        self.act("POST", &format!("{path}/revoke"), Value::Null)
+            .await;
+        let own = self
+            .act(
+                "POST",
+                "/api/me/tokens",
+                json!({"name": "mine", "scopes": ["account"]}),
+            )
+            .await;
         self.secrets.note(&own["plaintext"]);
         self.act(
             "POST",
-            &format!("/api/me/tokens/{}/revoke", own["id"].as_str().expect("an id")),
+            &format!(
+                "/api/me/tokens/{}/revoke",
+                own["id"].as_str().expect("an id")
+            ),
             Value::Null,
         )
         .await;
         let ended = own["plaintext"].as_str().expect("a token");
         assert_eq!(self.app.get(As::Token(ended), "/api/me").await.status, 401);
-        self.act("POST", "/api/sources/alpha/renew-secret", Value::Null).await;
+        self.act("POST", "/api/sources/alpha/renew-secret", Value::Null)
+            .await;
         for response in ["approve", "deny"] {
             let started = done(
                 &self
                     .app
-                    .call(As::Nobody, "POST", "/api/auth/device/start", json!({"scopes": ["alpha"]}))
+                    .call(
+                        As::Nobody,
+                        "POST",
+                        "/api/auth/device/start",
+                        json!({"scopes": ["alpha"]}),
+                    )
                     .await,
             );
             self.secrets.note(&started["device_code"]);
@@ -131,10 +218,16 @@ impl Scenario {
                     json!({"user_code": code, "password": "a phrase of her own", "granted_scopes": ["alpha"]})
                 }
             };
-            self.act("POST", &format!("/api/auth/device/{response}"), input).await;
+            self.act("POST", &format!("/api/auth/device/{response}"), input)
+                .await;
             if response == "approve" {
                 let poll = json!({"device_code": started["device_code"]});
-                let token = done(&self.app.call(As::Nobody, "POST", "/api/auth/device/poll", poll).await);
+                let token = done(
+                    &self
+                        .app
+                        .call(As::Nobody, "POST", "/api/auth/device/poll", poll)
+                        .await,
+                );
                 self.secrets.note(&token["token"]);
             }
         }
@@ -142,23 +235,57 @@ impl Scenario {
 
     /// Takes a push subscription and its deliveries through every action.
     async fn push(&mut self) {
-        let input =
-            json!({"source": "alpha", "url": "http://127.0.0.1:9/hook?key=of-the-receiver", "start": 0});
-        self.secrets.0.extend(["of-the-receiver".to_owned(), "of-another-one".to_owned()]);
+        let input = json!({"source": "alpha", "url": "http://127.0.0.1:9/hook?key=of-the-receiver", "start": 0});
+        self.secrets
+            .0
+            .extend(["of-the-receiver".to_owned(), "of-another-one".to_owned()]);
         let made = self.act("POST", "/api/push-subscriptions", input).await;
         self.secrets.note(&made["signing_secret"]);
-        let path = format!("/api/push-subscriptions/{}", made["id"].as_str().expect("an id"));
-        self.act("PATCH", &path, json!({"url": "http://127.0.0.1:9/other?key=of-another-one"})).await;
+        let path = format!(
+            "/api/push-subscriptions/{}",
+            made["id"].as_str().expect("an id")
+        );
+        self.act(
+            "PATCH",
+            &path,
+            json!({"url": "http://127.0.0.1:9/other?key=of-another-one"}),
+        )
+        .await;
         self.act("POST", &format!("{path}/pause"), json!({})).await;
-        self.act("POST", &format!("{path}/resume"), Value::Null).await;
-        let rotated = self.act("POST", &format!("{path}/rotate-secret"), json!({})).await;
+        self.act("POST", &format!("{path}/resume"), Value::Null)
+            .await;
+        let rotated = self
+            .act("POST", &format!("{path}/rotate-secret"), json!({}))
+            .await;
         self.secrets.note(&rotated["signing_secret"]);
         self.act("POST", &format!("{path}/test"), Value::Null).await;
-        self.act("POST", "/api/events/alpha/1/replay", json!({"listeners": true, "push": "all"})).await;
-        self.act("POST", "/api/deliveries/retry", json!({"subscription": made["id"]})).await;
-        let list = self.app.get(As::Browser(&self.ada), "/api/deliveries?source=alpha").await.json();
-        let delivery = list["items"][0]["id"].as_str().expect("a delivery").to_owned();
-        self.act("POST", &format!("/api/deliveries/{delivery}/cancel"), Value::Null).await;
+        self.act(
+            "POST",
+            "/api/events/alpha/1/replay",
+            json!({"listeners": true, "push": "all"}),
+        )
+        .await;
+        self.act(
+            "POST",
+            "/api/deliveries/retry",
+            json!({"subscription": made["id"]}),
+        )
+        .await;
+        let list = self
+            .app
+            .get(As::Browser(&self.ada), "/api/deliveries?source=alpha")
+            .await
+            .json();
+        let delivery = list["items"][0]["id"]
+            .as_str()
+            .expect("a delivery")
+            .to_owned();
+        self.act(
+            "POST",
+            &format!("/api/deliveries/{delivery}/cancel"),
+            Value::Null,
+        )
+        .await;
         self.app
             .db
             .execute(
@@ -166,8 +293,18 @@ impl Scenario {
                 &[&delivery],
             )
             .await;
-        self.act("POST", &format!("/api/deliveries/{delivery}/retry"), Value::Null).await;
-        self.act("POST", "/api/deliveries/cancel", json!({"subscription": made["id"]})).await;
+        self.act(
+            "POST",
+            &format!("/api/deliveries/{delivery}/retry"),
+            Value::Null,
+        )
+        .await;
+        self.act(
+            "POST",
+            "/api/deliveries/cancel",
+            json!({"subscription": made["id"]}),
+        )
+        .await;
         self.act("DELETE", &path, Value::Null).await;
     }
 }
@@ -218,11 +355,17 @@ async fn every_action_and_sign_in_is_audited_without_secrets() {
     scenario.tokens().await;
     scenario.push().await;
     let audited = scenario.app.audited().await;
-    let seen: BTreeSet<String> =
-        audited.iter().map(|(action, outcome)| format!("{action} {outcome}")).collect();
+    let seen: BTreeSet<String> = audited
+        .iter()
+        .map(|(action, outcome)| format!("{action} {outcome}"))
+        .collect();
     let told: BTreeSet<String> = EXPECTED.iter().map(|line| (*line).to_owned()).collect();
     assert_eq!(seen, told);
-    let rows = scenario.app.db.query("select a::text as row from audit a", &[]).await;
+    let rows = scenario
+        .app
+        .db
+        .query("select a::text as row from audit a", &[])
+        .await;
     for row in &rows {
         let row: String = row.get("row");
         for secret in &scenario.secrets.0 {
@@ -231,9 +374,17 @@ async fn every_action_and_sign_in_is_audited_without_secrets() {
     }
     // Every row has an address and a request id.
     let bare = "select count(*) from audit where address is null or request_id is null";
-    assert_eq!(scenario.app.db.query_one(bare, &[]).await.get::<_, i64>(0), 0);
+    assert_eq!(
+        scenario.app.db.query_one(bare, &[]).await.get::<_, i64>(0),
+        0
+    );
     let again = json!({"email": "ada@example.com", "password": "a phrase of her own"});
-    parse_browser(&scenario.app.call(As::Nobody, "POST", "/api/auth/login", again).await);
+    parse_browser(
+        &scenario
+            .app
+            .call(As::Nobody, "POST", "/api/auth/login", again)
+            .await,
+    );
 }
 
 #[tokio::test]
@@ -241,10 +392,21 @@ async fn failed_sign_in_has_the_outcome_rejected() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let wrong = json!({"email": "ada@example.com", "password": "not her password"});
-    assert_eq!(app.call(As::Nobody, "POST", "/api/auth/login", wrong).await.status, 401);
-    let found = done(&app.get(As::Browser(&ada), "/api/audit?outcome=rejected").await);
+    assert_eq!(
+        app.call(As::Nobody, "POST", "/api/auth/login", wrong)
+            .await
+            .status,
+        401
+    );
+    let found = done(
+        &app.get(As::Browser(&ada), "/api/audit?outcome=rejected")
+            .await,
+    );
     assert_eq!(found["items"].as_array().map(Vec::len), Some(1), "{found}");
     assert_eq!(found["items"][0]["outcome"], "rejected");
-    let page = app.get(As::Browser(&ada), "/audit?outcome=rejected").await.text();
+    let page = app
+        .get(As::Browser(&ada), "/audit?outcome=rejected")
+        .await
+        .text();
     assert!(page.contains("failed to sign in as"), "{page}");
 }

@@ -14,8 +14,11 @@ use std::time::Duration;
 fn body_schema(document: &Value, route: &Route) -> Value {
     let operation = &document["paths"][route.path][route.method.as_str().to_lowercase()];
     let reference = &operation["requestBody"]["content"]["application/json"]["schema"]["$ref"];
-    let name = reference.as_str().and_then(|reference| reference.strip_prefix("#/components/schemas/"));
-    name.map(|name| document["components"]["schemas"][name].clone()).unwrap_or_default()
+    let name = reference
+        .as_str()
+        .and_then(|reference| reference.strip_prefix("#/components/schemas/"));
+    name.map(|name| document["components"]["schemas"][name].clone())
+        .unwrap_or_default()
 }
 
 /// Sends an unknown member. Returns what is wrong with the response, if anything.
@@ -26,7 +29,9 @@ async fn unknown_member_error(
     schema: &Value,
 ) -> Option<String> {
     let nil = uuid::Uuid::nil().to_string();
-    let path = ["{id}", "{code}"].iter().fold(route.path.to_owned(), |path, part| path.replace(part, &nil));
+    let path = ["{id}", "{code}"]
+        .iter()
+        .fold(route.path.to_owned(), |path, part| path.replace(part, &nil));
     let path = path.replace("{source}", "alpha").replace("{sequence}", "1");
     let mut body = json!({"no_such_member": 1});
     // Without these two members, the request would be rejected because they are missing.
@@ -34,23 +39,41 @@ async fn unknown_member_error(
         body["source"] = json!("alpha");
         body["url"] = json!("https://example.com/");
     }
-    let response = app.call(As::Browser(admin), route.method.as_str(), &path, body).await;
-    let message = response.json()["error"]["message"].as_str().unwrap_or_default().to_owned();
-    let mut known = schema["properties"].as_object().into_iter().flat_map(|all| all.keys());
+    let response = app
+        .call(As::Browser(admin), route.method.as_str(), &path, body)
+        .await;
+    let message = response.json()["error"]["message"]
+        .as_str()
+        .unwrap_or_default()
+        .to_owned();
+    let mut known = schema["properties"]
+        .as_object()
+        .into_iter()
+        .flat_map(|all| all.keys());
     let right = response.status == 400
         && message.starts_with("no_such_member: is not a member")
         && known.all(|name| message.contains(name.as_str()))
         && (schema.is_null() || schema["additionalProperties"] == json!(false));
-    (!right).then(|| format!("{} {path}: {} {message}; {schema}", route.method.as_str(), response.status))
+    (!right).then(|| {
+        format!(
+            "{} {path}: {} {message}; {schema}",
+            route.method.as_str(),
+            response.status
+        )
+    })
 }
 
 #[tokio::test]
 async fn unknown_body_member_is_rejected_and_the_known_ones_are_listed() {
     let app = TestApp::open().await;
     let admin = app.user("admin", "ada@example.com", &[]).await;
-    let document: Value = serde_json::from_str(&text(table(), DEFAULT_SERVER)).expect("a description");
+    let document: Value =
+        serde_json::from_str(&text(table(), DEFAULT_SERVER)).expect("a description");
     let mut errors = Vec::new();
-    for route in table().iter().filter(|route| !route.is_page() && route.method.changes()) {
+    for route in table()
+        .iter()
+        .filter(|route| !route.is_page() && route.method.changes())
+    {
         let schema = body_schema(&document, route);
         errors.extend(unknown_member_error(&app, &admin, route, &schema).await);
     }
@@ -62,23 +85,55 @@ async fn body_is_optional_exactly_where_the_description_says_so() {
     let app = TestApp::open().await;
     let admin = app.user("admin", "ada@example.com", &[]).await;
     let nil = uuid::Uuid::nil().to_string();
-    for route in table().iter().filter(|route| route.description.body.is_some()) {
-        let path = route.path.replace("{id}", &nil).replace("{source}", "alpha").replace("{sequence}", "1");
-        let response = app.call(As::Browser(&admin), route.method.as_str(), &path, Value::Null).await;
-        assert_eq!(response.status == 400, route.description.body_required, "{path}: {}", response.text());
+    for route in table()
+        .iter()
+        .filter(|route| route.description.body.is_some())
+    {
+        let path = route
+            .path
+            .replace("{id}", &nil)
+            .replace("{source}", "alpha")
+            .replace("{sequence}", "1");
+        let response = app
+            .call(
+                As::Browser(&admin),
+                route.method.as_str(),
+                &path,
+                Value::Null,
+            )
+            .await;
+        assert_eq!(
+            response.status == 400,
+            route.description.body_required,
+            "{path}: {}",
+            response.text()
+        );
     }
 }
 
 #[tokio::test]
 async fn slow_body_gets_408_and_closes_the_connection() {
-    let dependencies = Dependencies { body_time: Duration::from_millis(300), ..Dependencies::default() };
+    let dependencies = Dependencies {
+        body_time: Duration::from_millis(300),
+        ..Dependencies::default()
+    };
     let app = TestApp::with(TestDb::create().await, "", dependencies).await;
     let host = app.address().to_string();
-    let head = [("Host", host.as_str()), ("Content-Type", "application/json")];
-    let whole =
-        request("POST", "/api/auth/login", &head, b"{\"email\": \"a@example.com\", \"password\": \"b\"}");
+    let head = [
+        ("Host", host.as_str()),
+        ("Content-Type", "application/json"),
+    ];
+    let whole = request(
+        "POST",
+        "/api/auth/login",
+        &head,
+        b"{\"email\": \"a@example.com\", \"password\": \"b\"}",
+    );
     let mut connection = RawConnection::connect(app.address()).await;
-    connection.send(&whole[..whole.len() - 1]).await.expect("all but one byte are sent");
+    connection
+        .send(&whole[..whole.len() - 1])
+        .await
+        .expect("all but one byte are sent");
     let response = connection.recv().await.expect("a response");
     assert_eq!(
         (response.status, &response.json()["error"]["code"]),
@@ -100,21 +155,61 @@ async fn names_with_invisible_or_control_characters_are_rejected() {
     app.store("alpha", "1 minute", &[Stored::default()]).await;
     let url = "https://example.com/";
     let subscription = json!({"source": "alpha", "url": url, "name": "receiver"});
-    let made = app.call(As::Browser(&admin), "POST", "/api/push-subscriptions", subscription).await.json();
-    let subscription = format!("/api/push-subscriptions/{}", made["id"].as_str().expect("an id"));
+    let made = app
+        .call(
+            As::Browser(&admin),
+            "POST",
+            "/api/push-subscriptions",
+            subscription,
+        )
+        .await
+        .json();
+    let subscription = format!(
+        "/api/push-subscriptions/{}",
+        made["id"].as_str().expect("an id")
+    );
     let user = format!("/api/users/{}", admin.user_id);
-    for odd in ["a\u{202e}gnp", "a\u{2066}", "a\u{200b}", "a\nb", "a\u{1b}[2J"] {
+    for odd in [
+        "a\u{202e}gnp",
+        "a\u{2066}",
+        "a\u{200b}",
+        "a\nb",
+        "a\u{1b}[2J",
+    ] {
         for (method, path, body, field) in [
-            ("POST", "/api/tokens", json!({"name": odd, "scopes": ["alpha"]}), "name"),
-            ("POST", "/api/me/tokens", json!({"name": odd, "scopes": ["account"]}), "name"),
+            (
+                "POST",
+                "/api/tokens",
+                json!({"name": odd, "scopes": ["alpha"]}),
+                "name",
+            ),
+            (
+                "POST",
+                "/api/me/tokens",
+                json!({"name": odd, "scopes": ["account"]}),
+                "name",
+            ),
             ("PATCH", "/api/me", json!({"name": odd}), "name"),
             ("PATCH", &user, json!({"name": odd}), "name"),
-            ("POST", "/api/push-subscriptions", json!({"source": "alpha", "url": url, "name": odd}), "name"),
+            (
+                "POST",
+                "/api/push-subscriptions",
+                json!({"source": "alpha", "url": url, "name": odd}),
+                "name",
+            ),
             ("PATCH", &subscription, json!({"name": odd}), "name"),
-            ("POST", &format!("{subscription}/pause"), json!({"reason": odd}), "reason"),
+            (
+                "POST",
+                &format!("{subscription}/pause"),
+                json!({"reason": odd}),
+                "reason",
+            ),
         ] {
             let response = app.call(As::Browser(&admin), method, path, body).await;
-            let message = response.json()["error"]["message"].as_str().unwrap_or_default().to_owned();
+            let message = response.json()["error"]["message"]
+                .as_str()
+                .unwrap_or_default()
+                .to_owned();
             assert!(
                 response.status == 400 && message.starts_with(field) && message.contains("U+"),
                 "{method} {path}: {message}"
@@ -139,25 +234,53 @@ async fn out_of_range_durations_are_rejected_instead_of_adjusted() {
                 json!({"name": "a", "scopes": ["account"], "expires_in_seconds": seconds}),
                 "expires_in_seconds: ",
             ),
-            ("/api/invites", json!({"role": "member", "ttl_seconds": seconds}), "ttl_seconds: "),
+            (
+                "/api/invites",
+                json!({"role": "member", "ttl_seconds": seconds}),
+                "ttl_seconds: ",
+            ),
         ] {
             let response = app.call(As::Browser(&admin), "POST", path, body).await;
             assert_eq!(response.status, 400, "{path}: {}", response.text());
-            assert!(response.text().contains(field), "{path}: {}", response.text());
+            assert!(
+                response.text().contains(field),
+                "{path}: {}",
+                response.text()
+            );
         }
     }
     // `admin` is a role here. As a scope of a member it would mean nothing.
     let input = json!({"role": "member", "sources": ["admin"]});
-    let response = app.call(As::Browser(&admin), "POST", "/api/invites", input).await;
-    assert!(response.status == 400 && response.text().contains("sources: "), "{}", response.text());
+    let response = app
+        .call(As::Browser(&admin), "POST", "/api/invites", input)
+        .await;
+    assert!(
+        response.status == 400 && response.text().contains("sources: "),
+        "{}",
+        response.text()
+    );
     // Unknown sources are allowed, because they may be added later, but reported, because the name may be misspelt.
     let input = json!({"role": "member", "sources": ["alpha", "alhpa"]});
-    let made = app.call(As::Browser(&admin), "POST", "/api/invites", input).await.json();
+    let made = app
+        .call(As::Browser(&admin), "POST", "/api/invites", input)
+        .await
+        .json();
     assert_eq!(made["unknown_sources"], json!(["alhpa"]), "{made}");
     app.store("alpha", "1 minute", &[Stored::default()]).await;
     let input = json!({"source": "alpha", "url": "https://example.com/", "name": "receiver"});
-    let made = app.call(As::Browser(&admin), "POST", "/api/push-subscriptions", input).await.json();
-    let rotate = format!("/api/push-subscriptions/{}/rotate-secret", made["id"].as_str().expect("an id"));
+    let made = app
+        .call(
+            As::Browser(&admin),
+            "POST",
+            "/api/push-subscriptions",
+            input,
+        )
+        .await
+        .json();
+    let rotate = format!(
+        "/api/push-subscriptions/{}/rotate-secret",
+        made["id"].as_str().expect("an id")
+    );
     for (seconds, status) in [(2_592_000, 200), (2_592_001, 400)] {
         let input = json!({"overlap_seconds": seconds});
         let response = app.call(As::Browser(&admin), "POST", &rotate, input).await;
@@ -168,8 +291,15 @@ async fn out_of_range_durations_are_rejected_instead_of_adjusted() {
         json!({"name": "a", "scopes": ["account"], "expires_in_seconds": null}),
         json!({"name": "a", "scopes": ["account"]}),
     ] {
-        let response = app.call(As::Browser(&admin), "POST", "/api/me/tokens", body).await;
-        assert_eq!((response.status, response.json().get("expires_at")), (201, None), "{}", response.text());
+        let response = app
+            .call(As::Browser(&admin), "POST", "/api/me/tokens", body)
+            .await;
+        assert_eq!(
+            (response.status, response.json().get("expires_at")),
+            (201, None),
+            "{}",
+            response.text()
+        );
     }
 }
 
@@ -178,17 +308,32 @@ async fn error_names_the_member_with_the_wrong_type() {
     let app = TestApp::open().await;
     let admin = app.user("admin", "ada@example.com", &[]).await;
     for (path, body, named) in [
-        ("/api/push-subscriptions", json!({"source": 5, "url": "https://example.com/"}), "source: "),
-        ("/api/push-subscriptions", json!({"source": "alpha", "url": ["x"]}), "url: "),
+        (
+            "/api/push-subscriptions",
+            json!({"source": 5, "url": "https://example.com/"}),
+            "source: ",
+        ),
+        (
+            "/api/push-subscriptions",
+            json!({"source": "alpha", "url": ["x"]}),
+            "url: ",
+        ),
         (
             "/api/push-subscriptions",
             json!({"source": "alpha", "url": "https://example.com/", "max_in_flight": 1.5}),
             "max_in_flight: ",
         ),
-        ("/api/tokens", json!({"name": "a", "scopes": "alpha"}), "scopes: "),
+        (
+            "/api/tokens",
+            json!({"name": "a", "scopes": "alpha"}),
+            "scopes: ",
+        ),
     ] {
         let response = app.call(As::Browser(&admin), "POST", path, body).await;
-        let message = response.json()["error"]["message"].as_str().unwrap_or_default().to_owned();
+        let message = response.json()["error"]["message"]
+            .as_str()
+            .unwrap_or_default()
+            .to_owned();
         assert!(
             response.status == 400 && message.starts_with(named),
             "{path}: {} {message}",

@@ -33,17 +33,27 @@ impl Relay {
             app.db.url_for("inspector")
         ));
         let key = Keyring::mint("k1").expose_secret().to_owned();
-        let launch = Launch::service("hooks-inspector").config(config.path()).env("HOOKS_SECRET_KEYS", &key);
+        let launch = Launch::service("hooks-inspector")
+            .config(config.path())
+            .env("HOOKS_SECRET_KEYS", &key);
         // At this level, the driver logs the parameters of every statement.
         let launch = launch.env("HOOKS_LOG_LEVEL", "trace,tokio_postgres::query=debug");
         let inspector = launch.start_ready(Duration::from_secs(60)).await;
         app.running.skeleton.address = inspector.address().await;
         let token = app.admin_token().await;
-        Self { app, inspector, key, token, _config: config }
+        Self {
+            app,
+            inspector,
+            key,
+            token,
+            _config: config,
+        }
     }
 
     async fn call(&self, method: &str, path: &str, body: Value) -> RawResponse {
-        self.app.call(As::Token(&self.token), method, path, body).await
+        self.app
+            .call(As::Token(&self.token), method, path, body)
+            .await
     }
 
     /// Creates a subscription and returns its path.
@@ -62,15 +72,26 @@ impl Relay {
 
     /// The settings of the only subscription, decrypted.
     async fn stored(&self, key: &str) -> Value {
-        let row = self.app.db.query_one("select id, encrypted_settings from push_subscriptions", &[]).await;
+        let row = self
+            .app
+            .db
+            .query_one("select id, encrypted_settings from push_subscriptions", &[])
+            .await;
         let keyring = Keyring::parse(&key.into()).expect("a key");
-        json!(hooks_core::encrypted_settings::open(&keyring, row.get(0), row.get(1)).expect("settings"))
+        json!(
+            hooks_core::encrypted_settings::open(&keyring, row.get(0), row.get(1))
+                .expect("settings")
+        )
     }
 }
 
 fn new(mut settings: Value) -> Value {
     settings["source"] = "alpha".into();
-    settings.as_object_mut().expect("an object").entry("url").or_insert(URL.into());
+    settings
+        .as_object_mut()
+        .expect("an object")
+        .entry("url")
+        .or_insert(URL.into());
     settings
 }
 
@@ -87,17 +108,24 @@ fn identity() -> (String, String) {
 #[track_caller]
 fn assert_rejected(response: &RawResponse, status: u16, parts: &[&str]) {
     let text = response.text();
-    assert!(response.status == status && parts.iter().all(|part| text.contains(part)), "{parts:?}: {text}");
+    assert!(
+        response.status == status && parts.iter().all(|part| text.contains(part)),
+        "{parts:?}: {text}"
+    );
     assert!(!text.contains("hunter2"), "{text}");
 }
 
 /// Every row of every table, as a dump has it: `bytea` is hex.
 async fn dump(db: &TestDb) -> String {
     let mut dump = String::new();
-    let tables =
-        "select format('%I.%I', schemaname, tablename) from pg_tables where schemaname like 'hooks%'";
+    let tables = "select format('%I.%I', schemaname, tablename) from pg_tables where schemaname like 'hooks%'";
     for table in db.query(tables, &[]).await {
-        let rows = db.query(&format!("select t::text from {} t", table.get::<_, &str>(0)), &[]).await;
+        let rows = db
+            .query(
+                &format!("select t::text from {} t", table.get::<_, &str>(0)),
+                &[],
+            )
+            .await;
         dump.extend(rows.iter().map(|row| row.get::<_, &str>(0)));
     }
     dump
@@ -106,7 +134,9 @@ async fn dump(db: &TestDb) -> String {
 /// Whether `text` has the value as text, in hex, or as the list of bytes that the driver logs.
 fn reveals(text: &str, value: &str) -> bool {
     let bytes = format!("{:?}", value.as_bytes());
-    [value, &hex::encode(value), bytes.trim_matches(['[', ']'])].iter().any(|form| text.contains(form))
+    [value, &hex::encode(value), bytes.trim_matches(['[', ']'])]
+        .iter()
+        .any(|form| text.contains(form))
 }
 
 #[tokio::test]
@@ -115,20 +145,45 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
     let (app, (cert, key)) = (&relay.app, identity());
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
-    app.store("alpha", "1 minute", &[Stored { body: b"plain-body", ..Stored::default() }]).await;
+    app.store(
+        "alpha",
+        "1 minute",
+        &[Stored {
+            body: b"plain-body",
+            ..Stored::default()
+        }],
+    )
+    .await;
     let body = new(json!({
         "name": "plain-name", "headers": {"X-Api-Key": "hunter2-header"}, "transform": SCRIPT,
         "basic_auth": {"username": "user-marker", "password": "hunter2-password"}, "tls": {"cert": cert, "key": key},
     }));
-    let headers = [("Content-Type", "application/json"), ("Idempotency-Key", "once")];
-    let create =
-        async || app.send(As::Token(&relay.token), "POST", ALL, &headers, body.to_string().as_bytes()).await;
+    let headers = [
+        ("Content-Type", "application/json"),
+        ("Idempotency-Key", "once"),
+    ];
+    let create = async || {
+        app.send(
+            As::Token(&relay.token),
+            "POST",
+            ALL,
+            &headers,
+            body.to_string().as_bytes(),
+        )
+        .await
+    };
     let (created, repeated) = (create().await, create().await);
     assert_eq!((created.status, created.text()), (201, repeated.text()));
     let shown = created.json();
     assert_eq!(shown["headers"], json!({"X-Api-Key": "***"}));
-    assert_eq!(shown["basic_auth"], json!({"username": "user-marker", "password": "***"}));
-    assert_eq!(shown["tls"], json!({"ca": null, "cert": cert, "key": "***"}));
+    assert_eq!(
+        shown["basic_auth"],
+        json!({"username": "user-marker", "password": "***"})
+    );
+    assert_eq!(
+        shown["tls"],
+        json!({"ca": null, "cert": cert, "key": "***"})
+    );
     assert_eq!(shown["transform"], SCRIPT);
     let mut tables = dump(&app.db).await;
 
@@ -139,9 +194,13 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
     let change = json!({"basic_auth": null, "oauth2": client, "tls": {"cert": cert, "key": key}});
     let changed = relay.call("PATCH", &path, change).await;
     assert_eq!(changed.json()["oauth2"]["client_secret"], "***");
-    let rotated = relay.call("POST", &format!("{path}/rotate-secret"), json!({})).await;
+    let rotated = relay
+        .call("POST", &format!("{path}/rotate-secret"), json!({}))
+        .await;
     assert_eq!(rotated.json()["headers"], shown["headers"]);
-    let mut responses = [created, changed, rotated].map(|response| response.text()).concat();
+    let mut responses = [created, changed, rotated]
+        .map(|response| response.text())
+        .concat();
     for page in [
         ALL,
         &path,
@@ -156,32 +215,68 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
         assert_eq!(response.status, 200, "{page}");
         responses += &response.text();
         let text = app.get(As::Browser(&member), page).await.text();
-        for hidden in ["X-Api-Key", "127.0.0.1:8", "script-marker", "CERTIFICATE", "hunter2"] {
+        for hidden in [
+            "X-Api-Key",
+            "127.0.0.1:8",
+            "script-marker",
+            "CERTIFICATE",
+            "hunter2",
+        ] {
             assert!(!text.contains(hidden), "{page} shows {hidden} to a member");
         }
     }
     let seen = app.get(As::Browser(&member), &path).await.json();
-    assert_eq!(seen["encrypted_names"], json!(["headers", "oauth2", "tls", "transform"]));
     assert_eq!(
-        app.call(As::Browser(&member), "PATCH", &path, json!({"transform": SCRIPT})).await.status,
+        seen["encrypted_names"],
+        json!(["headers", "oauth2", "tls", "transform"])
+    );
+    assert_eq!(
+        app.call(
+            As::Browser(&member),
+            "PATCH",
+            &path,
+            json!({"transform": SCRIPT})
+        )
+        .await
+        .status,
         403
     );
-    let audited = app.db.query_one("select details::text from audit where action = 'push.update'", &[]).await;
-    assert_eq!(audited.get::<_, &str>(0), r#"{"oauth2": "***", "basic_auth": null}"#);
+    let audited = app
+        .db
+        .query_one(
+            "select details::text from audit where action = 'push.update'",
+            &[],
+        )
+        .await;
+    assert_eq!(
+        audited.get::<_, &str>(0),
+        r#"{"oauth2": "***", "basic_auth": null}"#
+    );
 
     tables += &dump(&app.db).await;
     let logs = relay.inspector.logs();
     // The search finds values that are not encrypted, also in hex.
     assert!(reveals(&tables, "plain-body") && !tables.contains("plain-body"));
-    assert!([&tables, &logs, &responses].iter().all(|text| reveals(text, "plain-name")));
+    assert!(
+        [&tables, &logs, &responses]
+            .iter()
+            .all(|text| reveals(text, "plain-name"))
+    );
     let basic = base64::engine::general_purpose::STANDARD.encode("user-marker:hunter2-password");
     for secret in ["hunter2", key.lines().nth(2).expect("a line"), &basic] {
-        for (place, text) in [("tables", &tables), ("logs", &logs), ("responses", &responses)] {
+        for (place, text) in [
+            ("tables", &tables),
+            ("logs", &logs),
+            ("responses", &responses),
+        ] {
             assert!(!reveals(text, secret), "{secret} is in the {place}");
         }
     }
     for encrypted in ["user-marker", "script-marker", "X-Api-Key"] {
-        assert!(!reveals(&tables, encrypted) && !reveals(&logs, encrypted), "{encrypted}");
+        assert!(
+            !reveals(&tables, encrypted) && !reveals(&logs, encrypted),
+            "{encrypted}"
+        );
     }
 }
 
@@ -189,8 +284,9 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
 async fn mask_keeps_a_secret_unless_it_would_go_to_a_new_origin() {
     let relay = Relay::start().await;
     let token_url = "https://127.0.0.1:8/token";
-    let path =
-        relay.create(json!({"headers": {"X-Key": "hunter2"}, "oauth2": oauth2(token_url, "hunter2")})).await;
+    let path = relay
+        .create(json!({"headers": {"X-Key": "hunter2"}, "oauth2": oauth2(token_url, "hunter2")}))
+        .await;
     let kept = json!({"url": format!("{URL}/2"), "headers": {"x-key": "***", "B": "b"}, "oauth2": oauth2(token_url, "***")});
     assert_eq!(relay.patch(&path, kept).await, json!(["headers", "url"]));
     let stored = relay.stored(&relay.key).await;
@@ -198,23 +294,48 @@ async fn mask_keeps_a_secret_unless_it_would_go_to_a_new_origin() {
     assert_eq!(stored["oauth2"]["client_secret"], "hunter2");
     let moved = "https://127.0.0.1:7/in";
     for (changes, parts) in [
-        (json!({"url": moved}), ["headers.x-key", "oauth2.client_secret", "new origin"]),
+        (
+            json!({"url": moved}),
+            ["headers.x-key", "oauth2.client_secret", "new origin"],
+        ),
         (
             json!({"url": "http://127.0.0.1:9/in", "headers": {"B": "***"}}),
             ["headers.B", "`url`", "new origin"],
         ),
-        (json!({"oauth2": oauth2(moved, "***")}), ["oauth2.client_secret", "`token_url`", "new origin"]),
-        (json!({"headers": {"C": "***"}}), ["headers.C", "***", "none is stored"]),
+        (
+            json!({"oauth2": oauth2(moved, "***")}),
+            ["oauth2.client_secret", "`token_url`", "new origin"],
+        ),
+        (
+            json!({"headers": {"C": "***"}}),
+            ["headers.C", "***", "none is stored"],
+        ),
     ] {
         assert_rejected(&relay.call("PATCH", &path, changes).await, 400, &parts);
     }
     // The database also rejects a new URL with the same credentials.
     let client = relay.app.db.client_for("inspector").await;
-    let error = client.execute("update hooks_relay.push_subscriptions set url = $1", &[&moved]).await;
-    assert!(format!("{error:?}").contains("has encrypted settings"), "{error:?}");
+    let error = client
+        .execute(
+            "update hooks_relay.push_subscriptions set url = $1",
+            &[&moved],
+        )
+        .await;
+    assert!(
+        format!("{error:?}").contains("has encrypted settings"),
+        "{error:?}"
+    );
     assert_eq!(relay.stored(&relay.key).await, stored);
-    relay.patch(&path, json!({"url": moved, "headers": {"X-Key": "new"}, "oauth2": null})).await;
-    assert_eq!(relay.stored(&relay.key).await["headers"], json!({"X-Key": "new"}));
+    relay
+        .patch(
+            &path,
+            json!({"url": moved, "headers": {"X-Key": "new"}, "oauth2": null}),
+        )
+        .await;
+    assert_eq!(
+        relay.stored(&relay.key).await["headers"],
+        json!({"X-Key": "new"})
+    );
 }
 
 #[tokio::test]
@@ -227,13 +348,29 @@ async fn new_token_url_gets_no_stored_key_or_parameter() {
         client["params"] = params;
         client
     };
-    let (params, masks) =
-        (json!({"A": "hunter2-upper", "a": "hunter2-lower"}), json!({"A": "***", "a": "***"}));
-    let first = relay.call("PATCH", &path, json!({"oauth2": client(8, json!({}))})).await;
+    let (params, masks) = (
+        json!({"A": "hunter2-upper", "a": "hunter2-lower"}),
+        json!({"A": "***", "a": "***"}),
+    );
+    let first = relay
+        .call("PATCH", &path, json!({"oauth2": client(8, json!({}))}))
+        .await;
     assert_rejected(&first, 400, &["tls.key", "`token_url`", "new origin"]);
-    relay.patch(&path, json!({"oauth2": client(8, params.clone()), "tls": tls})).await;
-    assert_eq!(relay.patch(&path, json!({"oauth2": client(8, masks.clone())})).await, json!([]));
-    let moved = relay.call("PATCH", &path, json!({"oauth2": client(7, masks)})).await;
+    relay
+        .patch(
+            &path,
+            json!({"oauth2": client(8, params.clone()), "tls": tls}),
+        )
+        .await;
+    assert_eq!(
+        relay
+            .patch(&path, json!({"oauth2": client(8, masks.clone())}))
+            .await,
+        json!([])
+    );
+    let moved = relay
+        .call("PATCH", &path, json!({"oauth2": client(7, masks)}))
+        .await;
     assert_rejected(&moved, 400, &["tls.key", "oauth2.params.a", "`token_url`"]);
     assert_eq!(relay.stored(&relay.key).await["oauth2"]["params"], params);
 }
@@ -243,14 +380,21 @@ async fn edit_cannot_send_the_signing_secret_to_a_new_recipient() {
     let relay = Relay::start().await;
     let path = relay.create(json!({"signing": "gitlab"})).await;
     let moved = "https://127.0.0.1:7/in";
-    assert_eq!(relay.patch(&path, json!({"url": format!("{URL}/2")})).await, json!(["url"]));
+    assert_eq!(
+        relay.patch(&path, json!({"url": format!("{URL}/2")})).await,
+        json!(["url"])
+    );
     assert_rejected(
         &relay.call("PATCH", &path, json!({"url": moved})).await,
         400,
         &["signing secret itself"],
     );
-    relay.patch(&path, json!({"url": moved, "signing": "hooks"})).await;
-    let back = relay.call("PATCH", &path, json!({"signing": "gitlab"})).await;
+    relay
+        .patch(&path, json!({"url": moved, "signing": "hooks"}))
+        .await;
+    let back = relay
+        .call("PATCH", &path, json!({"signing": "gitlab"}))
+        .await;
     assert_rejected(&back, 400, &["signing secret itself"]);
 }
 
@@ -263,9 +407,19 @@ async fn dry_run_compares_secrets_and_saves_nothing() {
     let same = json!({"url": URL, "headers": {"X-Key": "hunter2"}, "tls": {}, "transform": null});
     assert_eq!(relay.patch(&path, same).await, json!([]));
     let other = json!({"headers": {"X-Key": "other"}, "where": "type=a", "preserve_path": true});
-    assert_eq!(relay.patch(&path, other).await, json!(["headers", "preserve_path", "where"]));
-    assert_rejected(&relay.call("PATCH", &path, json!({"transform": "("})).await, 400, &["transform"]);
-    assert_eq!(relay.app.db.query_one(state, &[]).await.get::<_, String>(0), before);
+    assert_eq!(
+        relay.patch(&path, other).await,
+        json!(["headers", "preserve_path", "where"])
+    );
+    assert_rejected(
+        &relay.call("PATCH", &path, json!({"transform": "("})).await,
+        400,
+        &["transform"],
+    );
+    assert_eq!(
+        relay.app.db.query_one(state, &[]).await.get::<_, String>(0),
+        before
+    );
 }
 
 #[tokio::test]
@@ -274,19 +428,38 @@ async fn invalid_settings_are_rejected_when_created_and_when_edited() {
     let path = relay.create(json!({})).await;
     let ((cert, _), (_, other_key)) = (identity(), identity());
     for (settings, part) in [
-        (json!({"url": "https://u:hunter2@example.com/"}), "--basic-auth"),
-        (json!({"basic_auth": "u:hunter2"}), "basic_auth: must be a mapping"),
-        (json!({"basic_auth": {"username": "u", "password": "***"}}), "basic_auth.password"),
+        (
+            json!({"url": "https://u:hunter2@example.com/"}),
+            "--basic-auth",
+        ),
+        (
+            json!({"basic_auth": "u:hunter2"}),
+            "basic_auth: must be a mapping",
+        ),
+        (
+            json!({"basic_auth": {"username": "u", "password": "***"}}),
+            "basic_auth.password",
+        ),
         (json!({"headers": {"Host": "hunter2"}}), "headers.Host"),
-        (json!({"oauth2": oauth2("http://169.254.169.254/", "hunter2")}), "oauth2.token_url: 169.254"),
+        (
+            json!({"oauth2": oauth2("http://169.254.169.254/", "hunter2")}),
+            "oauth2.token_url: 169.254",
+        ),
         (json!({"tls": {"ca": "hunter2"}}), "tls.ca"),
         (json!({"tls": {"cert": cert, "key": "hunter2"}}), "tls.key"),
         (json!({"tls": {"cert": cert, "key": other_key}}), "tls.key"),
-        (json!({"transform": "\nfunction handler( {"}), "transform: line 2"),
+        (
+            json!({"transform": "\nfunction handler( {"}),
+            "transform: line 2",
+        ),
         (json!({"transform": "const a = 1;"}), "handler"),
         (json!({"transform": " ".repeat(65_537)}), "64 KiB"),
     ] {
-        assert_rejected(&relay.call("POST", ALL, new(settings.clone())).await, 400, &[part]);
+        assert_rejected(
+            &relay.call("POST", ALL, new(settings.clone())).await,
+            400,
+            &[part],
+        );
         assert_rejected(&relay.call("PATCH", &path, settings).await, 400, &[part]);
     }
 }
@@ -296,32 +469,57 @@ async fn deleted_subscription_keeps_no_credentials() {
     let relay = Relay::start().await;
     let path = relay.create(json!({"headers": {"X-Key": "hunter2"}})).await;
     assert_eq!(relay.call("DELETE", &path, Value::Null).await.status, 204);
-    let left =
-        relay.app.db.query("select from push_subscriptions where encrypted_settings is not null", &[]).await;
+    let left = relay
+        .app
+        .db
+        .query(
+            "select from push_subscriptions where encrypted_settings is not null",
+            &[],
+        )
+        .await;
     assert!(left.is_empty());
 }
 
 #[tokio::test]
 async fn settings_that_cannot_be_decrypted_hide_nothing_and_can_be_replaced() {
     let relay = Relay::start().await;
-    let broken = relay.create(json!({"name": "a", "headers": {"A": "a"}, "transform": SCRIPT})).await;
-    relay.create(json!({"name": "b", "headers": {"B": "b"}})).await;
+    let broken = relay
+        .create(json!({"name": "a", "headers": {"A": "a"}, "transform": SCRIPT}))
+        .await;
+    relay
+        .create(json!({"name": "b", "headers": {"B": "b"}}))
+        .await;
     let copy = "update push_subscriptions
         set encrypted_settings = (select encrypted_settings from push_subscriptions where name = 'b')";
     relay.app.db.execute(copy, &[]).await;
     let listed = relay.call("GET", ALL, Value::Null).await.json();
-    let headers: Vec<_> =
-        listed["items"].as_array().expect("a list").iter().map(|one| &one["headers"]).collect();
+    let headers: Vec<_> = listed["items"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .map(|one| &one["headers"])
+        .collect();
     assert_eq!(headers, [&Value::Null, &json!({"B": "***"})]);
-    assert!(relay.call("GET", &broken, Value::Null).await.text().contains("cannot decrypt"));
+    assert!(
+        relay
+            .call("GET", &broken, Value::Null)
+            .await
+            .text()
+            .contains("cannot decrypt")
+    );
     assert_rejected(
         &relay.call("PATCH", &broken, json!({"headers": null})).await,
         409,
         &["headers, transform"],
     );
-    let replaced = relay.patch(&broken, json!({"headers": {"A": "new"}, "transform": null})).await;
+    let replaced = relay
+        .patch(&broken, json!({"headers": {"A": "new"}, "transform": null}))
+        .await;
     assert_eq!(replaced, json!(["headers", "transform"]));
-    assert_eq!(relay.call("GET", &broken, Value::Null).await.json()["headers"], json!({"A": "***"}));
+    assert_eq!(
+        relay.call("GET", &broken, Value::Null).await.json()["headers"],
+        json!({"A": "***"})
+    );
 }
 
 #[tokio::test]
@@ -330,7 +528,15 @@ async fn reencrypt_covers_the_settings() {
     relay.create(json!({"headers": {"X-Key": "hunter2"}})).await;
     let new_key = Keyring::mint("k2").expose_secret().to_owned();
     let (url, both) = (relay.app.db.url(), format!("{new_key},{}", relay.key));
-    let env = [("HOOKS_DATABASE_URL", url.as_str()), ("HOOKS_SECRET_KEYS", &both)];
-    run("hooksctl", &["admin", "reencrypt"], &env, b"").await.expect_success();
-    assert_eq!(relay.stored(&new_key).await["headers"], json!({"X-Key": "hunter2"}));
+    let env = [
+        ("HOOKS_DATABASE_URL", url.as_str()),
+        ("HOOKS_SECRET_KEYS", &both),
+    ];
+    run("hooksctl", &["admin", "reencrypt"], &env, b"")
+        .await
+        .expect_success();
+    assert_eq!(
+        relay.stored(&new_key).await["headers"],
+        json!({"X-Key": "hunter2"})
+    );
 }

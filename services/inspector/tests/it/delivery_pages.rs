@@ -7,12 +7,23 @@ use crate::test_app::As;
 async fn backlog_is_sent_after_its_plan_and_starts_new_cycles() {
     let (app, ada) = open(&["a", "b", "a", "a"]).await;
     let id = subscribe(&app, &ada, "warehouse", "latest").await;
-    for (sequence, state) in [(1, "failed"), (2, "pending"), (3, "pending"), (4, "pending")] {
+    for (sequence, state) in [
+        (1, "failed"),
+        (2, "pending"),
+        (3, "pending"),
+        (4, "pending"),
+    ] {
         deliver(&app, &id, sequence, state, 500).await;
     }
     let path = format!("/deliveries/retry?subscription={id}");
-    let page = app.get(As::Browser(&ada), &format!("/push/{id}")).await.text();
-    assert!(page.contains(&format!("{path}\">Send backlog now")), "{page}");
+    let page = app
+        .get(As::Browser(&ada), &format!("/push/{id}"))
+        .await
+        .text();
+    assert!(
+        page.contains(&format!("{path}\">Send backlog now")),
+        "{page}"
+    );
     for statement in [
         r#"update push_subscriptions set filter = '{"type": "a"}'"#,
         "update deliveries set attempts = 2, cycle_attempts = 2",
@@ -22,9 +33,18 @@ async fn backlog_is_sent_after_its_plan_and_starts_new_cycles() {
         app.db.execute(statement, &[]).await;
     }
     let plan = page_text(&app.get(As::Browser(&ada), &path).await);
-    assert_order(&plan, &["Failed 1 Pending 2", "current filter excludes 1 of them"]);
-    app.form(Some(&ada), "/deliveries/retry", &[("all", "1"), ("subscription", &id)]).await;
-    let cycles = "select string_agg(state || cycle_attempts, ' ' order by sequence) from deliveries";
+    assert_order(
+        &plan,
+        &["Failed 1 Pending 2", "current filter excludes 1 of them"],
+    );
+    app.form(
+        Some(&ada),
+        "/deliveries/retry",
+        &[("all", "1"), ("subscription", &id)],
+    )
+    .await;
+    let cycles =
+        "select string_agg(state || cycle_attempts, ' ' order by sequence) from deliveries";
     assert_eq!(
         app.db.query_one(cycles, &[]).await.get::<_, &str>(0),
         "pending0 pending0 pending0 processing2"
@@ -35,9 +55,12 @@ async fn backlog_is_sent_after_its_plan_and_starts_new_cycles() {
 async fn failed_deliveries_are_retried_by_selection_or_by_filter() {
     let (app, ada) = open(&["a", "b", "c", "d"]).await;
     let id = subscribe(&app, &ada, "warehouse", "latest").await;
-    for (sequence, state, status) in
-        [(1, "failed", 503), (2, "failed", 500), (3, "pending", 500), (4, "delivered", 200)]
-    {
+    for (sequence, state, status) in [
+        (1, "failed", 503),
+        (2, "failed", 500),
+        (3, "pending", 500),
+        (4, "delivered", 200),
+    ] {
         deliver(&app, &id, sequence, state, status).await;
     }
     let list = page_text(&app.get(As::Browser(&ada), "/deliveries").await);
@@ -51,37 +74,86 @@ async fn failed_deliveries_are_retried_by_selection_or_by_filter() {
             "Failed: responded with 503",
         ],
     );
-    let failed = app.get(As::Browser(&ada), "/deliveries?state=failed&last=1h").await.text();
+    let failed = app
+        .get(As::Browser(&ada), "/deliveries?state=failed&last=1h")
+        .await
+        .text();
     assert!(
         failed.contains(
             "<a class=\"button\" href=\"/deliveries/retry?state=failed&amp;last=1h\">Retry all that match this filter</a>"
         ),
         "{failed}"
     );
-    let none = page_text(&app.get(As::Browser(&ada), "/deliveries?state=failed&last=15m").await);
+    let none = page_text(
+        &app.get(As::Browser(&ada), "/deliveries?state=failed&last=15m")
+            .await,
+    );
     assert!(none.contains("No deliveries match this filter."), "{none}");
     for (last, is_offered) in [("1h", true), ("15m", false)] {
-        let page = app.get(As::Browser(&ada), &format!("/deliveries?state=pending&last={last}")).await.text();
+        let page = app
+            .get(
+                As::Browser(&ada),
+                &format!("/deliveries?state=pending&last={last}"),
+            )
+            .await
+            .text();
         assert_eq!(page.contains("Cancel all"), is_offered, "{page}");
     }
-    let preview = app.get(As::Browser(&ada), "/deliveries/retry?last=1h&status=503").await;
-    assert!(page_text(&preview).contains("Retry 1 failed delivery"), "{}", preview.text());
-    assert!(preview.text().contains("name=\"from\""), "the period is fixed: {}", preview.text());
+    let preview = app
+        .get(As::Browser(&ada), "/deliveries/retry?last=1h&status=503")
+        .await;
+    assert!(
+        page_text(&preview).contains("Retry 1 failed delivery"),
+        "{}",
+        preview.text()
+    );
+    assert!(
+        preview.text().contains("name=\"from\""),
+        "the period is fixed: {}",
+        preview.text()
+    );
 
     // A selection may contain pending deliveries. Delivered ones are skipped.
     let rows = [1, 3, 4].map(|sequence| format!("dlv_{id}_{sequence}"));
     let chosen: Vec<_> = rows.iter().map(|row| ("id", row.as_str())).collect();
     let done = app.form(Some(&ada), "/deliveries/retry", &chosen).await;
-    assert_eq!(done.header("location"), Some("/deliveries?done=retried&n=2"), "{}", done.text());
-    let due = "select count(*) from deliveries where state = 'pending' and next_attempt_at <= now()";
+    assert_eq!(
+        done.header("location"),
+        Some("/deliveries?done=retried&n=2"),
+        "{}",
+        done.text()
+    );
+    let due =
+        "select count(*) from deliveries where state = 'pending' and next_attempt_at <= now()";
     assert_eq!(app.db.query_one(due, &[]).await.get::<_, i64>(0), 2);
     // Nothing selected does not mean everything.
-    assert_eq!(app.form(Some(&ada), "/deliveries/retry", &[("state", "failed")]).await.status, 400);
-    let done = app.form(Some(&ada), "/deliveries/retry", &[("all", "1"), ("subscription", &id)]).await;
-    assert_eq!(done.header("location"), Some(format!("/push/{id}?done=retried&n=1").as_str()));
-    app.form(Some(&ada), &format!("/push/{id}/pause"), &[]).await;
-    let paused = app.form(Some(&ada), "/deliveries/retry", &chosen[..1]).await;
-    assert!(paused.status == 409 && paused.text().contains("resume it first"), "{}", paused.text());
+    assert_eq!(
+        app.form(Some(&ada), "/deliveries/retry", &[("state", "failed")])
+            .await
+            .status,
+        400
+    );
+    let done = app
+        .form(
+            Some(&ada),
+            "/deliveries/retry",
+            &[("all", "1"), ("subscription", &id)],
+        )
+        .await;
+    assert_eq!(
+        done.header("location"),
+        Some(format!("/push/{id}?done=retried&n=1").as_str())
+    );
+    app.form(Some(&ada), &format!("/push/{id}/pause"), &[])
+        .await;
+    let paused = app
+        .form(Some(&ada), "/deliveries/retry", &chosen[..1])
+        .await;
+    assert!(
+        paused.status == 409 && paused.text().contains("resume it first"),
+        "{}",
+        paused.text()
+    );
 }
 
 #[tokio::test]
@@ -89,7 +161,10 @@ async fn delivery_page_shows_every_attempt_and_the_response() {
     let (app, ada) = open(&["a"]).await;
     let id = subscribe(&app, &ada, "warehouse", "latest").await;
     let delivery = deliver(&app, &id, 1, "pending", 503).await;
-    let text = page_text(&app.get(As::Browser(&ada), &format!("/deliveries/{delivery}")).await);
+    let text = page_text(
+        &app.get(As::Browser(&ada), &format!("/deliveries/{delivery}"))
+            .await,
+    );
     assert_order(
         &text,
         &[
@@ -113,8 +188,18 @@ async fn failing_receiver_needs_attention_before_a_delivery_is_given_up() {
     let (app, ada) = open(&["a"]).await;
     let id = subscribe(&app, &ada, "warehouse", "latest").await;
     deliver(&app, &id, 1, "pending", 503).await;
-    app.db.execute("update subscription_cursors set failing_since = now(), last_status = 503", &[]).await;
-    app.db.execute("update deliveries set next_attempt_at = now() + interval '210 minutes'", &[]).await;
+    app.db
+        .execute(
+            "update subscription_cursors set failing_since = now(), last_status = 503",
+            &[],
+        )
+        .await;
+    app.db
+        .execute(
+            "update deliveries set next_attempt_at = now() + interval '210 minutes'",
+            &[],
+        )
+        .await;
     let overview = page_text(&app.get(As::Browser(&ada), "/").await);
     assert_order(
         &overview,
@@ -126,7 +211,10 @@ async fn failing_receiver_needs_attention_before_a_delivery_is_given_up() {
         ],
     );
     let list = page_text(&app.get(As::Browser(&ada), "/deliveries").await);
-    assert!(list.contains("Retrying: responded with 503, due again in 3 h"), "{list}");
+    assert!(
+        list.contains("Retrying: responded with 503, due again in 3 h"),
+        "{list}"
+    );
 }
 
 #[tokio::test]
@@ -136,8 +224,18 @@ async fn cause_counts_lists_and_retries_the_same_deliveries() {
     let other = subscribe(&app, &ada, "shop", "latest").await;
     deliver(&app, &other, 1, "failed", 503).await;
     for sequence in 1..=9 {
-        deliver(&app, &id, sequence, if [2, 3, 5].contains(&sequence) { "pending" } else { "failed" }, 503)
-            .await;
+        deliver(
+            &app,
+            &id,
+            sequence,
+            if [2, 3, 5].contains(&sequence) {
+                "pending"
+            } else {
+                "failed"
+            },
+            503,
+        )
+        .await;
     }
     for statement in [
         "update deliveries set next_attempt_at = now() where sequence = 3",
@@ -166,19 +264,42 @@ async fn cause_counts_lists_and_retries_the_same_deliveries() {
     );
     let bob = app.user("member", "bob@example.com", &["alpha"]).await;
     let seen = page_text(&app.get(As::Browser(&bob), &format!("/push/{id}")).await);
-    assert!(seen.contains("503 × 3") && !seen.contains("Retry…"), "{seen}");
+    assert!(
+        seen.contains("503 × 3") && !seen.contains("Retry…"),
+        "{seen}"
+    );
 
-    let retried = "select array_agg(sequence order by sequence) from deliveries where due_reason = 'replay'";
-    for (cause, count, all) in [("503", 3, vec![1, 2, 3]), ("timeout", 2, vec![1, 2, 3, 4, 5])] {
+    let retried =
+        "select array_agg(sequence order by sequence) from deliveries where due_reason = 'replay'";
+    for (cause, count, all) in [
+        ("503", 3, vec![1, 2, 3]),
+        ("timeout", 2, vec![1, 2, 3, 4, 5]),
+    ] {
         let list = page(format!("/push/{id}/deliveries?cause={cause}")).await;
         assert_eq!(list.matches("a · alpha/").count(), count, "{list}");
         let plan = page(format!("/deliveries/retry?subscription={id}&cause={cause}")).await;
         assert_order(&plan, &[&format!("Retry {count} failed or pending")]);
-        let form = [("all", "1"), ("subscription", id.as_str()), ("cause", cause)];
-        assert_eq!(app.form(Some(&ada), "/deliveries/cancel", &form).await.status, 400);
+        let form = [
+            ("all", "1"),
+            ("subscription", id.as_str()),
+            ("cause", cause),
+        ];
+        assert_eq!(
+            app.form(Some(&ada), "/deliveries/cancel", &form)
+                .await
+                .status,
+            400
+        );
         app.form(Some(&ada), "/deliveries/retry", &form).await;
-        assert_eq!(app.db.query_one(retried, &[]).await.get::<_, Vec<i64>>(0), all);
-        assert!(!page(format!("/push/{id}")).await.contains(&format!("{cause} ×")));
+        assert_eq!(
+            app.db.query_one(retried, &[]).await.get::<_, Vec<i64>>(0),
+            all
+        );
+        assert!(
+            !page(format!("/push/{id}"))
+                .await
+                .contains(&format!("{cause} ×"))
+        );
     }
     for path in ["/deliveries?cause=503", "/deliveries/retry?cause=slow"] {
         assert_eq!(app.get(As::Browser(&ada), path).await.status, 400, "{path}");
@@ -195,9 +316,18 @@ async fn old_failures_are_counted_up_to_a_limit_and_planned_without_one() {
          from generate_series(1, 3500) n";
     app.db.execute(history, &[&id]).await;
     for (path, parts) in [
-        (format!("/push/{id}"), ["worker crashes × 1,000+", "up to 1,000 failed"]),
-        (format!("/push/{id}/deliveries?cause=lost_claims"), ["up to 1,000 failed", "alpha/1200"]),
-        (format!("/deliveries/retry?subscription={id}&cause=lost_claims"), ["Cause", "Retry 1,200 failed"]),
+        (
+            format!("/push/{id}"),
+            ["worker crashes × 1,000+", "up to 1,000 failed"],
+        ),
+        (
+            format!("/push/{id}/deliveries?cause=lost_claims"),
+            ["up to 1,000 failed", "alpha/1200"],
+        ),
+        (
+            format!("/deliveries/retry?subscription={id}&cause=lost_claims"),
+            ["Cause", "Retry 1,200 failed"],
+        ),
     ] {
         assert_order(&page_text(&app.get(As::Browser(&ada), &path).await), &parts);
     }
@@ -213,10 +343,23 @@ async fn only_equal_attempts_are_folded() {
          select delivery_id, n, claim_token, started_at + n * interval '1 ms', n, outcome, status, url, worker, late, 'disk full'
          from attempts, generate_series(2, 4) n";
     app.db.execute(more, &[]).await;
-    app.db.execute("update deliveries set attempts = 4", &[]).await;
-    for path in [format!("/deliveries/{delivery}"), "/events/alpha/1".to_owned()] {
+    app.db
+        .execute("update deliveries set attempts = 4", &[])
+        .await;
+    for path in [
+        format!("/deliveries/{delivery}"),
+        "/events/alpha/1".to_owned(),
+    ] {
         let text = page_text(&app.get(As::Browser(&ada), &path).await);
-        assert_order(&text, &["disk full", "Retry now", "maintenance", "503 Service Unavailable × 3"]);
+        assert_order(
+            &text,
+            &[
+                "disk full",
+                "Retry now",
+                "maintenance",
+                "503 Service Unavailable × 3",
+            ],
+        );
         assert_eq!(text.matches("disk full").count(), 1, "{text}");
     }
 }

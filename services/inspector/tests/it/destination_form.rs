@@ -4,8 +4,11 @@ use crate::event_pages::{assert_order, deliver, open, page_text, subscribe};
 use crate::test_app::{As, Browser, TestApp};
 use serde_json::{Value, json};
 
-const NEW: [(&str, &str); 3] =
-    [("source", "alpha"), ("url", "http://127.0.0.1:9/T0K3N-path"), ("name", "shop")];
+const NEW: [(&str, &str); 3] = [
+    ("source", "alpha"),
+    ("url", "http://127.0.0.1:9/T0K3N-path"),
+    ("name", "shop"),
+];
 const CREDENTIALS: [(&str, &str); 4] = [
     ("headers", "X-Api-Key: hunter2\r\nX-Tenant: hunter2:eu\r\n"),
     ("basic_auth.username", "relay"),
@@ -14,23 +17,42 @@ const CREDENTIALS: [(&str, &str); 4] = [
 ];
 
 async fn create(app: &TestApp, ada: &Browser) -> String {
-    let created = app.form(Some(ada), "/push", &[&NEW[..], &CREDENTIALS].concat()).await;
-    assert!(created.status == 200 && !created.text().contains("hunter2"), "{}", created.text());
-    app.db.query_one("select id from push_subscriptions", &[]).await.get(0)
+    let created = app
+        .form(Some(ada), "/push", &[&NEW[..], &CREDENTIALS].concat())
+        .await;
+    assert!(
+        created.status == 200 && !created.text().contains("hunter2"),
+        "{}",
+        created.text()
+    );
+    app.db
+        .query_one("select id from push_subscriptions", &[])
+        .await
+        .get(0)
 }
 
 async fn settings(app: &TestApp, ada: &Browser, id: &str) -> Value {
-    app.get(As::Browser(ada), &format!("/api/push-subscriptions/{id}")).await.json()
+    app.get(As::Browser(ada), &format!("/api/push-subscriptions/{id}"))
+        .await
+        .json()
 }
 
 #[tokio::test]
 async fn form_keeps_replaces_and_removes_credentials() {
     let (app, ada) = open(&["a"]).await;
     let id = create(&app, &ada).await;
-    let page = app.get(As::Browser(&ada), &format!("/push/{id}/settings")).await.text();
-    assert!(page.contains("X-Api-Key: ***\nX-Tenant: ***") && !page.contains("hunter2"), "{page}");
+    let page = app
+        .get(As::Browser(&ada), &format!("/push/{id}/settings"))
+        .await
+        .text();
+    assert!(
+        page.contains("X-Api-Key: ***\nX-Tenant: ***") && !page.contains("hunter2"),
+        "{page}"
+    );
     let change = async |fields: &[(&str, &str)]| {
-        let changed = app.form(Some(&ada), &format!("/push/{id}/change"), fields).await;
+        let changed = app
+            .form(Some(&ada), &format!("/push/{id}/change"), fields)
+            .await;
         assert_eq!(changed.status, 303, "{}", changed.text());
         settings(&app, &ada, &id).await
     };
@@ -41,7 +63,10 @@ async fn form_keeps_replaces_and_removes_credentials() {
     ])
     .await;
     assert_eq!(kept["headers"], json!({"X-Tenant": "***"}));
-    assert_eq!(kept["basic_auth"], json!({"username": "other", "password": "***"}));
+    assert_eq!(
+        kept["basic_auth"],
+        json!({"username": "other", "password": "***"})
+    );
     assert_eq!(kept["preserve_path"], true);
     let replaced = change(&[
         ("headers", ""),
@@ -57,9 +82,19 @@ async fn form_keeps_replaces_and_removes_credentials() {
     assert_eq!(replaced["encrypted_names"], json!(["oauth2"]));
     assert_eq!(replaced["oauth2"]["scopes"], json!(["read", "write"]));
     assert_eq!(replaced["oauth2"]["params"], json!({"audience": "***"}));
-    let elsewhere = [("url", "http://127.0.0.1:10/"), ("oauth2.client_secret", "***")];
-    let rejected = app.form(Some(&ada), &format!("/push/{id}/change"), &elsewhere).await;
-    assert_eq!(rejected.status, 400, "a new origin requires the secret again: {}", rejected.text());
+    let elsewhere = [
+        ("url", "http://127.0.0.1:10/"),
+        ("oauth2.client_secret", "***"),
+    ];
+    let rejected = app
+        .form(Some(&ada), &format!("/push/{id}/change"), &elsewhere)
+        .await;
+    assert_eq!(
+        rejected.status,
+        400,
+        "a new origin requires the secret again: {}",
+        rejected.text()
+    );
 }
 
 #[tokio::test]
@@ -71,26 +106,59 @@ async fn form_that_is_shown_again_repeats_no_secret() {
         ("url", "https://relay:hunter2@example.com/"),
         ("basic_auth.username", "typed name"),
         ("basic_auth.password", "hunter2"),
-        ("oauth2.token_url", "https://relay:hunter2@example.com/token"),
+        (
+            "oauth2.token_url",
+            "https://relay:hunter2@example.com/token",
+        ),
         ("oauth2.client_secret", "hunter2"),
-        ("oauth2.params", "client_secret=hunter2\r\nassertion=hunter2"),
+        (
+            "oauth2.params",
+            "client_secret=hunter2\r\nassertion=hunter2",
+        ),
         ("tls.cert", "-----BEGIN PRIVATE KEY-----\r\nhunter2"),
         ("tls.key", "hunter2"),
     ];
-    for path in ["/push".to_owned(), format!("/push/{id}/change"), format!("/push/{id}/try")] {
-        for headers in ["X-Api-Key: hunter2", "X-Api-Key: a\r\nhunter2", "X-Api-Key: a\r\nBearer hunter2:x"] {
-            let page =
-                app.form(Some(&ada), &path, &[&fields[..], &[("headers", headers)]].concat()).await.text();
+    for path in [
+        "/push".to_owned(),
+        format!("/push/{id}/change"),
+        format!("/push/{id}/try"),
+    ] {
+        for headers in [
+            "X-Api-Key: hunter2",
+            "X-Api-Key: a\r\nhunter2",
+            "X-Api-Key: a\r\nBearer hunter2:x",
+        ] {
+            let page = app
+                .form(
+                    Some(&ada),
+                    &path,
+                    &[&fields[..], &[("headers", headers)]].concat(),
+                )
+                .await
+                .text();
             assert!(!page.contains("hunter2"), "{path}: {page}");
-            for kept in
-                ["X-Api-Key: \n", "value=\"typed name\"", "<details open>", "Pages never repeat a secret"]
-            {
+            for kept in [
+                "X-Api-Key: \n",
+                "value=\"typed name\"",
+                "<details open>",
+                "Pages never repeat a secret",
+            ] {
                 assert!(page.contains(kept), "{path} lacks {kept}: {page}");
             }
         }
     }
-    let empty = app.form(Some(&ada), &format!("/push/{id}/change"), &[("headers", "X-Api-Key: \r\n")]).await;
-    assert!(empty.status == 400 && empty.text().contains("line 1 must have the form"), "{}", empty.text());
+    let empty = app
+        .form(
+            Some(&ada),
+            &format!("/push/{id}/change"),
+            &[("headers", "X-Api-Key: \r\n")],
+        )
+        .await;
+    assert!(
+        empty.status == 400 && empty.text().contains("line 1 must have the form"),
+        "{}",
+        empty.text()
+    );
 }
 
 #[tokio::test]
@@ -99,11 +167,13 @@ async fn member_sees_only_which_settings_exist_and_the_origin() {
     let bob = app.user("member", "bob@example.com", &["alpha"]).await;
     let id = create(&app, &ada).await;
     let delivery = deliver(&app, &id, 1, "pending", 404).await;
-    let echo =
-        "update attempts set url = 'http://127.0.0.1:9/T0K3N-path', response = 'Cannot POST /T0K3N-path'";
+    let echo = "update attempts set url = 'http://127.0.0.1:9/T0K3N-path', response = 'Cannot POST /T0K3N-path'";
     app.db.execute(echo, &[]).await;
     let text = page_text(&app.get(As::Browser(&bob), &format!("/push/{id}")).await);
-    assert!(text.contains("Uses Headers, Basic authentication"), "{text}");
+    assert!(
+        text.contains("Uses Headers, Basic authentication"),
+        "{text}"
+    );
     for path in [
         "/push".to_owned(),
         format!("/push/{id}"),
@@ -113,11 +183,21 @@ async fn member_sees_only_which_settings_exist_and_the_origin() {
         format!("/api/push-subscriptions/{id}"),
         format!("/api/deliveries/{delivery}"),
     ] {
-        assert!(app.get(As::Browser(&ada), &path).await.text().contains("T0K3N"), "{path}");
+        assert!(
+            app.get(As::Browser(&ada), &path)
+                .await
+                .text()
+                .contains("T0K3N"),
+            "{path}"
+        );
         let seen = app.get(As::Browser(&bob), &path).await;
         assert_eq!(seen.status, 200, "{path}");
         for hidden in ["T0K3N", "X-Api-Key", "hunter2", "\"relay\""] {
-            assert!(!seen.text().contains(hidden), "{path} shows {hidden}: {}", seen.text());
+            assert!(
+                !seen.text().contains(hidden),
+                "{path} shows {hidden}: {}",
+                seen.text()
+            );
         }
     }
 }
@@ -126,16 +206,32 @@ async fn member_sees_only_which_settings_exist_and_the_origin() {
 async fn pages_say_why_a_script_failed_or_cancelled_a_delivery() {
     let (app, ada) = open(&["a", "b"]).await;
     let id = subscribe(&app, &ada, "warehouse", "latest").await;
-    let (failed, cancelled) =
-        (deliver(&app, &id, 1, "failed", 500).await, deliver(&app, &id, 2, "cancelled", 500).await);
+    let (failed, cancelled) = (
+        deliver(&app, &id, 1, "failed", 500).await,
+        deliver(&app, &id, 2, "cancelled", 500).await,
+    );
     let reason = "line 2: TypeError: not a function";
     app.db
-        .execute("update deliveries set unsent = 3, unsent_reason = $1 where sequence = 1", &[&reason])
+        .execute(
+            "update deliveries set unsent = 3, unsent_reason = $1 where sequence = 1",
+            &[&reason],
+        )
         .await;
-    app.db.execute("update deliveries set script_cancelled_at = completed_at where sequence = 2", &[]).await;
+    app.db
+        .execute(
+            "update deliveries set script_cancelled_at = completed_at where sequence = 2",
+            &[],
+        )
+        .await;
     for (sequence, delivery, why) in [(1, failed, reason), (2, cancelled, "script.")] {
-        for path in [format!("/deliveries/{delivery}"), format!("/events/alpha/{sequence}")] {
-            assert_order(&page_text(&app.get(As::Browser(&ada), &path).await), &["to warehouse.", why]);
+        for path in [
+            format!("/deliveries/{delivery}"),
+            format!("/events/alpha/{sequence}"),
+        ] {
+            assert_order(
+                &page_text(&app.get(As::Browser(&ada), &path).await),
+                &["to warehouse.", why],
+            );
         }
     }
 }

@@ -4,21 +4,42 @@ use crate::test_app::{As, Browser, PASSWORD, TestApp};
 use serde_json::{Value, json};
 
 async fn start(app: &TestApp, body: Value) -> Value {
-    let response = app.call(As::Nobody, "POST", "/api/auth/device/start", body).await;
+    let response = app
+        .call(As::Nobody, "POST", "/api/auth/device/start", body)
+        .await;
     assert_eq!(response.status, 200, "{}", response.text());
     response.json()
 }
 
 async fn poll(app: &TestApp, started: &Value) -> (u16, Value) {
     let response = app
-        .call(As::Nobody, "POST", "/api/auth/device/poll", json!({"device_code": started["device_code"]}))
+        .call(
+            As::Nobody,
+            "POST",
+            "/api/auth/device/poll",
+            json!({"device_code": started["device_code"]}),
+        )
         .await;
     (response.status, response.json())
 }
 
-async fn approve(app: &TestApp, browser: &Browser, started: &Value, password: &str, scopes: Value) -> u16 {
-    let body = json!({"user_code": started["user_code"], "password": password, "granted_scopes": scopes});
-    app.call(As::Browser(browser), "POST", "/api/auth/device/approve", body).await.status
+async fn approve(
+    app: &TestApp,
+    browser: &Browser,
+    started: &Value,
+    password: &str,
+    scopes: Value,
+) -> u16 {
+    let body =
+        json!({"user_code": started["user_code"], "password": password, "granted_scopes": scopes});
+    app.call(
+        As::Browser(browser),
+        "POST",
+        "/api/auth/device/approve",
+        body,
+    )
+    .await
+    .status
 }
 
 #[tokio::test]
@@ -26,14 +47,39 @@ async fn paired_command_line_gets_the_granted_scopes() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let started = start(&app, json!({"scopes": ["alpha"], "admin": true})).await;
-    assert_eq!((&started["interval"], &started["expires_in"]), (&json!(5), &json!(900)));
-    assert!(started["verification_uri"].as_str().is_some_and(|uri| uri.ends_with("/device")));
-    assert_eq!(poll(&app, &started).await, (202, json!({"status": "pending"})));
-    assert_eq!(approve(&app, &ada, &started, "wrong", json!(["alpha"])).await, 401);
-    assert_eq!(approve(&app, &ada, &started, PASSWORD, json!([])).await, 400);
-    assert_eq!(approve(&app, &ada, &started, PASSWORD, json!(["beta"])).await, 403);
-    assert_eq!(approve(&app, &ada, &started, PASSWORD, json!(["alpha"])).await, 200);
-    assert_eq!(approve(&app, &ada, &started, PASSWORD, json!(["alpha"])).await, 409);
+    assert_eq!(
+        (&started["interval"], &started["expires_in"]),
+        (&json!(5), &json!(900))
+    );
+    assert!(
+        started["verification_uri"]
+            .as_str()
+            .is_some_and(|uri| uri.ends_with("/device"))
+    );
+    assert_eq!(
+        poll(&app, &started).await,
+        (202, json!({"status": "pending"}))
+    );
+    assert_eq!(
+        approve(&app, &ada, &started, "wrong", json!(["alpha"])).await,
+        401
+    );
+    assert_eq!(
+        approve(&app, &ada, &started, PASSWORD, json!([])).await,
+        400
+    );
+    assert_eq!(
+        approve(&app, &ada, &started, PASSWORD, json!(["beta"])).await,
+        403
+    );
+    assert_eq!(
+        approve(&app, &ada, &started, PASSWORD, json!(["alpha"])).await,
+        200
+    );
+    assert_eq!(
+        approve(&app, &ada, &started, PASSWORD, json!(["alpha"])).await,
+        409
+    );
     let (status, token) = poll(&app, &started).await;
     assert_eq!(
         (status, &token["scopes"], &token["name"]),
@@ -44,7 +90,10 @@ async fn paired_command_line_gets_the_granted_scopes() {
     assert_eq!(app.get(As::Token(text), "/api/tokens").await.status, 403);
     let leaks: i64 = app
         .db
-        .query_one("select count(*) from pairings p where p::text like '%' || $1 || '%'", &[&text])
+        .query_one(
+            "select count(*) from pairings p where p::text like '%' || $1 || '%'",
+            &[&text],
+        )
         .await
         .get(0);
     assert_eq!(leaks, 0);
@@ -55,14 +104,24 @@ async fn concurrent_polls_fetch_only_one_token() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let started = start(&app, json!({})).await;
-    assert_eq!(approve(&app, &ada, &started, PASSWORD, json!(["account"])).await, 200);
+    assert_eq!(
+        approve(&app, &ada, &started, PASSWORD, json!(["account"])).await,
+        200
+    );
     let (first, second) = tokio::join!(poll(&app, &started), poll(&app, &started));
     let mut statuses = [first.0, second.0];
     statuses.sort();
     assert_eq!(statuses, [200, 410]);
-    let (token, _) = if first.0 == 200 { (first.1, second) } else { (second.1, first) };
+    let (token, _) = if first.0 == 200 {
+        (first.1, second)
+    } else {
+        (second.1, first)
+    };
     let text = token["token"].as_str().expect("a token");
-    assert_eq!(app.get(As::Token(text), "/api/me").await.json()["email"], "ada@example.com");
+    assert_eq!(
+        app.get(As::Token(text), "/api/me").await.json()["email"],
+        "ada@example.com"
+    );
 }
 
 #[tokio::test]
@@ -70,10 +129,21 @@ async fn user_cannot_grant_scopes_they_lack() {
     let app = TestApp::open().await;
     let mem = app.user("member", "mem@example.com", &["alpha"]).await;
     let started = start(&app, json!({"scopes": ["alpha", "beta"], "admin": true})).await;
-    assert_eq!(approve(&app, &mem, &started, PASSWORD, json!(["admin"])).await, 403);
-    assert_eq!(approve(&app, &mem, &started, PASSWORD, json!(["beta"])).await, 403);
+    assert_eq!(
+        approve(&app, &mem, &started, PASSWORD, json!(["admin"])).await,
+        403
+    );
+    assert_eq!(
+        approve(&app, &mem, &started, PASSWORD, json!(["beta"])).await,
+        403
+    );
     let deny = app
-        .call(As::Browser(&mem), "POST", "/api/auth/device/deny", json!({"user_code": started["user_code"]}))
+        .call(
+            As::Browser(&mem),
+            "POST",
+            "/api/auth/device/deny",
+            json!({"user_code": started["user_code"]}),
+        )
         .await;
     assert_eq!(deny.status, 204);
     assert_eq!(poll(&app, &started).await.0, 403);
@@ -84,8 +154,13 @@ async fn pairing_codes_expire() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let started = start(&app, json!({})).await;
-    app.db.execute("update pairings set expires_at = now()", &[]).await;
+    app.db
+        .execute("update pairings set expires_at = now()", &[])
+        .await;
     assert_eq!(poll(&app, &started).await.0, 410);
-    assert_eq!(approve(&app, &ada, &started, PASSWORD, json!(["account"])).await, 410);
+    assert_eq!(
+        approve(&app, &ada, &started, PASSWORD, json!(["account"])).await,
+        410
+    );
     assert_eq!(poll(&app, &json!({"device_code": "x"})).await.0, 404);
 }

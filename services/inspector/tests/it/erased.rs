@@ -7,7 +7,12 @@ use serde_json::{Value, json};
 use std::time::Duration;
 
 async fn erase(app: &TestApp, sequence: i64) {
-    app.db.execute("select erase_events('{alpha}', array[$1::bigint])", &[&sequence]).await;
+    app.db
+        .execute(
+            "select erase_events('{alpha}', array[$1::bigint])",
+            &[&sequence],
+        )
+        .await;
 }
 
 #[tokio::test]
@@ -15,44 +20,97 @@ async fn erased_event_shows_what_remains_and_cannot_be_sent() {
     hooks_outgoing::script::use_executable(env!("CARGO_BIN_EXE_hooks-inspector"));
     let (app, ada) = open(&["paid", "paid"]).await;
     let subscription = subscribe(&app, &ada, "shop", "latest").await;
-    let (replay, to_all) = ("/api/events/alpha/2/replay", json!({"push": "all", "listeners": true}));
-    assert_eq!(app.call(As::Browser(&ada), "POST", replay, to_all.clone()).await.status, 200);
+    let (replay, to_all) = (
+        "/api/events/alpha/2/replay",
+        json!({"push": "all", "listeners": true}),
+    );
+    assert_eq!(
+        app.call(As::Browser(&ada), "POST", replay, to_all.clone())
+            .await
+            .status,
+        200
+    );
     assert!(page_text(&app.get(As::Browser(&ada), "/events/alpha/2").await).contains("ch_18"));
     erase(&app, 2).await;
 
-    let event = app.get(As::Browser(&ada), "/api/events/alpha/2").await.json();
-    assert!(event["erased_at"].is_string() && event["event_type"] == "paid", "{event}");
-    assert!(event["body"] == "" && event["path"] == "" && event["headers"] == json!([]), "{event}");
-    let listed = app.get(As::Browser(&ada), "/api/events?source=alpha").await.json();
+    let event = app
+        .get(As::Browser(&ada), "/api/events/alpha/2")
+        .await
+        .json();
+    assert!(
+        event["erased_at"].is_string() && event["event_type"] == "paid",
+        "{event}"
+    );
+    assert!(
+        event["body"] == "" && event["path"] == "" && event["headers"] == json!([]),
+        "{event}"
+    );
+    let listed = app
+        .get(As::Browser(&ada), "/api/events?source=alpha")
+        .await
+        .json();
     assert!(
         listed["items"][0]["erased_at"].is_string() && listed["items"][1]["erased_at"].is_null(),
         "{listed}"
     );
     let page = page_text(&app.get(As::Browser(&ada), "/events/alpha/2").await);
-    for part in ["This event was erased", "Cancelled, because the event was erased", "Event id"] {
-        assert!(page.contains(part) && !page.contains("ch_18"), "{part}: {page}");
+    for part in [
+        "This event was erased",
+        "Cancelled, because the event was erased",
+        "Event id",
+    ] {
+        assert!(
+            page.contains(part) && !page.contains("ch_18"),
+            "{part}: {page}"
+        );
     }
     let rejected = [
         app.get(As::Browser(&ada), "/api/events/alpha/2/body").await,
         app.call(As::Browser(&ada), "POST", replay, to_all).await,
     ];
     for response in rejected {
-        assert!(response.status == 410 && response.text().contains("event_erased"), "{}", response.text());
+        assert!(
+            response.status == 410 && response.text().contains("event_erased"),
+            "{}",
+            response.text()
+        );
     }
-    assert_eq!(app.get(As::Browser(&ada), "/events/alpha/1/compare?with=2").await.status, 410);
+    assert_eq!(
+        app.get(As::Browser(&ada), "/events/alpha/1/compare?with=2")
+            .await
+            .status,
+        410
+    );
 
     let script = json!({"transform": "function handler(webhook) { return webhook; }"});
     let preview = app
-        .call(As::Browser(&ada), "POST", &format!("/api/push-subscriptions/{subscription}/preview"), script)
+        .call(
+            As::Browser(&ada),
+            "POST",
+            &format!("/api/push-subscriptions/{subscription}/preview"),
+            script,
+        )
         .await;
     let preview = preview.json();
-    let shown: Vec<&Value> =
-        preview["events"].as_array().expect("events").iter().map(|e| &e["sequence"]).collect();
+    let shown: Vec<&Value> = preview["events"]
+        .as_array()
+        .expect("events")
+        .iter()
+        .map(|e| &e["sequence"])
+        .collect();
     assert_eq!(shown, [1]);
 
     let member = app.user("member", "bob@example.com", &["beta"]).await;
-    for path in ["/events/alpha/2", "/api/events/alpha/2", "/api/events/alpha/2/body"] {
-        assert_eq!(app.get(As::Browser(&member), path).await.status, 404, "{path}");
+    for path in [
+        "/events/alpha/2",
+        "/api/events/alpha/2",
+        "/api/events/alpha/2/body",
+    ] {
+        assert_eq!(
+            app.get(As::Browser(&member), path).await.status,
+            404,
+            "{path}"
+        );
     }
 }
 
@@ -60,10 +118,25 @@ async fn erased_event_shows_what_remains_and_cannot_be_sent() {
 async fn live_stream_reports_an_erasure_without_the_former_path() {
     let (app, ada) = open(&["paid"]).await;
     let mut stream = listen(&app, &ada, "/api/events/live?source=alpha").await;
-    app.store("alpha", "1 second", &[Stored { body: b"{}", ..Stored::default() }]).await;
-    let received = message(&mut stream, Duration::from_secs(20)).await.expect("the event");
+    app.store(
+        "alpha",
+        "1 second",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }],
+    )
+    .await;
+    let received = message(&mut stream, Duration::from_secs(20))
+        .await
+        .expect("the event");
     assert!(received.contains("&n="), "{received}");
     erase(&app, 2).await;
-    let changed = message(&mut stream, Duration::from_secs(20)).await.expect("the change");
-    assert!(changed.contains("\"erased_at\":\"") && !changed.contains("&n="), "{changed}");
+    let changed = message(&mut stream, Duration::from_secs(20))
+        .await
+        .expect("the change");
+    assert!(
+        changed.contains("\"erased_at\":\"") && !changed.contains("&n="),
+        "{changed}"
+    );
 }

@@ -10,13 +10,36 @@ const PULL_REQUEST: &[u8] =
 #[tokio::test]
 async fn rows_say_what_happened() {
     let sources = "sources:\n  alpha: {verifier: github}\n  beta: {verifier: stripe}\n";
-    let app = TestApp::open_with(&format!("push: {{allow_destinations: [loopback]}}\n{sources}")).await;
+    let app = TestApp::open_with(&format!(
+        "push: {{allow_destinations: [loopback]}}\n{sources}"
+    ))
+    .await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    let opened = Stored { kind: Some("pull_request"), body: PULL_REQUEST, ..Stored::default() };
+    let opened = Stored {
+        kind: Some("pull_request"),
+        body: PULL_REQUEST,
+        ..Stored::default()
+    };
     let large = json!({"action": "closed", "text": "x".repeat(200_000)}).to_string();
-    app.store("alpha", "2 days", &[opened, Stored { body: large.as_bytes(), ..opened }]).await;
-    let invoice = br#"{"data":{"object":{"customer":"cus_123","amount_paid":2599,"currency":"eur"}}}"#;
-    let paid = Stored { kind: Some("invoice.paid"), body: invoice, ..Stored::default() };
+    app.store(
+        "alpha",
+        "2 days",
+        &[
+            opened,
+            Stored {
+                body: large.as_bytes(),
+                ..opened
+            },
+        ],
+    )
+    .await;
+    let invoice =
+        br#"{"data":{"object":{"customer":"cus_123","amount_paid":2599,"currency":"eur"}}}"#;
+    let paid = Stored {
+        kind: Some("invoice.paid"),
+        body: invoice,
+        ..Stored::default()
+    };
     app.store("beta", "1 minute", &[paid]).await;
     let page = async |path: &str| page_text(&app.get(As::Browser(&ada), path).await);
     assert_order(
@@ -29,7 +52,11 @@ async fn rows_say_what_happened() {
     );
     let id = subscribe(&app, &ada, "warehouse", "latest").await;
     let delivery = deliver(&app, &id, 1, "failed", 503).await;
-    for path in ["/deliveries".to_owned(), format!("/push/{id}"), format!("/deliveries/{delivery}")] {
+    for path in [
+        "/deliveries".to_owned(),
+        format!("/push/{id}"),
+        format!("/deliveries/{delivery}"),
+    ] {
         assert_order(&page(&path).await, &["pull_request opened · "]);
     }
 }
@@ -39,10 +66,16 @@ fn every_sample_of_a_provider_has_a_summary() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../hooksctl/samples");
     for entry in std::fs::read_dir(folder).expect("the samples") {
         let path = entry.expect("an entry").path();
-        let name = path.file_stem().and_then(|name| name.to_str()).expect("a name");
-        let sample: Value = serde_json::from_slice(&std::fs::read(&path).expect("a file")).expect("JSON");
+        let name = path
+            .file_stem()
+            .and_then(|name| name.to_str())
+            .expect("a name");
+        let sample: Value =
+            serde_json::from_slice(&std::fs::read(&path).expect("a file")).expect("JSON");
         let fields = hooks_verify::preset(name).and_then(|preset| preset.summary);
-        let facts = fields.map(|fields| fields.read(&sample["body"]).facts).unwrap_or_default();
+        let facts = fields
+            .map(|fields| fields.read(&sample["body"]).facts)
+            .unwrap_or_default();
         assert_eq!(facts.is_empty(), name == "generic", "{name}");
     }
 }
@@ -59,19 +92,37 @@ async fn list_beside_an_event_keeps_the_filter_and_contains_the_event() {
         (&bob, "/events/alpha/30", "alpha-60", 50),
     ] {
         let page = app.get(As::Browser(caller), path).await.text();
-        let ids = page.split("<tr id=\"event-").skip(1).filter_map(|row| row.split('"').next());
+        let ids = page
+            .split("<tr id=\"event-")
+            .skip(1)
+            .filter_map(|row| row.split('"').next());
         let ids: Vec<&str> = ids.collect();
         assert_eq!((ids[0], ids.len()), (first, rows), "{path}");
-        let open = page.split("<tr ").skip(1).find(|row| row.contains("aria-current=\"page\""));
-        assert!(open.is_some_and(|row| row.contains(&format!("href=\"{path}\""))), "{path}: {open:?}");
+        let open = page
+            .split("<tr ")
+            .skip(1)
+            .find(|row| row.contains("aria-current=\"page\""));
+        assert!(
+            open.is_some_and(|row| row.contains(&format!("href=\"{path}\""))),
+            "{path}: {open:?}"
+        );
     }
 }
 
 #[tokio::test]
 async fn list_is_exported_with_its_filter() {
     let (app, ada) = open(&["a"]).await;
-    let page = app.get(As::Browser(&ada), "/events?source=alpha&q=ch_18&done=retried").await.text();
-    assert!(page.contains("href=\"/events/export?source=alpha&amp;q=ch_18\""), "{page}");
+    let page = app
+        .get(
+            As::Browser(&ada),
+            "/events?source=alpha&q=ch_18&done=retried",
+        )
+        .await
+        .text();
+    assert!(
+        page.contains("href=\"/events/export?source=alpha&amp;q=ch_18\""),
+        "{page}"
+    );
 }
 
 #[tokio::test]
@@ -81,10 +132,16 @@ async fn forwarded_event_names_its_listener_first() {
     let sampled = "insert into samples (series, subject, at, value)
         select 'listeners', source, date_trunc('minute', received_at), 1 from events where source = 'alpha'";
     app.db.execute(sampled, &[]).await;
-    assert_order(&page().await, &["A listener was connected at that time.", "No subscription"]);
+    assert_order(
+        &page().await,
+        &["A listener was connected at that time.", "No subscription"],
+    );
     let connected = "insert into listeners (id, instance, token_id, source, since, cursor, seen_at)
         select gen_random_uuid(), gen_random_uuid(), id, 'alpha', now(), 1, now() + interval '1 hour'
         from tokens limit 1";
     app.db.execute(connected, &[]).await;
-    assert_order(&page().await, &["pat admin has passed this event.", "No subscription"]);
+    assert_order(
+        &page().await,
+        &["pat admin has passed this event.", "No subscription"],
+    );
 }

@@ -12,17 +12,30 @@ pub fn page_text(page: &RawResponse) -> String {
     assert_eq!(page.status, 200, "{}", page.text());
     let inline = ["a", "code", "span", "strong", "time"];
     let mut text = String::new();
-    for (tag, after) in page.text().split('<').filter_map(|part| part.split_once('>')) {
-        let name = tag.trim_start_matches('/').split(' ').next().unwrap_or_default();
+    for (tag, after) in page
+        .text()
+        .split('<')
+        .filter_map(|part| part.split_once('>'))
+    {
+        let name = tag
+            .trim_start_matches('/')
+            .split(' ')
+            .next()
+            .unwrap_or_default();
         text.push_str(if inline.contains(&name) { "" } else { " " });
         text.push_str(after);
     }
-    text.split_whitespace().collect::<Vec<_>>().join(" ").replace("&quot;", "\"")
+    text.split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ")
+        .replace("&quot;", "\"")
 }
 
 pub fn assert_order(text: &str, parts: &[&str]) {
-    let places: Vec<_> =
-        parts.iter().map(|part| text.find(part).unwrap_or_else(|| panic!("{part}: {text}"))).collect();
+    let places: Vec<_> = parts
+        .iter()
+        .map(|part| text.find(part).unwrap_or_else(|| panic!("{part}: {text}")))
+        .collect();
     assert!(places.is_sorted(), "{parts:?} at {places:?} in {text}");
 }
 
@@ -30,8 +43,17 @@ pub fn assert_order(text: &str, parts: &[&str]) {
 pub async fn open(kinds: &[&str]) -> (TestApp, Browser) {
     let app = TestApp::open_with(LOOPBACK).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    let template = Stored { body: br#"{"id":"ch_18","amount":1099}"#, ..Stored::default() };
-    let events: Vec<_> = kinds.iter().map(|kind| Stored { kind: Some(kind), ..template }).collect();
+    let template = Stored {
+        body: br#"{"id":"ch_18","amount":1099}"#,
+        ..Stored::default()
+    };
+    let events: Vec<_> = kinds
+        .iter()
+        .map(|kind| Stored {
+            kind: Some(kind),
+            ..template
+        })
+        .collect();
     app.store("alpha", "20 minutes", &events).await;
     (app, ada)
 }
@@ -45,11 +67,23 @@ pub async fn subscribe(app: &TestApp, ada: &Browser, name: &str, start: &str) ->
     ];
     let made = app.form(Some(ada), "/push", &fields).await;
     assert_eq!(made.status, 200, "{}", made.text());
-    app.db.query_one("select id from push_subscriptions where name = $1", &[&name]).await.get(0)
+    app.db
+        .query_one(
+            "select id from push_subscriptions where name = $1",
+            &[&name],
+        )
+        .await
+        .get(0)
 }
 
 /// Stores a delivery with one attempt, as a push-worker leaves it. Returns its id.
-pub async fn deliver(app: &TestApp, subscription: &str, sequence: i64, state: &str, status: i32) -> String {
+pub async fn deliver(
+    app: &TestApp,
+    subscription: &str,
+    sequence: i64,
+    state: &str,
+    status: i32,
+) -> String {
     let id = format!("dlv_{subscription}_{sequence}");
     app.db
         .execute(
@@ -84,32 +118,49 @@ async fn search_for_the_name_of_an_event_opens_it() {
         (&ada, "alpha/3", None),
         (&bob, "alpha/2", None),
     ] {
-        let response = app.get(As::Browser(caller), &format!("/events?q={text}")).await;
+        let response = app
+            .get(As::Browser(caller), &format!("/events?q={text}"))
+            .await;
         assert_eq!(response.header("location"), to, "{text}");
     }
 }
 
 #[tokio::test]
 async fn pages_of_published_events_mention_no_provider_or_signature() {
-    let app =
-        TestApp::open_with("public_url: https://hooks.example.com\nsources:\n  alpha: {verifier: publish}\n")
-            .await;
+    let app = TestApp::open_with(
+        "public_url: https://hooks.example.com\nsources:\n  alpha: {verifier: publish}\n",
+    )
+    .await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let page = async |path| page_text(&app.get(As::Browser(&ada), path).await);
     assert_order(&page("/").await, &["hooksctl publish alpha"]);
     app.store("alpha", "1 minute", &[Stored::default()]).await;
     let text = page("/sources/alpha").await + &page("/events/alpha/1").await;
-    assert_order(&text, &["https://hooks.example.com/publish/alpha", "published by your application"]);
+    assert_order(
+        &text,
+        &[
+            "https://hooks.example.com/publish/alpha",
+            "published by your application",
+        ],
+    );
     assert!(!text.to_lowercase().contains("signature"), "{text}");
 }
 
 #[tokio::test]
 async fn page_of_a_recovered_event_says_where_it_comes_from() {
     let (app, ada) = open(&["arrived"]).await;
-    let fetched = Stored { headers: &[("x-hooks-recovered", "1")], body: b"{}", ..Stored::default() };
+    let fetched = Stored {
+        headers: &[("x-hooks-recovered", "1")],
+        body: b"{}",
+        ..Stored::default()
+    };
     app.store("alpha", "20 minutes", &[fetched]).await;
-    let page =
-        async |number: i64| page_text(&app.get(As::Browser(&ada), &format!("/events/alpha/{number}")).await);
+    let page = async |number: i64| {
+        page_text(
+            &app.get(As::Browser(&ada), &format!("/events/alpha/{number}"))
+                .await,
+        )
+    };
     let note = "Recovered The provider could not deliver this event.";
     assert!(page(2).await.contains(note) && !page(1).await.contains(note));
 }
@@ -121,7 +172,9 @@ async fn event_page_starts_with_the_result_and_retries_from_there() {
     let shop = subscribe(&app, &ada, "shop", "latest").await;
     let failed = deliver(&app, &warehouse, 1, "failed", 503).await;
     deliver(&app, &shop, 1, "delivered", 200).await;
-    let page = app.get(As::Browser(&ada), "/events/alpha/1?push=failed").await;
+    let page = app
+        .get(As::Browser(&ada), "/events/alpha/1?push=failed")
+        .await;
     let text = page_text(&page);
     assert_order(
         &text,
@@ -146,10 +199,20 @@ async fn event_page_starts_with_the_result_and_retries_from_there() {
 
     // The page remains, with the filter of its list.
     let retry = format!("/deliveries/{failed}/retry?push=failed&back=event");
-    assert!(page.text().contains(&retry.replace('&', "&amp;")), "{}", page.text());
+    assert!(
+        page.text().contains(&retry.replace('&', "&amp;")),
+        "{}",
+        page.text()
+    );
     let done = app.form(Some(&ada), &retry, &[]).await;
-    assert_eq!(done.header("location"), Some("/events/alpha/1?push=failed&done=retried"));
-    let text = page_text(&app.get(As::Browser(&ada), "/events/alpha/1?done=retried").await);
+    assert_eq!(
+        done.header("location"),
+        Some("/events/alpha/1?push=failed&done=retried")
+    );
+    let text = page_text(
+        &app.get(As::Browser(&ada), "/events/alpha/1?done=retried")
+            .await,
+    );
     assert_order(
         &text,
         &[
@@ -158,9 +221,17 @@ async fn event_page_starts_with_the_result_and_retries_from_there() {
             "ada@example.com retried warehouse",
         ],
     );
-    let elsewhere =
-        app.form(Some(&ada), &format!("/deliveries/{failed}/cancel?back=https://evil.example"), &[]).await;
-    assert_eq!(elsewhere.header("location"), Some(format!("/deliveries/{failed}?done=cancelled").as_str()));
+    let elsewhere = app
+        .form(
+            Some(&ada),
+            &format!("/deliveries/{failed}/cancel?back=https://evil.example"),
+            &[],
+        )
+        .await;
+    assert_eq!(
+        elsewhere.header("location"),
+        Some(format!("/deliveries/{failed}?done=cancelled").as_str())
+    );
 }
 
 #[tokio::test]
@@ -168,7 +239,12 @@ async fn paused_subscription_explains_why_an_event_did_not_arrive() {
     let (app, ada) = open(&["first", "second"]).await;
     let id = subscribe(&app, &ada, "warehouse", "0").await;
     deliver(&app, &id, 1, "pending", 503).await;
-    app.form(Some(&ada), &format!("/push/{id}/pause"), &[("reason", "a move")]).await;
+    app.form(
+        Some(&ada),
+        &format!("/push/{id}/pause"),
+        &[("reason", "a move")],
+    )
+    .await;
     let page = app.get(As::Browser(&ada), "/events/alpha/1").await;
     let text = page_text(&page);
     assert!(
@@ -178,7 +254,8 @@ async fn paused_subscription_explains_why_an_event_did_not_arrive() {
         "{text}"
     );
     assert!(
-        page.text().contains("Resume the subscription first.</small><button disabled>Retry now"),
+        page.text()
+            .contains("Resume the subscription first.</small><button disabled>Retry now"),
         "{}",
         page.text()
     );
@@ -193,10 +270,24 @@ async fn paused_subscription_explains_why_an_event_did_not_arrive() {
         ],
     );
     let list = page_text(&app.get(As::Browser(&ada), "/events").await);
-    assert_order(&list, &["second", "Pending: warehouse", "first", "Retrying: warehouse responded with 503"]);
-    let rejected = app.form(Some(&ada), &format!("/deliveries/dlv_{id}_1/retry"), &[]).await;
+    assert_order(
+        &list,
+        &[
+            "second",
+            "Pending: warehouse",
+            "first",
+            "Retrying: warehouse responded with 503",
+        ],
+    );
+    let rejected = app
+        .form(Some(&ada), &format!("/deliveries/dlv_{id}_1/retry"), &[])
+        .await;
     assert_eq!(rejected.status, 409);
-    assert!(rejected.text().contains("resume it first"), "{}", rejected.text());
+    assert!(
+        rejected.text().contains("resume it first"),
+        "{}",
+        rejected.text()
+    );
 }
 
 #[tokio::test]
@@ -208,9 +299,17 @@ async fn waiting_event_is_sent_now_although_the_receiver_does_not_respond() {
     let text = page_text(&app.get(As::Browser(&ada), "/events/alpha/1").await);
     assert_order(&text, &["Pending for warehouse.", "Send now"]);
     let fields = [("to", "subscription"), ("subscription", id.as_str())];
-    let done = app.form(Some(&ada), "/events/alpha/1/replay", &fields).await;
-    assert_eq!(done.header("location"), Some("/events/alpha/1?done=replayed"), "{}", done.text());
-    let due = "select count(*) from deliveries d join subscription_cursors c using (subscription_id)
+    let done = app
+        .form(Some(&ada), "/events/alpha/1/replay", &fields)
+        .await;
+    assert_eq!(
+        done.header("location"),
+        Some("/events/alpha/1?done=replayed"),
+        "{}",
+        done.text()
+    );
+    let due =
+        "select count(*) from deliveries d join subscription_cursors c using (subscription_id)
         where d.state = 'pending' and d.next_attempt_at <= now() and c.backoff_until is null";
     assert_eq!(app.db.query_one(due, &[]).await.get::<_, i64>(0), 1);
 }
@@ -229,10 +328,16 @@ async fn event_without_a_subscription_says_how_to_get_it() {
         ],
     );
     let members = page_text(&app.get(As::Browser(&mem), "/events/alpha/1").await);
-    assert!(members.contains("Replay…") && !members.contains("New subscription"), "{members}");
+    assert!(
+        members.contains("Replay…") && !members.contains("New subscription"),
+        "{members}"
+    );
     subscribe(&app, &ada, "late", "latest").await;
     let text = page_text(&app.get(As::Browser(&ada), "/events/alpha/1").await);
-    assert!(text.contains("No subscription existed when it arrived."), "{text}");
+    assert!(
+        text.contains("No subscription existed when it arrived."),
+        "{text}"
+    );
     app.db
         .execute(
             "insert into listeners (id, instance, token_id, source, since, cursor, seen_at)
@@ -278,7 +383,10 @@ async fn list_shows_the_result_of_each_event_in_words() {
         ("q=two", 1),
     ] {
         app.indexed().await;
-        let page = app.get(As::Browser(&ada), &format!("/events?{filter}")).await.text();
+        let page = app
+            .get(As::Browser(&ada), &format!("/events?{filter}"))
+            .await
+            .text();
         assert_eq!(page.matches("name=\"id\"").count(), found, "{filter}");
         // Each row keeps the filter.
         assert_eq!(
@@ -287,7 +395,10 @@ async fn list_shows_the_result_of_each_event_in_words() {
         );
     }
     let nothing = page_text(&app.get(As::Browser(&ada), "/events?last=15m").await);
-    assert!(nothing.contains("No events match. Clear filters"), "{nothing}");
+    assert!(
+        nothing.contains("No events match. Clear filters"),
+        "{nothing}"
+    );
     let wrong = page_text(&app.get(As::Browser(&ada), "/events?last=soon").await);
     assert!(wrong.contains("last: soon is not a duration"), "{wrong}");
 }
@@ -298,10 +409,19 @@ async fn events_of_the_relay_itself_are_listed_only_on_request() {
     app.store(
         "hooks.system",
         "1 minute",
-        &[Stored { kind: Some("delivery.failed"), body: b"{}", ..Stored::default() }],
+        &[Stored {
+            kind: Some("delivery.failed"),
+            body: b"{}",
+            ..Stored::default()
+        }],
     )
     .await;
-    let listed = async |path: &str| app.get(As::Browser(&ada), path).await.text().contains("delivery.failed");
+    let listed = async |path: &str| {
+        app.get(As::Browser(&ada), path)
+            .await
+            .text()
+            .contains("delivery.failed")
+    };
     assert!(!listed("/events").await && listed("/events?source=hooks.system").await);
     let api = app.get(As::Browser(&ada), "/api/events").await.text();
     assert!(api.contains("delivery.failed"), "{api}");
@@ -311,9 +431,26 @@ async fn events_of_the_relay_itself_are_listed_only_on_request() {
 async fn newer_and_older_stay_inside_the_filter() {
     let (app, ada) = open(&["a", "b", "a", "b", "a"]).await;
     // More events than one page, in one minute.
-    app.store("beta", "19 minutes", &[Stored { kind: Some("b"), body: b"{}", ..Stored::default() }; 150])
-        .await;
-    app.store("alpha", "18 minutes", &[Stored { kind: Some("c"), body: b"{}", ..Stored::default() }]).await;
+    app.store(
+        "beta",
+        "19 minutes",
+        &[Stored {
+            kind: Some("b"),
+            body: b"{}",
+            ..Stored::default()
+        }; 150],
+    )
+    .await;
+    app.store(
+        "alpha",
+        "18 minutes",
+        &[Stored {
+            kind: Some("c"),
+            body: b"{}",
+            ..Stored::default()
+        }],
+    )
+    .await;
     app.indexed().await;
     let neighbours = async |path: &str| {
         let page = app.get(As::Browser(&ada), path).await.text();
@@ -327,13 +464,34 @@ async fn newer_and_older_stay_inside_the_filter() {
         (link("k"), link("j"))
     };
     let to = |path: &str| Some(path.to_owned());
-    assert_eq!(neighbours("/events/alpha/3").await, (to("/events/alpha/4"), to("/events/alpha/2")));
-    assert_eq!(neighbours("/events/alpha/5").await, (to("/events/beta/1"), to("/events/alpha/4")));
-    assert_eq!(neighbours("/events/alpha/6").await, (None, to("/events/beta/150")));
-    assert_eq!(neighbours("/events/alpha/1").await, (to("/events/alpha/2"), None));
+    assert_eq!(
+        neighbours("/events/alpha/3").await,
+        (to("/events/alpha/4"), to("/events/alpha/2"))
+    );
+    assert_eq!(
+        neighbours("/events/alpha/5").await,
+        (to("/events/beta/1"), to("/events/alpha/4"))
+    );
+    assert_eq!(
+        neighbours("/events/alpha/6").await,
+        (None, to("/events/beta/150"))
+    );
+    assert_eq!(
+        neighbours("/events/alpha/1").await,
+        (to("/events/alpha/2"), None)
+    );
     let of_type = neighbours("/events/alpha/3?q=a&view=headers").await;
-    assert_eq!(of_type, (to("/events/alpha/5?q=a&view=headers"), to("/events/alpha/1?q=a&view=headers")));
-    assert_eq!(neighbours("/events/alpha/5?source=alpha").await.0, to("/events/alpha/6?source=alpha"));
+    assert_eq!(
+        of_type,
+        (
+            to("/events/alpha/5?q=a&view=headers"),
+            to("/events/alpha/1?q=a&view=headers")
+        )
+    );
+    assert_eq!(
+        neighbours("/events/alpha/5?source=alpha").await.0,
+        to("/events/alpha/6?source=alpha")
+    );
     // The event itself no longer matches, such as after a retry.
     assert_eq!(
         neighbours("/events/alpha/2?q=a").await,
@@ -353,10 +511,24 @@ async fn events_are_compared_field_by_field() {
         body: br#"{"amount":1099,"coupon":"SPRING","ok":true}"#,
         ..Stored::default()
     };
-    let other = Stored { kind: Some("other"), ..charge };
-    let next = Stored { body: br#"{"amount":2599,"refund":"re_18","ok":true}"#, ..charge };
+    let other = Stored {
+        kind: Some("other"),
+        ..charge
+    };
+    let next = Stored {
+        body: br#"{"amount":2599,"refund":"re_18","ok":true}"#,
+        ..charge
+    };
     app.store("alpha", "1 hour", &[charge, other, next]).await;
-    app.store("beta", "1 hour", &[Stored { body: b"\xff", ..other }]).await;
+    app.store(
+        "beta",
+        "1 hour",
+        &[Stored {
+            body: b"\xff",
+            ..other
+        }],
+    )
+    .await;
     app.indexed().await;
     // Without `with`, it is the previous event of the same type.
     let page = app.get(As::Browser(&ada), "/events/alpha/3/compare").await;
@@ -373,19 +545,42 @@ async fn events_are_compared_field_by_field() {
     );
     assert!(!page.text().contains("s3cret"));
     let first = page_text(&app.get(As::Browser(&ada), "/events/alpha/1/compare").await);
-    assert!(first.contains("There is no earlier event of this type."), "{first}");
-    let across = page_text(&app.get(As::Browser(&ada), "/events/alpha/3/compare?with=beta/1").await);
+    assert!(
+        first.contains("There is no earlier event of this type."),
+        "{first}"
+    );
+    let across = page_text(
+        &app.get(As::Browser(&ada), "/events/alpha/3/compare?with=beta/1")
+            .await,
+    );
     assert!(across.contains("compared with beta/1"), "{across}");
-    for (path, status) in [("?with=beta/1", 404), ("?with=9", 404), ("?with=x", 404), ("?with=2", 200)] {
+    for (path, status) in [
+        ("?with=beta/1", 404),
+        ("?with=9", 404),
+        ("?with=x", 404),
+        ("?with=2", 200),
+    ] {
         assert_eq!(
-            app.get(As::Browser(&mem), &format!("/events/alpha/3/compare{path}")).await.status,
+            app.get(As::Browser(&mem), &format!("/events/alpha/3/compare{path}"))
+                .await
+                .status,
             status,
             "{path}"
         );
     }
-    let picked = app.get(As::Browser(&ada), "/events/compare?id=alpha/3&id=alpha/2").await;
-    assert_eq!(picked.header("location"), Some("/events/alpha/3/compare?with=2"));
-    assert_eq!(app.get(As::Browser(&ada), "/events/compare?id=alpha/3").await.status, 400);
+    let picked = app
+        .get(As::Browser(&ada), "/events/compare?id=alpha/3&id=alpha/2")
+        .await;
+    assert_eq!(
+        picked.header("location"),
+        Some("/events/alpha/3/compare?with=2")
+    );
+    assert_eq!(
+        app.get(As::Browser(&ada), "/events/compare?id=alpha/3")
+            .await
+            .status,
+        400
+    );
 }
 
 #[tokio::test]
@@ -393,7 +588,10 @@ async fn selected_events_are_replayed_to_one_target() {
     let (app, ada) = open(&["a", "b", "c"]).await;
     let mem = app.user("member", "mem@example.com", &["alpha"]).await;
     let id = subscribe(&app, &ada, "warehouse", "latest").await;
-    let plan = page_text(&app.get(As::Browser(&ada), "/events/replay?id=alpha/1&id=alpha/3").await);
+    let plan = page_text(
+        &app.get(As::Browser(&ada), "/events/replay?id=alpha/1&id=alpha/3")
+            .await,
+    );
     assert_order(
         &plan,
         &[
@@ -417,13 +615,38 @@ async fn selected_events_are_replayed_to_one_target() {
         "{}",
         done.text()
     );
-    let rows = app.db.query("select sequence from deliveries order by sequence", &[]).await;
-    assert_eq!(rows.iter().map(|row| row.get(0)).collect::<Vec<i64>>(), [1, 3]);
-    let members = page_text(&app.get(As::Browser(&mem), "/events/replay?id=alpha/1").await);
-    assert!(members.contains("Connected listeners") && !members.contains("All subscriptions"), "{members}");
-    assert_eq!(app.form(Some(&mem), "/events/replay", &chosen).await.status, 403);
-    for wrong in [&[("to", "all")][..], &[("id", "alpha/x"), ("to", "all")], &[("id", "alpha/1")]] {
-        assert!(matches!(app.form(Some(&ada), "/events/replay", wrong).await.status, 400 | 404), "{wrong:?}");
+    let rows = app
+        .db
+        .query("select sequence from deliveries order by sequence", &[])
+        .await;
+    assert_eq!(
+        rows.iter().map(|row| row.get(0)).collect::<Vec<i64>>(),
+        [1, 3]
+    );
+    let members = page_text(
+        &app.get(As::Browser(&mem), "/events/replay?id=alpha/1")
+            .await,
+    );
+    assert!(
+        members.contains("Connected listeners") && !members.contains("All subscriptions"),
+        "{members}"
+    );
+    assert_eq!(
+        app.form(Some(&mem), "/events/replay", &chosen).await.status,
+        403
+    );
+    for wrong in [
+        &[("to", "all")][..],
+        &[("id", "alpha/x"), ("to", "all")],
+        &[("id", "alpha/1")],
+    ] {
+        assert!(
+            matches!(
+                app.form(Some(&ada), "/events/replay", wrong).await.status,
+                400 | 404
+            ),
+            "{wrong:?}"
+        );
     }
 }
 
@@ -432,7 +655,12 @@ async fn replay_forms_respect_the_filter() {
     let (app, ada) = open(&["acme", "globex", "globex"]).await;
     let id = subscribe(&app, &ada, "acme", "latest").await;
     deliver(&app, &id, 3, "failed", 500).await;
-    app.db.execute(r#"update push_subscriptions set filter = '{"type": "acme"}'"#, &[]).await;
+    app.db
+        .execute(
+            r#"update push_subscriptions set filter = '{"type": "acme"}'"#,
+            &[],
+        )
+        .await;
     let get = async |path: &str| app.get(As::Browser(&ada), path).await;
     for (path, is_selected) in [
         ("/events/alpha/1", true),
@@ -442,52 +670,116 @@ async fn replay_forms_respect_the_filter() {
         ("/events/replay?last=1h", false),
     ] {
         let page = get(path).await.text();
-        assert_eq!(page.contains(&format!("{id}\" selected")), is_selected, "{path}");
+        assert_eq!(
+            page.contains(&format!("{id}\" selected")),
+            is_selected,
+            "{path}"
+        );
         assert_eq!(page.contains("Choose…"), !is_selected, "{path}");
-        assert!(page.contains(r#"name="ignore_filter" value="1">"#), "{page}");
+        assert!(
+            page.contains(r#"name="ignore_filter" value="1">"#),
+            "{page}"
+        );
     }
-    assert!(get("/events?last=1h").await.text().contains("/events/replay?last=1h"));
+    assert!(
+        get("/events?last=1h")
+            .await
+            .text()
+            .contains("/events/replay?last=1h")
+    );
     let plan = page_text(&get("/events/replay?last=1h").await);
-    assert_order(&plan, &["alpha/1, alpha/2, alpha/3", "acme Would get 1 event. Its filter leaves out 2."]);
+    assert_order(
+        &plan,
+        &[
+            "alpha/1, alpha/2, alpha/3",
+            "acme Would get 1 event. Its filter leaves out 2.",
+        ],
+    );
 
-    let pending = "select array(select sequence from deliveries where state = 'pending' order by 1)";
+    let pending =
+        "select array(select sequence from deliveries where state = 'pending' order by 1)";
     let pending = async || app.db.query_one(pending, &[]).await.get::<_, Vec<i64>>(0);
     assert!(pending().await.is_empty());
     let to = [("to", "subscription"), ("subscription", id.as_str())];
-    let post =
-        async |path: &str, more: &[(&str, &str)]| app.form(Some(&ada), path, &[&to, more].concat()).await;
-    assert!(post("/events/alpha/2/replay", &[]).await.text().contains("the filter excludes this event"));
-    let done = post("/events/replay", &[("id", "alpha/1"), ("id", "alpha/2"), ("id", "alpha/3")]).await;
+    let post = async |path: &str, more: &[(&str, &str)]| {
+        app.form(Some(&ada), path, &[&to, more].concat()).await
+    };
+    assert!(
+        post("/events/alpha/2/replay", &[])
+            .await
+            .text()
+            .contains("the filter excludes this event")
+    );
+    let done = post(
+        "/events/replay",
+        &[("id", "alpha/1"), ("id", "alpha/2"), ("id", "alpha/3")],
+    )
+    .await;
     let result = page_text(&get(done.header("location").expect("a redirect")).await);
-    assert_order(&result, &["Sent again: 1 event. Left out by a filter: 2 events."]);
+    assert_order(
+        &result,
+        &["Sent again: 1 event. Left out by a filter: 2 events."],
+    );
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
     let forced = [to[0], to[1], ("ignore_filter", "1")];
-    assert_eq!(app.form(Some(&member), "/events/alpha/2/replay", &forced).await.status, 403);
+    assert_eq!(
+        app.form(Some(&member), "/events/alpha/2/replay", &forced)
+            .await
+            .status,
+        403
+    );
     assert_eq!(pending().await, [1]);
     post("/events/alpha/2/replay", &forced[2..]).await;
     assert_eq!(pending().await, [1, 2]);
     let audit = page_text(&get("/audit").await);
-    assert_order(&audit, &["replayed alpha/2, ignoring the filter, to", "replayed alpha/1 to"]);
+    assert_order(
+        &audit,
+        &[
+            "replayed alpha/2, ignoring the filter, to",
+            "replayed alpha/1 to",
+        ],
+    );
 }
 
 #[tokio::test]
 async fn search_becomes_the_filter_of_a_subscription() {
     let (app, ada) = open(&["a"]).await;
     let link = "/push?new&source=alpha&where=type%3Dpush%20body.n%3E%3D5";
-    let page = app.get(As::Browser(&ada), "/events?source=alpha&q=type%3Dpush%20body.n%3E%3D5").await.text();
-    assert!(page.contains(&format!("href=\"{}\"", link.replace('&', "&amp;"))), "{page}");
+    let page = app
+        .get(
+            As::Browser(&ada),
+            "/events?source=alpha&q=type%3Dpush%20body.n%3E%3D5",
+        )
+        .await
+        .text();
+    assert!(
+        page.contains(&format!("href=\"{}\"", link.replace('&', "&amp;"))),
+        "{page}"
+    );
     let form = app.get(As::Browser(&ada), link).await.text();
-    assert!(form.contains("name=\"where\" value=\"type=push body.n&gt;=5\""), "{form}");
-    let other = app.get(As::Browser(&ada), "/events?q=a-word%20body.n%3D5").await.text();
-    assert!(!other.contains("Use as subscription filter"), "a filter has no words");
+    assert!(
+        form.contains("name=\"where\" value=\"type=push body.n&gt;=5\""),
+        "{form}"
+    );
+    let other = app
+        .get(As::Browser(&ada), "/events?q=a-word%20body.n%3D5")
+        .await
+        .text();
+    assert!(
+        !other.contains("Use as subscription filter"),
+        "a filter has no words"
+    );
 }
 
 /// If each request held a database session while it waited for a second one, they would block one another.
 #[tokio::test]
 async fn event_page_needs_one_database_session_at_a_time() {
-    let app =
-        TestApp::with(TestDb::create().await, "inspector: {max_connections: 3}", Dependencies::default())
-            .await;
+    let app = TestApp::with(
+        TestDb::create().await,
+        "inspector: {max_connections: 3}",
+        Dependencies::default(),
+    )
+    .await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     app.store("alpha", "20 minutes", &[Stored::default()]).await;
     assert!(page_text(&app.get(As::Browser(&ada), "/events/alpha/1").await).contains("alpha/1"));

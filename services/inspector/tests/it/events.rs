@@ -8,7 +8,12 @@ use std::time::Duration;
 fn sequences(list: &Value) -> Vec<(String, i64)> {
     let events = list["items"].as_array().expect("a list").iter();
     events
-        .map(|e| (e["source"].as_str().unwrap_or_default().to_owned(), e["sequence"].as_i64().unwrap_or(0)))
+        .map(|e| {
+            (
+                e["source"].as_str().unwrap_or_default().to_owned(),
+                e["sequence"].as_i64().unwrap_or(0),
+            )
+        })
         .collect()
 }
 
@@ -32,7 +37,10 @@ pub async fn all(app: &TestApp, token: &str, path: &str) -> Vec<(String, i64)> {
 async fn events_of_all_sources_are_listed_once_newest_first() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
-    let stored = Stored { body: b"{}", ..Stored::default() };
+    let stored = Stored {
+        body: b"{}",
+        ..Stored::default()
+    };
     app.store("alpha", "40 days", &[stored; 3]).await;
     app.store("beta", "2 days", &[stored; 4]).await;
     app.store("alpha", "1 hour", &[stored; 5]).await;
@@ -40,22 +48,37 @@ async fn events_of_all_sources_are_listed_once_newest_first() {
     let whole = all(&app, &admin, "/api/events").await;
     assert_eq!(whole.len(), 17);
     for limit in [1, 2, 3, 5, 7] {
-        assert_eq!(all(&app, &admin, &format!("/api/events?limit={limit}")).await, whole, "limit {limit}");
+        assert_eq!(
+            all(&app, &admin, &format!("/api/events?limit={limit}")).await,
+            whole,
+            "limit {limit}"
+        );
     }
     // In the last hour, two events arrived at the same time each. Those are sorted by source.
     assert_eq!(
         whole[..4],
-        [("alpha".into(), 8), ("beta".into(), 9), ("alpha".into(), 7), ("beta".into(), 8)]
+        [
+            ("alpha".into(), 8),
+            ("beta".into(), 9),
+            ("alpha".into(), 7),
+            ("beta".into(), 8)
+        ]
     );
     let alpha = all(&app, &admin, "/api/events?source=alpha&limit=3").await;
-    assert_eq!(alpha.iter().map(|(_, n)| *n).collect::<Vec<_>>(), [8, 7, 6, 5, 4, 3, 2, 1]);
+    assert_eq!(
+        alpha.iter().map(|(_, n)| *n).collect::<Vec<_>>(),
+        [8, 7, 6, 5, 4, 3, 2, 1]
+    );
     let at = |ago: i64| {
         (time::OffsetDateTime::now_utc() - time::Duration::hours(ago))
             .format(&time::format_description::well_known::Rfc3339)
             .expect("a time")
     };
-    let between =
-        format!("/api/events?from={}&until={}", at(72).replace('+', "%2B"), at(24).replace('+', "%2B"));
+    let between = format!(
+        "/api/events?from={}&until={}",
+        at(72).replace('+', "%2B"),
+        at(24).replace('+', "%2B")
+    );
     assert_eq!(all(&app, &admin, &between).await.len(), 4);
 }
 
@@ -63,33 +86,71 @@ async fn events_of_all_sources_are_listed_once_newest_first() {
 async fn list_can_begin_in_the_middle_of_a_day() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
-    let stored = Stored { body: b"{}", ..Stored::default() };
+    let stored = Stored {
+        body: b"{}",
+        ..Stored::default()
+    };
     app.store("alpha", "1 hour", &[stored; 50]).await;
-    let row = app.db.query_one("select received_at from events where sequence = 31", &[]).await;
+    let row = app
+        .db
+        .query_one("select received_at from events where sequence = 31", &[])
+        .await;
     let at: time::OffsetDateTime = row.get(0);
-    let text = at.format(&time::format_description::well_known::Rfc3339).expect("a time");
+    let text = at
+        .format(&time::format_description::well_known::Rfc3339)
+        .expect("a time");
     let before = all(&app, &admin, &format!("/api/events?until={text}&limit=7")).await;
-    assert_eq!(before.iter().map(|(_, n)| *n).collect::<Vec<_>>(), (1..=30).rev().collect::<Vec<_>>());
+    assert_eq!(
+        before.iter().map(|(_, n)| *n).collect::<Vec<_>>(),
+        (1..=30).rev().collect::<Vec<_>>()
+    );
     let since = all(&app, &admin, &format!("/api/events?from={text}&limit=7")).await;
-    assert_eq!(since.iter().map(|(_, n)| *n).collect::<Vec<_>>(), (31..=50).rev().collect::<Vec<_>>());
+    assert_eq!(
+        since.iter().map(|(_, n)| *n).collect::<Vec<_>>(),
+        (31..=50).rev().collect::<Vec<_>>()
+    );
 }
 
 #[tokio::test]
 async fn member_sees_only_their_sources() {
     let app = TestApp::open().await;
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
-    let stored = Stored { body: b"{}", ..Stored::default() };
+    let stored = Stored {
+        body: b"{}",
+        ..Stored::default()
+    };
     app.store("alpha", "1 hour", &[stored]).await;
     app.store("beta", "1 hour", &[stored]).await;
     let list = app.get(As::Browser(&member), "/api/events").await.json();
     assert_eq!(sequences(&list), [("alpha".to_owned(), 1)]);
-    for path in ["/api/events/beta/1", "/api/events/beta/1/body", "/api/sources/beta", "/api/events/alpha/2"]
-    {
-        assert_eq!(app.get(As::Browser(&member), path).await.status, 404, "{path}");
+    for path in [
+        "/api/events/beta/1",
+        "/api/events/beta/1/body",
+        "/api/sources/beta",
+        "/api/events/alpha/2",
+    ] {
+        assert_eq!(
+            app.get(As::Browser(&member), path).await.status,
+            404,
+            "{path}"
+        );
     }
-    assert_eq!(sequences(&app.get(As::Browser(&member), "/api/events?source=beta").await.json()), []);
-    let again =
-        app.call(As::Browser(&member), "POST", "/api/events/beta/1/replay", json!({"listeners": true})).await;
+    assert_eq!(
+        sequences(
+            &app.get(As::Browser(&member), "/api/events?source=beta")
+                .await
+                .json()
+        ),
+        []
+    );
+    let again = app
+        .call(
+            As::Browser(&member),
+            "POST",
+            "/api/events/beta/1/replay",
+            json!({"listeners": true}),
+        )
+        .await;
     assert_eq!(again.status, 404);
     let sources = app.get(As::Browser(&member), "/api/sources").await.json();
     assert_eq!(sources["items"].as_array().map(Vec::len), Some(1));
@@ -99,12 +160,21 @@ async fn member_sees_only_their_sources() {
 async fn event_is_shown_completely_with_masked_credentials() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
-    let headers =
-        [("X-One", "1"), ("authorization", "Basic c2VjcmV0"), ("X-One", "2"), ("X-Gitlab-Token", "glt")];
+    let headers = [
+        ("X-One", "1"),
+        ("authorization", "Basic c2VjcmV0"),
+        ("X-One", "2"),
+        ("X-Gitlab-Token", "glt"),
+    ];
     app.store(
         "alpha",
         "1 hour",
-        &[Stored { id: Some("d-1"), kind: Some("push"), headers: &headers, body: b"{\"a\":1}" }],
+        &[Stored {
+            id: Some("d-1"),
+            kind: Some("push"),
+            headers: &headers,
+            body: b"{\"a\":1}",
+        }],
     )
     .await;
     let event = app.get(As::Token(&admin), "/api/events/alpha/1").await;
@@ -121,15 +191,25 @@ async fn event_is_shown_completely_with_masked_credentials() {
         .collect();
     assert_eq!(names, ["X-One", "authorization", "X-One", "X-Gitlab-Token"]);
     for secret in ["c2VjcmV0", "glt", "s3cret"] {
-        assert!(!event.text().contains(secret), "{secret} in {}", event.text());
+        assert!(
+            !event.text().contains(secret),
+            "{secret} in {}",
+            event.text()
+        );
     }
     let body = app.get(As::Token(&admin), "/api/events/alpha/1/body").await;
     assert_eq!(
         (body.text().as_str(), body.header("content-type")),
         ("{\"a\":1}", Some("application/octet-stream"))
     );
-    assert!(body.header("content-disposition").is_some_and(|text| text.starts_with("attachment")));
-    assert!(body.header("content-security-policy").is_some_and(|text| text.contains("sandbox")));
+    assert!(
+        body.header("content-disposition")
+            .is_some_and(|text| text.starts_with("attachment"))
+    );
+    assert!(
+        body.header("content-security-policy")
+            .is_some_and(|text| text.contains("sandbox"))
+    );
     for path in [
         "/api/events/alpha/0",
         "/api/events/alpha/-1",
@@ -147,17 +227,40 @@ async fn duplicates_are_listed_with_their_event() {
     let admin = app.admin_token().await;
     app.store("alpha", "1 minute", &[Stored::default()]).await;
     let page = async || app.get(As::Token(&admin), "/events/alpha/1").await.text();
-    let none = app.get(As::Token(&admin), "/api/events/alpha/1").await.json();
-    assert_eq!(none["duplicates"], json!({"count": 0, "latest": [], "redelivered_at": []}));
+    let none = app
+        .get(As::Token(&admin), "/api/events/alpha/1")
+        .await
+        .json();
+    assert_eq!(
+        none["duplicates"],
+        json!({"count": 0, "latest": [], "redelivered_at": []})
+    );
     assert!(!page().await.contains("Duplicate received"));
     for provider in ["null", "'github'"] {
-        app.db.query(&format!("select record_duplicate('alpha', 1, {provider})"), &[]).await;
+        app.db
+            .query(
+                &format!("select record_duplicate('alpha', 1, {provider})"),
+                &[],
+            )
+            .await;
     }
-    let duplicates = app.get(As::Token(&admin), "/api/events/alpha/1").await.json()["duplicates"].take();
-    let lengths = ["latest", "redelivered_at"].map(|name| duplicates[name].as_array().map(Vec::len));
-    assert_eq!((&duplicates["count"], lengths), (&json!(2), [Some(2), Some(1)]), "{duplicates}");
+    let duplicates = app
+        .get(As::Token(&admin), "/api/events/alpha/1")
+        .await
+        .json()["duplicates"]
+        .take();
+    let lengths =
+        ["latest", "redelivered_at"].map(|name| duplicates[name].as_array().map(Vec::len));
+    assert_eq!(
+        (&duplicates["count"], lengths),
+        (&json!(2), [Some(2), Some(1)]),
+        "{duplicates}"
+    );
     let page = page().await;
-    assert!(page.contains("Duplicate received") && page.contains("Redelivered"), "{page}");
+    assert!(
+        page.contains("Duplicate received") && page.contains("Redelivered"),
+        "{page}"
+    );
 }
 
 #[tokio::test]
@@ -186,14 +289,25 @@ async fn events_are_found_by_headers_body_id_and_type() {
         .collect();
     app.store("alpha", "3 days", &stored[..15]).await;
     app.store("beta", "1 hour", &stored[15..]).await;
-    app.store("beta", "10 minutes", &[Stored { body: b"not json", ..Stored::default() }]).await;
+    app.store(
+        "beta",
+        "10 minutes",
+        &[Stored {
+            body: b"not json",
+            ..Stored::default()
+        }],
+    )
+    .await;
     app.indexed().await;
     for (query, count) in [
         ("q=data.id%20=%20evt-7", 1),
         ("q=data.id=evt-777", 0),
         ("q=data.even=true", 15),
         ("q=data.tags[0].k=2%20and%20header.x-github-event=push", 2),
-        ("q=body.data.id=evt-7%20and%20headers.x-github-event=issues", 1),
+        (
+            "q=body.data.id=evt-7%20and%20headers.x-github-event=issues",
+            1,
+        ),
         ("q=data.id?&last=1h", 0),
         ("q=data.id?&last=2h", 15),
         ("q=provider-7", 1),
@@ -208,23 +322,40 @@ async fn events_are_found_by_headers_body_id_and_type() {
         }
     }
     let bad = app.get(As::Token(&admin), "/api/events?q=a+or+b").await;
-    assert_eq!((bad.status, bad.json()["error"]["code"].clone()), (400, json!("invalid")));
-    assert_eq!(app.get(As::Token(&admin), "/api/events?q=%00").await.status, 400);
+    assert_eq!(
+        (bad.status, bad.json()["error"]["code"].clone()),
+        (400, json!("invalid"))
+    );
+    assert_eq!(
+        app.get(As::Token(&admin), "/api/events?q=%00").await.status,
+        400
+    );
 }
 
 #[tokio::test]
 async fn new_events_appear_in_the_live_stream() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
-    let stored = Stored { kind: Some("first"), body: b"{}", ..Stored::default() };
+    let stored = Stored {
+        kind: Some("first"),
+        body: b"{}",
+        ..Stored::default()
+    };
     app.store("alpha", "2 minutes", &[stored]).await;
     let mut connection = RawConnection::connect(app.address()).await;
     let bearer = format!("Bearer {admin}");
     let host = app.address().to_string();
-    let get =
-        request("GET", "/api/events/live?source=alpha", &[("Authorization", &bearer), ("Host", &host)], b"");
+    let get = request(
+        "GET",
+        "/api/events/live?source=alpha",
+        &[("Authorization", &bearer), ("Host", &host)],
+        b"",
+    );
     connection.send(&get).await.expect("sent");
-    let head = connection.recv_head(Duration::from_secs(10)).await.expect("a head");
+    let head = connection
+        .recv_head(Duration::from_secs(10))
+        .await
+        .expect("a head");
     assert_eq!(head.header("content-type"), Some("text/event-stream"));
     let mut next = async || {
         let chunk = tokio::time::timeout(Duration::from_secs(20), connection.recv_chunk()).await;
@@ -232,9 +363,20 @@ async fn new_events_appear_in_the_live_stream() {
     };
     assert_eq!(next().await, ": live\nid: alpha:1\nretry: 1000\n\n");
     app.store("beta", "1 minute", &[stored]).await;
-    app.store("alpha", "1 minute", &[Stored { kind: Some("second"), ..stored }]).await;
+    app.store(
+        "alpha",
+        "1 minute",
+        &[Stored {
+            kind: Some("second"),
+            ..stored
+        }],
+    )
+    .await;
     let received = next().await;
-    assert!(received.starts_with("event: received\nid: alpha:2\ndata: {\"source\":\"alpha\""), "{received}");
+    assert!(
+        received.starts_with("event: received\nid: alpha:2\ndata: {\"source\":\"alpha\""),
+        "{received}"
+    );
     assert!(received.contains("\"event_type\":\"second\""), "{received}");
 }
 
@@ -242,21 +384,65 @@ async fn new_events_appear_in_the_live_stream() {
 async fn event_is_replayed_to_listeners() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
-    app.store("alpha", "2 days", &[Stored { body: b"{}", ..Stored::default() }]).await;
+    app.store(
+        "alpha",
+        "2 days",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }],
+    )
+    .await;
     let replay = "/api/events/alpha/1/replay";
-    assert_eq!(app.call(As::Token(&admin), "POST", replay, json!({})).await.status, 400);
-    let done = app.call(As::Token(&admin), "POST", replay, json!({"listeners": true})).await;
-    assert_eq!((done.status, done.json()["listeners"].clone()), (200, json!(true)), "{}", done.text());
-    let row =
-        app.db.query_one("select number, source, sequence, requested_by from replay_requests", &[]).await;
-    assert_eq!((row.get::<_, String>(1), row.get::<_, i64>(2)), ("alpha".to_owned(), 1));
-    let audit = app.db.query_one("select host(address), request_id, token_id from audit where action = 'event.replay_to_listeners'", &[]).await;
-    assert_eq!(audit.get::<_, Option<String>>(0).as_deref(), Some("127.0.0.1"));
-    assert!(audit.get::<_, Option<String>>(1).is_some() && audit.get::<_, Option<uuid::Uuid>>(2).is_some());
     assert_eq!(
-        app.call(As::Token(&admin), "POST", "/api/events/alpha/99/replay", json!({"listeners": true}))
+        app.call(As::Token(&admin), "POST", replay, json!({}))
             .await
             .status,
+        400
+    );
+    let done = app
+        .call(
+            As::Token(&admin),
+            "POST",
+            replay,
+            json!({"listeners": true}),
+        )
+        .await;
+    assert_eq!(
+        (done.status, done.json()["listeners"].clone()),
+        (200, json!(true)),
+        "{}",
+        done.text()
+    );
+    let row = app
+        .db
+        .query_one(
+            "select number, source, sequence, requested_by from replay_requests",
+            &[],
+        )
+        .await;
+    assert_eq!(
+        (row.get::<_, String>(1), row.get::<_, i64>(2)),
+        ("alpha".to_owned(), 1)
+    );
+    let audit = app.db.query_one("select host(address), request_id, token_id from audit where action = 'event.replay_to_listeners'", &[]).await;
+    assert_eq!(
+        audit.get::<_, Option<String>>(0).as_deref(),
+        Some("127.0.0.1")
+    );
+    assert!(
+        audit.get::<_, Option<String>>(1).is_some()
+            && audit.get::<_, Option<uuid::Uuid>>(2).is_some()
+    );
+    assert_eq!(
+        app.call(
+            As::Token(&admin),
+            "POST",
+            "/api/events/alpha/99/replay",
+            json!({"listeners": true})
+        )
+        .await
+        .status,
         404
     );
 }
@@ -265,8 +451,24 @@ async fn event_is_replayed_to_listeners() {
 async fn sources_listeners_and_overview_are_reported() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
-    app.store("alpha", "1 minute", &[Stored { body: b"{}", ..Stored::default() }]).await;
-    app.store("gone", "1 minute", &[Stored { body: b"{}", ..Stored::default() }]).await;
+    app.store(
+        "alpha",
+        "1 minute",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }],
+    )
+    .await;
+    app.store(
+        "gone",
+        "1 minute",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }],
+    )
+    .await;
     app.db
         .execute(
             "insert into listeners (id, instance, token_id, source, since, cursor, seen_at)
@@ -280,7 +482,10 @@ async fn sources_listeners_and_overview_are_reported() {
         .expect("a list")
         .iter()
         .map(|s| {
-            (s["name"].as_str().unwrap_or_default().to_owned(), s["configured"].as_bool().unwrap_or(false))
+            (
+                s["name"].as_str().unwrap_or_default().to_owned(),
+                s["configured"].as_bool().unwrap_or(false),
+            )
         })
         .collect();
     assert_eq!(
@@ -292,18 +497,34 @@ async fn sources_listeners_and_overview_are_reported() {
             ("hooks.system".into(), true)
         ]
     );
-    let alpha = app.get(As::Token(&admin), "/api/sources/alpha").await.json();
+    let alpha = app
+        .get(As::Token(&admin), "/api/sources/alpha")
+        .await
+        .json();
     assert_eq!(
-        (&alpha["verifier"], &alpha["listeners"], &alpha["last_sequence"]),
+        (
+            &alpha["verifier"],
+            &alpha["listeners"],
+            &alpha["last_sequence"]
+        ),
         (&json!("github"), &json!(1), &json!(1))
     );
     let listeners = app.get(As::Token(&admin), "/api/listeners").await.json();
     assert_eq!(
-        (&listeners["items"][0]["token_name"], &listeners["items"][0]["behind"]),
+        (
+            &listeners["items"][0]["token_name"],
+            &listeners["items"][0]["behind"]
+        ),
         (&json!("pat admin"), &json!(1))
     );
-    let overview = app.get(As::Token(&admin), "/api/overview?span=day").await.json();
-    assert_eq!((&overview["sources"], &overview["pending"]), (&json!(3), &json!(0)));
+    let overview = app
+        .get(As::Token(&admin), "/api/overview?span=day")
+        .await
+        .json();
+    assert_eq!(
+        (&overview["sources"], &overview["pending"]),
+        (&json!(3), &json!(0))
+    );
 }
 
 #[tokio::test]
@@ -311,14 +532,24 @@ async fn search_does_not_reveal_credentials() {
     let app = TestApp::open().await;
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
     let headers = [("X-One", "shown"), ("Authorization", "Basic c2VjcmV0")];
-    app.store("alpha", "1 hour", &[Stored { headers: &headers, ..Stored::default() }]).await;
+    app.store(
+        "alpha",
+        "1 hour",
+        &[Stored {
+            headers: &headers,
+            ..Stored::default()
+        }],
+    )
+    .await;
     for (search, found) in [
         ("query.n*=0", 1),
         ("query.token*=s3", 0),
         ("headers.x-one*=sh", 1),
         ("headers.authorization*=c2", 0),
     ] {
-        let list = app.get(As::Browser(&member), &format!("/api/events?q={search}")).await;
+        let list = app
+            .get(As::Browser(&member), &format!("/api/events?q={search}"))
+            .await;
         assert_eq!(sequences(&list.json()).len(), found, "{search}");
     }
 }
@@ -327,21 +558,44 @@ async fn search_does_not_reveal_credentials() {
 async fn comparison_finds_a_field_after_a_long_list() {
     let app = TestApp::open().await;
     let body = json!({"lines": (0..500).collect::<Vec<_>>(), "total": 7}).to_string();
-    app.store("alpha", "1 hour", &[Stored { body: body.as_bytes(), ..Stored::default() }]).await;
-    assert_eq!(all(&app, &app.admin_token().await, "/api/events?q=total%3E5").await.len(), 1);
+    app.store(
+        "alpha",
+        "1 hour",
+        &[Stored {
+            body: body.as_bytes(),
+            ..Stored::default()
+        }],
+    )
+    .await;
+    assert_eq!(
+        all(&app, &app.admin_token().await, "/api/events?q=total%3E5")
+            .await
+            .len(),
+        1
+    );
 }
 
 #[tokio::test]
 async fn search_finds_events_on_both_sides_of_a_failover() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
-    let stored = Stored { body: br#"{"n":5}"#, ..Stored::default() };
+    let stored = Stored {
+        body: br#"{"n":5}"#,
+        ..Stored::default()
+    };
     app.store("alpha", "0 minutes", &[stored, stored]).await;
-    app.db.execute("update source_heads set last_sequence = 1000002 where source = 'alpha'", &[]).await;
+    app.db
+        .execute(
+            "update source_heads set last_sequence = 1000002 where source = 'alpha'",
+            &[],
+        )
+        .await;
     app.store("alpha", "0 minutes", &[stored]).await;
     app.indexed().await;
     for search in ["body.n=5", "body.n%3E=1"] {
-        let response = app.get(As::Token(&admin), &format!("/api/events?q={search}")).await;
+        let response = app
+            .get(As::Token(&admin), &format!("/api/events?q={search}"))
+            .await;
         assert_eq!(
             response.json()["items"].as_array().map(Vec::len),
             Some(3),

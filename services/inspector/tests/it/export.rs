@@ -6,29 +6,82 @@ use serde_json::{Value, json};
 #[tokio::test]
 async fn download_has_the_events_of_the_list_with_credentials_masked() {
     let app = TestApp::open().await;
-    let headers = [("X-Twice", "a"), ("Authorization", "Bearer hunter2"), ("x-twice", "b")];
-    let event = Stored { headers: &headers, body: b"{\"to\": \"ada\"}\n", ..Stored::default() };
+    let headers = [
+        ("X-Twice", "a"),
+        ("Authorization", "Bearer hunter2"),
+        ("x-twice", "b"),
+    ];
+    let event = Stored {
+        headers: &headers,
+        body: b"{\"to\": \"ada\"}\n",
+        ..Stored::default()
+    };
     // More than one page, on two days.
     app.store("alpha", "2 days", &[event; 205]).await;
-    app.store("alpha", "1 minute", &[event, Stored { body: b"\xff", ..event }]).await;
+    app.store(
+        "alpha",
+        "1 minute",
+        &[
+            event,
+            Stored {
+                body: b"\xff",
+                ..event
+            },
+        ],
+    )
+    .await;
     app.store("beta", "1 minute", &[event]).await;
-    app.db.execute("select erase_events(array['alpha'], array[1]::bigint[])", &[]).await;
+    app.db
+        .execute(
+            "select erase_events(array['alpha'], array[1]::bigint[])",
+            &[],
+        )
+        .await;
     let member = app.user("member", "ada@example.com", &["alpha"]).await;
     let download = async |query: &str| {
-        let response = app.get(As::Browser(&member), &format!("/events/export?{query}")).await;
-        assert!(response.status == 200 && response.complete, "{}", response.text());
-        response.text().lines().map(|line| serde_json::from_str(line).expect(line)).collect::<Vec<Value>>()
+        let response = app
+            .get(As::Browser(&member), &format!("/events/export?{query}"))
+            .await;
+        assert!(
+            response.status == 200 && response.complete,
+            "{}",
+            response.text()
+        );
+        response
+            .text()
+            .lines()
+            .map(|line| serde_json::from_str(line).expect(line))
+            .collect::<Vec<Value>>()
     };
 
     let lines = download("").await;
-    let found: Vec<Value> =
-        lines.iter().map(|line| json!([line["source"], line["sequence"], line["last"]])).collect();
-    assert_eq!(found, (2..=207).rev().map(|n| json!(["alpha", n, n == 2])).collect::<Vec<_>>());
-    assert_eq!((&lines[0]["body"], &lines[0]["body_base64"]), (&Value::Null, &json!("/w==")));
+    let found: Vec<Value> = lines
+        .iter()
+        .map(|line| json!([line["source"], line["sequence"], line["last"]]))
+        .collect();
+    assert_eq!(
+        found,
+        (2..=207)
+            .rev()
+            .map(|n| json!(["alpha", n, n == 2]))
+            .collect::<Vec<_>>()
+    );
+    assert_eq!(
+        (&lines[0]["body"], &lines[0]["body_base64"]),
+        (&Value::Null, &json!("/w=="))
+    );
     assert_eq!(lines[1]["body"], "{\"to\": \"ada\"}\n");
-    assert_eq!(lines[1]["headers"], json!([["X-Twice", "a"], ["Authorization", "***"], ["x-twice", "b"]]));
+    assert_eq!(
+        lines[1]["headers"],
+        json!([["X-Twice", "a"], ["Authorization", "***"], ["x-twice", "b"]])
+    );
     assert_eq!(lines[1]["path"], "/ingest/alpha?token=***&n=0");
     assert_eq!(download("q=ada&last=1h").await.len(), 1);
     assert!(download("source=beta").await.is_empty());
-    assert_eq!(app.get(As::Browser(&member), "/events/export?q=a+or+b").await.status, 400);
+    assert_eq!(
+        app.get(As::Browser(&member), "/events/export?q=a+or+b")
+            .await
+            .status,
+        400
+    );
 }

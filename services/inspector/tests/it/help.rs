@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 
 /// The addresses of the links in a page.
 fn links(page: &str) -> impl Iterator<Item = &str> {
-    page.split("<a href=\"").skip(1).filter_map(|rest| rest.split('"').next())
+    page.split("<a href=\"")
+        .skip(1)
+        .filter_map(|rest| rest.split('"').next())
 }
 
 #[tokio::test]
@@ -13,7 +15,9 @@ async fn every_link_in_the_guide_leads_to_a_page_and_its_heading() {
     let app = TestApp::open().await;
     app.user("admin", "ada@example.com", &[]).await;
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
-    assert!(links(&app.get(As::Browser(&member), "/events").await.text()).any(|link| link == "/help"));
+    assert!(
+        links(&app.get(As::Browser(&member), "/events").await.text()).any(|link| link == "/help")
+    );
     let mut pages: BTreeMap<String, String> = BTreeMap::new();
     let mut queue = vec!["/help".to_owned()];
     while let Some(link) = queue.pop() {
@@ -23,7 +27,9 @@ async fn every_link_in_the_guide_leads_to_a_page_and_its_heading() {
             let page = response.text();
             assert_eq!(response.status, 200, "{path}");
             assert!(
-                !page.contains("<h1></h1>") && !page.contains(" style=\"") && !page.contains("<!--"),
+                !page.contains("<h1></h1>")
+                    && !page.contains(" style=\"")
+                    && !page.contains("<!--"),
                 "{path}"
             );
             assert_eq!(
@@ -31,19 +37,38 @@ async fn every_link_in_the_guide_leads_to_a_page_and_its_heading() {
                 None,
                 "{path}"
             );
-            assert!(!page.contains("language-mermaid"), "{path}: draw the diagram in shared/docs/diagrams");
-            let sidebar = page.split("<nav class=\"documents\"").nth(1).expect("a sidebar");
+            assert!(
+                !page.contains("language-mermaid"),
+                "{path}: draw the diagram in shared/docs/diagrams"
+            );
+            let sidebar = page
+                .split("<nav class=\"documents\"")
+                .nth(1)
+                .expect("a sidebar");
             assert!(
                 path == "/help" || sidebar.contains("aria-current"),
                 "add {path} to shared/docs/README.md"
             );
-            queue.extend(links(&page).filter(|link| link.starts_with("/help")).map(str::to_owned));
+            queue.extend(
+                links(&page)
+                    .filter(|link| link.starts_with("/help"))
+                    .map(str::to_owned),
+            );
             pages.insert(path.to_owned(), page);
         }
         assert!(pages[path].contains(&format!("id=\"{heading}\"")), "{link}");
     }
-    assert!(pages["/help/providers/stripe"].contains("Stripe") && pages.len() > 50, "{:?}", pages.keys());
-    assert_eq!(app.get(As::Browser(&member), "/help/guides/nothing").await.status, 404);
+    assert!(
+        pages["/help/providers/stripe"].contains("Stripe") && pages.len() > 50,
+        "{:?}",
+        pages.keys()
+    );
+    assert_eq!(
+        app.get(As::Browser(&member), "/help/guides/nothing")
+            .await
+            .status,
+        404
+    );
 }
 
 #[tokio::test]
@@ -51,15 +76,37 @@ async fn search_ranks_sections_and_says_when_it_is_incomplete() {
     let app = TestApp::open().await;
     let admin = app.user("admin", "ada@example.com", &[]).await;
     for (query, best, text) in [
-        ("ROTATING+secret%3F", Some("/help/guides/rotate-secrets"), "<mark>"),
-        ("choose+a+key", Some("/help/concepts/ordering#choose-a-key"), "Ordering › Choose a key"),
-        ("system+events", Some("/help/reference/system-events"), "The best 25 of"),
-        ("secret+%22%3E%3Cb%3E%C3%9F", None, "value=\"secret &quot;&gt;&lt;b&gt;ß\""),
+        (
+            "ROTATING+secret%3F",
+            Some("/help/guides/rotate-secrets"),
+            "<mark>",
+        ),
+        (
+            "choose+a+key",
+            Some("/help/concepts/ordering#choose-a-key"),
+            "Ordering › Choose a key",
+        ),
+        (
+            "system+events",
+            Some("/help/reference/system-events"),
+            "The best 25 of",
+        ),
+        (
+            "secret+%22%3E%3Cb%3E%C3%9F",
+            None,
+            "value=\"secret &quot;&gt;&lt;b&gt;ß\"",
+        ),
         ("secret+zebra", None, "No section contains"),
         ("a+a+a+a+a+a+a+a+a+a+a+a+a", None, "at most 12 words"),
     ] {
-        let page = app.get(As::Browser(&admin), &format!("/help?q={query}")).await.text();
-        let first = page.split("class=\"found\"").nth(1).and_then(|result| links(result).next());
+        let page = app
+            .get(As::Browser(&admin), &format!("/help?q={query}"))
+            .await
+            .text();
+        let first = page
+            .split("class=\"found\"")
+            .nth(1)
+            .and_then(|result| links(result).next());
         assert_eq!(first, best, "{query}");
         assert!(page.contains(text), "{query}");
     }

@@ -29,18 +29,37 @@ impl Started {
             subscribe_url: None,
             try_url: Some("http://localhost:7700/ingest/try?key=the-key".into()),
         };
-        let dependencies = Dependencies { dev: Some(dev), ..Dependencies::default() };
+        let dependencies = Dependencies {
+            dev: Some(dev),
+            ..Dependencies::default()
+        };
         let hosts = "inspector: {hosts: [hooks.example.com]}\n\
              sources:\n  alpha: {verifier: github}\n  try: {verifier: {type: token, from: 'query:key'}}\n";
-        Self { app: TestApp::with(TestDb::create().await, hosts, dependencies).await, links, folder }
+        Self {
+            app: TestApp::with(TestDb::create().await, hosts, dependencies).await,
+            links,
+            folder,
+        }
     }
 
     fn code(&self) -> String {
-        self.links.create().expect("a link").expose_secret().to_owned()
+        self.links
+            .create()
+            .expect("a link")
+            .expose_secret()
+            .to_owned()
     }
 
     async fn open(&self, code: &str, headers: &[(&str, &str)]) -> RawResponse {
-        self.app.send(As::Nobody, "GET", &format!("/enter?code={code}"), headers, b"").await
+        self.app
+            .send(
+                As::Nobody,
+                "GET",
+                &format!("/enter?code={code}"),
+                headers,
+                b"",
+            )
+            .await
     }
 
     /// Presses the button, as a browser does on a page without referrers.
@@ -51,18 +70,45 @@ impl Started {
             ("Sec-Fetch-Site", "same-origin"),
         ];
         let body = format!("code={code}");
-        self.app.send(As::Nobody, "POST", "/enter", &[&browser, headers].concat(), body.as_bytes()).await
+        self.app
+            .send(
+                As::Nobody,
+                "POST",
+                "/enter",
+                &[&browser, headers].concat(),
+                body.as_bytes(),
+            )
+            .await
     }
 
     /// Presses the button and returns the session.
     async fn enter(&self) -> Browser {
         let response = self.press(&self.code(), &[]).await;
-        assert_eq!((response.status, response.header("location")), (303, Some("/")), "{}", response.text());
-        let cookie = response.header("set-cookie").and_then(|text| text.split(';').next()).expect("a cookie");
-        let page = self.app.send(As::Nobody, "GET", "/me", &[("Cookie", cookie)], b"").await.text();
-        let after = page.split_once("name=\"csrf_token\" value=\"").expect("a form").1;
+        assert_eq!(
+            (response.status, response.header("location")),
+            (303, Some("/")),
+            "{}",
+            response.text()
+        );
+        let cookie = response
+            .header("set-cookie")
+            .and_then(|text| text.split(';').next())
+            .expect("a cookie");
+        let page = self
+            .app
+            .send(As::Nobody, "GET", "/me", &[("Cookie", cookie)], b"")
+            .await
+            .text();
+        let after = page
+            .split_once("name=\"csrf_token\" value=\"")
+            .expect("a form")
+            .1;
         let csrf = after.split('"').next().expect("a token").to_owned();
-        Browser { cookie: cookie.to_owned(), csrf, user_id: uuid::Uuid::nil() }
+        Browser {
+            cookie: cookie.to_owned(),
+            csrf,
+            user_id: uuid::Uuid::nil(),
+        }
     }
 }
 
@@ -74,25 +120,39 @@ async fn link_shows_one_button_and_works_once() {
         let page = started.open(&code, &[]).await;
         assert_eq!(page.status, 200);
         assert_eq!(page.text().matches("<button").count(), 1, "{}", page.text());
-        assert_eq!(page.header("set-cookie"), None, "opening the link does not use it");
+        assert_eq!(
+            page.header("set-cookie"),
+            None,
+            "opening the link does not use it"
+        );
     }
     let (first, second) = tokio::join!(started.press(&code, &[]), started.press(&code, &[]));
     let mut responses = [first.status, second.status];
     responses.sort_unstable();
     assert_eq!(responses, [303, 410], "of two requests, one signs in");
     let page = started.open(&code, &[]).await;
-    assert!(page.status == 410 && page.text().contains("hooksctl open"), "{}", page.text());
+    assert!(
+        page.status == 410 && page.text().contains("hooksctl open"),
+        "{}",
+        page.text()
+    );
     let audited = started.app.audited().await;
-    assert!(audited.contains(&("session.create".into(), "rejected".into())), "{audited:?}");
+    assert!(
+        audited.contains(&("session.create".into(), "rejected".into())),
+        "{audited:?}"
+    );
 }
 
 #[tokio::test]
 async fn link_expires() {
     let started = Started::by_dev().await;
     let code = started.code();
-    let entry = std::fs::read_dir(started.folder.path().join("links")).expect("the links").next();
+    let entry = std::fs::read_dir(started.folder.path().join("links"))
+        .expect("the links")
+        .next();
     let file = File::open(entry.expect("one").expect("readable").path()).expect("the link");
-    file.set_modified(SystemTime::now() - Duration::from_secs(601)).expect("set its time");
+    file.set_modified(SystemTime::now() - Duration::from_secs(601))
+        .expect("set its time");
     assert_eq!(started.open(&code, &[]).await.status, 410);
     assert_eq!(started.press(&code, &[]).await.status, 410);
 }
@@ -108,21 +168,34 @@ async fn other_hosts_and_forwarded_requests_are_rejected() {
         ("X-Forwarded-Proto", "https"),
         ("Via", "1.1 tunnel"),
     ] {
-        let (page, pressed) = (started.open(&code, &[header]).await, started.press(&code, &[header]).await);
+        let (page, pressed) = (
+            started.open(&code, &[header]).await,
+            started.press(&code, &[header]).await,
+        );
         assert_eq!((page.status, pressed.status), (403, 403), "{header:?}");
     }
-    assert_eq!(started.press(&code, &[]).await.status, 303, "the link is still good");
+    assert_eq!(
+        started.press(&code, &[]).await.status,
+        303,
+        "the link is still good"
+    );
 }
 
 #[tokio::test]
 async fn other_sites_cannot_press_the_button() {
     let started = Started::by_dev().await;
     let code = started.code();
-    let elsewhere = [("Origin", "https://evil.example"), ("Sec-Fetch-Site", "cross-site")];
+    let elsewhere = [
+        ("Origin", "https://evil.example"),
+        ("Sec-Fetch-Site", "cross-site"),
+    ];
     let form = ("Content-Type", "application/x-www-form-urlencoded");
     let headers = [&elsewhere[..], &[form]].concat();
     let body = format!("code={code}");
-    let response = started.app.send(As::Nobody, "POST", "/enter", &headers, body.as_bytes()).await;
+    let response = started
+        .app
+        .send(As::Nobody, "POST", "/enter", &headers, body.as_bytes())
+        .await;
     assert_eq!(response.status, 403, "{}", response.text());
 }
 
@@ -130,17 +203,29 @@ async fn other_sites_cannot_press_the_button() {
 async fn link_is_never_sent_as_a_referrer() {
     let started = Started::by_dev().await;
     let code = started.code();
-    for response in [started.open(&code, &[]).await, started.press(&code, &[]).await] {
+    for response in [
+        started.open(&code, &[]).await,
+        started.press(&code, &[]).await,
+    ] {
         assert_eq!(response.header("referrer-policy"), Some("no-referrer"));
     }
-    assert_eq!(started.app.get(As::Nobody, "/login").await.header("referrer-policy"), Some("same-origin"));
+    assert_eq!(
+        started
+            .app
+            .get(As::Nobody, "/login")
+            .await
+            .header("referrer-policy"),
+        Some("same-origin")
+    );
 }
 
 #[tokio::test]
 async fn inspector_that_dev_did_not_start_has_no_links() {
     let app = TestApp::open().await;
     let folder = tempfile::tempdir().expect("a folder");
-    let code = SignInLinks::in_folder(folder.path()).create().expect("a link");
+    let code = SignInLinks::in_folder(folder.path())
+        .create()
+        .expect("a link");
     let path = format!("/enter?code={}", code.expose_secret());
     assert_eq!(app.get(As::Nobody, &path).await.status, 404);
     let body = [("code", code.expose_secret())];
@@ -151,23 +236,57 @@ async fn inspector_that_dev_did_not_start_has_no_links() {
 async fn first_link_creates_an_administrator_without_a_password() {
     let started = Started::by_dev().await;
     let app = &started.app;
-    assert!(app.get(As::Nobody, "/login").await.text().contains("hooksctl open"));
+    assert!(
+        app.get(As::Nobody, "/login")
+            .await
+            .text()
+            .contains("hooksctl open")
+    );
     let browser = started.enter().await;
     let me = app.get(As::Browser(&browser), "/api/me").await.json();
-    assert_eq!((&me["role"], &me["email"]), (&json!("admin"), &json!("developer@localhost")));
+    assert_eq!(
+        (&me["role"], &me["email"]),
+        (&json!("admin"), &json!("developer@localhost"))
+    );
     for password in ["!", PASSWORD] {
         let input = json!({"email": "developer@localhost", "password": password});
-        assert_eq!(app.call(As::Nobody, "POST", "/api/auth/login", input).await.status, 401, "{password:?}");
+        assert_eq!(
+            app.call(As::Nobody, "POST", "/api/auth/login", input)
+                .await
+                .status,
+            401,
+            "{password:?}"
+        );
     }
     let account = app.get(As::Browser(&browser), "/me").await.text();
-    assert!(account.contains("new_password") && !account.contains("current_password"), "{account}");
-    let set = app.form(Some(&browser), "/me/password", &[("new_password", PASSWORD)]).await;
+    assert!(
+        account.contains("new_password") && !account.contains("current_password"),
+        "{account}"
+    );
+    let set = app
+        .form(
+            Some(&browser),
+            "/me/password",
+            &[("new_password", PASSWORD)],
+        )
+        .await;
     assert_eq!(set.status, 303, "{}", set.text());
     app.sign_in("developer@localhost").await;
     // From now on, the password is needed to change it.
-    let again = app.form(Some(&browser), "/me/password", &[("new_password", "another good one")]).await;
+    let again = app
+        .form(
+            Some(&browser),
+            "/me/password",
+            &[("new_password", "another good one")],
+        )
+        .await;
     assert_eq!(again.status, 401);
-    assert!(app.get(As::Browser(&browser), "/me").await.text().contains("current_password"));
+    assert!(
+        app.get(As::Browser(&browser), "/me")
+            .await
+            .text()
+            .contains("current_password")
+    );
 }
 
 #[tokio::test]
@@ -176,11 +295,21 @@ async fn later_links_sign_in_as_the_first_administrator() {
     let ada = started.app.user("admin", "ada@example.com", &[]).await;
     started.app.user("admin", "bob@example.com", &[]).await;
     let browser = started.enter().await;
-    let me = started.app.get(As::Browser(&browser), "/api/me").await.json();
+    let me = started
+        .app
+        .get(As::Browser(&browser), "/api/me")
+        .await
+        .json();
     assert_eq!(me["email"], "ada@example.com");
-    let response = started.press(&started.code(), &[("Cookie", &ada.cookie)]).await;
+    let response = started
+        .press(&started.code(), &[("Cookie", &ada.cookie)])
+        .await;
     assert_eq!(response.status, 303);
-    assert_eq!(started.app.get(As::Browser(&ada), "/api/me").await.status, 401, "its session has ended");
+    assert_eq!(
+        started.app.get(As::Browser(&ada), "/api/me").await.status,
+        401,
+        "its session has ended"
+    );
 }
 
 #[tokio::test]
@@ -188,10 +317,23 @@ async fn sources_have_the_address_on_this_machine() {
     let started = Started::by_dev().await;
     let (app, admin) = (&started.app, started.app.admin_token().await);
     let url = async |token: &str, name: &str| {
-        app.get(As::Token(token), &format!("/api/sources/{name}")).await.json()["url"].clone()
+        app.get(As::Token(token), &format!("/api/sources/{name}"))
+            .await
+            .json()["url"]
+            .clone()
     };
-    assert_eq!(url(&admin, "alpha").await, "http://localhost:7700/ingest/alpha");
-    assert_eq!(url(&admin, "try").await, "http://localhost:7700/ingest/try?key=the-key");
+    assert_eq!(
+        url(&admin, "alpha").await,
+        "http://localhost:7700/ingest/alpha"
+    );
+    assert_eq!(
+        url(&admin, "try").await,
+        "http://localhost:7700/ingest/try?key=the-key"
+    );
     let member = app.token("pat", &["try"], None).await;
-    assert_eq!(url(&member, "try").await, "http://localhost:7700/ingest/try", "without the key");
+    assert_eq!(
+        url(&member, "try").await,
+        "http://localhost:7700/ingest/try",
+        "without the key"
+    );
 }

@@ -19,8 +19,14 @@ async fn listen_again(
     let host = app.address().to_string();
     let mut all = vec![("Cookie", browser.cookie.as_str()), ("Host", &host)];
     all.extend(headers);
-    connection.send(&request("GET", path, &all, b"")).await.expect("sent");
-    let head = connection.recv_head(Duration::from_secs(10)).await.expect("a head");
+    connection
+        .send(&request("GET", path, &all, b""))
+        .await
+        .expect("sent");
+    let head = connection
+        .recv_head(Duration::from_secs(10))
+        .await
+        .expect("a head");
     assert_eq!(head.header("content-type"), Some("text/event-stream"));
     connection
 }
@@ -28,8 +34,13 @@ async fn listen_again(
 /// The position at which the stream of this page starts.
 async fn begins(app: &TestApp, browser: &Browser, path: &str) -> String {
     let page = app.get(As::Browser(browser), path).await.text();
-    let after = page.split("data-live-after=\"").nth(1).and_then(|rest| rest.split('"').next());
-    after.unwrap_or_else(|| panic!("no position in {page}")).to_owned()
+    let after = page
+        .split("data-live-after=\"")
+        .nth(1)
+        .and_then(|rest| rest.split('"').next());
+    after
+        .unwrap_or_else(|| panic!("no position in {page}"))
+        .to_owned()
 }
 
 /// Reads messages up to the one with this sequence. Returns kind and event of each, and the last id.
@@ -38,7 +49,11 @@ async fn told(connection: &mut RawConnection, last: i64) -> (Vec<String>, String
     loop {
         let text = message(connection, Duration::from_secs(20)).await;
         let text = text.unwrap_or_else(|| panic!("nothing more after {all:?}"));
-        let part = |from: &str, to: char| text.split(from).nth(1).and_then(|rest| rest.split(to).next());
+        let part = |from: &str, to: char| {
+            text.split(from)
+                .nth(1)
+                .and_then(|rest| rest.split(to).next())
+        };
         let kind = part("event: ", '\n').expect("a kind");
         let sequence = part("/events/", '"').map_or("", |rest| rest.trim_end_matches('\\'));
         // The path keeps the filter of the list.
@@ -68,15 +83,47 @@ pub async fn message(connection: &mut RawConnection, patience: Duration) -> Opti
 async fn live_stream_applies_the_filter_and_reports_delivery_changes() {
     let app = TestApp::open_with("push: {allow_destinations: [loopback]}").await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    let made = [("source", "alpha"), ("url", "http://127.0.0.1:9/"), ("name", "p"), ("start", "latest")];
-    app.store("alpha", "2 minutes", &[Stored { body: b"{}", ..Stored::default() }]).await;
+    let made = [
+        ("source", "alpha"),
+        ("url", "http://127.0.0.1:9/"),
+        ("name", "p"),
+        ("start", "latest"),
+    ];
+    app.store(
+        "alpha",
+        "2 minutes",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }],
+    )
+    .await;
     app.form(Some(&ada), "/push", &made).await;
-    let mut open = listen(&app, &ada, "/events/live?source=alpha&q=data.kind%20%3D%20wanted").await;
-    let other = Stored { kind: Some("other"), body: br#"{"data":{"kind":"other"}}"#, ..Stored::default() };
-    let wanted = Stored { kind: Some("wanted"), body: br#"{"data":{"kind":"wanted"}}"#, ..other };
-    app.store("alpha", "1 minute", &[other, wanted, other]).await;
-    let received = message(&mut open, Duration::from_secs(20)).await.expect("an event");
-    assert!(received.starts_with("event: received\n") && received.contains(">wanted<"), "{received}");
+    let mut open = listen(
+        &app,
+        &ada,
+        "/events/live?source=alpha&q=data.kind%20%3D%20wanted",
+    )
+    .await;
+    let other = Stored {
+        kind: Some("other"),
+        body: br#"{"data":{"kind":"other"}}"#,
+        ..Stored::default()
+    };
+    let wanted = Stored {
+        kind: Some("wanted"),
+        body: br#"{"data":{"kind":"wanted"}}"#,
+        ..other
+    };
+    app.store("alpha", "1 minute", &[other, wanted, other])
+        .await;
+    let received = message(&mut open, Duration::from_secs(20))
+        .await
+        .expect("an event");
+    assert!(
+        received.starts_with("event: received\n") && received.contains(">wanted<"),
+        "{received}"
+    );
     let sequence = received
         .split("/events/alpha/")
         .nth(1)
@@ -101,7 +148,10 @@ async fn events_between_page_and_stream_or_two_streams_arrive_once() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let bob = app.user("member", "bob@example.com", &["alpha"]).await;
-    let event = Stored { body: b"{}", ..Stored::default() };
+    let event = Stored {
+        body: b"{}",
+        ..Stored::default()
+    };
     app.store("alpha", "9 minutes", &[event, event]).await;
     app.store("beta", "8 minutes", &[event]).await;
     let seen = begins(&app, &ada, "/events").await;
@@ -113,10 +163,16 @@ async fn events_between_page_and_stream_or_two_streams_arrive_once() {
     let path = format!("/events/live?after={seen}");
     let mut open = listen(&app, &ada, &path).await;
     let (all, id) = told(&mut open, 4).await;
-    assert_eq!(all, ["received gamma/1", "received alpha/3", "received alpha/4"]);
+    assert_eq!(
+        all,
+        ["received gamma/1", "received alpha/3", "received alpha/4"]
+    );
     assert_eq!(id, "alpha:4,beta:1,gamma:1");
     let mut bobs = listen(&app, &bob, &path).await;
-    assert_eq!(told(&mut bobs, 4).await.0, ["received alpha/3", "received alpha/4"]);
+    assert_eq!(
+        told(&mut bobs, 4).await.0,
+        ["received alpha/3", "received alpha/4"]
+    );
     // Events are sent as soon as the response has begun, without any waiting.
     let mut without = listen(&app, &ada, "/events/live").await;
     app.store("alpha", "5 minutes", &[event]).await;
@@ -126,7 +182,13 @@ async fn events_between_page_and_stream_or_two_streams_arrive_once() {
     drop((open, bobs, without));
     app.store("alpha", "4 minutes", &[event]).await;
     // The header takes precedence over the URL, because it is newer.
-    let mut again = listen_again(&app, &ada, &path, &[("Last-Event-ID", "alpha:5,beta:1,gamma:1")]).await;
+    let mut again = listen_again(
+        &app,
+        &ada,
+        &path,
+        &[("Last-Event-ID", "alpha:5,beta:1,gamma:1")],
+    )
+    .await;
     assert_eq!(told(&mut again, 6).await.0, ["received alpha/6"]);
 }
 
@@ -134,13 +196,19 @@ async fn events_between_page_and_stream_or_two_streams_arrive_once() {
 async fn too_many_events_at_once_are_reported_as_missed() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    let event = Stored { body: b"{}", ..Stored::default() };
+    let event = Stored {
+        body: b"{}",
+        ..Stored::default()
+    };
     app.store("alpha", "9 minutes", &[event; 101]).await;
     let mut fits = listen(&app, &ada, "/events/live?after=alpha:1").await;
     assert_eq!(told(&mut fits, 101).await.0.len(), 100);
     let mut over = listen(&app, &ada, "/events/live?after=alpha:0").await;
     app.store("alpha", "8 minutes", &[event]).await;
-    assert_eq!(told(&mut over, 102).await.0, ["missed", "received alpha/102"]);
+    assert_eq!(
+        told(&mut over, 102).await.0,
+        ["missed", "received alpha/102"]
+    );
     // Events older than two days are not sent one by one.
     app.store("beta", "3 days", &[event]).await;
     app.store("beta", "7 minutes", &[event]).await;
@@ -153,28 +221,50 @@ async fn too_many_events_at_once_are_reported_as_missed() {
 async fn live_stream_continues_after_the_log_lost_events_in_a_failover() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    let event = Stored { body: b"{}", ..Stored::default() };
+    let event = Stored {
+        body: b"{}",
+        ..Stored::default()
+    };
     app.store("alpha", "9 minutes", &[event; 5]).await;
     let mut open = listen(&app, &ada, "/events/live").await;
-    app.db.execute("delete from events where sequence > 2", &[]).await;
-    app.db.execute("update source_heads set last_sequence = 2 where source = 'alpha'", &[]).await;
+    app.db
+        .execute("delete from events where sequence > 2", &[])
+        .await;
+    app.db
+        .execute(
+            "update source_heads set last_sequence = 2 where source = 'alpha'",
+            &[],
+        )
+        .await;
     let mut behind = listen(&app, &ada, "/events/live?after=alpha:5").await;
     assert_eq!(
         message(&mut open, Duration::from_secs(20)).await.as_deref(),
         Some("event: missed\nid: alpha:2\ndata: {}\n\n")
     );
     app.store("alpha", "8 minutes", &[event, event]).await;
-    assert_eq!(told(&mut open, 4).await.0, ["received alpha/3", "received alpha/4"]);
-    assert_eq!(told(&mut behind, 4).await.0, ["missed", "received alpha/3", "received alpha/4"]);
+    assert_eq!(
+        told(&mut open, 4).await.0,
+        ["received alpha/3", "received alpha/4"]
+    );
+    assert_eq!(
+        told(&mut behind, 4).await.0,
+        ["missed", "received alpha/3", "received alpha/4"]
+    );
 }
 
 #[tokio::test]
 async fn invalid_position_is_rejected() {
     let app = TestApp::open().await;
     let token = app.admin_token().await;
-    let response = app.get(As::Token(&token), "/api/events/live?after=17").await;
+    let response = app
+        .get(As::Token(&token), "/api/events/live?after=17")
+        .await;
     assert_eq!(response.status, 400);
-    assert!(response.text().contains("after: must be a position"), "{}", response.text());
+    assert!(
+        response.text().contains("after: must be a position"),
+        "{}",
+        response.text()
+    );
 }
 
 #[tokio::test]
@@ -183,7 +273,12 @@ async fn invalid_live_filter_is_rejected() {
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let response = app.get(As::Browser(&ada), "/events/live?q=a+or+b").await;
     assert_eq!(response.status, 400, "{}", response.text());
-    let unknown = app.get(As::Token(&app.admin_token().await), "/api/events/live?push=failed").await;
+    let unknown = app
+        .get(
+            As::Token(&app.admin_token().await),
+            "/api/events/live?push=failed",
+        )
+        .await;
     assert_eq!(unknown.status, 400, "{}", unknown.text());
 }
 
@@ -192,10 +287,15 @@ async fn live_stream_ends_when_its_reader_loses_access() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
     for change in ["scopes", "session", "nothing"] {
-        let member = app.user("member", &format!("{change}@example.com"), &["alpha"]).await;
+        let member = app
+            .user("member", &format!("{change}@example.com"), &["alpha"])
+            .await;
         let mut open = listen(&app, &member, "/events/live").await;
         let user = "select id::text from users where email = $1";
-        let user = app.db.query_one(user, &[&format!("{change}@example.com")]).await;
+        let user = app
+            .db
+            .query_one(user, &[&format!("{change}@example.com")])
+            .await;
         let path = format!("/api/users/{}", user.get::<_, String>(0));
         let done = match change {
             "scopes" => {
@@ -204,12 +304,20 @@ async fn live_stream_ends_when_its_reader_loses_access() {
             }
             "session" => {
                 let null = serde_json::json!(null);
-                app.call(As::Browser(&member), "POST", "/api/auth/logout", null).await
+                app.call(As::Browser(&member), "POST", "/api/auth/logout", null)
+                    .await
             }
             _ => app.get(As::Token(&admin), &path).await,
         };
         assert!(done.status < 300, "{change}: {}", done.text());
-        let end = async { while !open.recv_chunk().await.expect("a chunk or the end").is_empty() {} };
+        let end = async {
+            while !open
+                .recv_chunk()
+                .await
+                .expect("a chunk or the end")
+                .is_empty()
+            {}
+        };
         let patience = Duration::from_secs(if change == "nothing" { 5 } else { 60 });
         let ended = tokio::time::timeout(patience, end).await.is_ok();
         assert_eq!(ended, change != "nothing", "{change}");
@@ -222,7 +330,9 @@ async fn shutdown_ends_live_streams_cleanly() {
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let mut open = listen(&app, &ada, "/events/live").await;
     assert!(open.recv_chunk().await.expect("a chunk").starts_with(b":"));
-    let TestApp { db: _db, running, .. } = app;
+    let TestApp {
+        db: _db, running, ..
+    } = app;
     // A stream that is cut at the end of the drain period would return an error.
     let ((), end) = tokio::join!(running.stop(), open.recv_chunk());
     assert_eq!(end.expect("a clean end"), b"");
@@ -234,9 +344,19 @@ async fn live_filter_does_not_reveal_credentials() {
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
     app.store("alpha", "2 minutes", &[Stored::default()]).await;
     let mut open = listen(&app, &member, "/events/live?q=headers.authorization!=guess").await;
-    let right = Stored { kind: Some("right"), headers: &[("Authorization", "guess")], ..Stored::default() };
-    let wrong = Stored { kind: Some("wrong"), headers: &[("Authorization", "other")], ..right };
+    let right = Stored {
+        kind: Some("right"),
+        headers: &[("Authorization", "guess")],
+        ..Stored::default()
+    };
+    let wrong = Stored {
+        kind: Some("wrong"),
+        headers: &[("Authorization", "other")],
+        ..right
+    };
     app.store("alpha", "1 minute", &[right, wrong]).await;
-    let received = message(&mut open, Duration::from_secs(20)).await.expect("an event");
+    let received = message(&mut open, Duration::from_secs(20))
+        .await
+        .expect("an event");
     assert!(received.contains(">right<"), "{received}");
 }

@@ -14,39 +14,79 @@ struct Admin {
 impl Admin {
     async fn open(extra: &str) -> Self {
         let app = TestApp::open_with(extra).await;
-        Self { token: app.admin_token().await, app }
+        Self {
+            token: app.admin_token().await,
+            app,
+        }
     }
 
     async fn call(&self, method: &str, path: &str, body: Value) -> RawResponse {
-        self.app.call(As::Token(&self.token), method, &format!("/api/{path}"), body).await
+        self.app
+            .call(
+                As::Token(&self.token),
+                method,
+                &format!("/api/{path}"),
+                body,
+            )
+            .await
     }
 
     async fn ok(&self, method: &str, path: &str, body: Value) -> Value {
         let response = self.call(method, path, body).await;
-        assert!(response.status < 300 && !response.text().contains(SECRET), "{path}: {}", response.text());
+        assert!(
+            response.status < 300 && !response.text().contains(SECRET),
+            "{path}: {}",
+            response.text()
+        );
         response.json()
     }
 
     async fn create(&self, name: &str) -> Value {
-        self.ok("POST", "sources", json!({"name": name, "verifier": "github", "secret": SECRET})).await
+        self.ok(
+            "POST",
+            "sources",
+            json!({"name": name, "verifier": "github", "secret": SECRET}),
+        )
+        .await
     }
 
     async fn assert_conflict(&self, method: &str, path: &str, body: Value, code: &str) {
         let response = self.call(method, path, body).await;
-        assert_eq!((response.status, &response.json()["error"]["code"]), (409, &json!(code)), "{path}");
+        assert_eq!(
+            (response.status, &response.json()["error"]["code"]),
+            (409, &json!(code)),
+            "{path}"
+        );
     }
 
-    async fn assert_invalid(&self, method: &str, path: &str, body: Value, field: &str, advice: &str) {
+    async fn assert_invalid(
+        &self,
+        method: &str,
+        path: &str,
+        body: Value,
+        field: &str,
+        advice: &str,
+    ) {
         let response = self.call(method, path, body).await;
         let text = response.text();
         assert_eq!(response.status, 400, "{field}: {text}");
-        let message = response.json()["error"]["message"].as_str().expect("a message").to_owned();
-        assert!(message.starts_with(&format!("{field}:")) && message.contains(advice), "{field}: {text}");
+        let message = response.json()["error"]["message"]
+            .as_str()
+            .expect("a message")
+            .to_owned();
+        assert!(
+            message.starts_with(&format!("{field}:")) && message.contains(advice),
+            "{field}: {text}"
+        );
         assert!(!text.contains(SECRET), "{text}");
     }
 
     async fn text(&self, sql: &str) -> String {
-        self.app.db.query_one(&format!("select ({sql})::text"), &[]).await.get(0)
+        self.app
+            .db
+            .query_one(&format!("select ({sql})::text"), &[])
+            .await
+            .get(0)
     }
 }
 
@@ -57,43 +97,123 @@ async fn source_is_created_changed_deleted_and_restored() {
     let created = admin.ok("POST", "sources", new.clone()).await;
     assert_eq!(created["url"], "https://hooks.example.com/ingest/billing");
     assert_eq!(
-        json!([created["managed_by"], created["status"], created["applied"], created["paused"]]),
+        json!([
+            created["managed_by"],
+            created["status"],
+            created["applied"],
+            created["paused"]
+        ]),
         json!(["api", "needs_secret", true, true])
     );
-    assert_eq!(admin.ok("GET", "sources/alpha", Value::Null).await["managed_by"], "file");
+    assert_eq!(
+        admin.ok("GET", "sources/alpha", Value::Null).await["managed_by"],
+        "file"
+    );
 
-    let first = admin.ok("POST", "sources/billing/secret", json!({"secret": SECRET})).await;
-    assert_eq!(json!([first["status"], first["previous_secret_expires_at"]]), json!(["active", null]));
-    let second = admin.ok("POST", "sources/billing/secret", json!({"secret": "whsec_2"})).await;
+    let first = admin
+        .ok("POST", "sources/billing/secret", json!({"secret": SECRET}))
+        .await;
+    assert_eq!(
+        json!([first["status"], first["previous_secret_expires_at"]]),
+        json!(["active", null])
+    );
+    let second = admin
+        .ok(
+            "POST",
+            "sources/billing/secret",
+            json!({"secret": "whsec_2"}),
+        )
+        .await;
     assert!(second["previous_secret_expires_at"].is_string(), "{second}");
     let third = json!({"secret": "whsec_3", "overlap_seconds": 0});
-    assert!(admin.ok("POST", "sources/billing/secret", third).await["previous_secret_expires_at"].is_null());
+    assert!(
+        admin.ok("POST", "sources/billing/secret", third).await["previous_secret_expires_at"]
+            .is_null()
+    );
 
-    let changed = admin.ok("PATCH", "sources/billing", json!({"paused": null, "verifier": "stripe"})).await;
-    assert_eq!(changed["settings"], json!({"verifier": "stripe", "retention": "7d"}));
-    assert_eq!(json!([changed["status"], changed["paused"]]), json!(["active", false]));
-    let changed = admin.ok("PATCH", "sources/billing", json!({"verifier": "github"})).await;
+    let changed = admin
+        .ok(
+            "PATCH",
+            "sources/billing",
+            json!({"paused": null, "verifier": "stripe"}),
+        )
+        .await;
+    assert_eq!(
+        changed["settings"],
+        json!({"verifier": "stripe", "retention": "7d"})
+    );
+    assert_eq!(
+        json!([changed["status"], changed["paused"]]),
+        json!(["active", false])
+    );
+    let changed = admin
+        .ok("PATCH", "sources/billing", json!({"verifier": "github"}))
+        .await;
     assert_eq!(changed["status"], "needs_secret");
-    admin.ok("POST", "sources/billing/secret", json!({"secret": SECRET})).await;
+    admin
+        .ok("POST", "sources/billing/secret", json!({"secret": SECRET}))
+        .await;
 
-    admin.app.store("billing", "1 minute", &[Stored::default()]).await;
-    assert_eq!(admin.ok("DELETE", "sources/billing", Value::Null).await["status"], "deleted");
+    admin
+        .app
+        .store("billing", "1 minute", &[Stored::default()])
+        .await;
+    assert_eq!(
+        admin.ok("DELETE", "sources/billing", Value::Null).await["status"],
+        "deleted"
+    );
     admin.ok("GET", "events/billing/1", Value::Null).await;
-    admin.ok("PATCH", "sources/billing", json!({"retention": "2d"})).await;
-    assert_eq!(admin.text("select retention = '2 days' from sources where name = 'billing'").await, "true");
-    admin.assert_conflict("PATCH", "sources/billing", json!({"paused": true}), "source_deleted").await;
-    admin.assert_conflict("POST", "sources/billing/secret", json!({"secret": "x"}), "source_deleted").await;
-    admin.assert_conflict("POST", "sources", new, "source_deleted").await;
+    admin
+        .ok("PATCH", "sources/billing", json!({"retention": "2d"}))
+        .await;
+    assert_eq!(
+        admin
+            .text("select retention = '2 days' from sources where name = 'billing'")
+            .await,
+        "true"
+    );
+    admin
+        .assert_conflict(
+            "PATCH",
+            "sources/billing",
+            json!({"paused": true}),
+            "source_deleted",
+        )
+        .await;
+    admin
+        .assert_conflict(
+            "POST",
+            "sources/billing/secret",
+            json!({"secret": "x"}),
+            "source_deleted",
+        )
+        .await;
+    admin
+        .assert_conflict("POST", "sources", new, "source_deleted")
+        .await;
     let restore = json!({"name": "billing", "verifier": "github", "restore": true});
     let restored = admin.ok("POST", "sources", restore).await;
-    assert_eq!(json!([restored["status"], restored["last_sequence"]]), json!(["needs_secret", 1]));
-    assert_eq!(restored["settings"], json!({"verifier": "github", "retention": "2d"}));
+    assert_eq!(
+        json!([restored["status"], restored["last_sequence"]]),
+        json!(["needs_secret", 1])
+    );
+    assert_eq!(
+        restored["settings"],
+        json!({"verifier": "github", "retention": "2d"})
+    );
 
     assert_eq!(
-        admin.text("select string_agg(substr(action, 8), ' ' order by id) from audit").await,
+        admin
+            .text("select string_agg(substr(action, 8), ' ' order by id) from audit")
+            .await,
         "create set_secret set_secret set_secret update update set_secret delete update restore"
     );
-    assert!(!admin.text("select json_agg(audit) from audit").await.contains(SECRET));
+    assert!(
+        !admin
+            .text("select json_agg(audit) from audit")
+            .await
+            .contains(SECRET)
+    );
 }
 
 #[tokio::test]
@@ -102,24 +222,36 @@ async fn restored_source_of_the_file_keeps_its_retention_unless_the_request_has_
     let removed = "insert into sources (name, retention)
         values ('archive', null), ('short', '90 minutes'), ('usual', '30 days'), ('reset', null)";
     admin.app.db.execute(removed, &[]).await;
-    for (name, retention) in
-        [("archive", json!("forever")), ("short", json!("5400s")), ("usual", Value::Null)]
-    {
+    for (name, retention) in [
+        ("archive", json!("forever")),
+        ("short", json!("5400s")),
+        ("usual", Value::Null),
+    ] {
         let restore = json!({"name": name, "verifier": "github", "restore": true});
-        assert_eq!(admin.ok("POST", "sources", restore).await["settings"]["retention"], retention, "{name}");
+        assert_eq!(
+            admin.ok("POST", "sources", restore).await["settings"]["retention"],
+            retention,
+            "{name}"
+        );
     }
     let reset = json!({"name": "reset", "verifier": "github", "restore": true, "retention": null});
-    assert_eq!(admin.ok("POST", "sources", reset).await["settings"], json!({"verifier": "github"}));
+    assert_eq!(
+        admin.ok("POST", "sources", reset).await["settings"],
+        json!({"verifier": "github"})
+    );
 }
 
 #[tokio::test]
 async fn invalid_input_names_the_field_and_stores_nothing() {
     let admin = Admin::open("").await;
-    let nested =
-        |key: &str| json!({"verifier": {"combine": "any", "of": [{"preset": "github", key: SECRET}]}});
+    let nested = |key: &str| json!({"verifier": {"combine": "any", "of": [{"preset": "github", key: SECRET}]}});
     let cases = [
         (json!({"name": "Big"}), "name", "lower-case"),
-        (json!({"name": "hooks.system"}), "name", "belong to the relay"),
+        (
+            json!({"name": "hooks.system"}),
+            "name",
+            "belong to the relay",
+        ),
         (json!({"name": "admin"}), "name", "reserved"),
         (json!({"name": null}), "name", "required"),
         (json!({"verifier": null}), "verifier", "missing"),
@@ -128,37 +260,123 @@ async fn invalid_input_names_the_field_and_stores_nothing() {
         (json!({"retention": "7"}), "retention", "duration"),
         (json!({"paused": SECRET}), "paused", "true or false"),
         (json!({"ack": {"body": "a\0"}}), "ack.body", "U+0000"),
-        (json!({"ack": {"body": "a".repeat(17_000)}}), "ack", "too long"),
-        (json!({"secret_file": "/etc/passwd"}), "secret_file", "use hooks.yaml"),
+        (
+            json!({"ack": {"body": "a".repeat(17_000)}}),
+            "ack",
+            "too long",
+        ),
+        (
+            json!({"secret_file": "/etc/passwd"}),
+            "secret_file",
+            "use hooks.yaml",
+        ),
         (json!({"secrets": [SECRET]}), "secrets", "use hooks.yaml"),
-        (json!({"recover": {"api_url": "https://a.example"}}), "recover.api_url", "use hooks.yaml"),
-        (json!({"recover": {"with": "stripe"}}), "recover.key", "missing"),
-        (json!({"recover": {"with": "stripe", "key": SECRET}}), "recover", "verifier: stripe"),
+        (
+            json!({"recover": {"api_url": "https://a.example"}}),
+            "recover.api_url",
+            "use hooks.yaml",
+        ),
+        (
+            json!({"recover": {"with": "stripe"}}),
+            "recover.key",
+            "missing",
+        ),
+        (
+            json!({"recover": {"with": "stripe", "key": SECRET}}),
+            "recover",
+            "verifier: stripe",
+        ),
         (nested("secret"), "verifier.of[0].secret", "use hooks.yaml"),
-        (nested("secrets"), "verifier.of[0].secrets", "use hooks.yaml"),
-        (nested("key_api"), "verifier.of[0].key_api", "use hooks.yaml"),
+        (
+            nested("secrets"),
+            "verifier.of[0].secrets",
+            "use hooks.yaml",
+        ),
+        (
+            nested("key_api"),
+            "verifier.of[0].key_api",
+            "use hooks.yaml",
+        ),
         (json!({"secret": ""}), "secret", "empty"),
         (json!({"secret": format!("{SECRET}\0")}), "secret", "U+0000"),
         (json!({"secret": SECRET.repeat(400)}), "secret", "8 KiB"),
-        (json!({"verifier": "discord", "secret": SECRET}), "secret", ""),
-        (json!({"verifier": "publish", "secret": SECRET}), "secret", "no secret"),
-        (json!({"verifier": "discord", "generate_secret": true}), "generate_secret", "public key"),
-        (json!({"secret": SECRET, "generate_secret": true}), "generate_secret", "only one"),
+        (
+            json!({"verifier": "discord", "secret": SECRET}),
+            "secret",
+            "",
+        ),
+        (
+            json!({"verifier": "publish", "secret": SECRET}),
+            "secret",
+            "no secret",
+        ),
+        (
+            json!({"verifier": "discord", "generate_secret": true}),
+            "generate_secret",
+            "public key",
+        ),
+        (
+            json!({"secret": SECRET, "generate_secret": true}),
+            "generate_secret",
+            "only one",
+        ),
     ];
     for (change, field, advice) in cases {
         let mut body = json!({"name": "new", "verifier": "github"});
-        body.as_object_mut().expect("an object").extend(change.as_object().expect("an object").clone());
-        admin.assert_invalid("POST", "sources", body, field, advice).await;
+        body.as_object_mut()
+            .expect("an object")
+            .extend(change.as_object().expect("an object").clone());
+        admin
+            .assert_invalid("POST", "sources", body, field, advice)
+            .await;
     }
     assert_eq!(admin.text("select count(*) from sources").await, "0");
     admin.create("new").await;
-    admin.assert_invalid("PATCH", "sources/new", json!({"name": "other"}), "name", "cannot be changed").await;
-    admin.assert_invalid("PATCH", "sources/new", json!({"verifier": null}), "verifier", "missing").await;
-    admin.assert_invalid("POST", "sources/new/secret", json!({}), "secret", "required").await;
+    admin
+        .assert_invalid(
+            "PATCH",
+            "sources/new",
+            json!({"name": "other"}),
+            "name",
+            "cannot be changed",
+        )
+        .await;
+    admin
+        .assert_invalid(
+            "PATCH",
+            "sources/new",
+            json!({"verifier": null}),
+            "verifier",
+            "missing",
+        )
+        .await;
+    admin
+        .assert_invalid(
+            "POST",
+            "sources/new/secret",
+            json!({}),
+            "secret",
+            "required",
+        )
+        .await;
     let long = json!({"secret": SECRET, "overlap_seconds": 31 * 86_400});
-    admin.assert_invalid("POST", "sources/new/secret", long, "overlap_seconds", "30 days").await;
+    admin
+        .assert_invalid(
+            "POST",
+            "sources/new/secret",
+            long,
+            "overlap_seconds",
+            "30 days",
+        )
+        .await;
     for name in ["unknown", "a%00b"] {
-        assert_eq!(admin.call("DELETE", &format!("sources/{name}"), Value::Null).await.status, 404);
+        assert_eq!(
+            admin
+                .call("DELETE", &format!("sources/{name}"), Value::Null)
+                .await
+                .status,
+            404
+        );
     }
 }
 
@@ -168,23 +386,63 @@ async fn conflicts_and_limits_get_409() {
     admin.create("own").await;
     for name in ["own", "alpha"] {
         let new = json!({"name": name, "verifier": "github", "restore": true});
-        admin.assert_conflict("POST", "sources", new, "name_taken").await;
+        admin
+            .assert_conflict("POST", "sources", new, "name_taken")
+            .await;
     }
-    admin.assert_conflict("PATCH", "sources/alpha", json!({"paused": true}), "managed_by_file").await;
-    admin.assert_conflict("POST", "sources/alpha/secret", json!({"secret": "x"}), "managed_by_file").await;
-    admin.assert_conflict("DELETE", "sources/alpha", Value::Null, "managed_by_file").await;
-    admin.assert_conflict("PATCH", "sources/own", json!({"verifier": "publish"}), "source_kind_fixed").await;
+    admin
+        .assert_conflict(
+            "PATCH",
+            "sources/alpha",
+            json!({"paused": true}),
+            "managed_by_file",
+        )
+        .await;
+    admin
+        .assert_conflict(
+            "POST",
+            "sources/alpha/secret",
+            json!({"secret": "x"}),
+            "managed_by_file",
+        )
+        .await;
+    admin
+        .assert_conflict("DELETE", "sources/alpha", Value::Null, "managed_by_file")
+        .await;
+    admin
+        .assert_conflict(
+            "PATCH",
+            "sources/own",
+            json!({"verifier": "publish"}),
+            "source_kind_fixed",
+        )
+        .await;
     // A source that was removed from hooks.yaml has left its events.
-    admin.app.store("former", "1 minute", &[Stored::default()]).await;
+    admin
+        .app
+        .store("former", "1 minute", &[Stored::default()])
+        .await;
     let former = json!({"name": "former", "verifier": "github"});
-    admin.assert_conflict("POST", "sources", former, "source_deleted").await;
+    admin
+        .assert_conflict("POST", "sources", former, "source_deleted")
+        .await;
 
     let generate = json!({"generate_secret": true});
     for _ in 1..10 {
-        admin.ok("POST", "sources/own/secret", generate.clone()).await;
+        admin
+            .ok("POST", "sources/own/secret", generate.clone())
+            .await;
     }
-    admin.assert_conflict("POST", "sources/own/secret", generate, "too_many_secrets").await;
-    admin.ok("POST", "sources/own/secret", json!({"generate_secret": true, "overlap_seconds": 0})).await;
+    admin
+        .assert_conflict("POST", "sources/own/secret", generate, "too_many_secrets")
+        .await;
+    admin
+        .ok(
+            "POST",
+            "sources/own/secret",
+            json!({"generate_secret": true, "overlap_seconds": 0}),
+        )
+        .await;
 
     let copies =
         "insert into sources select (jsonb_populate_record(s, jsonb_build_object('name', 'copy' || n))).*
@@ -192,24 +450,37 @@ async fn conflicts_and_limits_get_409() {
     admin.app.db.execute(copies, &[]).await;
     admin.create("last").await;
     let more = json!({"name": "more", "verifier": "github"});
-    admin.assert_conflict("POST", "sources", more.clone(), "too_many_sources").await;
+    admin
+        .assert_conflict("POST", "sources", more.clone(), "too_many_sources")
+        .await;
     admin.ok("DELETE", "sources/last", Value::Null).await;
     admin.ok("POST", "sources", more.clone()).await;
 
     let off = Admin::open("managed_sources: false").await;
-    off.assert_conflict("POST", "sources", more, "managed_sources_off").await;
+    off.assert_conflict("POST", "sources", more, "managed_sources_off")
+        .await;
 }
 
 #[tokio::test]
 async fn generated_secret_fits_the_scheme_and_is_shown_once() {
     let admin = Admin::open("").await;
-    for verifier in ["github", "standard_webhooks", "bearer", "generic_basic", "adyen"] {
+    for verifier in [
+        "github",
+        "standard_webhooks",
+        "bearer",
+        "generic_basic",
+        "adyen",
+    ] {
         let new = json!({"name": verifier, "verifier": verifier, "generate_secret": true});
         let created = admin.ok("POST", "sources", new).await;
         assert_eq!(created["status"], "active");
         let secret = created["secret"].as_str().expect("a secret");
         assert!(
-            !admin.call("GET", &format!("sources/{verifier}"), Value::Null).await.text().contains(secret)
+            !admin
+                .call("GET", &format!("sources/{verifier}"), Value::Null)
+                .await
+                .text()
+                .contains(secret)
         );
     }
 }
@@ -217,11 +488,16 @@ async fn generated_secret_fits_the_scheme_and_is_shown_once() {
 #[tokio::test]
 async fn secret_that_looks_like_an_api_key_gets_a_warning() {
     let admin = Admin::open("").await;
-    let new = json!({"name": "billing", "verifier": "stripe", "secret": format!("sk_live_{SECRET}")});
+    let new =
+        json!({"name": "billing", "verifier": "stripe", "secret": format!("sk_live_{SECRET}")});
     let warnings = admin.ok("POST", "sources", new).await["warnings"].to_string();
     assert!(warnings.contains("looks like an API key"), "{warnings}");
     let right = admin
-        .ok("POST", "sources/billing/secret", json!({"secret": "whsec_long_enough_for_no_warning"}))
+        .ok(
+            "POST",
+            "sources/billing/secret",
+            json!({"secret": "whsec_long_enough_for_no_warning"}),
+        )
         .await;
     assert_eq!(right["warnings"], json!([]));
 }
@@ -230,19 +506,55 @@ async fn secret_that_looks_like_an_api_key_gets_a_warning() {
 async fn tokens_members_and_subscriptions_can_name_a_new_source_at_once() {
     let admin = Admin::open("push: {allow_destinations: [loopback]}").await;
     let verifier = json!({"type": "token", "from": "header:X-Pass"});
-    admin.ok("POST", "sources", json!({"name": "door", "verifier": verifier, "secret": SECRET})).await;
-    admin.ok("POST", "push-subscriptions", json!({"source": "door", "url": "http://127.0.0.1:9/"})).await;
-    admin.ok("POST", "tokens", json!({"name": "ci", "kind": "listener", "scopes": ["door"]})).await;
+    admin
+        .ok(
+            "POST",
+            "sources",
+            json!({"name": "door", "verifier": verifier, "secret": SECRET}),
+        )
+        .await;
+    admin
+        .ok(
+            "POST",
+            "push-subscriptions",
+            json!({"source": "door", "url": "http://127.0.0.1:9/"}),
+        )
+        .await;
+    admin
+        .ok(
+            "POST",
+            "tokens",
+            json!({"name": "ci", "kind": "listener", "scopes": ["door"]}),
+        )
+        .await;
     let member = admin.app.user("member", "mem@example.com", &["door"]).await;
-    let seen = admin.app.get(As::Browser(&member), "/api/sources/door").await.json();
-    assert_eq!(json!([seen["status"], seen["settings"]]), json!(["active", null]));
+    let seen = admin
+        .app
+        .get(As::Browser(&member), "/api/sources/door")
+        .await
+        .json();
+    assert_eq!(
+        json!([seen["status"], seen["settings"]]),
+        json!(["active", null])
+    );
 
     // The credential stays masked although the source no longer uses that header.
-    let event = Stored { headers: &[("X-Pass", SECRET)], ..Stored::default() };
+    let event = Stored {
+        headers: &[("X-Pass", SECRET)],
+        ..Stored::default()
+    };
     admin.app.store("door", "1 minute", &[event]).await;
     admin.ok("GET", "events/door/1", Value::Null).await;
-    admin.ok("PATCH", "sources/door", json!({"verifier": "github"})).await;
-    assert!(admin.ok("GET", "events/door/1", Value::Null).await.to_string().contains("X-Pass"));
+    admin
+        .ok("PATCH", "sources/door", json!({"verifier": "github"}))
+        .await;
+    assert!(
+        admin
+            .ok("GET", "events/door/1", Value::Null)
+            .await
+            .to_string()
+            .contains("X-Pass")
+    );
 }
 
 #[tokio::test]
@@ -261,41 +573,96 @@ async fn change_is_not_applied_until_every_running_service_has_it() {
 #[tokio::test]
 async fn change_is_not_applied_if_an_ingest_cannot_use_it() {
     let admin = Admin::open("").await;
-    admin.app.db.execute("alter table sources alter problem set default 'other keys'", &[]).await;
-    let created = admin.ok("POST", "sources", json!({"name": "repo", "verifier": "github"})).await;
-    assert_eq!(json!([created["status"], created["applied"]]), json!(["invalid", false]));
+    admin
+        .app
+        .db
+        .execute(
+            "alter table sources alter problem set default 'other keys'",
+            &[],
+        )
+        .await;
+    let created = admin
+        .ok(
+            "POST",
+            "sources",
+            json!({"name": "repo", "verifier": "github"}),
+        )
+        .await;
+    assert_eq!(
+        json!([created["status"], created["applied"]]),
+        json!(["invalid", false])
+    );
 }
 
 #[tokio::test]
 async fn recover_needs_the_secret_again_and_its_key_ends_with_it() {
     let admin = Admin::open("").await;
-    let recover = |hook: u8| json!({"with": "github", "organization": "acme", "hook": hook, "token": SECRET});
+    let recover =
+        |hook: u8| json!({"with": "github", "organization": "acme", "hook": hook, "token": SECRET});
     let kept = "select count(recover_key) + (select count(*) from recoveries) from source_secrets";
-    let new = json!({"name": "repo", "verifier": "github", "secret": SECRET, "recover": recover(1)});
+    let new =
+        json!({"name": "repo", "verifier": "github", "secret": SECRET, "recover": recover(1)});
     let shown = json!({"with": "github", "organization": "acme", "hook": 1});
-    assert_eq!(admin.ok("POST", "sources", new).await["settings"]["recover"], shown);
+    assert_eq!(
+        admin.ok("POST", "sources", new).await["settings"]["recover"],
+        shown
+    );
     let mut other_key = recover(1);
     other_key["token"] = "other".into();
     for change in [recover(2), other_key, Value::Null] {
-        admin.assert_invalid("PATCH", "sources/repo", json!({"recover": change}), "secret", "again").await;
+        admin
+            .assert_invalid(
+                "PATCH",
+                "sources/repo",
+                json!({"recover": change}),
+                "secret",
+                "again",
+            )
+            .await;
     }
-    admin.assert_invalid("PATCH", "sources/repo", json!({"secret": SECRET}), "secret", "not a setting").await;
+    admin
+        .assert_invalid(
+            "PATCH",
+            "sources/repo",
+            json!({"secret": SECRET}),
+            "secret",
+            "not a setting",
+        )
+        .await;
     for (method, body) in [
         ("PATCH", json!({"recover": null, "secret": SECRET})),
         ("PATCH", json!({"verifier": {"preset": "github"}})),
         ("DELETE", Value::Null),
     ] {
-        admin.ok("PATCH", "sources/repo", json!({"recover": recover(2), "secret": SECRET})).await;
+        admin
+            .ok(
+                "PATCH",
+                "sources/repo",
+                json!({"recover": recover(2), "secret": SECRET}),
+            )
+            .await;
         let id = admin.ok("POST", "sources/repo/recover", json!({})).await["request_id"].take();
-        assert_eq!(admin.ok("GET", "sources/repo", Value::Null).await["recovery"]["request_id"], id);
+        assert_eq!(
+            admin.ok("GET", "sources/repo", Value::Null).await["recovery"]["request_id"],
+            id
+        );
         assert_eq!(admin.text(kept).await, "2");
-        assert!(!admin.text("select json_agg(sources) from sources").await.contains(SECRET));
+        assert!(
+            !admin
+                .text("select json_agg(sources) from sources")
+                .await
+                .contains(SECRET)
+        );
         assert!(admin.ok(method, "sources/repo", body).await["settings"]["recover"].is_null());
         assert_eq!(admin.text(kept).await, "0");
-        admin.assert_conflict("POST", "sources/repo/recover", json!({}), "no_recovery").await;
+        admin
+            .assert_conflict("POST", "sources/repo/recover", json!({}), "no_recovery")
+            .await;
     }
     let audit = admin.text("select json_agg(audit) from audit").await;
     assert!(
-        audit.contains("source.recover") && audit.contains(r#""recover": false"#) && !audit.contains(SECRET)
+        audit.contains("source.recover")
+            && audit.contains(r#""recover": false"#)
+            && !audit.contains(SECRET)
     );
 }

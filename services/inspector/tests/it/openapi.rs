@@ -28,8 +28,13 @@ fn references_resolve_and_operation_ids_are_unique() {
     let is_action = |name: &String| name.len() > 4 && name.chars().all(|c| c.is_ascii_alphabetic());
     assert!(names.iter().all(is_action), "{names:?}");
     for reference in references {
-        let name = reference.strip_prefix("#/components/schemas/").expect("a schema");
-        assert!(document["components"]["schemas"].get(name).is_some(), "{reference} does not exist");
+        let name = reference
+            .strip_prefix("#/components/schemas/")
+            .expect("a schema");
+        assert!(
+            document["components"]["schemas"].get(name).is_some(),
+            "{reference} does not exist"
+        );
     }
     assert!(count > 50, "{count} operations");
 }
@@ -37,11 +42,18 @@ fn references_resolve_and_operation_ids_are_unique() {
 fn collect(value: &Value, names: &mut Vec<String>, references: &mut Vec<String>) {
     match value {
         Value::Object(map) => {
-            names.extend(map.get("operationId").and_then(Value::as_str).map(str::to_owned));
+            names.extend(
+                map.get("operationId")
+                    .and_then(Value::as_str)
+                    .map(str::to_owned),
+            );
             references.extend(map.get("$ref").and_then(Value::as_str).map(str::to_owned));
-            map.values().for_each(|inner| collect(inner, names, references));
+            map.values()
+                .for_each(|inner| collect(inner, names, references));
         }
-        Value::Array(items) => items.iter().for_each(|inner| collect(inner, names, references)),
+        Value::Array(items) => items
+            .iter()
+            .for_each(|inner| collect(inner, names, references)),
         _ => {}
     }
 }
@@ -55,11 +67,18 @@ fn description_suits_client_generators() {
             assert!(!schema || inner.is_object(), "{path}/{name}: {inner}");
             check(inner, &format!("{path}/{name}"));
         }
-        value.as_array().into_iter().flatten().for_each(|inner| check(inner, path));
+        value
+            .as_array()
+            .into_iter()
+            .flatten()
+            .for_each(|inner| check(inner, path));
     }
     let document: Value = serde_json::from_str(&text(table(), DEFAULT_SERVER)).expect("JSON");
     check(&document, "");
-    assert_eq!(document["info"]["license"]["identifier"], "MIT OR Apache-2.0");
+    assert_eq!(
+        document["info"]["license"]["identifier"],
+        "MIT OR Apache-2.0"
+    );
 }
 
 /// A client generated from a running inspector must call that inspector.
@@ -67,8 +86,14 @@ fn description_suits_client_generators() {
 async fn served_description_names_the_address_it_was_fetched_from() {
     let app = TestApp::open().await;
     let response = app.get(As::Nobody, "/api/openapi.json").await;
-    assert_eq!((response.status, &response.json()["openapi"]), (200, &Value::from("3.1.0")));
-    assert_eq!(response.json()["servers"][0]["url"], format!("http://{}", app.address()));
+    assert_eq!(
+        (response.status, &response.json()["openapi"]),
+        (200, &Value::from("3.1.0"))
+    );
+    assert_eq!(
+        response.json()["servers"][0]["url"],
+        format!("http://{}", app.address())
+    );
 }
 
 /// Only changes with a browser's session need the CSRF token.
@@ -87,14 +112,28 @@ fn description_requires_the_csrf_token_for_changes_with_a_session() {
 #[test]
 fn query_body_and_response_are_described_by_the_types_of_the_handler() {
     let document: Value = serde_json::from_str(&text(table(), DEFAULT_SERVER)).expect("JSON");
-    let (list, create) =
-        (&document["paths"]["/api/tokens"]["get"], &document["paths"]["/api/tokens"]["post"]);
+    let (list, create) = (
+        &document["paths"]["/api/tokens"]["get"],
+        &document["paths"]["/api/tokens"]["post"],
+    );
     let schema = |part: &Value| part["content"]["application/json"]["schema"]["$ref"].clone();
-    assert_eq!(schema(&list["responses"]["200"]), "#/components/schemas/TokenPage");
-    assert_eq!(schema(&create["requestBody"]), "#/components/schemas/NewToken");
-    assert_eq!(schema(&create["responses"]["201"]), "#/components/schemas/CreatedToken");
-    let kind =
-        list["parameters"].as_array().into_iter().flatten().find(|parameter| parameter["name"] == "kind");
+    assert_eq!(
+        schema(&list["responses"]["200"]),
+        "#/components/schemas/TokenPage"
+    );
+    assert_eq!(
+        schema(&create["requestBody"]),
+        "#/components/schemas/NewToken"
+    );
+    assert_eq!(
+        schema(&create["responses"]["201"]),
+        "#/components/schemas/CreatedToken"
+    );
+    let kind = list["parameters"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .find(|parameter| parameter["name"] == "kind");
     assert_eq!(
         kind.expect("a parameter")["schema"]["enum"],
         serde_json::json!(["listener", "pat", "publish"])

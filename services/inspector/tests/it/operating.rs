@@ -10,19 +10,46 @@ const LOOPBACK: &str = "push: {allow_destinations: [loopback]}";
 
 /// Creates a subscription of `alpha` with this many due deliveries.
 async fn owing(app: &TestApp, ada: &Browser, events: usize) -> String {
-    app.store("alpha", "1 hour", &vec![Stored { body: b"{}", ..Stored::default() }; events]).await;
-    let fields = [("source", "alpha"), ("url", "http://127.0.0.1:9/?key=s3cret"), ("name", "ci")];
+    app.store(
+        "alpha",
+        "1 hour",
+        &vec![
+            Stored {
+                body: b"{}",
+                ..Stored::default()
+            };
+            events
+        ],
+    )
+    .await;
+    let fields = [
+        ("source", "alpha"),
+        ("url", "http://127.0.0.1:9/?key=s3cret"),
+        ("name", "ci"),
+    ];
     let made = app.form(Some(ada), "/push", &fields).await;
     assert_eq!(made.status, 200, "{}", made.text());
     for n in 1..=events {
-        let again = app.form(Some(ada), &format!("/events/alpha/{n}/replay"), &[("to", "all")]).await;
+        let again = app
+            .form(
+                Some(ada),
+                &format!("/events/alpha/{n}/replay"),
+                &[("to", "all")],
+            )
+            .await;
         assert_eq!(again.status, 303, "{}", again.text());
     }
-    app.db.query_one("select id from push_subscriptions", &[]).await.get(0)
+    app.db
+        .query_one("select id from push_subscriptions", &[])
+        .await
+        .get(0)
 }
 
 async fn states(app: &TestApp) -> Vec<String> {
-    let rows = app.db.query("select state from deliveries order by sequence", &[]).await;
+    let rows = app
+        .db
+        .query("select state from deliveries order by sequence", &[])
+        .await;
     rows.iter().map(|row| row.get(0)).collect()
 }
 
@@ -32,36 +59,88 @@ async fn pending_deliveries_are_cancelled_by_selection_or_filter() {
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let subscription = owing(&app, &ada, 4).await;
     let list = app.get(As::Browser(&ada), "/deliveries").await.text();
-    assert!(list.contains("Cancel selected") && list.contains("ci"), "{list}");
-    let first: String = app.db.query_one("select id from deliveries where sequence = 1", &[]).await.get(0);
+    assert!(
+        list.contains("Cancel selected") && list.contains("ci"),
+        "{list}"
+    );
+    let first: String = app
+        .db
+        .query_one("select id from deliveries where sequence = 1", &[])
+        .await
+        .get(0);
     app.db
         .execute(
             "update deliveries set state = 'failed', failure = 'exhausted', completed_at = now() where sequence = 2",
             &[],
         )
         .await;
-    let second: String = app.db.query_one("select id from deliveries where sequence = 2", &[]).await.get(0);
+    let second: String = app
+        .db
+        .query_one("select id from deliveries where sequence = 2", &[])
+        .await
+        .get(0);
     // Deliveries that are no longer pending are skipped.
     let chosen = [("id", first.as_str()), ("id", second.as_str())];
     let done = app.form(Some(&ada), "/deliveries/cancel", &chosen).await;
-    assert_eq!(done.header("location"), Some("/deliveries?done=cancelled&n=1"), "{}", done.text());
-    assert_eq!(states(&app).await, ["cancelled", "failed", "pending", "pending"]);
-    let told = app.get(As::Browser(&ada), "/deliveries?done=cancelled&n=1").await.text();
+    assert_eq!(
+        done.header("location"),
+        Some("/deliveries?done=cancelled&n=1"),
+        "{}",
+        done.text()
+    );
+    assert_eq!(
+        states(&app).await,
+        ["cancelled", "failed", "pending", "pending"]
+    );
+    let told = app
+        .get(As::Browser(&ada), "/deliveries?done=cancelled&n=1")
+        .await
+        .text();
     assert!(told.contains("Cancelled: 1 delivery."), "{told}");
 
     let admin = app.admin_token().await;
     let input = serde_json::json!({"subscription": subscription, "dry_run": true});
-    let planned = app.call(As::Token(&admin), "POST", "/api/deliveries/cancel", input).await.json();
-    assert_eq!(planned, serde_json::json!({"cancelled": 2, "dry_run": true}));
-    let plan = app.get(As::Browser(&ada), "/deliveries/cancel?state=pending").await;
-    assert!(plan.text().contains("Cancel 2 pending deliveries"), "{}", plan.text());
-    assert_eq!(states(&app).await, ["cancelled", "failed", "pending", "pending"], "a plan changes nothing");
+    let planned = app
+        .call(As::Token(&admin), "POST", "/api/deliveries/cancel", input)
+        .await
+        .json();
+    assert_eq!(
+        planned,
+        serde_json::json!({"cancelled": 2, "dry_run": true})
+    );
+    let plan = app
+        .get(As::Browser(&ada), "/deliveries/cancel?state=pending")
+        .await;
+    assert!(
+        plan.text().contains("Cancel 2 pending deliveries"),
+        "{}",
+        plan.text()
+    );
+    assert_eq!(
+        states(&app).await,
+        ["cancelled", "failed", "pending", "pending"],
+        "a plan changes nothing"
+    );
     let go = [("subscription", subscription.as_str()), ("all", "1")];
     let done = app.form(Some(&ada), "/deliveries/cancel", &go).await;
-    assert_eq!(done.header("location"), Some(format!("/push/{subscription}?done=cancelled&n=2").as_str()));
-    assert_eq!(states(&app).await, ["cancelled", "failed", "cancelled", "cancelled"]);
-    assert_eq!(app.form(Some(&ada), "/deliveries/cancel", &[]).await.status, 400);
-    let actions: Vec<String> = app.audited().await.into_iter().map(|(action, _)| action).collect();
+    assert_eq!(
+        done.header("location"),
+        Some(format!("/push/{subscription}?done=cancelled&n=2").as_str())
+    );
+    assert_eq!(
+        states(&app).await,
+        ["cancelled", "failed", "cancelled", "cancelled"]
+    );
+    assert_eq!(
+        app.form(Some(&ada), "/deliveries/cancel", &[]).await.status,
+        400
+    );
+    let actions: Vec<String> = app
+        .audited()
+        .await
+        .into_iter()
+        .map(|(action, _)| action)
+        .collect();
     for action in ["delivery.cancel", "delivery.cancel_many"] {
         assert!(actions.iter().any(|known| known == action), "{actions:?}");
     }
@@ -75,24 +154,46 @@ async fn subscription_shows_its_status_and_can_be_edited() {
     let page = format!("/push/{id}");
     for path in [page.as_str(), "/push"] {
         let text = app.get(As::Browser(&ada), path).await.text();
-        assert!(text.contains("No push-worker is running. 1 delivery is pending."), "{path}: {text}");
+        assert!(
+            text.contains("No push-worker is running. 1 delivery is pending."),
+            "{path}: {text}"
+        );
         assert!(!text.contains("s3cret"), "{path}");
     }
-    let subscription_status =
-        app.get(As::Browser(&ada), &format!("/api/push-subscriptions/{id}/status")).await.json();
+    let subscription_status = app
+        .get(
+            As::Browser(&ada),
+            &format!("/api/push-subscriptions/{id}/status"),
+        )
+        .await
+        .json();
     assert_eq!(
-        (&subscription_status["pending"], &subscription_status["attempts"]),
+        (
+            &subscription_status["pending"],
+            &subscription_status["attempts"]
+        ),
         (&1.into(), &0.into()),
         "{subscription_status}"
     );
     assert!(
-        subscription_status["status_message"].as_str().is_some_and(|why| why.starts_with("No push-worker")),
+        subscription_status["status_message"]
+            .as_str()
+            .is_some_and(|why| why.starts_with("No push-worker")),
         "{subscription_status}"
     );
-    let paused = app.form(Some(&ada), &format!("{page}/pause"), &[("reason", "a move")]).await;
+    let paused = app
+        .form(
+            Some(&ada),
+            &format!("{page}/pause"),
+            &[("reason", "a move")],
+        )
+        .await;
     assert_eq!(paused.status, 303);
     let text = app.get(As::Browser(&ada), &page).await.text();
-    assert!(text.contains("Paused by ada@example.com: a move. 1 delivery is pending."), "{text}");
+    assert!(
+        text.contains("Paused by ada@example.com: a move. 1 delivery is pending."),
+        "{text}"
+    );
     let change = [
         ("name", "renamed"),
         ("url", ""),
@@ -101,31 +202,61 @@ async fn subscription_shows_its_status_and_can_be_edited() {
         ("ordered", "true"),
         ("signing", "hooks"),
     ];
-    let changed = app.form(Some(&ada), &format!("{page}/change"), &change).await;
+    let changed = app
+        .form(Some(&ada), &format!("{page}/change"), &change)
+        .await;
     assert_eq!(
         changed.header("location"),
         Some(format!("{page}/settings?done=changed").as_str()),
         "{}",
         changed.text()
     );
-    let row =
-        app.db.query_one("select name, url, max_in_flight, rate, ordered from push_subscriptions", &[]).await;
-    assert_eq!((row.get::<_, String>(0).as_str(), row.get::<_, i32>(2), row.get(4)), ("renamed", 3, true));
+    let row = app
+        .db
+        .query_one(
+            "select name, url, max_in_flight, rate, ordered from push_subscriptions",
+            &[],
+        )
+        .await;
+    assert_eq!(
+        (
+            row.get::<_, String>(0).as_str(),
+            row.get::<_, i32>(2),
+            row.get(4)
+        ),
+        ("renamed", 3, true)
+    );
     assert_eq!(
         (row.get::<_, String>(1).as_str(), row.get(3)),
         ("http://127.0.0.1:9/?key=s3cret", Some(2.5_f32))
     );
     let elsewhere = [("rate", ""), ("url", "http://127.0.0.1:9/new?key=s3cret")];
-    app.form(Some(&ada), &format!("{page}/change"), &elsewhere).await;
-    let audit = app.get(As::Browser(&ada), "/audit?action=push.update").await.text();
+    app.form(Some(&ada), &format!("{page}/change"), &elsewhere)
+        .await;
+    let audit = app
+        .get(As::Browser(&ada), "/audit?action=push.update")
+        .await
+        .text();
     assert!(
-        audit.contains("http://127.0.0.1:9") && !audit.contains(":9/new") && !audit.contains("s3cret"),
+        audit.contains("http://127.0.0.1:9")
+            && !audit.contains(":9/new")
+            && !audit.contains("s3cret"),
         "{audit}"
     );
-    let rate: Option<f32> = app.db.query_one("select rate from push_subscriptions", &[]).await.get(0);
+    let rate: Option<f32> = app
+        .db
+        .query_one("select rate from push_subscriptions", &[])
+        .await
+        .get(0);
     assert_eq!(rate, None);
-    let wrong = app.form(Some(&ada), &format!("{page}/change"), &[("rate", "fast")]).await;
-    assert!(wrong.status == 400 && wrong.text().contains("rate"), "{}", wrong.text());
+    let wrong = app
+        .form(Some(&ada), &format!("{page}/change"), &[("rate", "fast")])
+        .await;
+    assert!(
+        wrong.status == 400 && wrong.text().contains("rate"),
+        "{}",
+        wrong.text()
+    );
 }
 
 #[tokio::test]
@@ -143,28 +274,55 @@ async fn rejected_request_is_explained_only_to_administrators() {
             &[&headers],
         )
         .await;
-    let id: i64 = app.db.query_one("select id from rejected_requests", &[]).await.get(0);
+    let id: i64 = app
+        .db
+        .query_one("select id from rejected_requests", &[])
+        .await
+        .get(0);
     let list = app.get(As::Browser(&ada), "/sources/alpha").await.text();
-    assert!(list.contains("The secret ends in a newline.") && !list.contains("(likely)"), "{list}");
+    assert!(
+        list.contains("The secret ends in a newline.") && !list.contains("(likely)"),
+        "{list}"
+    );
     let path = format!("/sources/alpha/rejected/{id}");
     let shown = app.get(As::Browser(&ada), &path).await;
     let text = shown.text();
-    assert!(text.contains("Second.") && text.contains("192.0.2.7") && text.contains("The first"), "{text}");
-    assert!(!text.contains("<script>alert") && !text.contains("s3cret"), "{text}");
+    assert!(
+        text.contains("Second.") && text.contains("192.0.2.7") && text.contains("The first"),
+        "{text}"
+    );
+    assert!(
+        !text.contains("<script>alert") && !text.contains("s3cret"),
+        "{text}"
+    );
     assert_eq!(app.get(As::Browser(&mem), &path).await.status, 403);
     let members = app.get(As::Browser(&mem), "/sources/alpha").await.text();
-    assert!(!members.contains("newline") && !members.contains("Rejected requests"), "{members}");
-    assert_eq!(app.get(As::Browser(&ada), &format!("/sources/beta/rejected/{id}")).await.status, 404);
+    assert!(
+        !members.contains("newline") && !members.contains("Rejected requests"),
+        "{members}"
+    );
+    assert_eq!(
+        app.get(As::Browser(&ada), &format!("/sources/beta/rejected/{id}"))
+            .await
+            .status,
+        404
+    );
 }
 
 #[tokio::test]
 async fn login_page_explains_setup_until_an_account_exists() {
     let app = TestApp::open().await;
     let first = app.get(As::Nobody, "/login").await.text();
-    assert!(first.contains("hooksctl admin init") && !first.contains("name=\"password\""), "{first}");
+    assert!(
+        first.contains("hooksctl admin init") && !first.contains("name=\"password\""),
+        "{first}"
+    );
     app.user("admin", "ada@example.com", &[]).await;
     let next = app.get(As::Nobody, "/login").await.text();
-    assert!(!next.contains("Create the first account") && next.contains("name=\"password\""), "{next}");
+    assert!(
+        !next.contains("Create the first account") && next.contains("name=\"password\""),
+        "{next}"
+    );
     assert!(!next.contains(PASSWORD));
 }
 
@@ -172,18 +330,42 @@ async fn login_page_explains_setup_until_an_account_exists() {
 async fn assets_are_immutable_under_their_content_hash() {
     let app = TestApp::open().await;
     let page = app.get(As::Nobody, "/login").await.text();
-    let named: BTreeSet<&str> = page.split('"').filter(|part| part.starts_with("/assets/")).collect();
+    let named: BTreeSet<&str> = page
+        .split('"')
+        .filter(|part| part.starts_with("/assets/"))
+        .collect();
     assert_eq!(named.len(), 8, "{named:?}");
     for path in &named {
         let asset = app.get(As::Nobody, path).await;
         assert_eq!(asset.status, 200, "{path}");
-        assert!(asset.header("cache-control").is_some_and(|value| value.contains("immutable")), "{path}");
-        assert!(!asset.text().replace("http://www.w3.org/2000/svg", "").contains("http"), "{path}");
+        assert!(
+            asset
+                .header("cache-control")
+                .is_some_and(|value| value.contains("immutable")),
+            "{path}"
+        );
+        assert!(
+            !asset
+                .text()
+                .replace("http://www.w3.org/2000/svg", "")
+                .contains("http"),
+            "{path}"
+        );
     }
     // The page may come from another build. Serve the current file, but do not let browsers cache it.
-    let other = app.get(As::Nobody, "/assets/style.0123456789abcdef.css").await;
-    assert_eq!((other.status, other.header("cache-control")), (200, Some("no-cache")));
-    for path in ["/assets/styles.css", "/assets/style.css.map", "/assets/style", "/assets/..css"] {
+    let other = app
+        .get(As::Nobody, "/assets/style.0123456789abcdef.css")
+        .await;
+    assert_eq!(
+        (other.status, other.header("cache-control")),
+        (200, Some("no-cache"))
+    );
+    for path in [
+        "/assets/styles.css",
+        "/assets/style.css.map",
+        "/assets/style",
+        "/assets/..css",
+    ] {
         assert_eq!(app.get(As::Nobody, path).await.status, 404, "{path}");
     }
 }
@@ -192,8 +374,19 @@ async fn assets_are_immutable_under_their_content_hash() {
 async fn overview_plots_rejected_requests_and_running_workers() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    app.store("alpha", "1 hour", &[Stored { body: b"{}", ..Stored::default() }]).await;
-    let take = statements().into_iter().find(|sql| sql.name == "samples::TAKE").expect("the statement");
+    app.store(
+        "alpha",
+        "1 hour",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }],
+    )
+    .await;
+    let take = statements()
+        .into_iter()
+        .find(|sql| sql.name == "samples::TAKE")
+        .expect("the statement");
     // In one transaction, so that all rows belong to the same minute.
     let happened = format!(
         "insert into source_rejections (source, requests, total, first_at, last_at, last_status, last_reason)
@@ -208,7 +401,12 @@ async fn overview_plots_rejected_requests_and_running_workers() {
          {}",
         take.text
     );
-    app.db.client().await.batch_execute(&happened).await.expect("a sample");
+    app.db
+        .client()
+        .await
+        .batch_execute(&happened)
+        .await
+        .expect("a sample");
     let told = app.get(As::Browser(&ada), "/api/overview").await.json();
     assert_eq!(told["rejected_series"][0]["value"], 2.0, "{told}");
     assert_eq!(told["workers_series"][0]["value"], 1.0, "{told}");
@@ -223,15 +421,24 @@ async fn captured_secret_is_reported_but_never_shown() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     app.db
-        .execute("insert into captured_secrets (source, sealed) values ('alpha', 'sealed-bytes')", &[])
+        .execute(
+            "insert into captured_secrets (source, sealed) values ('alpha', 'sealed-bytes')",
+            &[],
+        )
         .await;
     let bob = app.user("member", "bob@example.com", &["alpha"]).await;
     let page = app.get(As::Browser(&ada), "/sources/alpha").await.text();
     let action = "action=\"/sources/alpha/renew-secret\"";
-    assert!(page.contains("only the first one is accepted") && page.contains(action), "{page}");
+    assert!(
+        page.contains("only the first one is accepted") && page.contains(action),
+        "{page}"
+    );
     assert!(!page.contains("sealed-bytes"), "{page}");
     let seen = app.get(As::Browser(&bob), "/sources/alpha").await.text();
-    assert!(seen.contains("only the first one is accepted") && !seen.contains(action), "{seen}");
+    assert!(
+        seen.contains("only the first one is accepted") && !seen.contains(action),
+        "{seen}"
+    );
 }
 
 #[tokio::test]
@@ -243,10 +450,21 @@ async fn page_says_that_the_time_for_a_first_handshake_has_expired() {
         on conflict (name) do update set expects_handshake = true, handshake_opened_at = excluded.handshake_opened_at";
     app.db.execute(expire, &[]).await;
     let page = app.get(As::Browser(&ada), "/sources/alpha").await.text();
-    assert!(page.contains("handshake expired") && page.contains("/sources/alpha/renew-secret"), "{page}");
-    assert_eq!(app.form(Some(&ada), "/sources/alpha/renew-secret", &[]).await.status, 303);
+    assert!(
+        page.contains("handshake expired") && page.contains("/sources/alpha/renew-secret"),
+        "{page}"
+    );
+    assert_eq!(
+        app.form(Some(&ada), "/sources/alpha/renew-secret", &[])
+            .await
+            .status,
+        303
+    );
     let page = app.get(As::Browser(&ada), "/sources/alpha").await.text();
-    assert!(page.contains("handshake is accepted until") && !page.contains("handshake expired"), "{page}");
+    assert!(
+        page.contains("handshake is accepted until") && !page.contains("handshake expired"),
+        "{page}"
+    );
 }
 
 #[tokio::test]
@@ -257,12 +475,24 @@ async fn administrator_lets_the_provider_replace_its_secret() {
     // The source neither has nor expects a secret from a handshake.
     let none = app.call(As::Browser(&ada), "POST", path, Value::Null).await;
     assert_eq!(none.status, 404, "{}", none.text());
-    assert!(none.text().contains("does not get its secret"), "{}", none.text());
+    assert!(
+        none.text().contains("does not get its secret"),
+        "{}",
+        none.text()
+    );
     app.db
-        .execute("insert into captured_secrets (source, sealed) values ('alpha', 'sealed-bytes')", &[])
+        .execute(
+            "insert into captured_secrets (source, sealed) values ('alpha', 'sealed-bytes')",
+            &[],
+        )
         .await;
     let done = app.call(As::Browser(&ada), "POST", path, Value::Null).await;
-    assert_eq!((done.status, &done.json()["source"]), (200, &json!("alpha")), "{}", done.text());
+    assert_eq!(
+        (done.status, &done.json()["source"]),
+        (200, &json!("alpha")),
+        "{}",
+        done.text()
+    );
     let row = app
         .db
         .query_one(
@@ -274,19 +504,43 @@ async fn administrator_lets_the_provider_replace_its_secret() {
     let (minutes, until): (f64, String) = (row.get("minutes"), row.get("until"));
     assert!((9.0..=10.0).contains(&minutes), "{minutes}");
     assert!(
-        done.json()["renewable_until"].as_str().is_some_and(|told| told.starts_with(&until)),
+        done.json()["renewable_until"]
+            .as_str()
+            .is_some_and(|told| told.starts_with(&until)),
         "{}",
         done.text()
     );
-    app.db.execute("update captured_secrets set renewable_until = null", &[]).await;
-    let form = app.form(Some(&ada), "/sources/alpha/renew-secret", &[]).await;
-    assert_eq!((form.status, form.header("location")), (303, Some("/sources/alpha?done=renewable")));
-    let open = app.get(As::Browser(&ada), "/sources/alpha?done=renewable").await.text();
-    assert!(open.contains("accepted until") && open.contains("can send a new secret"), "{open}");
-    let audited =
-        app.db.query("select actor, subject from audit where action = 'source.renew_secret'", &[]).await;
-    let audited: Vec<(String, String)> = audited.iter().map(|row| (row.get(0), row.get(1))).collect();
-    assert_eq!(audited, vec![("ada@example.com".to_owned(), "source:alpha".to_owned()); 2]);
+    app.db
+        .execute("update captured_secrets set renewable_until = null", &[])
+        .await;
+    let form = app
+        .form(Some(&ada), "/sources/alpha/renew-secret", &[])
+        .await;
+    assert_eq!(
+        (form.status, form.header("location")),
+        (303, Some("/sources/alpha?done=renewable"))
+    );
+    let open = app
+        .get(As::Browser(&ada), "/sources/alpha?done=renewable")
+        .await
+        .text();
+    assert!(
+        open.contains("accepted until") && open.contains("can send a new secret"),
+        "{open}"
+    );
+    let audited = app
+        .db
+        .query(
+            "select actor, subject from audit where action = 'source.renew_secret'",
+            &[],
+        )
+        .await;
+    let audited: Vec<(String, String)> =
+        audited.iter().map(|row| (row.get(0), row.get(1))).collect();
+    assert_eq!(
+        audited,
+        vec![("ada@example.com".to_owned(), "source:alpha".to_owned()); 2]
+    );
 }
 
 #[tokio::test]
@@ -294,8 +548,13 @@ async fn idle_subjects_write_no_samples_and_are_plotted_as_zero() {
     let app = TestApp::open().await;
     let mem = app.user("member", "mem@example.com", &["alpha"]).await;
     app.store("alpha", "3 hours", &[Stored::default(); 3]).await;
-    let statement =
-        |name: &str| statements().into_iter().find(|sql| sql.name == name).expect("the statement").text;
+    let statement = |name: &str| {
+        statements()
+            .into_iter()
+            .find(|sql| sql.name == name)
+            .expect("the statement")
+            .text
+    };
     let client = app.db.client().await;
     // The inspector's own sampler must add no minutes.
     let setup = "begin; lock table samples; revoke insert on samples from hooks_inspector; delete from samples;
@@ -303,9 +562,16 @@ async fn idle_subjects_write_no_samples_and_are_plotted_as_zero() {
         insert into subscription_cursors (subscription_id, source, cursor) values ('s', 'alpha', 3)";
     client.batch_execute(setup).await.expect("a subscription");
     // Six events arrive before the fourth minute, and are delivered before the fifth.
-    for (ago, head, cursor) in [(90, 3, 3), (5, 3, 3), (4, 3, 3), (3, 9, 3), (2, 9, 9), (1, 9, 9)] {
-        let take =
-            statement("samples::TAKE").replace("now()", &format!("(now() - interval '{ago} minutes')"));
+    for (ago, head, cursor) in [
+        (90, 3, 3),
+        (5, 3, 3),
+        (4, 3, 3),
+        (3, 9, 3),
+        (2, 9, 9),
+        (1, 9, 9),
+    ] {
+        let take = statement("samples::TAKE")
+            .replace("now()", &format!("(now() - interval '{ago} minutes')"));
         let minute = format!(
             "update source_heads set last_sequence = {head} where source = 'alpha';
              update subscription_cursors set cursor = {cursor}; {take}"
@@ -313,26 +579,54 @@ async fn idle_subjects_write_no_samples_and_are_plotted_as_zero() {
         client.batch_execute(&minute).await.expect("a sample");
     }
     client.batch_execute("commit").await.expect("commit");
-    let values =
-        |rows: Vec<tokio_postgres::Row>| rows.iter().map(|row| row.get("value")).collect::<Vec<f64>>();
-    let stored =
-        "select value from samples where subject = $1 and (series <> 'lag_seconds' or value = 0) order by at";
-    assert_eq!(values(app.db.query(stored, &[&"alpha"]).await), [3.0, 3.0, 9.0]);
+    let values = |rows: Vec<tokio_postgres::Row>| {
+        rows.iter()
+            .map(|row| row.get("value"))
+            .collect::<Vec<f64>>()
+    };
+    let stored = "select value from samples where subject = $1 and (series <> 'lag_seconds' or value = 0) order by at";
+    assert_eq!(
+        values(app.db.query(stored, &[&"alpha"]).await),
+        [3.0, 3.0, 9.0]
+    );
     assert_eq!(values(app.db.query(stored, &[&"s"]).await), [6.0]);
-    let pending = app.db.query(statement("samples::READ"), &[&"pending", &"s", &std::time::UNIX_EPOCH]).await;
+    let pending = app
+        .db
+        .query(
+            statement("samples::READ"),
+            &[&"pending", &"s", &std::time::UNIX_EPOCH],
+        )
+        .await;
     assert_eq!(values(pending), [0.0, 0.0, 0.0, 6.0, 0.0, 0.0]);
 
     let line = async |path: &str, name: &str| -> Vec<f64> {
         let body = app.get(As::Browser(&mem), path).await.json();
-        body[name].as_array().expect("points").iter().filter_map(|point| point["value"].as_f64()).collect()
+        body[name]
+            .as_array()
+            .expect("points")
+            .iter()
+            .filter_map(|point| point["value"].as_f64())
+            .collect()
     };
     for _ in 0..2 {
-        assert_eq!(line("/api/sources/alpha", "rate").await, [0.0, 0.0, 6.0, 0.0, 0.0]);
-        assert_eq!(line("/api/overview?span=hour", "ingest_rate").await, [0.0, 6.0, 0.0, 0.0]);
-        assert_eq!(app.get(As::Browser(&mem), "/api/sources").await.json()["items"][0]["last_hour"], 6);
+        assert_eq!(
+            line("/api/sources/alpha", "rate").await,
+            [0.0, 0.0, 6.0, 0.0, 0.0]
+        );
+        assert_eq!(
+            line("/api/overview?span=hour", "ingest_rate").await,
+            [0.0, 6.0, 0.0, 0.0]
+        );
+        assert_eq!(
+            app.get(As::Browser(&mem), "/api/sources").await.json()["items"][0]["last_hour"],
+            6
+        );
         // Nothing changes when maintenance deletes the oldest row.
         app.db
-            .execute("delete from samples where subject = 'alpha' and at < now() - interval '1 hour'", &[])
+            .execute(
+                "delete from samples where subject = 'alpha' and at < now() - interval '1 hour'",
+                &[],
+            )
             .await;
     }
 }
@@ -341,11 +635,17 @@ async fn idle_subjects_write_no_samples_and_are_plotted_as_zero() {
 async fn first_events_of_a_source_are_plotted_once() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    let take = statements().into_iter().find(|sql| sql.name == "samples::TAKE").expect("the statement");
+    let take = statements()
+        .into_iter()
+        .find(|sql| sql.name == "samples::TAKE")
+        .expect("the statement");
     let mut sql = "lock table samples; revoke insert on samples from hooks_inspector".to_owned();
     for (ago, change) in [
         (4, "delete from samples"),
-        (3, "insert into source_heads values ('old', 5), ('unused', 0)"),
+        (
+            3,
+            "insert into source_heads values ('old', 5), ('unused', 0)",
+        ),
         (
             2,
             "insert into source_heads values ('new', 12);
@@ -353,10 +653,17 @@ async fn first_events_of_a_source_are_plotted_once() {
         ),
         (1, "delete from samples where subject = 'old'"),
     ] {
-        let take = take.text.replace("now()", &format!("(now() - interval '{ago} minutes')"));
+        let take = take
+            .text
+            .replace("now()", &format!("(now() - interval '{ago} minutes')"));
         sql = format!("{sql}; {change}; {take}");
     }
-    app.db.client().await.batch_execute(&sql).await.expect("samples");
+    app.db
+        .client()
+        .await
+        .batch_execute(&sql)
+        .await
+        .expect("samples");
     for (path, text) in [
         ("/", "Events per minute: max 12"),
         ("/sources/new", "Events per minute: max 12"),
@@ -373,19 +680,36 @@ async fn first_events_of_a_source_are_plotted_once() {
 async fn all_events_of_the_first_hour_are_counted() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    app.store("alpha", "10 minutes", &[Stored::default(); 3]).await;
-    app.store("beta", "90 minutes", &[Stored::default(); 3]).await;
+    app.store("alpha", "10 minutes", &[Stored::default(); 3])
+        .await;
+    app.store("beta", "90 minutes", &[Stored::default(); 3])
+        .await;
     // Take the first sample after the events.
-    let take = statements().into_iter().find(|sql| sql.name == "samples::TAKE");
+    let take = statements()
+        .into_iter()
+        .find(|sql| sql.name == "samples::TAKE");
     let take = format!("delete from samples; {}", take.expect("the sampler's").text);
-    app.db.client().await.batch_execute(&take).await.expect("a sample");
+    app.db
+        .client()
+        .await
+        .batch_execute(&take)
+        .await
+        .expect("a sample");
     app.store("beta", "1 minute", &[Stored::default(); 2]).await;
     let told = app.get(As::Browser(&ada), "/api/sources").await.json();
     let last_hour = |name: &str| {
         let sources = told["items"].as_array().expect("a list");
-        sources.iter().find(|source| source["name"] == name).expect("the source")["last_hour"].clone()
+        sources
+            .iter()
+            .find(|source| source["name"] == name)
+            .expect("the source")["last_hour"]
+            .clone()
     };
-    assert_eq!((last_hour("alpha"), last_hour("beta")), (json!(3), json!(2)), "{told}");
+    assert_eq!(
+        (last_hour("alpha"), last_hour("beta")),
+        (json!(3), json!(2)),
+        "{told}"
+    );
 }
 
 #[tokio::test]
@@ -397,9 +721,14 @@ async fn provider_url_is_the_one_its_signature_covers() {
     ))
     .await;
     let admin = app.admin_token().await;
-    for (source, url) in [("own", "https://pub.example/in"), ("below", "https://relay.example/ingest/below")]
-    {
-        let detail = app.get(As::Token(&admin), &format!("/api/sources/{source}")).await.json();
+    for (source, url) in [
+        ("own", "https://pub.example/in"),
+        ("below", "https://relay.example/ingest/below"),
+    ] {
+        let detail = app
+            .get(As::Token(&admin), &format!("/api/sources/{source}"))
+            .await
+            .json();
         assert_eq!(detail["url"], url, "{detail}");
     }
 }

@@ -20,12 +20,25 @@ struct Team {
 
 async fn subscribe(app: &TestApp, admin: &str, source: &str) -> String {
     let input = json!({"source": source, "url": "http://127.0.0.1:9/s3cret"});
-    let made = app.call(As::Token(admin), "POST", "/api/push-subscriptions", input).await;
+    let made = app
+        .call(As::Token(admin), "POST", "/api/push-subscriptions", input)
+        .await;
     made.json()["id"].as_str().expect("an id").to_owned()
 }
 
 async fn store(app: &TestApp, source: &str, events: usize) {
-    app.store(source, "1 hour", &vec![Stored { body: b"{}", ..Stored::default() }; events]).await;
+    app.store(
+        source,
+        "1 hour",
+        &vec![
+            Stored {
+                body: b"{}",
+                ..Stored::default()
+            };
+            events
+        ],
+    )
+    .await;
 }
 
 impl Team {
@@ -40,31 +53,54 @@ impl Team {
             values ('t1', $1, 'unsendable', 'no token', 'no token: s3cret', 'no /s3cret')";
         app.db.execute(test, &[&id]).await;
         let operator = app.user("operator", "op@example.com", &["alpha"]).await;
-        Self { app, admin, operator, id }
+        Self {
+            app,
+            admin,
+            operator,
+            id,
+        }
     }
 
     async fn post(&self, path: &str, body: Value) -> RawResponse {
-        self.app.call(As::Browser(&self.operator), "POST", path, body).await
+        self.app
+            .call(As::Browser(&self.operator), "POST", path, body)
+            .await
     }
 
     async fn post_as_admin(&self, path: &str, body: Value) -> RawResponse {
-        let response = self.app.call(As::Token(&self.admin), "POST", path, body).await;
+        let response = self
+            .app
+            .call(As::Token(&self.admin), "POST", path, body)
+            .await;
         assert!(response.status < 300, "{}", response.text());
         response
     }
 
     async fn page(&self, path: &str) -> String {
         let response = self.app.get(As::Browser(&self.operator), path).await;
-        assert_eq!((response.status, response.header("x-hooks-role")), (200, Some("operator")), "{path}");
+        assert_eq!(
+            (response.status, response.header("x-hooks-role")),
+            (200, Some("operator")),
+            "{path}"
+        );
         response.text()
     }
 
     async fn count(&self, rows: &str) -> i64 {
-        self.app.db.query_one(&format!("select count(*) from {rows}"), &[]).await.get(0)
+        self.app
+            .db
+            .query_one(&format!("select count(*) from {rows}"), &[])
+            .await
+            .get(0)
     }
 
     /// Uses a route on `alpha`. Returns the response, and whether anything was changed.
-    async fn visit(&self, route: &Route, user: &Browser, form: (&str, &str)) -> (RawResponse, bool) {
+    async fn visit(
+        &self,
+        route: &Route,
+        user: &Browser,
+        form: (&str, &str),
+    ) -> (RawResponse, bool) {
         for reset in [
             "update subscription_cursors set state = 'active'",
             "update deliveries set state = 'pending', failure = null, completed_at = null,
@@ -72,39 +108,76 @@ impl Team {
         ] {
             self.app.db.execute(reset, &[]).await;
         }
-        let id = if route.path.contains("/deliveries") { DELIVERY } else { self.id.as_str() };
-        let path = route.path.replace("{id}", id).replace("{test}", "t1").replace("{name}", "alpha");
-        let body = if path == route.path { json!({"subscription": self.id}) } else { json!({}) };
+        let id = if route.path.contains("/deliveries") {
+            DELIVERY
+        } else {
+            self.id.as_str()
+        };
+        let path = route
+            .path
+            .replace("{id}", id)
+            .replace("{test}", "t1")
+            .replace("{name}", "alpha");
+        let body = if path == route.path {
+            json!({"subscription": self.id})
+        } else {
+            json!({})
+        };
         let before = self.count("audit where affected > 0").await;
         let response = match route.method {
             Method::Get => self.app.get(As::Browser(user), &path).await,
             _ if route.is_page() => self.app.form(Some(user), &path, &[form]).await,
             _ => self.app.call(As::Browser(user), "POST", &path, body).await,
         };
-        (response, self.count("audit where affected > 0").await > before)
+        (
+            response,
+            self.count("audit where affected > 0").await > before,
+        )
     }
 }
 
 #[tokio::test]
 async fn each_route_works_only_within_the_operators_sources() {
     let team = Team::open(1).await;
-    let stranger = team.app.user("operator", "other@example.com", &["beta"]).await;
-    for route in table().iter().filter(|route| route.access == Access::Operator) {
+    let stranger = team
+        .app
+        .user("operator", "other@example.com", &["beta"])
+        .await;
+    for route in table()
+        .iter()
+        .filter(|route| route.access == Access::Operator)
+    {
         for form in [("id", DELIVERY), ("all", "1")] {
             let (other, changed) = team.visit(route, &stranger, form).await;
-            assert!(!changed && !other.text().contains("1 pending"), "{}", route.path);
-            assert!(other.status == 404 || !route.path.contains('{'), "{}", route.path);
+            assert!(
+                !changed && !other.text().contains("1 pending"),
+                "{}",
+                route.path
+            );
+            assert!(
+                other.status == 404 || !route.path.contains('{'),
+                "{}",
+                route.path
+            );
             let (own, changed) = team.visit(route, &team.operator, form).await;
             if route.path.ends_with("/recover") {
                 assert_eq!(own.json()["error"]["code"], "no_recovery");
                 continue;
             }
-            assert!(own.status < 400 && !own.text().contains("s3cret"), "{}: {}", route.path, own.text());
+            assert!(
+                own.status < 400 && !own.text().contains("s3cret"),
+                "{}: {}",
+                route.path,
+                own.text()
+            );
             assert_eq!(changed, route.method.changes(), "{}", route.path);
         }
     }
     let test = format!("/api/push-subscriptions/{}/tests/t1", team.id);
-    assert_eq!(team.app.get(As::Token(&team.admin), &test).await.json()["error"], "no token: s3cret");
+    assert_eq!(
+        team.app.get(As::Token(&team.admin), &test).await.json()["error"],
+        "no token: s3cret"
+    );
 }
 
 #[tokio::test]
@@ -128,15 +201,25 @@ async fn operator_cannot_undo_a_pause_of_an_administrator_or_skip_a_backlog() {
     assert_eq!(team.post(&path("resume"), json!({})).await.status, 204);
 
     store(&team.app, "alpha", 1).await;
-    assert_eq!(team.post("/api/deliveries/cancel", json!({"subscription": team.id})).await.status, 403);
+    assert_eq!(
+        team.post("/api/deliveries/cancel", json!({"subscription": team.id}))
+            .await
+            .status,
+        403
+    );
     assert_eq!(team.count("subscription_cursors where cursor = 1").await, 1);
 
     let replay = "/api/events/alpha/2/replay";
-    assert_eq!(team.post(replay, json!({"push": [team.id]})).await.status, 403);
+    assert_eq!(
+        team.post(replay, json!({"push": [team.id]})).await.status,
+        403
+    );
     assert!(!team.page("/events/alpha/2").await.contains("Send now"));
     let newer = subscribe(&team.app, &team.admin, "alpha").await;
     assert_eq!(
-        team.post(replay, json!({"push": [team.id, newer]})).await.json()["recipients"],
+        team.post(replay, json!({"push": [team.id, newer]}))
+            .await
+            .json()["recipients"],
         json!([newer])
     );
     team.post_as_admin(replay, json!({"push": [team.id]})).await;
@@ -148,22 +231,64 @@ async fn operator_neither_crosses_sources_nor_ignores_filters() {
     store(&team.app, "beta", 1).await;
     let beta = subscribe(&team.app, &team.admin, "beta").await;
     let replay = "/api/events/alpha/1/replay";
-    assert_eq!(team.post(replay, json!({"push": [beta], "dry_run": true})).await.status, 404);
-    team.app.db.execute("update users set scopes = '{alpha,beta}'", &[]).await;
+    assert_eq!(
+        team.post(replay, json!({"push": [beta], "dry_run": true}))
+            .await
+            .status,
+        404
+    );
+    team.app
+        .db
+        .execute("update users set scopes = '{alpha,beta}'", &[])
+        .await;
     assert_eq!(team.post(replay, json!({"push": [beta]})).await.status, 403);
-    assert_eq!(team.post(replay, json!({"push": [team.id], "ignore_filter": true})).await.status, 403);
-    assert_eq!(team.post(replay, json!({"push": [team.id]})).await.json()["deliveries"], json!([DELIVERY]));
+    assert_eq!(
+        team.post(replay, json!({"push": [team.id], "ignore_filter": true}))
+            .await
+            .status,
+        403
+    );
+    assert_eq!(
+        team.post(replay, json!({"push": [team.id]})).await.json()["deliveries"],
+        json!([DELIVERY])
+    );
 
-    let crossed = team.post_as_admin("/api/events/beta/1/replay", json!({"push": [team.id]})).await.json();
-    let crossed = format!("/deliveries/{}", crossed["deliveries"][0].as_str().expect("an id"));
-    team.app.db.execute("update deliveries set next_attempt_at = now() + interval '1 hour'", &[]).await;
-    assert!(team.page(&format!("/deliveries/{DELIVERY}")).await.contains("Retry now"));
+    let crossed = team
+        .post_as_admin("/api/events/beta/1/replay", json!({"push": [team.id]}))
+        .await
+        .json();
+    let crossed = format!(
+        "/deliveries/{}",
+        crossed["deliveries"][0].as_str().expect("an id")
+    );
+    team.app
+        .db
+        .execute(
+            "update deliveries set next_attempt_at = now() + interval '1 hour'",
+            &[],
+        )
+        .await;
+    assert!(
+        team.page(&format!("/deliveries/{DELIVERY}"))
+            .await
+            .contains("Retry now")
+    );
     assert!(!team.page(&crossed).await.contains("Retry now"));
     for (action, count) in [("retry", "count"), ("cancel", "cancelled")] {
-        assert_eq!(team.post(&format!("/api{crossed}/{action}"), json!({})).await.status, 403);
+        assert_eq!(
+            team.post(&format!("/api{crossed}/{action}"), json!({}))
+                .await
+                .status,
+            403
+        );
         for dry_run in [true, false] {
             let all = json!({"subscription": team.id, "dry_run": dry_run});
-            assert_eq!(team.post(&format!("/api/deliveries/{action}"), all).await.json()[count], 1);
+            assert_eq!(
+                team.post(&format!("/api/deliveries/{action}"), all)
+                    .await
+                    .json()[count],
+                1
+            );
         }
     }
 }
@@ -171,22 +296,39 @@ async fn operator_neither_crosses_sources_nor_ignores_filters() {
 #[tokio::test]
 async fn operator_cannot_retry_what_the_filter_excludes_by_now() {
     let team = Team::open(1).await;
-    let pages = [format!("/deliveries/{DELIVERY}"), "/events/alpha/1".to_owned()];
+    let pages = [
+        format!("/deliveries/{DELIVERY}"),
+        "/events/alpha/1".to_owned(),
+    ];
     for page in &pages {
         assert!(team.page(page).await.contains("Retry now"), "{page}");
     }
-    let (path, change) =
-        (format!("/api/push-subscriptions/{}", team.id), json!({"where": {"type": "other"}}));
-    assert_eq!(team.app.call(As::Token(&team.admin), "PATCH", &path, change).await.status, 200);
+    let (path, change) = (
+        format!("/api/push-subscriptions/{}", team.id),
+        json!({"where": {"type": "other"}}),
+    );
+    assert_eq!(
+        team.app
+            .call(As::Token(&team.admin), "PATCH", &path, change)
+            .await
+            .status,
+        200
+    );
     for page in &pages {
         let text = team.page(page).await;
-        assert!(!text.contains("Retry now") && text.contains("Only an administrator can retry it"), "{page}");
+        assert!(
+            !text.contains("Retry now") && text.contains("Only an administrator can retry it"),
+            "{page}"
+        );
     }
     let retry = format!("/api/deliveries/{DELIVERY}/retry");
     assert_eq!(team.post(&retry, json!({})).await.status, 403);
     for dry_run in [true, false] {
         let all = json!({"all": true, "dry_run": dry_run});
-        assert_eq!(team.post("/api/deliveries/retry", all).await.json()["count"], 0);
+        assert_eq!(
+            team.post("/api/deliveries/retry", all).await.json()["count"],
+            0
+        );
     }
     team.post_as_admin(&retry, json!({})).await;
 }
@@ -201,14 +343,34 @@ async fn demotion_stops_a_running_bulk_action() {
     ] {
         team.app.db.execute(statement, &[]).await;
     }
-    assert_eq!(team.post("/api/deliveries/retry", json!({"all": true})).await.status, 403);
+    assert_eq!(
+        team.post("/api/deliveries/retry", json!({"all": true}))
+            .await
+            .status,
+        403
+    );
     assert_eq!(team.count("deliveries where state = 'failed'").await, 1);
 
-    team.app.db.execute("update users set role = 'operator'", &[]).await;
-    let token = team.app.token("pat", &["account"], Some(team.operator.user_id)).await;
+    team.app
+        .db
+        .execute("update users set role = 'operator'", &[])
+        .await;
+    let token = team
+        .app
+        .token("pat", &["account"], Some(team.operator.user_id))
+        .await;
     let all = json!({"subscription": team.id, "include_failed": true});
-    assert_eq!(team.app.call(As::Token(&token), "POST", "/api/deliveries/cancel", all).await.status, 403);
-    assert_eq!(team.count("deliveries where state = 'cancelled'").await, 1_000);
+    assert_eq!(
+        team.app
+            .call(As::Token(&token), "POST", "/api/deliveries/cancel", all)
+            .await
+            .status,
+        403
+    );
+    assert_eq!(
+        team.count("deliveries where state = 'cancelled'").await,
+        1_000
+    );
 }
 
 #[tokio::test]
@@ -221,25 +383,48 @@ async fn tokens_gain_nothing_beyond_the_operators_role() {
     }
     // A former administrator has such tokens.
     for kind in ["pat", "listener", "publish"] {
-        app.token(kind, &["admin", "account", "credentials", "alpha", "beta"], owner).await;
+        app.token(
+            kind,
+            &["admin", "account", "credentials", "alpha", "beta"],
+            owner,
+        )
+        .await;
     }
-    let limited =
-        "token_rights where reads <@ '{alpha}' and publishes = '{}' and not (is_admin or reads_credentials)";
+    let limited = "token_rights where reads <@ '{alpha}' and publishes = '{}' and not (is_admin or reads_credentials)";
     assert_eq!(team.count(limited).await, 3);
 
     for (scopes, status) in [("operator,beta", 404), ("operator,alpha", 204)] {
         let created = team.post_as_admin("/api/tokens", new(scopes)).await.json();
         let tool = As::Token(created["plaintext"].as_str().expect("a token"));
         let retry = format!("/api/deliveries/{DELIVERY}/retry");
-        assert_eq!(app.call(tool, "POST", &retry, json!({})).await.status, status);
+        assert_eq!(
+            app.call(tool, "POST", &retry, json!({})).await.status,
+            status
+        );
     }
 
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let lesser = app.token("pat", &["account"], Some(ada.user_id)).await;
     assert_eq!(
-        app.call(As::Token(&lesser), "POST", "/api/me/tokens", new("operator,alpha")).await.status,
+        app.call(
+            As::Token(&lesser),
+            "POST",
+            "/api/me/tokens",
+            new("operator,alpha")
+        )
+        .await
+        .status,
         403
     );
-    let (path, demotion) = (format!("/api/users/{}", ada.user_id), json!({"role": "operator"}));
-    assert_eq!(app.call(As::Browser(&ada), "PATCH", &path, demotion).await.status, 409, "the last one");
+    let (path, demotion) = (
+        format!("/api/users/{}", ada.user_id),
+        json!({"role": "operator"}),
+    );
+    assert_eq!(
+        app.call(As::Browser(&ada), "PATCH", &path, demotion)
+            .await
+            .status,
+        409,
+        "the last one"
+    );
 }

@@ -8,9 +8,22 @@ const SUBSCRIPTIONS: &str = "/api/push-subscriptions";
 
 async fn with_events(bodies: &[&str]) -> (TestApp, String) {
     let app = TestApp::open_with(LOOPBACK).await;
-    let headers = &[("X-Api-Key", "hunter2"), ("X-Original-Uri", "/?token=hunter2"), ("X-Tenant", "acme")];
+    let headers = &[
+        ("X-Api-Key", "hunter2"),
+        ("X-Original-Uri", "/?token=hunter2"),
+        ("X-Tenant", "acme"),
+    ];
     for body in bodies {
-        app.store("alpha", "1 hour", &[Stored { body: body.as_bytes(), headers, ..Stored::default() }]).await;
+        app.store(
+            "alpha",
+            "1 hour",
+            &[Stored {
+                body: body.as_bytes(),
+                headers,
+                ..Stored::default()
+            }],
+        )
+        .await;
     }
     let admin = app.admin_token().await;
     (app, admin)
@@ -18,39 +31,85 @@ async fn with_events(bodies: &[&str]) -> (TestApp, String) {
 
 async fn subscribe(app: &TestApp, admin: &str, key: Value) -> Value {
     let new = json!({"source": "alpha", "url": "http://127.0.0.1:9/", "ordering_key": key});
-    app.call(As::Token(admin), "POST", SUBSCRIPTIONS, new).await.json()
+    app.call(As::Token(admin), "POST", SUBSCRIPTIONS, new)
+        .await
+        .json()
 }
 
 /// Returns the path of the delivery, unless the replay was rejected.
 async fn replay(app: &TestApp, admin: &str, event: &str, subscription: &Value) -> Option<String> {
-    let (path, to) = (format!("/api/events/{event}/replay"), json!({"push": [subscription["id"]]}));
+    let (path, to) = (
+        format!("/api/events/{event}/replay"),
+        json!({"push": [subscription["id"]]}),
+    );
     let response = app.call(As::Token(admin), "POST", &path, to).await;
-    assert!(response.status < 300 || response.status == 409, "{}", response.text());
-    response.json()["deliveries"][0].as_str().map(|id| format!("/api/deliveries/{id}"))
+    assert!(
+        response.status < 300 || response.status == 409,
+        "{}",
+        response.text()
+    );
+    response.json()["deliveries"][0]
+        .as_str()
+        .map(|id| format!("/api/deliveries/{id}"))
 }
 
 #[tokio::test]
 async fn key_is_checked_and_tried_on_recent_events() {
-    let with_key =
-        [r#"{"a": 7}"#, r#"{"a": "", "b": "7"}"#, r#"[{"a": 7}, {"a": "7"}]"#, r#"{"a": 7.0, "b": 7}"#];
-    let without =
-        [r#"[{"a": 1, "b": 3}, {"a": 2, "b": 3}]"#, r#"{"a": null, "b": true}"#, r#"{"a": {}}"#, "text"];
+    let with_key = [
+        r#"{"a": 7}"#,
+        r#"{"a": "", "b": "7"}"#,
+        r#"[{"a": 7}, {"a": "7"}]"#,
+        r#"{"a": 7.0, "b": 7}"#,
+    ];
+    let without = [
+        r#"[{"a": 1, "b": 3}, {"a": 2, "b": 3}]"#,
+        r#"{"a": null, "b": true}"#,
+        r#"{"a": {}}"#,
+        "text",
+    ];
     let (app, admin) = with_events(&[with_key, without].concat()).await;
     let created = subscribe(&app, &admin, json!(["a", "b", "typo"])).await;
     assert_eq!(
         created["key_preview"],
         json!({"checked": 8, "with_key": 4, "different": 2, "missing": ["typo"]})
     );
-    assert!(created["warnings"].to_string().contains("`typo`"), "{created}");
+    assert!(
+        created["warnings"].to_string().contains("`typo`"),
+        "{created}"
+    );
     let id = created["id"].as_str().expect("an id");
     let path = format!("{SUBSCRIPTIONS}/{id}");
     let dry_run = format!("{path}?dry_run=true");
-    let tried = app.call(As::Token(&admin), "PATCH", &dry_run, json!({"ordering_key": "a"})).await.json();
+    let tried = app
+        .call(
+            As::Token(&admin),
+            "PATCH",
+            &dry_run,
+            json!({"ordering_key": "a"}),
+        )
+        .await
+        .json();
     assert_eq!(tried["key_preview"]["with_key"], 3, "{tried}");
-    let keys = json!(["", "a=b", "a b", "a,b", "a..b", "a\0", 7, [], ["a", "b", "c", "d", "e"]]);
-    let changes = keys.as_array().expect("a list").iter().map(|key| json!({"ordering_key": key}));
+    let keys = json!([
+        "",
+        "a=b",
+        "a b",
+        "a,b",
+        "a..b",
+        "a\0",
+        7,
+        [],
+        ["a", "b", "c", "d", "e"]
+    ]);
+    let changes = keys
+        .as_array()
+        .expect("a list")
+        .iter()
+        .map(|key| json!({"ordering_key": key}));
     for change in changes.chain([json!({"ordered": true})]) {
-        let response = app.call(As::Token(&admin), "PATCH", &path, change.clone()).await;
+        let response = app
+            .call(As::Token(&admin), "PATCH", &path, change.clone())
+            .await;
         assert!(
             (400..500).contains(&response.status) && response.text().contains("ordering_key"),
             "{change}"
@@ -58,19 +117,45 @@ async fn key_is_checked_and_tried_on_recent_events() {
     }
     let ada = app.user("admin", "ada@example.com", &[]).await;
     for (action, text, says, stored) in [
-        ("try", "a", "3 of the last 8 events have a key (2 different ones).", json!(["a", "b", "typo"])),
+        (
+            "try",
+            "a",
+            "3 of the last 8 events have a key (2 different ones).",
+            json!(["a", "b", "typo"]),
+        ),
         ("try", "a=b", "is not a field", json!(["a", "b", "typo"])),
-        ("change", "a, b", "4 of the last 8 events have a key", json!(["a", "b"])),
+        (
+            "change",
+            "a, b",
+            "4 of the last 8 events have a key",
+            json!(["a", "b"]),
+        ),
         ("change", " ", "", Value::Null),
     ] {
-        let page =
-            app.form(Some(&ada), &format!("/push/{id}/{action}"), &[("ordering_key", text)]).await.text();
+        let page = app
+            .form(
+                Some(&ada),
+                &format!("/push/{id}/{action}"),
+                &[("ordering_key", text)],
+            )
+            .await
+            .text();
         assert!(page.contains(says), "{page}");
-        assert_eq!(app.get(As::Token(&admin), &path).await.json()["ordering_key"], stored);
+        assert_eq!(
+            app.get(As::Token(&admin), &path).await.json()["ordering_key"],
+            stored
+        );
     }
-    let new = [("source", "alpha"), ("url", "http://127.0.0.1:9/"), ("ordering_key", "typo")];
+    let new = [
+        ("source", "alpha"),
+        ("url", "http://127.0.0.1:9/"),
+        ("ordering_key", "typo"),
+    ];
     let page = app.form(Some(&ada), "/push", &new).await.text();
-    assert!(page.contains("0 of the last 8 events") && page.contains("check the field"), "{page}");
+    assert!(
+        page.contains("0 of the last 8 events") && page.contains("check the field"),
+        "{page}"
+    );
 }
 
 #[tokio::test]
@@ -85,11 +170,20 @@ async fn waiting_delivery_shows_its_key_unless_that_is_a_credential() {
         ("password.new", ""),
     ] {
         let created = subscribe(&app, &admin, field.into()).await;
-        assert_eq!(created["key_preview"]["different"].is_null(), shown.is_empty(), "{created}");
+        assert_eq!(
+            created["key_preview"]["different"].is_null(),
+            shown.is_empty(),
+            "{created}"
+        );
         replay(&app, &admin, "alpha/1", &created).await;
-        let path = replay(&app, &admin, "alpha/2", &created).await.expect("a delivery");
+        let path = replay(&app, &admin, "alpha/2", &created)
+            .await
+            .expect("a delivery");
         let waiting = app.get(As::Token(&admin), &path).await.json();
-        assert_eq!(waiting["status_message"], format!("Waiting for alpha/1, which has the same key{shown}."));
+        assert_eq!(
+            waiting["status_message"],
+            format!("Waiting for alpha/1, which has the same key{shown}.")
+        );
         assert_eq!(app.get(As::Browser(&outsider), &path).await.status, 404);
     }
 }
@@ -100,19 +194,46 @@ async fn operators_cannot_jump_the_queue_until_the_key_is_removed() {
     let (app, admin) = with_events(&[body; 3]).await;
     let created = subscribe(&app, &admin, "a".into()).await;
     for source in ["alpha", "beta"] {
-        app.store(source, "1 hour", &[Stored { body: body.as_bytes(), ..Stored::default() }]).await;
+        app.store(
+            source,
+            "1 hour",
+            &[Stored {
+                body: body.as_bytes(),
+                ..Stored::default()
+            }],
+        )
+        .await;
     }
     assert_eq!(replay(&app, &admin, "alpha/4", &created).await, None);
     let mut last = String::new();
-    for event in ["beta/1", "alpha/1", "alpha/2", "alpha/1", "alpha/3", "alpha/3"] {
-        last = replay(&app, &admin, event, &created).await.expect("a delivery");
+    for event in [
+        "beta/1", "alpha/1", "alpha/2", "alpha/1", "alpha/3", "alpha/3",
+    ] {
+        last = replay(&app, &admin, event, &created)
+            .await
+            .expect("a delivery");
     }
     let counts = async || {
-        let row =
-            app.db.query_one("select count(next_attempt_at), count(key_hash) from deliveries", &[]).await;
+        let row = app
+            .db
+            .query_one(
+                "select count(next_attempt_at), count(key_hash) from deliveries",
+                &[],
+            )
+            .await;
         (row.get::<_, i64>(0), row.get::<_, i64>(1))
     };
-    assert!(app.call(As::Token(&admin), "POST", &format!("{last}/retry"), json!({})).await.status < 300);
+    assert!(
+        app.call(
+            As::Token(&admin),
+            "POST",
+            &format!("{last}/retry"),
+            json!({})
+        )
+        .await
+        .status
+            < 300
+    );
     assert_eq!(counts().await, (2, 3));
 
     let id = created["id"].as_str().expect("an id");
@@ -121,50 +242,94 @@ async fn operators_cannot_jump_the_queue_until_the_key_is_removed() {
         next_attempt_at = now() + interval '1 hour' where source = 'alpha' and sequence = 1 returning id";
     let first: String = app.db.query_one(fail, &[]).await.get(0);
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    for (path, says) in
-        [(&format!("/push/{id}")[..], "Blocked keys"), (&last["/api".len()..], "has failed 3 times.")]
-    {
+    for (path, says) in [
+        (&format!("/push/{id}")[..], "Blocked keys"),
+        (&last["/api".len()..], "has failed 3 times."),
+    ] {
         let page = app.get(As::Browser(&ada), path).await.text();
-        assert!(page.contains(says) && page.contains(&format!("/deliveries/{first}")), "{page}");
+        assert!(
+            page.contains(says) && page.contains(&format!("/deliveries/{first}")),
+            "{page}"
+        );
     }
 
     let path = format!("{SUBSCRIPTIONS}/{id}");
-    app.call(As::Token(&admin), "PATCH", &path, json!({"ordering_key": "b"})).await;
+    app.call(
+        As::Token(&admin),
+        "PATCH",
+        &path,
+        json!({"ordering_key": "b"}),
+    )
+    .await;
     let waiting = app.get(As::Token(&admin), &last).await.json();
     assert_eq!(
         waiting["status_message"],
         "Waiting for alpha/1, which has the same key and has failed 3 times."
     );
     assert_eq!(counts().await, (2, 3));
-    app.call(As::Token(&admin), "PATCH", &path, json!({"ordering_key": null})).await;
+    app.call(
+        As::Token(&admin),
+        "PATCH",
+        &path,
+        json!({"ordering_key": null}),
+    )
+    .await;
     assert_eq!(counts().await, (4, 0));
-    assert_eq!(app.db.query_one("select count(*) from changed_keys", &[]).await.get::<_, i64>(0), 0);
+    assert_eq!(
+        app.db
+            .query_one("select count(*) from changed_keys", &[])
+            .await
+            .get::<_, i64>(0),
+        0
+    );
 }
 
 #[tokio::test]
 async fn failed_deliveries_return_with_the_current_key() {
     let (app, admin) = with_events(&[r#"{"a": 1, "b": 7}"#, r#"{"a": 2, "b": 7}"#]).await;
-    for (old, way) in
-        [None, Some("a")].into_iter().flat_map(|old| ["bulk", "single", "replay"].map(|way| (old, way)))
+    for (old, way) in [None, Some("a")]
+        .into_iter()
+        .flat_map(|old| ["bulk", "single", "replay"].map(|way| (old, way)))
     {
         let created = subscribe(&app, &admin, json!(old)).await;
         let id = created["id"].as_str().expect("an id");
         let replay_both = async || {
-            [replay(&app, &admin, "alpha/2", &created).await, replay(&app, &admin, "alpha/1", &created).await]
+            [
+                replay(&app, &admin, "alpha/2", &created).await,
+                replay(&app, &admin, "alpha/1", &created).await,
+            ]
         };
         replay_both().await;
-        app.call(As::Token(&admin), "PATCH", &format!("{SUBSCRIPTIONS}/{id}"), json!({"ordering_key": "b"}))
-            .await;
+        app.call(
+            As::Token(&admin),
+            "PATCH",
+            &format!("{SUBSCRIPTIONS}/{id}"),
+            json!({"ordering_key": "b"}),
+        )
+        .await;
         // They are still open, so they keep their old hashes.
         let paths = replay_both().await;
-        let fail = "update deliveries set state = 'failed', failure = 'exhausted', completed_at = now()
+        let fail =
+            "update deliveries set state = 'failed', failure = 'exhausted', completed_at = now()
             where subscription_id = $1";
         app.db.execute(fail, &[&id]).await;
         if way == "bulk" {
-            app.call(As::Token(&admin), "POST", "/api/deliveries/retry", json!({"subscription": id})).await;
+            app.call(
+                As::Token(&admin),
+                "POST",
+                "/api/deliveries/retry",
+                json!({"subscription": id}),
+            )
+            .await;
         } else if way == "single" {
             for path in paths.iter().flatten() {
-                app.call(As::Token(&admin), "POST", &format!("{path}/retry"), json!({})).await;
+                app.call(
+                    As::Token(&admin),
+                    "POST",
+                    &format!("{path}/retry"),
+                    json!({}),
+                )
+                .await;
             }
         } else {
             replay_both().await;
@@ -184,11 +349,17 @@ async fn failed_deliveries_return_with_the_current_key() {
 async fn backlog_is_rewritten_with_a_longer_time_limit() {
     let (app, admin) = with_events(&[r#"{"a": 1}"#]).await;
     let created = subscribe(&app, &admin, "a".into()).await;
-    replay(&app, &admin, "alpha/1", &created).await.expect("a delivery");
-    let demand = "alter table deliveries add check (current_setting('statement_timeout') = '25s') not valid";
+    replay(&app, &admin, "alpha/1", &created)
+        .await
+        .expect("a delivery");
+    let demand =
+        "alter table deliveries add check (current_setting('statement_timeout') = '25s') not valid";
     app.db.execute(demand, &[]).await;
     let path = format!("{SUBSCRIPTIONS}/{}", created["id"].as_str().expect("an id"));
-    for (method, body) in [("PATCH", json!({"ordering_key": null})), ("DELETE", Value::Null)] {
+    for (method, body) in [
+        ("PATCH", json!({"ordering_key": null})),
+        ("DELETE", Value::Null),
+    ] {
         let response = app.call(As::Token(&admin), method, &path, body).await;
         assert!(response.status < 300, "{method}: {}", response.text());
     }

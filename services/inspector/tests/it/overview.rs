@@ -11,7 +11,12 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 const LOOPBACK: &str = "push: {allow_destinations: [loopback]}";
-const EVENT: Stored<'_> = Stored { id: None, kind: None, headers: &[], body: b"{}" };
+const EVENT: Stored<'_> = Stored {
+    id: None,
+    kind: None,
+    headers: &[],
+    body: b"{}",
+};
 
 async fn overview(app: &TestApp, caller: &Browser) -> String {
     let page = app.get(As::Browser(caller), "/").await;
@@ -21,10 +26,20 @@ async fn overview(app: &TestApp, caller: &Browser) -> String {
 
 /// Creates a subscription. `state` is that of its only delivery.
 async fn subscribe(app: &TestApp, ada: &Browser, name: &str, state: &str) {
-    let fields = [("source", "alpha"), ("url", "http://127.0.0.1:9/"), ("name", name)];
+    let fields = [
+        ("source", "alpha"),
+        ("url", "http://127.0.0.1:9/"),
+        ("name", name),
+    ];
     assert_eq!(app.form(Some(ada), "/push", &fields).await.status, 200);
-    let id: String =
-        app.db.query_one("select id from push_subscriptions where name = $1", &[&name]).await.get(0);
+    let id: String = app
+        .db
+        .query_one(
+            "select id from push_subscriptions where name = $1",
+            &[&name],
+        )
+        .await
+        .get(0);
     let sql = "insert into deliveries (id, subscription_id, source, sequence, received_at, state, failure, completed_at, next_attempt_at)
          select 'dlv_' || $1, $2, source, sequence, received_at, $3, case when $3 = 'failed' then 'exhausted' end,
              case when $3 <> 'pending' then now() end, now()
@@ -56,20 +71,37 @@ async fn next_steps_are_shown_until_the_first_event_arrives() {
         subscribe_url: None,
         try_url: Some(Secret::from(url)),
     };
-    let dependencies = Dependencies { dev: Some(dev), ..Dependencies::default() };
+    let dependencies = Dependencies {
+        dev: Some(dev),
+        ..Dependencies::default()
+    };
     let app = TestApp::with(TestDb::create().await, "", dependencies).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let mem = app.user("member", "mem@example.com", &["beta"]).await;
     app.store("hooks.system", "1 hour", &[EVENT]).await;
     let page = overview(&app, &ada).await;
     assert!(page.contains("Waiting for your first event"), "{page}");
-    assert!(page.contains(&format!("curl -i '{url}' -d '{{&quot;test&quot;:true}}'")), "{page}");
+    assert!(
+        page.contains(&format!("curl -i '{url}' -d '{{&quot;test&quot;:true}}'")),
+        "{page}"
+    );
     assert!(page.contains("hooksctl forward try --to"), "{page}");
     let page = overview(&app, &mem).await;
-    assert!(page.contains("hooksctl send beta") && !page.contains("k3y"), "{page}");
+    assert!(
+        page.contains("hooksctl send beta") && !page.contains("k3y"),
+        "{page}"
+    );
     app.store("alpha", "1 minute", &[EVENT]).await;
-    assert!(!overview(&app, &ada).await.contains("Waiting for your first event"));
-    assert!(overview(&app, &mem).await.contains("Waiting for your first event"));
+    assert!(
+        !overview(&app, &ada)
+            .await
+            .contains("Waiting for your first event")
+    );
+    assert!(
+        overview(&app, &mem)
+            .await
+            .contains("Waiting for your first event")
+    );
 }
 
 #[tokio::test]
@@ -87,20 +119,37 @@ async fn one_line_says_that_everything_is_delivered() {
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let mem = app.user("member", "mem@example.com", &["alpha"]).await;
     app.store("alpha", "10 minutes", &[EVENT]).await;
-    assert!(overview(&app, &ada).await.contains("No subscription sends them on."));
+    assert!(
+        overview(&app, &ada)
+            .await
+            .contains("No subscription sends them on.")
+    );
     run(&app, "push-worker", "1 hour", "0 s").await;
     subscribe(&app, &ada, "shop", "delivered").await;
     for caller in [&ada, &mem] {
         let page = overview(&app, caller).await;
-        assert!(page.contains("Everything received has been delivered."), "{page}");
+        assert!(
+            page.contains("Everything received has been delivered."),
+            "{page}"
+        );
         assert!(!page.contains("attention"), "{page}");
     }
-    app.db.execute("update deliveries set state = 'pending', completed_at = null", &[]).await;
+    app.db
+        .execute(
+            "update deliveries set state = 'pending', completed_at = null",
+            &[],
+        )
+        .await;
     let page = overview(&app, &ada).await;
     assert!(page.contains("Sending. 1 delivery is pending"), "{page}");
-    app.db.execute("update subscription_cursors set state = 'paused'", &[]).await;
+    app.db
+        .execute("update subscription_cursors set state = 'paused'", &[])
+        .await;
     let page = overview(&app, &ada).await;
-    assert!(page.contains("Nothing needs attention.") && page.contains("Paused"), "{page}");
+    assert!(
+        page.contains("Nothing needs attention.") && page.contains("Paused"),
+        "{page}"
+    );
 }
 
 #[tokio::test]
@@ -122,17 +171,24 @@ async fn trouble_is_listed_with_the_most_urgent_first() {
         "2 requests rejected in the last hour. The clock is wrong.",
     ];
     let places: Vec<Option<usize>> = order.iter().map(|text| page.find(text)).collect();
-    assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{places:?}: {page}");
+    assert!(
+        places.iter().all(Option::is_some) && places.is_sorted(),
+        "{places:?}: {page}"
+    );
     let day = app.get(As::Browser(&ada), "/?span=day").await.text();
     assert!(
-        day.contains("5 things need attention") && day.contains("1 request rejected in the last day."),
+        day.contains("5 things need attention")
+            && day.contains("1 request rejected in the last day."),
         "{day}"
     );
     for name in ["two", "three"] {
         subscribe(&app, &ada, name, "failed").await;
     }
     let page = overview(&app, &ada).await;
-    assert!(page.contains("6 things need attention") && page.contains("and 1 more"), "{page}");
+    assert!(
+        page.contains("6 things need attention") && page.contains("and 1 more"),
+        "{page}"
+    );
 }
 
 #[tokio::test]
@@ -141,7 +197,11 @@ async fn process_that_was_replaced_needs_no_attention() {
     let ada = app.user("admin", "ada@example.com", &[]).await;
     app.store("alpha", "10 minutes", &[EVENT]).await;
     run(&app, "ingest", "1 day", "5 minutes").await;
-    assert!(overview(&app, &ada).await.contains("ingest</strong> Not responding."));
+    assert!(
+        overview(&app, &ada)
+            .await
+            .contains("ingest</strong> Not responding.")
+    );
     run(&app, "ingest", "4 minutes", "0 s").await;
     assert!(!overview(&app, &ada).await.contains("attention"));
 }
@@ -206,16 +266,30 @@ async fn success_rate_and_routes_cover_only_the_callers_sources() {
     app.store("alpha", "10 minutes", &[EVENT]).await;
     app.store("beta", "5 minutes", &[EVENT]).await;
     subscribe_all(&app, "values ('alpha'), ('beta')", 2, "active").await;
-    let text = async |caller: &Browser, path: &str| page_text(&app.get(As::Browser(caller), path).await);
+    let text =
+        async |caller: &Browser, path: &str| page_text(&app.get(As::Browser(caller), path).await);
     let unused = text(&ada, "/push/sub_alpha1").await;
-    assert!(unused.contains("no recent attempts") && !unused.contains("95% within"), "{unused}");
+    assert!(
+        unused.contains("no recent attempts") && !unused.contains("95% within"),
+        "{unused}"
+    );
     attempt(&app, "alpha", &["timeout", "succeeded"], "1 minute").await;
     attempt(&app, "beta", &["succeeded"], "3 hours").await;
-    assert!(text(&ada, "/push/sub_alpha1").await.contains("95% within 5 ms"));
+    assert!(
+        text(&ada, "/push/sub_alpha1")
+            .await
+            .contains("95% within 5 ms")
+    );
     app.db
-        .execute("update subscription_cursors set state = 'paused' where subscription_id = 'sub_alpha2'", &[])
+        .execute(
+            "update subscription_cursors set state = 'paused' where subscription_id = 'sub_alpha2'",
+            &[],
+        )
         .await;
-    assert_order(&text(&ada, "/").await, &["100%", "Success rate", "of 1 recent delivery"]);
+    assert_order(
+        &text(&ada, "/").await,
+        &["100%", "Success rate", "of 1 recent delivery"],
+    );
     assert_order(
         &text(&ada, "/?span=day").await,
         &[
@@ -231,7 +305,16 @@ async fn success_rate_and_routes_cover_only_the_callers_sources() {
         ],
     );
     let page = text(&mem, "/?span=day").await;
-    assert_order(&page, &["of 1 recent delivery", "Routes", "1 event in the last day", "alpha-2", "alpha-1"]);
+    assert_order(
+        &page,
+        &[
+            "of 1 recent delivery",
+            "Routes",
+            "1 event in the last day",
+            "alpha-2",
+            "alpha-1",
+        ],
+    );
     assert!(!page.contains("beta"), "{page}");
 }
 
@@ -246,7 +329,13 @@ async fn page_stays_short_and_counts_every_problem_with_many_sources() {
     let sources: i32 =
         std::env::var("HOOKS_TEST_SOURCES").map_or(100, |text| text.parse().expect("a number"));
     app.db.execute(sql, &[&sources]).await;
-    subscribe_all(&app, "select source from source_heads where source like 'many%'", 10, "active").await;
+    subscribe_all(
+        &app,
+        "select source from source_heads where source like 'many%'",
+        10,
+        "active",
+    )
+    .await;
     for sql in [
         "update subscription_cursors set state = 'disabled' where source like 'many9_'",
         "update subscription_cursors set state = 'paused' where source = 'many5'",
@@ -268,7 +357,10 @@ async fn page_stays_short_and_counts_every_problem_with_many_sources() {
         ],
     );
     let list = page_text(&app.get(As::Browser(&ada), "/push?source=many5").await);
-    assert!(list.contains("many5-10") && !list.contains("many90"), "{list}");
+    assert!(
+        list.contains("many5-10") && !list.contains("many90"),
+        "{list}"
+    );
 }
 
 #[tokio::test]
@@ -286,20 +378,36 @@ async fn plot_of_deliveries_is_exact_or_says_where_it_is_not() {
                  case $2 when 'failed' then 'exhausted' end, case when $2 <> 'pending' then at end, at
              from generate_series(1, $3) n,
                  (select count(*) as known, now() - make_interval(mins => $4) as at from deliveries) before";
-        app.db.execute(sql, &[&source, &state, &count, &minutes]).await;
+        app.db
+            .execute(sql, &[&source, &state, &count, &minutes])
+            .await;
     };
     let shows = async |caller: &Browser, texts: &[&str], is_partial: bool| {
         let page = app.get(As::Browser(caller), "/?span=day").await.text();
         assert_order(&page, texts);
-        assert_eq!(page.contains("Hatched periods are incomplete"), is_partial, "{page}");
+        assert_eq!(
+            page.contains("Hatched periods are incomplete"),
+            is_partial,
+            "{page}"
+        );
     };
     add("alpha", "failed", 9, 2_000).await;
     add("alpha", "failed", 2, 630).await;
     add("alpha", "delivered", 3, 630).await;
     add("alpha", "pending", 1, 630).await;
     add("beta", "failed", 4, 510).await;
-    shows(&ada, &["Deliveries: 3 delivered, 1 retrying, 6 failed"], false).await;
-    shows(&mem, &["Deliveries: 3 delivered, 1 retrying, 2 failed"], false).await;
+    shows(
+        &ada,
+        &["Deliveries: 3 delivered, 1 retrying, 6 failed"],
+        false,
+    )
+    .await;
+    shows(
+        &mem,
+        &["Deliveries: 3 delivered, 1 retrying, 2 failed"],
+        false,
+    )
+    .await;
     add("alpha", "delivered", 5_000, 330).await;
     add("alpha", "delivered", 7, 210).await;
     for caller in [&ada, &mem] {
@@ -319,8 +427,14 @@ async fn plot_of_deliveries_is_exact_or_says_where_it_is_not() {
 /// The time that the first plot of a page covers, in minutes.
 fn plotted_minutes(page: &str) -> i64 {
     let labels = page.split("class=\"x\"").nth(1).expect("a plot");
-    let times = labels.split("datetime=\"").skip(1).take(4).filter_map(|rest| rest.split('"').next());
-    let times: Vec<_> = times.map(|text| OffsetDateTime::parse(text, &Rfc3339).expect("a time")).collect();
+    let times = labels
+        .split("datetime=\"")
+        .skip(1)
+        .take(4)
+        .filter_map(|rest| rest.split('"').next());
+    let times: Vec<_> = times
+        .map(|text| OffsetDateTime::parse(text, &Rfc3339).expect("a time"))
+        .collect();
     ((times[3] - times[0]).as_seconds_f64() / 60.0).round() as i64
 }
 
@@ -340,7 +454,11 @@ async fn plots_cover_the_chosen_period() {
          on conflict do nothing";
     app.db.execute(history, &[&20]).await;
     let page = async |caller: &Browser, path: &str| app.get(As::Browser(caller), path).await.text();
-    for (path, minutes) in [("/", 60), ("/?span=week", 10_080), ("/sources/alpha", 1_440)] {
+    for (path, minutes) in [
+        ("/", 60),
+        ("/?span=week", 10_080),
+        ("/sources/alpha", 1_440),
+    ] {
         assert_eq!(plotted_minutes(&page(&ada, path).await), minutes, "{path}");
     }
     let week = page_text(&app.get(As::Browser(&ada), "/?span=week").await);
@@ -348,13 +466,26 @@ async fn plots_cover_the_chosen_period() {
     app.db.execute(history, &[&11_000]).await;
     for (span, expected) in [("hour", 60), ("day", 1_440), ("week", 10_080)] {
         let minutes = plotted_minutes(&page(&mem, &format!("/?span={span}")).await);
-        assert!((expected - 1..=expected).contains(&minutes), "{span}: {minutes}");
+        assert!(
+            (expected - 1..=expected).contains(&minutes),
+            "{span}: {minutes}"
+        );
     }
-    assert!(page(&ada, "/?span=week").await.contains("Pending deliveries: max 77"));
+    assert!(
+        page(&ada, "/?span=week")
+            .await
+            .contains("Pending deliveries: max 77")
+    );
     for (caller, rate) in [(&ada, 5.0), (&mem, 2.0)] {
-        let overview = app.get(As::Browser(caller), "/api/overview?span=week").await.json();
+        let overview = app
+            .get(As::Browser(caller), "/api/overview?span=week")
+            .await
+            .json();
         let points = overview["ingest_rate"].as_array().expect("a list");
-        assert!((170..=180).contains(&points.len()) && points[0]["value"] == rate, "{overview}");
+        assert!(
+            (170..=180).contains(&points.len()) && points[0]["value"] == rate,
+            "{overview}"
+        );
     }
 }
 
@@ -365,11 +496,23 @@ async fn messages_show_code_instead_of_backticks() {
     app.store("alpha", "10 minutes", &[EVENT]).await;
     reject(&app, "alpha", "1 minute").await;
     app.db
-        .execute("update rejected_requests set verdict = 'ip_denied', reasons = '{not in `allow`}'", &[])
+        .execute(
+            "update rejected_requests set verdict = 'ip_denied', reasons = '{not in `allow`}'",
+            &[],
+        )
         .await;
-    for path in ["/", "/rejected", "/sources/alpha", "/sources/alpha/rejected/1", "/events?last=allow"] {
+    for path in [
+        "/",
+        "/rejected",
+        "/sources/alpha",
+        "/sources/alpha/rejected/1",
+        "/events?last=allow",
+    ] {
         let page = app.get(As::Browser(&ada), path).await.text();
-        assert!(page.contains("<code>allow</code>") && !page.contains('`'), "{path}: {page}");
+        assert!(
+            page.contains("<code>allow</code>") && !page.contains('`'),
+            "{path}: {page}"
+        );
     }
 }
 
@@ -380,17 +523,40 @@ async fn alerts_are_offered_until_a_url_is_saved_and_tested() {
     let mem = app.user("member", "mem@example.com", &["alpha"]).await;
     assert!(overview(&app, &ada).await.contains("Set up alerts"));
     app.store("alpha", "1 minute", &[EVENT]).await;
-    let blocked = app.form(Some(&ada), "/push?alerts", &[("url", "http://10.0.0.1/x")]).await;
-    assert!((400..500).contains(&blocked.status) && blocked.text().contains("value=\"http://10.0.0.1/x\""));
+    let blocked = app
+        .form(Some(&ada), "/push?alerts", &[("url", "http://10.0.0.1/x")])
+        .await;
+    assert!(
+        (400..500).contains(&blocked.status)
+            && blocked.text().contains("value=\"http://10.0.0.1/x\"")
+    );
     let fields = [("url", "http://127.0.0.1:9/"), ("format", "teams")];
-    assert_eq!(app.form(Some(&mem), "/push?alerts", &fields).await.status, 403);
+    assert_eq!(
+        app.form(Some(&mem), "/push?alerts", &fields).await.status,
+        403
+    );
     assert!(overview(&app, &ada).await.contains("Set up alerts"));
     assert!(!overview(&app, &mem).await.contains("Set up alerts"));
 
     let saved = app.form(Some(&ada), "/push?alerts", &fields).await;
-    let test = app.get(As::Browser(&ada), saved.header("location").expect("the test's page")).await.text();
-    assert!(test.contains("Test of alerts") && test.contains("Waiting for a push-worker"), "{test}");
-    let stored = app.db.query_one("select source || ' ' || format from push_subscriptions", &[]).await;
+    let test = app
+        .get(
+            As::Browser(&ada),
+            saved.header("location").expect("the test's page"),
+        )
+        .await
+        .text();
+    assert!(
+        test.contains("Test of alerts") && test.contains("Waiting for a push-worker"),
+        "{test}"
+    );
+    let stored = app
+        .db
+        .query_one(
+            "select source || ' ' || format from push_subscriptions",
+            &[],
+        )
+        .await;
     assert_eq!(stored.get::<_, &str>(0), "hooks.system teams");
     assert!(!overview(&app, &ada).await.contains("Set up alerts"));
 }

@@ -9,33 +9,59 @@ const EVIL: &str = "<script>alert(1)</script><img src=x onerror=alert(2)>\"'><sv
 fn is_safe(page: &RawResponse) {
     let text = page.text();
     assert!(
-        !text.contains("<script>alert") && !text.contains("<img src=x") && !text.contains("<svg/onload"),
+        !text.contains("<script>alert")
+            && !text.contains("<img src=x")
+            && !text.contains("<svg/onload"),
         "{text}"
     );
-    assert!(!text.contains("style=\"") && !text.contains("onclick"), "{text}");
+    assert!(
+        !text.contains("style=\"") && !text.contains("onclick"),
+        "{text}"
+    );
     let policy = page.header("content-security-policy").expect("a policy");
-    assert!(policy.contains("script-src 'self'") && !policy.contains("unsafe"), "{policy}");
+    assert!(
+        policy.contains("script-src 'self'") && !policy.contains("unsafe"),
+        "{policy}"
+    );
 }
 
 fn session_cookie(response: &RawResponse) -> String {
-    response.header("set-cookie").expect("a cookie").split(';').next().unwrap_or_default().to_owned()
+    response
+        .header("set-cookie")
+        .expect("a cookie")
+        .split(';')
+        .next()
+        .unwrap_or_default()
+        .to_owned()
 }
 
 #[tokio::test]
 async fn every_page_opens_for_an_administrator_and_is_well_formed() {
     let app = TestApp::open_with(LOOPBACK).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    let event = Stored { kind: Some("push"), body: b"{\"a\":1}", ..Stored::default() };
+    let event = Stored {
+        kind: Some("push"),
+        body: b"{\"a\":1}",
+        ..Stored::default()
+    };
     app.store("alpha", "1 hour", &[event; 3]).await;
     let made = app
         .form(
             Some(&ada),
             "/push",
-            &[("source", "alpha"), ("url", "http://127.0.0.1:9/?key=s3cret"), ("name", "ci")],
+            &[
+                ("source", "alpha"),
+                ("url", "http://127.0.0.1:9/?key=s3cret"),
+                ("name", "ci"),
+            ],
         )
         .await;
     assert!(made.text().contains("whsec_"), "{}", made.text());
-    let id: String = app.db.query_one("select id from push_subscriptions", &[]).await.get(0);
+    let id: String = app
+        .db
+        .query_one("select id from push_subscriptions", &[])
+        .await
+        .get(0);
     let test = app.form(Some(&ada), &format!("/push/{id}/test"), &[]).await;
     let delivery = test.header("location").expect("a place").to_owned();
     let paths = [
@@ -97,8 +123,10 @@ async fn every_page_opens_for_an_administrator_and_is_well_formed() {
         assert!(!page.text().contains("s3cret"), "{path}");
         let text = page.text();
         for tag in ["table", "form", "div", "main", "nav", "tr", "td"] {
-            let (opened, closed) =
-                (text.matches(&format!("<{tag}")).count(), text.matches(&format!("</{tag}>")).count());
+            let (opened, closed) = (
+                text.matches(&format!("<{tag}")).count(),
+                text.matches(&format!("</{tag}>")).count(),
+            );
             let more_specific = if tag == "td"
                 || tag == "tr"
                 || tag == "main"
@@ -124,17 +152,44 @@ async fn hostile_event_data_never_runs_as_script() {
     let app = TestApp::open().await;
     let ada = app.user("admin", EVIL_ADDRESS, &[]).await;
     let json = format!("{{\"x\":{}}}", serde_json::Value::from(EVIL));
-    let headers = [("X-Evil", EVIL), (EVIL_NAME, "1"), ("Content-Type", "text/html")];
-    for body in [EVIL.as_bytes(), json.as_bytes(), b"\x00\x01<script>alert(1)</script>"] {
-        app.store("alpha", "1 hour", &[Stored { id: Some(EVIL), kind: Some(EVIL), headers: &headers, body }])
-            .await;
+    let headers = [
+        ("X-Evil", EVIL),
+        (EVIL_NAME, "1"),
+        ("Content-Type", "text/html"),
+    ];
+    for body in [
+        EVIL.as_bytes(),
+        json.as_bytes(),
+        b"\x00\x01<script>alert(1)</script>",
+    ] {
+        app.store(
+            "alpha",
+            "1 hour",
+            &[Stored {
+                id: Some(EVIL),
+                kind: Some(EVIL),
+                headers: &headers,
+                body,
+            }],
+        )
+        .await;
     }
     let form = [("Content-Type", "application/x-www-form-urlencoded")];
     let svg = [("Content-Type", "image/svg+xml")];
-    let encoded =
-        format!("{}={}", "%3Cscript%3Ealert(1)%3C/script%3E", "%3Cimg%20src=x%20onerror=alert(2)%3E");
-    app.store("alpha", "1 hour", &[Stored { headers: &form, body: encoded.as_bytes(), ..Stored::default() }])
-        .await;
+    let encoded = format!(
+        "{}={}",
+        "%3Cscript%3Ealert(1)%3C/script%3E", "%3Cimg%20src=x%20onerror=alert(2)%3E"
+    );
+    app.store(
+        "alpha",
+        "1 hour",
+        &[Stored {
+            headers: &form,
+            body: encoded.as_bytes(),
+            ..Stored::default()
+        }],
+    )
+    .await;
     app.store(
         "alpha",
         "1 hour",
@@ -146,16 +201,40 @@ async fn hostile_event_data_never_runs_as_script() {
     )
     .await;
     for n in 1..=5 {
-        for view in ["", "?view=headers", "?view=text", "?view=curl", "/compare?with=1"] {
-            is_safe(&app.get(As::Browser(&ada), &format!("/events/alpha/{n}{view}")).await);
+        for view in [
+            "",
+            "?view=headers",
+            "?view=text",
+            "?view=curl",
+            "/compare?with=1",
+        ] {
+            is_safe(
+                &app.get(As::Browser(&ada), &format!("/events/alpha/{n}{view}"))
+                    .await,
+            );
         }
-        let raw = app.get(As::Browser(&ada), &format!("/events/alpha/{n}/body?inline=1")).await;
-        assert_eq!(raw.header("content-type"), Some("application/octet-stream"), "{n}");
+        let raw = app
+            .get(
+                As::Browser(&ada),
+                &format!("/events/alpha/{n}/body?inline=1"),
+            )
+            .await;
+        assert_eq!(
+            raw.header("content-type"),
+            Some("application/octet-stream"),
+            "{n}"
+        );
         assert_eq!(raw.header("x-content-type-options"), Some("nosniff"));
-        assert!(raw.header("content-security-policy").is_some_and(|policy| policy.contains("sandbox")));
+        assert!(
+            raw.header("content-security-policy")
+                .is_some_and(|policy| policy.contains("sandbox"))
+        );
     }
     is_safe(&app.get(As::Browser(&ada), "/events").await);
-    let query = EVIL.bytes().map(|byte| format!("%{byte:02X}")).collect::<String>();
+    let query = EVIL
+        .bytes()
+        .map(|byte| format!("%{byte:02X}"))
+        .collect::<String>();
     for path in [
         "/events?q=",
         "/events?source=",
@@ -186,7 +265,10 @@ async fn hostile_event_data_never_runs_as_script() {
         }
     }
     let accept = [("Accept", "text/html")];
-    is_safe(&app.send(As::Nobody, "GET", &format!("/{query}"), &accept, b"").await);
+    is_safe(
+        &app.send(As::Nobody, "GET", &format!("/{query}"), &accept, b"")
+            .await,
+    );
 }
 
 const EVIL_ADDRESS: &str = "ada'`{}@example.com";
@@ -208,94 +290,247 @@ async fn sign_in_redirects_only_within_the_inspector() {
         ("/\\evil.example", "/"),
         ("/\t/evil.example", "/"),
     ] {
-        let fields = [("email", "ada@example.com"), ("password", PASSWORD), ("next", next)];
+        let fields = [
+            ("email", "ada@example.com"),
+            ("password", PASSWORD),
+            ("next", next),
+        ];
         let response = app.form(None, "/login", &fields).await;
-        assert_eq!((response.status, response.header("location")), (303, Some(leads)), "{next}");
+        assert_eq!(
+            (response.status, response.header("location")),
+            (303, Some(leads)),
+            "{next}"
+        );
         assert!(session_cookie(&response).starts_with("hooks_session="));
     }
     let wrong = app
-        .form(None, "/login", &[("email", "ada@example.com"), ("password", "wrong"), ("next", "/x")])
+        .form(
+            None,
+            "/login",
+            &[
+                ("email", "ada@example.com"),
+                ("password", "wrong"),
+                ("next", "/x"),
+            ],
+        )
         .await;
     assert_eq!(wrong.status, 401);
-    assert!(wrong.text().contains("Invalid email or password.") && wrong.header("set-cookie").is_none());
-    let elsewhere =
-        [("Content-Type", "application/x-www-form-urlencoded"), ("Origin", "https://evil.example")];
-    let body = format!("email=ada%40example.com&password={}", PASSWORD.replace(' ', "+"));
-    assert_eq!(app.send(As::Nobody, "POST", "/login", &elsewhere, body.as_bytes()).await.status, 403);
+    assert!(
+        wrong.text().contains("Invalid email or password.") && wrong.header("set-cookie").is_none()
+    );
+    let elsewhere = [
+        ("Content-Type", "application/x-www-form-urlencoded"),
+        ("Origin", "https://evil.example"),
+    ];
+    let body = format!(
+        "email=ada%40example.com&password={}",
+        PASSWORD.replace(' ', "+")
+    );
+    assert_eq!(
+        app.send(As::Nobody, "POST", "/login", &elsewhere, body.as_bytes())
+            .await
+            .status,
+        403
+    );
 }
 
 #[tokio::test]
 async fn invited_member_signs_up_and_sees_only_their_source() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    let event = Stored { kind: Some("seen"), body: b"{}", ..Stored::default() };
+    let event = Stored {
+        kind: Some("seen"),
+        body: b"{}",
+        ..Stored::default()
+    };
     app.store("alpha", "1 hour", &[event]).await;
-    app.store("beta", "1 hour", &[Stored { kind: Some("unseen"), ..event }]).await;
-    let invite = app.form(Some(&ada), "/users/invites", &[("role", "member"), ("scopes", "alpha")]).await;
+    app.store(
+        "beta",
+        "1 hour",
+        &[Stored {
+            kind: Some("unseen"),
+            ..event
+        }],
+    )
+    .await;
+    let invite = app
+        .form(
+            Some(&ada),
+            "/users/invites",
+            &[("role", "member"), ("scopes", "alpha")],
+        )
+        .await;
     let text = invite.text();
-    let code = text.split("/signup?code=").nth(1).and_then(|rest| rest.split('<').next()).expect("a link");
-    let fields = [("code", code), ("email", "mem@example.com"), ("name", "Mem"), ("password", "short")];
+    let code = text
+        .split("/signup?code=")
+        .nth(1)
+        .and_then(|rest| rest.split('<').next())
+        .expect("a link");
+    let fields = [
+        ("code", code),
+        ("email", "mem@example.com"),
+        ("name", "Mem"),
+        ("password", "short"),
+    ];
     assert_eq!(app.form(None, "/signup", &fields).await.status, 400);
-    let fields = [("code", code), ("email", "mem@example.com"), ("name", "Mem"), ("password", PASSWORD)];
+    let fields = [
+        ("code", code),
+        ("email", "mem@example.com"),
+        ("name", "Mem"),
+        ("password", PASSWORD),
+    ];
     let joined = app.form(None, "/signup", &fields).await;
-    assert_eq!((joined.status, joined.header("location")), (303, Some("/")), "{}", joined.text());
+    assert_eq!(
+        (joined.status, joined.header("location")),
+        (303, Some("/")),
+        "{}",
+        joined.text()
+    );
     let mem = app.sign_in("mem@example.com").await;
     let list = app.get(As::Browser(&mem), "/events").await.text();
     assert!(list.contains("seen") && !list.contains("unseen"), "{list}");
-    assert!(!list.contains("/tokens") && !list.contains("/audit"), "{list}");
+    assert!(
+        !list.contains("/tokens") && !list.contains("/audit"),
+        "{list}"
+    );
     for path in ["/tokens", "/users", "/audit"] {
         assert_eq!(app.get(As::Browser(&mem), path).await.status, 403, "{path}");
     }
-    assert_eq!(app.get(As::Browser(&mem), "/events/beta/1").await.status, 404);
+    assert_eq!(
+        app.get(As::Browser(&mem), "/events/beta/1").await.status,
+        404
+    );
 }
 
 #[tokio::test]
 async fn forms_work_and_require_the_csrf_token() {
     let app = TestApp::open_with(LOOPBACK).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    app.store("alpha", "1 hour", &[Stored { body: b"{}", ..Stored::default() }; 2]).await;
+    app.store(
+        "alpha",
+        "1 hour",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }; 2],
+    )
+    .await;
     let go = async |path: &str, fields: &[(&str, &str)]| {
         let response = app.form(Some(&ada), path, fields).await;
         assert_eq!(response.status, 303, "{path}: {}", response.text());
         response.header("location").unwrap_or_default().to_owned()
     };
-    assert_eq!(go("/events/alpha/1/replay", &[("to", "listeners")]).await, "/events/alpha/1?done=replayed");
+    assert_eq!(
+        go("/events/alpha/1/replay", &[("to", "listeners")]).await,
+        "/events/alpha/1?done=replayed"
+    );
     let token = app
         .form(
             Some(&ada),
             "/tokens",
-            &[("name", "ci"), ("scopes", "alpha"), ("kind", "listener"), ("days", "7")],
+            &[
+                ("name", "ci"),
+                ("scopes", "alpha"),
+                ("kind", "listener"),
+                ("days", "7"),
+            ],
         )
         .await;
     assert!(token.text().contains("hk_"), "{}", token.text());
-    let id: uuid::Uuid = app.db.query_one("select id from tokens where name = 'ci'", &[]).await.get(0);
-    assert_eq!(go(&format!("/tokens/{id}/revoke"), &[]).await, "/tokens?done=revoked");
+    let id: uuid::Uuid = app
+        .db
+        .query_one("select id from tokens where name = 'ci'", &[])
+        .await
+        .get(0);
+    assert_eq!(
+        go(&format!("/tokens/{id}/revoke"), &[]).await,
+        "/tokens?done=revoked"
+    );
     app.form(
         Some(&ada),
         "/push",
-        &[("source", "alpha"), ("url", "http://127.0.0.1:9/"), ("name", "p"), ("start", "0")],
+        &[
+            ("source", "alpha"),
+            ("url", "http://127.0.0.1:9/"),
+            ("name", "p"),
+            ("start", "0"),
+        ],
     )
     .await;
-    let push: String = app.db.query_one("select id from push_subscriptions", &[]).await.get(0);
-    assert_eq!(go(&format!("/push/{push}/pause"), &[]).await, format!("/push/{push}?done=paused"));
-    assert_eq!(go(&format!("/push/{push}/resume"), &[]).await, format!("/push/{push}?done=resumed"));
+    let push: String = app
+        .db
+        .query_one("select id from push_subscriptions", &[])
+        .await
+        .get(0);
+    assert_eq!(
+        go(&format!("/push/{push}/pause"), &[]).await,
+        format!("/push/{push}?done=paused")
+    );
+    assert_eq!(
+        go(&format!("/push/{push}/resume"), &[]).await,
+        format!("/push/{push}?done=resumed")
+    );
     go("/events/alpha/1/replay", &[("to", "all")]).await;
     app.db
-        .execute("update deliveries set state = 'failed', failure = 'exhausted', completed_at = now()", &[])
+        .execute(
+            "update deliveries set state = 'failed', failure = 'exhausted', completed_at = now()",
+            &[],
+        )
         .await;
-    let plan = app.get(As::Browser(&ada), &format!("/deliveries/retry?subscription={push}")).await;
-    assert!(plan.status == 200 && plan.text().contains("Retry 1 failed delivery"), "{}", plan.text());
+    let plan = app
+        .get(
+            As::Browser(&ada),
+            &format!("/deliveries/retry?subscription={push}"),
+        )
+        .await;
+    assert!(
+        plan.status == 200 && plan.text().contains("Retry 1 failed delivery"),
+        "{}",
+        plan.text()
+    );
     assert_eq!(
-        go("/deliveries/retry", &[("subscription", &push), ("all", "1")]).await,
+        go(
+            "/deliveries/retry",
+            &[("subscription", &push), ("all", "1")]
+        )
+        .await,
         format!("/push/{push}?done=retried&n=1")
     );
-    let state: String = app.db.query_one("select state from deliveries", &[]).await.get(0);
+    let state: String = app
+        .db
+        .query_one("select state from deliveries", &[])
+        .await
+        .get(0);
     assert_eq!(state, "pending");
-    assert_eq!(go(&format!("/push/{push}/delete"), &[]).await, "/push?done=deleted");
-    let forged = Browser { csrf: "x".into(), ..ada.clone() };
-    assert_eq!(app.form(Some(&forged), "/tokens", &[("name", "n"), ("scopes", "alpha")]).await.status, 403);
+    assert_eq!(
+        go(&format!("/push/{push}/delete"), &[]).await,
+        "/push?done=deleted"
+    );
+    let forged = Browser {
+        csrf: "x".into(),
+        ..ada.clone()
+    };
+    assert_eq!(
+        app.form(
+            Some(&forged),
+            "/tokens",
+            &[("name", "n"), ("scopes", "alpha")]
+        )
+        .await
+        .status,
+        403
+    );
     let long = "x".repeat(70_000);
-    assert_eq!(app.form(Some(&ada), "/tokens", &[("name", &long), ("scopes", "alpha")]).await.status, 413);
+    assert_eq!(
+        app.form(
+            Some(&ada),
+            "/tokens",
+            &[("name", &long), ("scopes", "alpha")]
+        )
+        .await
+        .status,
+        413
+    );
     let out = app.form(Some(&ada), "/logout", &[]).await;
     assert_eq!((out.status, out.header("location")), (303, Some("/login")));
     assert_eq!(app.get(As::Nobody, "/logout").await.status, 405);
@@ -315,15 +550,34 @@ async fn pairing_is_approved_on_the_page() {
         .await
         .json();
     let code = started["user_code"].as_str().expect("a code");
-    let page = app.get(As::Browser(&ada), &format!("/device?user_code={}", code.to_lowercase())).await.text();
-    assert!(page.contains(code) && page.contains("value=\"alpha\"") && page.contains("127.0.0.1"), "{page}");
+    let page = app
+        .get(
+            As::Browser(&ada),
+            &format!("/device?user_code={}", code.to_lowercase()),
+        )
+        .await
+        .text();
+    assert!(
+        page.contains(code) && page.contains("value=\"alpha\"") && page.contains("127.0.0.1"),
+        "{page}"
+    );
     // Without any selected scope, nothing is granted.
-    let none = [("user_code", code), ("password", PASSWORD), ("action", "approve")];
+    let none = [
+        ("user_code", code),
+        ("password", PASSWORD),
+        ("action", "approve"),
+    ];
     assert_eq!(app.form(Some(&ada), "/device", &none).await.status, 400);
-    let some =
-        [("user_code", code), ("password", PASSWORD), ("action", "approve"), ("granted_scopes", "alpha")];
+    let some = [
+        ("user_code", code),
+        ("password", PASSWORD),
+        ("action", "approve"),
+        ("granted_scopes", "alpha"),
+    ];
     assert_eq!(
-        app.form(Some(&ada), "/device", &some).await.header("location"),
+        app.form(Some(&ada), "/device", &some)
+            .await
+            .header("location"),
         Some("/device?done=approved")
     );
     let polled = app
@@ -342,14 +596,27 @@ async fn pages_stay_under_the_path_of_the_public_url() {
     let app = TestApp::open_with("public_url: https://example.com/hooks").await;
     app.user("admin", "ada@example.com", &[]).await;
     let get = async |path: &str| {
-        let request = format!("GET {path} HTTP/1.1\r\nHost: example.com\r\nAccept: text/html\r\n\r\n");
+        let request =
+            format!("GET {path} HTTP/1.1\r\nHost: example.com\r\nAccept: text/html\r\n\r\n");
         hooks_testkit::http::exchange(app.address(), request.as_bytes()).await
     };
-    assert_eq!(get("/events").await.header("location"), Some("/hooks/login?next=%2Fevents"));
+    assert_eq!(
+        get("/events").await.header("location"),
+        Some("/hooks/login?next=%2Fevents")
+    );
     let page = get("/login").await.text();
-    assert!(page.contains(r#"src="/hooks/assets/"#) && page.contains(r#"action="/hooks/login""#), "{page}");
+    assert!(
+        page.contains(r#"src="/hooks/assets/"#) && page.contains(r#"action="/hooks/login""#),
+        "{page}"
+    );
     assert!(!page.contains(r#"="/assets/"#), "{page}");
-    assert!(!app.get(As::Nobody, "/login").await.text().contains("/hooks/"), "not on loopback");
+    assert!(
+        !app.get(As::Nobody, "/login")
+            .await
+            .text()
+            .contains("/hooks/"),
+        "not on loopback"
+    );
 }
 
 #[tokio::test]
@@ -357,12 +624,40 @@ async fn without_managed_sources_the_steps_for_the_file_have_a_workable_order() 
     let app = TestApp::open_with("managed_sources: false").await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     for (preset, parts) in [
-        ("whatsapp", ["App secret", "verify_token: ", "Callback URL", "7 days"]),
-        ("clerk", ["add an endpoint", "<code>whsec_</code>", "verifier: clerk", "https://clerk.com/docs/"]),
-        ("paypal", ["Developer Dashboard", "webhook_id: ", "hooksctl sources check paypal", "25 times"]),
+        (
+            "whatsapp",
+            ["App secret", "verify_token: ", "Callback URL", "7 days"],
+        ),
+        (
+            "clerk",
+            [
+                "add an endpoint",
+                "<code>whsec_</code>",
+                "verifier: clerk",
+                "https://clerk.com/docs/",
+            ],
+        ),
+        (
+            "paypal",
+            [
+                "Developer Dashboard",
+                "webhook_id: ",
+                "hooksctl sources check paypal",
+                "25 times",
+            ],
+        ),
     ] {
-        let text = app.get(As::Browser(&ada), &format!("/sources?new=1&verifier={preset}")).await.text();
-        let positions = parts.map(|part| text.find(part).unwrap_or_else(|| panic!("no {part:?} in {text}")));
+        let text = app
+            .get(
+                As::Browser(&ada),
+                &format!("/sources?new=1&verifier={preset}"),
+            )
+            .await
+            .text();
+        let positions = parts.map(|part| {
+            text.find(part)
+                .unwrap_or_else(|| panic!("no {part:?} in {text}"))
+        });
         assert!(positions.is_sorted(), "{preset}: {positions:?}");
     }
 }

@@ -28,7 +28,15 @@ async fn wide(app: &TestApp) {
         ))
         .await
         .expect("partitions");
-    app.store("alpha", "1 hour", &[Stored { body: b"{}", ..Stored::default() }; 3]).await;
+    app.store(
+        "alpha",
+        "1 hour",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }; 3],
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -36,29 +44,60 @@ async fn each_statement_on_the_log_reads_one_day() {
     let app = TestApp::open().await;
     wide(&app).await;
     let client = app.db.client().await;
-    client.batch_execute("set plan_cache_mode = force_custom_plan").await.expect("set");
+    client
+        .batch_execute("set plan_cache_mode = force_custom_plan")
+        .await
+        .expect("set");
     let today = "date_trunc('day', now() at time zone 'UTC') at time zone 'UTC'";
     let tomorrow = format!("({today} + interval '1 day')");
     let calls = [
-        ("events::LIST", format!("array['alpha'], array[0], array[3], {today}, {tomorrow}, 50")),
-        ("events::SEARCH", format!("array['alpha'], array[3], {today}, {tomorrow}, 50, true, 1000")),
-        ("events::SHOW", format!("'alpha', 1, {today}, {tomorrow}, 1000")),
+        (
+            "events::LIST",
+            format!("array['alpha'], array[0], array[3], {today}, {tomorrow}, 50"),
+        ),
+        (
+            "events::SEARCH",
+            format!("array['alpha'], array[3], {today}, {tomorrow}, 50, true, 1000"),
+        ),
+        (
+            "events::SHOW",
+            format!("'alpha', 1, {today}, {tomorrow}, 1000"),
+        ),
         ("erased::SHOW", format!("'alpha', 1, {today}, {tomorrow}")),
         ("events::BODY", format!("'alpha', 1, {today}, {tomorrow}")),
-        ("events::NEWEST", format!("'alpha', 4, {today}, {tomorrow}, 50, 1000")),
-        ("events::AFTER", format!("'alpha', 1, 50, {today}, {tomorrow}")),
-        ("store::CONTENTS", format!("'alpha', 1, {today}, {tomorrow}, 50, 1000")),
+        (
+            "events::NEWEST",
+            format!("'alpha', 4, {today}, {tomorrow}, 50, 1000"),
+        ),
+        (
+            "events::AFTER",
+            format!("'alpha', 1, 50, {today}, {tomorrow}"),
+        ),
+        (
+            "store::CONTENTS",
+            format!("'alpha', 1, {today}, {tomorrow}, 50, 1000"),
+        ),
         ("store::INTACT", format!("'alpha', 1, {today}, {tomorrow}")),
-        ("sources::YOUNG", format!("array['alpha'], {today}, {tomorrow}, {today}")),
-        ("summaries::READ", format!("array['alpha'], array[3], array[true], {today}, {tomorrow}, 1000")),
-        ("index::PAGE", format!("'alpha', 1, {today}, {tomorrow}, 50, 1000")),
+        (
+            "sources::YOUNG",
+            format!("array['alpha'], {today}, {tomorrow}, {today}"),
+        ),
+        (
+            "summaries::READ",
+            format!("array['alpha'], array[3], array[true], {today}, {tomorrow}, 1000"),
+        ),
+        (
+            "index::PAGE",
+            format!("'alpha', 1, {today}, {tomorrow}, 50, 1000"),
+        ),
     ];
     // The push-worker's growth test checks the plans of operators' actions.
     let touching: Vec<_> = statements()
         .into_iter()
         .filter(|sql| !hooks_inspector::push::STATEMENTS.contains(sql))
         .filter(|sql| {
-            sql.text.contains("from hooks_relay.events") || sql.text.contains("join hooks_relay.events")
+            sql.text.contains("from hooks_relay.events")
+                || sql.text.contains("join hooks_relay.events")
         })
         .collect();
     for sql in &touching {
@@ -67,10 +106,18 @@ async fn each_statement_on_the_log_reads_one_day() {
             .find(|(name, _)| *name == sql.name)
             .unwrap_or_else(|| panic!("{} is missing: add its parameters to `calls`", sql.name));
         let prepare = format!("prepare {:?} as {}", sql.name, sql.text);
-        client.batch_execute(&prepare).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
-        let explain = format!("explain (format json, analyze, buffers) execute {:?}({params})", sql.name);
-        let row =
-            client.query_one(&explain, &[]).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
+        client
+            .batch_execute(&prepare)
+            .await
+            .unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
+        let explain = format!(
+            "explain (format json, analyze, buffers) execute {:?}({params})",
+            sql.name
+        );
+        let row = client
+            .query_one(&explain, &[])
+            .await
+            .unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
         let plan: Value = row.get(0);
         let mut found = Vec::new();
         scans(&plan[0]["Plan"], &mut found);
@@ -97,9 +144,15 @@ async fn list_costs_the_same_anywhere_in_a_long_day() {
         )
         .await
         .expect("a long day");
-    let sql = statements().into_iter().find(|sql| sql.name == "events::RANGES").expect("the statement");
+    let sql = statements()
+        .into_iter()
+        .find(|sql| sql.name == "events::RANGES")
+        .expect("the statement");
     client
-        .batch_execute(&format!("set plan_cache_mode = force_custom_plan; prepare ranges as {}", sql.text))
+        .batch_execute(&format!(
+            "set plan_cache_mode = force_custom_plan; prepare ranges as {}",
+            sql.text
+        ))
         .await
         .expect("prepared");
     let day = "date_trunc('day', now() at time zone 'UTC') at time zone 'UTC'";
@@ -111,10 +164,17 @@ async fn list_costs_the_same_anywhere_in_a_long_day() {
         // A run also reads the catalog if it is the first, or if other tests have invalidated the session's caches.
         let mut pages = Vec::new();
         for _ in 0..4 {
-            let plan: Value = client.query_one(&explain, &[]).await.expect("explained").get(0);
+            let plan: Value = client
+                .query_one(&explain, &[])
+                .await
+                .expect("explained")
+                .get(0);
             let blocks = |name: &str| plan[0]["Plan"][name].as_i64().unwrap_or(0);
             pages.push(blocks("Shared Hit Blocks") + blocks("Shared Read Blocks"));
         }
-        assert!(pages.iter().any(|pages| *pages < 400), "{pages:?} pages at {seconds} s");
+        assert!(
+            pages.iter().any(|pages| *pages < 400),
+            "{pages:?} pages at {seconds} s"
+        );
     }
 }

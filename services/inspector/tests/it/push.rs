@@ -6,8 +6,11 @@ use serde_json::{Value, json};
 const LOOPBACK: &str = "push: {allow_destinations: [loopback]}";
 
 async fn subscribe(app: &TestApp, token: &str, name: &str) -> Value {
-    let input = json!({"source": "alpha", "url": "http://127.0.0.1:9/hook", "name": name, "start": 0});
-    let made = app.call(As::Token(token), "POST", "/api/push-subscriptions", input).await;
+    let input =
+        json!({"source": "alpha", "url": "http://127.0.0.1:9/hook", "name": name, "start": 0});
+    let made = app
+        .call(As::Token(token), "POST", "/api/push-subscriptions", input)
+        .await;
     assert_eq!(made.status, 201, "{}", made.text());
     made.json()
 }
@@ -25,7 +28,8 @@ pub async fn deliveries(app: &TestApp, subscription: &str, state: &str, count: i
             &[&subscription, &state, &count],
         )
         .await;
-    let pass = "update subscription_cursors set cursor = greatest(cursor, $2) where subscription_id = $1";
+    let pass =
+        "update subscription_cursors set cursor = greatest(cursor, $2) where subscription_id = $1";
     app.db.execute(pass, &[&subscription, &count]).await;
     app.db
         .execute(
@@ -41,22 +45,44 @@ pub async fn deliveries(app: &TestApp, subscription: &str, state: &str, count: i
 async fn subscription_is_created_paused_rotated_tested_changed_and_deleted() {
     let app = TestApp::open_with(LOOPBACK).await;
     let admin = app.admin_token().await;
-    app.store("alpha", "1 hour", &[Stored { body: b"{}", ..Stored::default() }; 3]).await;
+    app.store(
+        "alpha",
+        "1 hour",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }; 3],
+    )
+    .await;
     let made = subscribe(&app, &admin, "ci").await;
     assert_eq!(
         (&made["cursor"], &made["url"], &made["behind"]),
         (&json!(0), &json!("http://127.0.0.1:9/hook"), &json!(3))
     );
-    let secret = made["signing_secret"].as_str().expect("a secret").to_owned();
-    let path = format!("/api/push-subscriptions/{}", made["id"].as_str().expect("an id"));
+    let secret = made["signing_secret"]
+        .as_str()
+        .expect("a secret")
+        .to_owned();
+    let path = format!(
+        "/api/push-subscriptions/{}",
+        made["id"].as_str().expect("an id")
+    );
     let shown = app.get(As::Token(&admin), &path).await;
     assert!(!shown.text().contains(&secret));
     let post = async |action: &str| {
-        app.call(As::Token(&admin), "POST", &format!("{path}/{action}"), json!({})).await
+        app.call(
+            As::Token(&admin),
+            "POST",
+            &format!("{path}/{action}"),
+            json!({}),
+        )
+        .await
     };
     assert_eq!(post("pause").await.status, 204);
     assert_eq!(
-        app.get(As::Token(&admin), "/api/push-subscriptions").await.json()["items"][0]["state"],
+        app.get(As::Token(&admin), "/api/push-subscriptions")
+            .await
+            .json()["items"][0]["state"],
         "paused"
     );
     assert_eq!(post("resume").await.status, 204);
@@ -65,24 +91,50 @@ async fn subscription_is_created_paused_rotated_tested_changed_and_deleted() {
     assert_ne!(rotated.json()["signing_secret"], json!(secret));
     let test = post("test").await;
     assert_eq!(test.status, 204, "{}", test.text());
-    let result = app.get(As::Token(&admin), test.header("location").expect("a test")).await;
-    assert_eq!((result.status, result.json()["state"].clone()), (200, json!("pending")));
-    let changed = app.call(As::Token(&admin), "PATCH", &path, json!({"max_in_flight": 3, "rate": 2.5})).await;
+    let result = app
+        .get(As::Token(&admin), test.header("location").expect("a test"))
+        .await;
+    assert_eq!(
+        (result.status, result.json()["state"].clone()),
+        (200, json!("pending"))
+    );
+    let changed = app
+        .call(
+            As::Token(&admin),
+            "PATCH",
+            &path,
+            json!({"max_in_flight": 3, "rate": 2.5}),
+        )
+        .await;
     assert_eq!(
         (changed.status, changed.json()["max_in_flight"].clone()),
         (200, json!(3)),
         "{}",
         changed.text()
     );
-    assert_eq!(app.call(As::Token(&admin), "DELETE", &path, json!(null)).await.status, 204);
-    assert_eq!(app.get(As::Token(&admin), &path).await.json()["state"], "deleted");
+    assert_eq!(
+        app.call(As::Token(&admin), "DELETE", &path, json!(null))
+            .await
+            .status,
+        204
+    );
+    assert_eq!(
+        app.get(As::Token(&admin), &path).await.json()["state"],
+        "deleted"
+    );
     let leaks: i64 = app
         .db
-        .query_one("select count(*) from audit where details::text like '%' || $1 || '%'", &[&secret])
+        .query_one(
+            "select count(*) from audit where details::text like '%' || $1 || '%'",
+            &[&secret],
+        )
         .await
         .get(0);
     assert_eq!(leaks, 0);
-    let audit = app.get(As::Token(&admin), "/api/audit?action=push.").await.json();
+    let audit = app
+        .get(As::Token(&admin), "/api/audit?action=push.")
+        .await
+        .json();
     let actions: Vec<_> = audit["items"]
         .as_array()
         .expect("a list")
@@ -112,43 +164,112 @@ async fn subscription_is_created_paused_rotated_tested_changed_and_deleted() {
 
 #[tokio::test]
 async fn notes_explain_secret_rotation_and_late_events() {
-    let app = TestApp::open_with(&format!("{LOOPBACK}\nsources:\n  alpha: {{verifier: stripe}}\n")).await;
+    let app = TestApp::open_with(&format!(
+        "{LOOPBACK}\nsources:\n  alpha: {{verifier: stripe}}\n"
+    ))
+    .await;
     let admin = app.admin_token().await;
-    app.store("alpha", "1 hour", &[Stored { body: b"{}", ..Stored::default() }]).await;
+    app.store(
+        "alpha",
+        "1 hour",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }],
+    )
+    .await;
     let made = subscribe(&app, &admin, "ci").await;
     let id = made["id"].as_str().expect("an id").to_owned();
     assert_eq!(made["notes"], json!([]), "signatures are renewed");
     let path = format!("/api/push-subscriptions/{id}");
-    let off = app.call(As::Token(&admin), "PATCH", &path, json!({"resign": false})).await.json();
+    let off = app
+        .call(As::Token(&admin), "PATCH", &path, json!({"resign": false}))
+        .await
+        .json();
     let advice = "X-Hooks-Signature";
-    assert!(off["notes"][0].as_str().is_some_and(|note| note.contains(advice)), "{off}");
+    assert!(
+        off["notes"][0]
+            .as_str()
+            .is_some_and(|note| note.contains(advice)),
+        "{off}"
+    );
     deliveries(&app, &id, "failed", 1).await;
     let why = async || {
-        let shown = app.get(As::Token(&admin), "/api/deliveries/dlv_00000000000000000000000001").await;
-        shown.json()["status_message"].as_str().expect("words").to_owned()
+        let shown = app
+            .get(
+                As::Token(&admin),
+                "/api/deliveries/dlv_00000000000000000000000001",
+            )
+            .await;
+        shown.json()["status_message"]
+            .as_str()
+            .expect("words")
+            .to_owned()
     };
-    app.db.execute("update events set provider_timestamp = received_at", &[]).await;
-    assert!(!why().await.contains(advice), "a 500 is not about the signature: {}", why().await);
-    app.db.execute("update attempts set status = 401", &[]).await;
-    assert!(why().await.contains(advice) && why().await.contains("60 min old"), "{}", why().await);
-    app.db.execute("update events set provider_timestamp = now()", &[]).await;
-    assert!(!why().await.contains(advice), "a fresh signature cannot be too old: {}", why().await);
+    app.db
+        .execute("update events set provider_timestamp = received_at", &[])
+        .await;
+    assert!(
+        !why().await.contains(advice),
+        "a 500 is not about the signature: {}",
+        why().await
+    );
+    app.db
+        .execute("update attempts set status = 401", &[])
+        .await;
+    assert!(
+        why().await.contains(advice) && why().await.contains("60 min old"),
+        "{}",
+        why().await
+    );
+    app.db
+        .execute("update events set provider_timestamp = now()", &[])
+        .await;
+    assert!(
+        !why().await.contains(advice),
+        "a fresh signature cannot be too old: {}",
+        why().await
+    );
 
     let rotated = async |signing: &str, overlap: u64| {
-        app.call(As::Token(&admin), "PATCH", &path, json!({"signing": signing})).await;
+        app.call(
+            As::Token(&admin),
+            "PATCH",
+            &path,
+            json!({"signing": signing}),
+        )
+        .await;
         let input = json!({"overlap_seconds": overlap});
-        app.call(As::Token(&admin), "POST", &format!("{path}/rotate-secret"), input).await.json()
+        app.call(
+            As::Token(&admin),
+            "POST",
+            &format!("{path}/rotate-secret"),
+            input,
+        )
+        .await
+        .json()
     };
-    for (signing, caller) in [("github", "the old secret signs until"), ("stripe", "both secrets sign until")]
-    {
+    for (signing, caller) in [
+        ("github", "the old secret signs until"),
+        ("stripe", "both secrets sign until"),
+    ] {
         let response = rotated(signing, 3600).await;
-        let until = response["previous_secret_until"].as_str().and_then(|at| at.get(..19)).expect("a time");
+        let until = response["previous_secret_until"]
+            .as_str()
+            .and_then(|at| at.get(..19))
+            .expect("a time");
         let note = response["notes"][0].as_str().expect("a note");
         assert!(note.starts_with(caller) && note.contains(until), "{note}");
-        assert_eq!(app.get(As::Token(&admin), &path).await.json()["notes"], response["notes"]);
+        assert_eq!(
+            app.get(As::Token(&admin), &path).await.json()["notes"],
+            response["notes"]
+        );
     }
     let response = rotated("github", 0).await;
-    assert_eq!((&response["previous_secret_until"], &response["notes"]), (&json!(null), &json!([])));
+    assert_eq!(
+        (&response["previous_secret_until"], &response["notes"]),
+        (&json!(null), &json!([]))
+    );
 }
 
 #[tokio::test]
@@ -158,19 +279,62 @@ async fn invalid_subscriptions_are_rejected() {
     for (input, status, code) in [
         (json!({}), 400, "invalid"),
         (json!({"sources": ["alpha"]}), 400, "invalid"),
-        (json!({"source": "nosuch", "url": "https://example.com/"}), 400, "unknown_source"),
-        (json!({"source": "alpha", "url": "http://127.0.0.1/"}), 400, "invalid"),
-        (json!({"source": "alpha", "url": "http://2130706433/"}), 400, "invalid"),
-        (json!({"source": "alpha", "url": "ftp://example.com/"}), 400, "invalid"),
-        (json!({"source": "alpha", "url": "https://example.com/", "start": "soon"}), 400, "invalid"),
-        (json!({"source": "alpha", "url": "https://example.com/", "colour": "red"}), 400, "invalid"),
+        (
+            json!({"source": "nosuch", "url": "https://example.com/"}),
+            400,
+            "unknown_source",
+        ),
+        (
+            json!({"source": "alpha", "url": "http://127.0.0.1/"}),
+            400,
+            "invalid",
+        ),
+        (
+            json!({"source": "alpha", "url": "http://2130706433/"}),
+            400,
+            "invalid",
+        ),
+        (
+            json!({"source": "alpha", "url": "ftp://example.com/"}),
+            400,
+            "invalid",
+        ),
+        (
+            json!({"source": "alpha", "url": "https://example.com/", "start": "soon"}),
+            400,
+            "invalid",
+        ),
+        (
+            json!({"source": "alpha", "url": "https://example.com/", "colour": "red"}),
+            400,
+            "invalid",
+        ),
     ] {
-        let response = app.call(As::Token(&admin), "POST", "/api/push-subscriptions", input.clone()).await;
+        let response = app
+            .call(
+                As::Token(&admin),
+                "POST",
+                "/api/push-subscriptions",
+                input.clone(),
+            )
+            .await;
         let got = response.json()["error"]["code"].clone();
-        assert_eq!((response.status, got), (status, json!(code)), "{input}: {}", response.text());
-        assert!(!response.text().contains("NewSubscription"), "{}", response.text());
+        assert_eq!(
+            (response.status, got),
+            (status, json!(code)),
+            "{input}: {}",
+            response.text()
+        );
+        assert!(
+            !response.text().contains("NewSubscription"),
+            "{}",
+            response.text()
+        );
     }
-    for path in ["/api/push-subscriptions/sub_none", "/api/deliveries/dlv_none"] {
+    for path in [
+        "/api/push-subscriptions/sub_none",
+        "/api/deliveries/dlv_none",
+    ] {
         assert_eq!(app.get(As::Token(&admin), path).await.status, 404);
     }
 }
@@ -179,11 +343,22 @@ async fn invalid_subscriptions_are_rejected() {
 async fn failed_deliveries_are_replayed_singly_and_by_filter() {
     let app = TestApp::open_with(LOOPBACK).await;
     let admin = app.admin_token().await;
-    app.store("alpha", "1 hour", &[Stored { body: b"{}", ..Stored::default() }; 12]).await;
+    app.store(
+        "alpha",
+        "1 hour",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }; 12],
+    )
+    .await;
     let made = subscribe(&app, &admin, "ci").await;
     let id = made["id"].as_str().expect("an id").to_owned();
     deliveries(&app, &id, "failed", 12).await;
-    let failed = app.get(As::Token(&admin), "/api/events?push=failed").await.json();
+    let failed = app
+        .get(As::Token(&admin), "/api/events?push=failed")
+        .await
+        .json();
     assert_eq!(failed["items"].as_array().map(Vec::len), Some(12));
     let mut path = format!("/api/deliveries?subscription={id}&limit=5");
     let mut seen = 0;
@@ -191,34 +366,78 @@ async fn failed_deliveries_are_replayed_singly_and_by_filter() {
         let page = app.get(As::Token(&admin), &path).await.json();
         seen += page["items"].as_array().map_or(0, Vec::len);
         assert!(
-            page["items"].as_array().is_some_and(|rows| rows.iter().all(|row| row["last_status"] == 500))
+            page["items"]
+                .as_array()
+                .is_some_and(|rows| rows.iter().all(|row| row["last_status"] == 500))
         );
-        let Some(next) = page["next"].as_str() else { break };
+        let Some(next) = page["next"].as_str() else {
+            break;
+        };
         path = next.to_owned();
     }
     assert_eq!(seen, 12);
     let delivery = "/api/deliveries/dlv_00000000000000000000000012";
     assert_eq!(
-        app.call(As::Token(&admin), "POST", &format!("{delivery}/retry"), json!(null)).await.status,
+        app.call(
+            As::Token(&admin),
+            "POST",
+            &format!("{delivery}/retry"),
+            json!(null)
+        )
+        .await
+        .status,
         204
     );
     assert_eq!(
-        app.call(As::Token(&admin), "POST", &format!("{delivery}/retry"), json!(null)).await.status,
+        app.call(
+            As::Token(&admin),
+            "POST",
+            &format!("{delivery}/retry"),
+            json!(null)
+        )
+        .await
+        .status,
         204
     );
-    let bulk = async |body: Value| app.call(As::Token(&admin), "POST", "/api/deliveries/retry", body).await;
+    let bulk = async |body: Value| {
+        app.call(As::Token(&admin), "POST", "/api/deliveries/retry", body)
+            .await
+    };
     assert_eq!(bulk(json!({})).await.status, 400);
-    let plan = bulk(json!({"subscription": id, "status": 500, "dry_run": true})).await.json();
-    assert_eq!((&plan["count"], &plan["dry_run"]), (&json!(11), &json!(true)));
-    let done = bulk(json!({"subscription": id, "status": 500})).await.json();
+    let plan = bulk(json!({"subscription": id, "status": 500, "dry_run": true}))
+        .await
+        .json();
+    assert_eq!(
+        (&plan["count"], &plan["dry_run"]),
+        (&json!(11), &json!(true))
+    );
+    let done = bulk(json!({"subscription": id, "status": 500}))
+        .await
+        .json();
     assert_eq!(done["count"], 11);
     let detail = app.get(As::Token(&admin), delivery).await.json();
     assert_eq!(detail["state"], "pending");
-    assert!(detail["status_message"].as_str().is_some_and(|why| !why.is_empty()), "{detail}");
-    let cancelled =
-        app.call(As::Token(&admin), "POST", "/api/deliveries/cancel", json!({"subscription": id})).await;
+    assert!(
+        detail["status_message"]
+            .as_str()
+            .is_some_and(|why| !why.is_empty()),
+        "{detail}"
+    );
+    let cancelled = app
+        .call(
+            As::Token(&admin),
+            "POST",
+            "/api/deliveries/cancel",
+            json!({"subscription": id}),
+        )
+        .await;
     assert_eq!(cancelled.json()["cancelled"], 12, "{}", cancelled.text());
-    assert_eq!(app.get(As::Token(&admin), "/api/events?push=failed").await.json()["items"], json!([]));
+    assert_eq!(
+        app.get(As::Token(&admin), "/api/events?push=failed")
+            .await
+            .json()["items"],
+        json!([])
+    );
 }
 
 #[tokio::test]
@@ -227,33 +446,76 @@ async fn members_can_see_but_not_change_deliveries_of_their_sources() {
     let admin = app.admin_token().await;
     let alpha = app.user("member", "a@example.com", &["alpha"]).await;
     let beta = app.user("member", "b@example.com", &["beta"]).await;
-    app.store("alpha", "1 hour", &[Stored { body: b"{}", ..Stored::default() }; 2]).await;
+    app.store(
+        "alpha",
+        "1 hour",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }; 2],
+    )
+    .await;
     let made = subscribe(&app, &admin, "ci").await;
     let id = made["id"].as_str().expect("an id").to_owned();
     deliveries(&app, &id, "failed", 2).await;
     let delivery = "/api/deliveries/dlv_00000000000000000000000001";
     let list = format!("/api/deliveries?subscription={id}");
     for (path, for_beta) in [(delivery, 404), (list.as_str(), 404)] {
-        assert_eq!(app.get(As::Browser(&alpha), path).await.status, 200, "{path}");
-        assert_eq!(app.get(As::Browser(&beta), path).await.status, for_beta, "{path}");
-    }
-    assert_eq!(app.get(As::Browser(&beta), "/api/deliveries").await.json()["items"], json!([]));
-    for unset in ["/api/deliveries?subscription=", "/api/push-subscriptions?name=", "/api/events?source="] {
-        assert_eq!(app.get(As::Browser(&alpha), unset).await.status, 400, "{unset}");
+        assert_eq!(
+            app.get(As::Browser(&alpha), path).await.status,
+            200,
+            "{path}"
+        );
+        assert_eq!(
+            app.get(As::Browser(&beta), path).await.status,
+            for_beta,
+            "{path}"
+        );
     }
     assert_eq!(
-        app.get(As::Browser(&alpha), "/api/deliveries?state=failed").await.json()["items"]
+        app.get(As::Browser(&beta), "/api/deliveries").await.json()["items"],
+        json!([])
+    );
+    for unset in [
+        "/api/deliveries?subscription=",
+        "/api/push-subscriptions?name=",
+        "/api/events?source=",
+    ] {
+        assert_eq!(
+            app.get(As::Browser(&alpha), unset).await.status,
+            400,
+            "{unset}"
+        );
+    }
+    assert_eq!(
+        app.get(As::Browser(&alpha), "/api/deliveries?state=failed")
+            .await
+            .json()["items"]
             .as_array()
             .map(Vec::len),
         Some(2)
     );
     assert_eq!(
-        app.call(As::Browser(&alpha), "POST", &format!("{delivery}/retry"), json!(null)).await.status,
+        app.call(
+            As::Browser(&alpha),
+            "POST",
+            &format!("{delivery}/retry"),
+            json!(null)
+        )
+        .await
+        .status,
         403
     );
     let to_push = json!({"push": "all"});
     assert_eq!(
-        app.call(As::Browser(&alpha), "POST", "/api/events/alpha/1/replay", to_push).await.status,
+        app.call(
+            As::Browser(&alpha),
+            "POST",
+            "/api/events/alpha/1/replay",
+            to_push
+        )
+        .await
+        .status,
         403
     );
 }
@@ -262,7 +524,15 @@ async fn members_can_see_but_not_change_deliveries_of_their_sources() {
 async fn interrupted_bulk_action_is_fully_audited() {
     let app = TestApp::open_with(LOOPBACK).await;
     let admin = app.admin_token().await;
-    app.store("alpha", "1 hour", &[Stored { body: b"{}", ..Stored::default() }; 1_500]).await;
+    app.store(
+        "alpha",
+        "1 hour",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }; 1_500],
+    )
+    .await;
     let made = subscribe(&app, &admin, "ci").await;
     let id = made["id"].as_str().expect("an id").to_owned();
     deliveries(&app, &id, "failed", 1_500).await;
@@ -276,18 +546,29 @@ async fn interrupted_bulk_action_is_fully_audited() {
     }
     for (action, path, state) in [
         ("delivery.retry_many", "/api/deliveries/retry", "pending"),
-        ("delivery.cancel_many", "/api/deliveries/cancel", "cancelled"),
+        (
+            "delivery.cancel_many",
+            "/api/deliveries/cancel",
+            "cancelled",
+        ),
     ] {
         if state == "cancelled" {
-            let all = "update deliveries set state = 'pending', failure = null, completed_at = null";
+            let all =
+                "update deliveries set state = 'pending', failure = null, completed_at = null";
             app.db.execute(all, &[]).await;
         }
-        let response = app.call(As::Token(&admin), "POST", path, json!({"subscription": id})).await;
+        let response = app
+            .call(As::Token(&admin), "POST", path, json!({"subscription": id}))
+            .await;
         assert_eq!(response.status, 500, "{path}: {}", response.text());
         let done = "select count(*), (select sum(affected)::bigint from audit where action = $1 and outcome = 'done')
                     from deliveries where state = $2";
         let row = app.db.query_one(done, &[&action, &state]).await;
-        assert_eq!((row.get::<_, i64>(0), row.get::<_, Option<i64>>(1)), (1_000, Some(1_000)), "{action}");
+        assert_eq!(
+            (row.get::<_, i64>(0), row.get::<_, Option<i64>>(1)),
+            (1_000, Some(1_000)),
+            "{action}"
+        );
     }
 }
 
@@ -298,18 +579,30 @@ async fn pushes_of_published_events_are_signed_as_standard_webhooks_by_default()
     ))
     .await;
     let admin = app.admin_token().await;
-    for (source, given, expected) in
-        [("alpha", None, "standard_webhooks"), ("alpha", Some("hooks"), "hooks"), ("beta", None, "hooks")]
-    {
+    for (source, given, expected) in [
+        ("alpha", None, "standard_webhooks"),
+        ("alpha", Some("hooks"), "hooks"),
+        ("beta", None, "hooks"),
+    ] {
         app.db
-            .execute("insert into source_heads (source) values ($1) on conflict do nothing", &[&source])
+            .execute(
+                "insert into source_heads (source) values ($1) on conflict do nothing",
+                &[&source],
+            )
             .await;
         let mut input = json!({"source": source, "url": "http://127.0.0.1:9/hook"});
         if let Some(signing) = given {
             input["signing"] = json!(signing);
         }
-        let made = app.call(As::Token(&admin), "POST", "/api/push-subscriptions", input).await;
-        assert_eq!((made.status, &made.json()["signing"]), (201, &json!(expected)), "{}", made.text());
+        let made = app
+            .call(As::Token(&admin), "POST", "/api/push-subscriptions", input)
+            .await;
+        assert_eq!(
+            (made.status, &made.json()["signing"]),
+            (201, &json!(expected)),
+            "{}",
+            made.text()
+        );
     }
 }
 
@@ -318,17 +611,34 @@ async fn pushes_of_published_events_are_signed_as_standard_webhooks_by_default()
 async fn cause_of_a_network_error_is_its_stored_kind() {
     let app = TestApp::open_with(LOOPBACK).await;
     let admin = app.admin_token().await;
-    app.store("alpha", "1 hour", &[Stored { body: b"{}", ..Stored::default() }]).await;
+    app.store(
+        "alpha",
+        "1 hour",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }],
+    )
+    .await;
     let made = subscribe(&app, &admin, "ci").await;
     deliveries(&app, made["id"].as_str().expect("an id"), "failed", 1).await;
     let unresolved = "update attempts
         set outcome = 'network_error', status = null, error = 'mtls.shop.example: not found', error_kind = 'dns'";
     app.db.execute(unresolved, &[]).await;
-    let delivery = app.get(As::Token(&admin), "/api/deliveries/dlv_00000000000000000000000001").await.json();
+    let delivery = app
+        .get(
+            As::Token(&admin),
+            "/api/deliveries/dlv_00000000000000000000000001",
+        )
+        .await
+        .json();
     assert_eq!(delivery["last_error_kind"], "dns");
     assert_eq!(delivery["attempt_history"][0]["error_kind"], "dns");
     let events = app.get(As::Token(&admin), "/api/events").await.json();
     assert_eq!(events["items"][0]["push"]["last_error_kind"], "dns");
     let page = app.get(As::Token(&admin), "/deliveries").await.text();
-    assert!(page.contains("has an unknown host name") && !page.contains("TLS"), "{page}");
+    assert!(
+        page.contains("has an unknown host name") && !page.contains("TLS"),
+        "{page}"
+    );
 }

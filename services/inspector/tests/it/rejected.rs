@@ -5,7 +5,10 @@ use hooks_core::event::encode_headers;
 use serde_json::json;
 
 async fn keep(app: &TestApp, source: &str, verdict: &str) {
-    let headers = encode_headers(&[(b"X-Sig".to_vec(), b"***".to_vec()), (b"x-sig".to_vec(), b"b".to_vec())]);
+    let headers = encode_headers(&[
+        (b"X-Sig".to_vec(), b"***".to_vec()),
+        (b"x-sig".to_vec(), b"b".to_vec()),
+    ]);
     app.db
         .execute(
             "insert into rejected_requests (source, verdict, status, certain, reasons, method, target, headers, \
@@ -25,48 +28,83 @@ async fn rejected_requests_are_listed_and_shown_to_administrators() {
         keep(&app, "alpha", verdict).await;
     }
     keep(&app, "beta", "malformed").await;
-    let list = app.get(As::Token(&admin), "/api/sources/alpha/rejected").await;
+    let list = app
+        .get(As::Token(&admin), "/api/sources/alpha/rejected")
+        .await;
     assert_eq!(list.status, 200, "{}", list.text());
     let list = list.json()["items"].clone();
-    let verdicts: Vec<_> =
-        list.as_array().unwrap().iter().map(|request| request["verdict"].clone()).collect();
+    let verdicts: Vec<_> = list
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|request| request["verdict"].clone())
+        .collect();
     assert_eq!(verdicts, ["bad_signature", "stale"]);
     let path = format!("/api/sources/alpha/rejected/{}", list[1]["id"]);
     let shown = app.get(As::Token(&admin), &path).await.json();
-    assert_eq!((&shown["verdict"], &shown["reasons"]), (&json!("stale"), &json!(["why", "more"])));
+    assert_eq!(
+        (&shown["verdict"], &shown["reasons"]),
+        (&json!("stale"), &json!(["why", "more"]))
+    );
     assert_eq!(shown["headers"], json!([["X-Sig", "***"], ["x-sig", "b"]]));
     let target = "/ingest/x?a=1&access%5Ftoken=***";
-    assert_eq!((&shown["target"], &shown["remote_addr"]), (&json!(target), &json!("192.0.2.7")));
-    assert_eq!((&shown["body_base64"], &shown["body_bytes"]), (&json!("Ym9keQ=="), &json!(70000)));
-    let newest = app.get(As::Token(&admin), "/api/sources/alpha/rejected/latest").await.json();
+    assert_eq!(
+        (&shown["target"], &shown["remote_addr"]),
+        (&json!(target), &json!("192.0.2.7"))
+    );
+    assert_eq!(
+        (&shown["body_base64"], &shown["body_bytes"]),
+        (&json!("Ym9keQ=="), &json!(70000))
+    );
+    let newest = app
+        .get(As::Token(&admin), "/api/sources/alpha/rejected/latest")
+        .await
+        .json();
     assert_eq!(newest["verdict"], "bad_signature");
     // Ids of another source, unknown ids and invalid ids.
     for id in [list[0]["id"].as_i64().unwrap() + 1, 0] {
         let path = format!("/api/sources/alpha/rejected/{id}");
         assert_eq!(app.get(As::Token(&admin), &path).await.status, 404);
     }
-    assert_eq!(app.get(As::Token(&admin), "/api/sources/alpha/rejected/x").await.status, 404);
+    assert_eq!(
+        app.get(As::Token(&admin), "/api/sources/alpha/rejected/x")
+            .await
+            .status,
+        404
+    );
     assert_eq!(app.get(As::Browser(&member), &path).await.status, 403);
 }
 
 #[tokio::test]
 async fn source_without_recorded_rejections_says_why() {
-    let sources =
-        "sources:\n  quiet: {verifier: github, record_rejected: false}\n  alpha: {verifier: github}\n";
+    let sources = "sources:\n  quiet: {verifier: github, record_rejected: false}\n  alpha: {verifier: github}\n";
     let app = TestApp::open_with(sources).await;
     let admin = app.admin_token().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     for (source, off) in [("quiet", true), ("alpha", false)] {
-        let none = app.get(As::Token(&admin), &format!("/api/sources/{source}/rejected/latest")).await;
-        let page = app.get(As::Browser(&ada), &format!("/sources/{source}")).await;
+        let none = app
+            .get(
+                As::Token(&admin),
+                &format!("/api/sources/{source}/rejected/latest"),
+            )
+            .await;
+        let page = app
+            .get(As::Browser(&ada), &format!("/sources/{source}"))
+            .await;
         assert_eq!((none.status, page.status), (404, 200), "{}", page.text());
         for said in [none.text(), page.text()] {
-            assert_eq!(said.contains("record_rejected: false"), off, "{source}: {said}");
+            assert_eq!(
+                said.contains("record_rejected: false"),
+                off,
+                "{source}: {said}"
+            );
         }
     }
     // Requests recorded before the setting was turned off are still shown.
     keep(&app, "quiet", "stale").await;
-    let newest = app.get(As::Token(&admin), "/api/sources/quiet/rejected/latest").await;
+    let newest = app
+        .get(As::Token(&admin), "/api/sources/quiet/rejected/latest")
+        .await;
     assert_eq!(newest.status, 200, "{}", newest.text());
 }
 
@@ -82,17 +120,26 @@ async fn page_lists_rejected_requests_of_all_sources() {
         keep(&app, "alpha", "bad_signature").await;
     }
     let first = app.get(As::Browser(&ada), "/rejected").await.text();
-    assert_eq!(first.matches("href=\"/sources/alpha/rejected/").count(), 100, "{first}");
+    assert_eq!(
+        first.matches("href=\"/sources/alpha/rejected/").count(),
+        100,
+        "{first}"
+    );
     assert!(!first.contains("/sources/beta/rejected/"), "{first}");
-    let older =
-        first.split("href=\"").find(|part| part.starts_with("/rejected?cursor=")).expect("a next page");
+    let older = first
+        .split("href=\"")
+        .find(|part| part.starts_with("/rejected?cursor="))
+        .expect("a next page");
     let older = older.split('"').next().expect("a path");
     let second = app.get(As::Browser(&ada), older).await.text();
     assert!(
         second.contains("/sources/beta/rejected/") && !second.contains("/sources/alpha/rejected/"),
         "{second}"
     );
-    let shown = app.get(As::Browser(&ada), "/rejected?source=beta").await.text();
+    let shown = app
+        .get(As::Browser(&ada), "/rejected?source=beta")
+        .await
+        .text();
     assert!(
         shown.contains("/sources/beta/rejected/") && !shown.contains("/sources/alpha/rejected/"),
         "{shown}"
@@ -106,13 +153,31 @@ async fn rejected_request_names_the_secret_to_check() {
         text: {verifier: github, secret: \"written down\"}\n";
     let app = TestApp::open_with(sources).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    for (source, name) in
-        [("env", "GITHUB_WEBHOOK_SECRET"), ("file", "github-secret"), ("text", "hooks.yaml")]
-    {
+    for (source, name) in [
+        ("env", "GITHUB_WEBHOOK_SECRET"),
+        ("file", "github-secret"),
+        ("text", "hooks.yaml"),
+    ] {
         keep(&app, source, "bad_signature").await;
-        let id: i64 = app.db.query_one("select max(id) from rejected_requests", &[]).await.get(0);
-        let page = app.get(As::Browser(&ada), &format!("/sources/{source}/rejected/{id}")).await.text();
-        assert!(page.contains(&format!("Check that GitHub uses the secret in {name}.")), "{page}");
-        assert!(page.contains(&format!("hooksctl sources explain {source} {id}")), "{page}");
+        let id: i64 = app
+            .db
+            .query_one("select max(id) from rejected_requests", &[])
+            .await
+            .get(0);
+        let page = app
+            .get(
+                As::Browser(&ada),
+                &format!("/sources/{source}/rejected/{id}"),
+            )
+            .await
+            .text();
+        assert!(
+            page.contains(&format!("Check that GitHub uses the secret in {name}.")),
+            "{page}"
+        );
+        assert!(
+            page.contains(&format!("hooksctl sources explain {source} {id}")),
+            "{page}"
+        );
     }
 }

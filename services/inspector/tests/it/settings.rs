@@ -13,26 +13,52 @@ const LOOPBACK: &str = "push: {allow_destinations: [loopback]}";
 async fn invalid_forms_keep_what_was_entered() {
     let app = TestApp::open_with(LOOPBACK).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    let subscription = [("source", "beta"), ("url", "ftp://example.com"), ("name", "typed name")];
+    let subscription = [
+        ("source", "beta"),
+        ("url", "ftp://example.com"),
+        ("name", "typed name"),
+    ];
     let token = [("name", "typed name"), ("kind", "pat"), ("days", "30")];
     for (path, fields, kept) in [
-        ("/push", subscription.as_slice(), "<option value=\"beta\" selected>"),
+        (
+            "/push",
+            subscription.as_slice(),
+            "<option value=\"beta\" selected>",
+        ),
         ("/tokens", token.as_slice(), "value=\"pat\" checked"),
-        ("/me/tokens", token.as_slice(), "<option value=\"30\" selected>"),
+        (
+            "/me/tokens",
+            token.as_slice(),
+            "<option value=\"30\" selected>",
+        ),
     ] {
         let page = app.form(Some(&ada), path, fields).await;
         let text = page.text();
-        assert!((400..500).contains(&page.status) && text.contains("role=\"alert\""), "{path}: {text}");
-        assert!(text.contains("value=\"typed name\"") && text.contains(kept), "{path}: {text}");
+        assert!(
+            (400..500).contains(&page.status) && text.contains("role=\"alert\""),
+            "{path}: {text}"
+        );
+        assert!(
+            text.contains("value=\"typed name\"") && text.contains(kept),
+            "{path}: {text}"
+        );
     }
-    let wrong = [("current_password", "not the right one"), ("new_password", "a phrase of her own")];
+    let wrong = [
+        ("current_password", "not the right one"),
+        ("new_password", "a phrase of her own"),
+    ];
     let page = app.form(Some(&ada), "/me/password", &wrong).await;
-    assert!(page.status == 401 && page.text().contains("Current password is wrong."), "{}", page.text());
+    assert!(
+        page.status == 401 && page.text().contains("Current password is wrong."),
+        "{}",
+        page.text()
+    );
 }
 
 /// The settings that have a column, as members of a body. `credentials.rs` tests the encrypted ones.
 fn columns(settings: &Settings) -> Map<String, Value> {
-    let mut members: Map<String, Value> = serde_json::from_value(json!(settings)).expect("an object");
+    let mut members: Map<String, Value> =
+        serde_json::from_value(json!(settings)).expect("an object");
     members.retain(|name, _| name.parse::<EncryptedSetting>().is_err());
     members
 }
@@ -44,21 +70,47 @@ fn chat_service_is_detected_from_its_url() {
         ("team.cloud.mattermost.com/hooks/x", "slack"),
         ("team.rocket.chat/hooks/x/y", "slack"),
         ("webexapis.com/v1/webhooks/incoming/x", "slack"),
-        ("chat.example.com/api/v1/external/slack_incoming?api_key=x", "slack"),
+        (
+            "chat.example.com/api/v1/external/slack_incoming?api_key=x",
+            "slack",
+        ),
         ("discord.com/api/webhooks/1/x/slack", "slack"),
         ("Discord.com./api/webhooks/1/slackx?thread_id=2", "discord"),
         ("canary.discordapp.com/api/v10/webhooks/1/x", "discord"),
-        ("a.0b.environment.api.powerplatform.com:443/powerautomate/automations/direct/workflows/x", "teams"),
-        ("prod-1.westus.logic.azure.com:443/workflows/x/triggers/manual/paths/invoke?sig=x", "teams"),
+        (
+            "a.0b.environment.api.powerplatform.com:443/powerautomate/automations/direct/workflows/x",
+            "teams",
+        ),
+        (
+            "prod-1.westus.logic.azure.com:443/workflows/x/triggers/manual/paths/invoke?sig=x",
+            "teams",
+        ),
         ("team.webhook.office.com/webhookb2/x", "teams"),
-        ("chat.googleapis.com/v1/spaces/x/messages?key=x&token=y", "google_chat"),
+        (
+            "chat.googleapis.com/v1/spaces/x/messages?key=x&token=y",
+            "google_chat",
+        ),
         ("notdiscord.com/api/webhooks/1/x", "json"),
         ("hooks.slack.com.example.com/hooks.slack.com/", "json"),
     ] {
-        let settings = Settings { url: format!("https://{url}"), ..Settings::default() };
-        assert_eq!(settings.alert_format(SYSTEM_SOURCE), expected.parse().ok(), "{url}");
+        let settings = Settings {
+            url: format!("https://{url}"),
+            ..Settings::default()
+        };
+        assert_eq!(
+            settings.alert_format(SYSTEM_SOURCE),
+            expected.parse().ok(),
+            "{url}"
+        );
         assert_eq!(settings.alert_format("door"), None);
-        assert_eq!(Settings { transform: Some("…".into()), ..settings }.alert_format(SYSTEM_SOURCE), None);
+        assert_eq!(
+            Settings {
+                transform: Some("…".into()),
+                ..settings
+            }
+            .alert_format(SYSTEM_SOURCE),
+            None
+        );
     }
 }
 
@@ -95,13 +147,24 @@ async fn every_setting_is_stored_and_returned() {
     let app = TestApp::open_with(LOOPBACK).await;
     let admin = app.admin_token().await;
     let new = json!({"source": "hooks.system", "url": "http://127.0.0.1:9/"});
-    let created = app.call(As::Token(&admin), "POST", "/api/push-subscriptions", new).await.json();
-    let path = format!("/api/push-subscriptions/{}", created["id"].as_str().expect("an id"));
-    let updated = app.call(As::Token(&admin), "PATCH", &path, json!(changed)).await;
+    let created = app
+        .call(As::Token(&admin), "POST", "/api/push-subscriptions", new)
+        .await
+        .json();
+    let path = format!(
+        "/api/push-subscriptions/{}",
+        created["id"].as_str().expect("an id")
+    );
+    let updated = app
+        .call(As::Token(&admin), "PATCH", &path, json!(changed))
+        .await;
     assert_eq!(updated.status, 200, "{}", updated.text());
     let stored = app.get(As::Token(&admin), &path).await.json();
     for (name, value) in changed.iter().filter(|(name, _)| *name != "ordering_key") {
-        assert_ne!(&created[name], value, "{name} needs a value other than its default");
+        assert_ne!(
+            &created[name], value,
+            "{name} needs a value other than its default"
+        );
         assert_eq!(&stored[name], value, "{name} was not stored");
     }
 }
@@ -111,17 +174,32 @@ async fn subscription_form_changes_switches_and_keeps_other_settings() {
     let app = TestApp::open_with(LOOPBACK).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     app.store("alpha", "1 hour", &[Stored::default()]).await;
-    let fields = [("source", "alpha"), ("url", "http://127.0.0.1:9/?key=s3cret"), ("name", "shop")];
+    let fields = [
+        ("source", "alpha"),
+        ("url", "http://127.0.0.1:9/?key=s3cret"),
+        ("name", "shop"),
+    ];
     let made = app.form(Some(&ada), "/push", &fields).await;
     assert_eq!(made.status, 200, "{}", made.text());
-    let id: String = app.db.query_one("select id from push_subscriptions", &[]).await.get(0);
+    let id: String = app
+        .db
+        .query_one("select id from push_subscriptions", &[])
+        .await
+        .get(0);
     let path = format!("/push/{id}/change");
     let stored = async || {
         let row = app
             .db
-            .query_one("select record_response, preserve_method, url from push_subscriptions", &[])
+            .query_one(
+                "select record_response, preserve_method, url from push_subscriptions",
+                &[],
+            )
             .await;
-        (row.get::<_, i32>(0), row.get::<_, bool>(1), row.get::<_, String>(2))
+        (
+            row.get::<_, i32>(0),
+            row.get::<_, bool>(1),
+            row.get::<_, String>(2),
+        )
     };
     // As a browser sends them: the hidden field, then the checked box.
     let on = [
@@ -133,19 +211,41 @@ async fn subscription_form_changes_switches_and_keeps_other_settings() {
     assert_eq!(app.form(Some(&ada), &path, &on).await.status, 303);
     let url = "http://127.0.0.1:9/?key=s3cret".to_owned();
     assert_eq!(stored().await, (1024, true, url.clone()));
-    let off = [("record_response", "0"), ("preserve_method", "false"), ("url", "")];
+    let off = [
+        ("record_response", "0"),
+        ("preserve_method", "false"),
+        ("url", ""),
+    ];
     assert_eq!(app.form(Some(&ada), &path, &off).await.status, 303);
     assert_eq!(stored().await, (0, false, url));
-    for (text, is_valid, expected) in
-        [("302, 409", true, "{302,409}"), ("3xx", false, "{302,409}"), ("", true, "{}")]
-    {
-        let page = app.form(Some(&ada), &path, &[("success_statuses", text)]).await;
-        let row = app.db.query_one("select success_statuses::text from push_subscriptions", &[]).await;
-        assert_eq!((page.status == 303, row.get::<_, &str>(0)), (is_valid, expected));
+    for (text, is_valid, expected) in [
+        ("302, 409", true, "{302,409}"),
+        ("3xx", false, "{302,409}"),
+        ("", true, "{}"),
+    ] {
+        let page = app
+            .form(Some(&ada), &path, &[("success_statuses", text)])
+            .await;
+        let row = app
+            .db
+            .query_one("select success_statuses::text from push_subscriptions", &[])
+            .await;
+        assert_eq!(
+            (page.status == 303, row.get::<_, &str>(0)),
+            (is_valid, expected)
+        );
     }
-    let invalid = [("max_in_flight", "5000"), ("rate", "7"), ("record_response", "1024")];
+    let invalid = [
+        ("max_in_flight", "5000"),
+        ("rate", "7"),
+        ("record_response", "1024"),
+    ];
     let page = app.form(Some(&ada), &path, &invalid).await;
-    assert!((400..500).contains(&page.status) && page.text().contains("value=\"5000\""), "{}", page.text());
+    assert!(
+        (400..500).contains(&page.status) && page.text().contains("value=\"5000\""),
+        "{}",
+        page.text()
+    );
     assert_eq!(stored().await.0, 0);
 }
 
@@ -154,16 +254,31 @@ async fn filter_is_entered_in_the_short_form_or_as_json() {
     let app = TestApp::open_with(LOOPBACK).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     app.store("alpha", "1 hour", &[Stored::default()]).await;
-    let new =
-        |filter| [("source", "alpha"), ("url", "http://127.0.0.1:9/"), ("name", "shop"), ("where", filter)];
+    let new = |filter| {
+        [
+            ("source", "alpha"),
+            ("url", "http://127.0.0.1:9/"),
+            ("name", "shop"),
+            ("where", filter),
+        ]
+    };
     let page = app.form(Some(&ada), "/push", &new("amount>=")).await;
     assert!(
         (400..500).contains(&page.status) && page.text().contains("value=\"amount&gt;=\""),
         "{}",
         page.text()
     );
-    assert_eq!(app.form(Some(&ada), "/push", &new("amount>=7")).await.status, 200);
-    let id: String = app.db.query_one("select id from push_subscriptions", &[]).await.get(0);
+    assert_eq!(
+        app.form(Some(&ada), "/push", &new("amount>=7"))
+            .await
+            .status,
+        200
+    );
+    let id: String = app
+        .db
+        .query_one("select id from push_subscriptions", &[])
+        .await
+        .get(0);
     let path = format!("/push/{id}/change");
     let stored = async || {
         let read = "select filter::text, filter_id is not null from push_subscriptions, subscription_cursors";
@@ -172,13 +287,40 @@ async fn filter_is_entered_in_the_short_form_or_as_json() {
     };
     assert_eq!(stored().await, (Some("\"amount>=7\"".to_owned()), true));
     let shown = app.get(As::Browser(&ada), "/push").await.text();
-    assert!(shown.contains("amount&gt;=7") && shown.contains("Waiting for events that match"), "{shown}");
-    let wrong = app.form(Some(&ada), &path, &[("where", "{\"type\": {\"$gt\": true}}")]).await.text();
-    assert!(wrong.contains("type.$gt: expected a number or a string"), "{wrong}");
-    assert!(wrong.contains("value=\"{&quot;type&quot;:{&quot;$gt&quot;:true}}\""), "{wrong}");
-    assert_eq!(app.form(Some(&ada), &path, &[("where", "{\"type\": \"push\"}")]).await.status, 303);
-    assert_eq!(stored().await, (Some("{\"type\": \"push\"}".to_owned()), true));
-    assert_eq!(app.form(Some(&ada), &path, &[("where", " ")]).await.status, 303);
+    assert!(
+        shown.contains("amount&gt;=7") && shown.contains("Waiting for events that match"),
+        "{shown}"
+    );
+    let wrong = app
+        .form(
+            Some(&ada),
+            &path,
+            &[("where", "{\"type\": {\"$gt\": true}}")],
+        )
+        .await
+        .text();
+    assert!(
+        wrong.contains("type.$gt: expected a number or a string"),
+        "{wrong}"
+    );
+    assert!(
+        wrong.contains("value=\"{&quot;type&quot;:{&quot;$gt&quot;:true}}\""),
+        "{wrong}"
+    );
+    assert_eq!(
+        app.form(Some(&ada), &path, &[("where", "{\"type\": \"push\"}")])
+            .await
+            .status,
+        303
+    );
+    assert_eq!(
+        stored().await,
+        (Some("{\"type\": \"push\"}".to_owned()), true)
+    );
+    assert_eq!(
+        app.form(Some(&ada), &path, &[("where", " ")]).await.status,
+        303
+    );
     assert_eq!(stored().await, (None, false));
 }
 
@@ -186,15 +328,42 @@ async fn filter_is_entered_in_the_short_form_or_as_json() {
 async fn filter_is_tried_before_it_is_saved() {
     let app = TestApp::open_with(LOOPBACK).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    let bodies =
-        [&b"{\"amount\": 5}"[..], b"{\"amount\": 9}", b"not JSON", b"{\"amount\": 7}", b"{\"amount\": 8}"];
+    let bodies = [
+        &b"{\"amount\": 5}"[..],
+        b"{\"amount\": 9}",
+        b"not JSON",
+        b"{\"amount\": 7}",
+        b"{\"amount\": 8}",
+    ];
     for body in bodies {
-        app.store("alpha", "1 hour", &[Stored { body, ..Stored::default() }]).await;
+        app.store(
+            "alpha",
+            "1 hour",
+            &[Stored {
+                body,
+                ..Stored::default()
+            }],
+        )
+        .await;
     }
-    let fields = [("source", "alpha"), ("url", "http://127.0.0.1:9/"), ("name", "shop")];
+    let fields = [
+        ("source", "alpha"),
+        ("url", "http://127.0.0.1:9/"),
+        ("name", "shop"),
+    ];
     assert_eq!(app.form(Some(&ada), "/push", &fields).await.status, 200);
-    let id: String = app.db.query_one("select id from push_subscriptions", &[]).await.get(0);
-    let page = app.form(Some(&ada), &format!("/push/{id}/try"), &[("where", "amount>=8")]).await;
+    let id: String = app
+        .db
+        .query_one("select id from push_subscriptions", &[])
+        .await
+        .get(0);
+    let page = app
+        .form(
+            Some(&ada),
+            &format!("/push/{id}/try"),
+            &[("where", "amount>=8")],
+        )
+        .await;
     let text = page.text();
     for part in [
         "2 of the last 5 events match.",
@@ -203,11 +372,27 @@ async fn filter_is_tried_before_it_is_saved() {
         "body.amount: {&quot;$gte&quot;:8}",
         "value=\"amount&gt;=8\"",
     ] {
-        assert!(page.status == 200 && text.contains(part), "no {part}: {text}");
+        assert!(
+            page.status == 200 && text.contains(part),
+            "no {part}: {text}"
+        );
     }
-    let page = app.form(Some(&ada), &format!("/push/{id}/try"), &[("where", "amount>=")]).await;
-    assert!(page.status == 400 && page.text().contains("role=\"alert\""), "{}", page.text());
-    let saved = app.db.query_one("select filter is null from push_subscriptions", &[]).await;
+    let page = app
+        .form(
+            Some(&ada),
+            &format!("/push/{id}/try"),
+            &[("where", "amount>=")],
+        )
+        .await;
+    assert!(
+        page.status == 400 && page.text().contains("role=\"alert\""),
+        "{}",
+        page.text()
+    );
+    let saved = app
+        .db
+        .query_one("select filter is null from push_subscriptions", &[])
+        .await;
     assert!(saved.get::<_, bool>(0));
 }
 
@@ -215,7 +400,15 @@ async fn filter_is_tried_before_it_is_saved() {
 async fn event_page_and_api_name_the_filter_that_excludes_it() {
     let app = TestApp::open_with(LOOPBACK).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    app.store("alpha", "1 hour", &[Stored { body: b"{\"amount\": 5}", ..Stored::default() }]).await;
+    app.store(
+        "alpha",
+        "1 hour",
+        &[Stored {
+            body: b"{\"amount\": 5}",
+            ..Stored::default()
+        }],
+    )
+    .await;
     for (name, filter) in [("large", "amount>=1000"), ("small", "amount<1000")] {
         let fields = [
             ("source", "alpha"),
@@ -227,15 +420,27 @@ async fn event_page_and_api_name_the_filter_that_excludes_it() {
         assert_eq!(app.form(Some(&ada), "/push", &fields).await.status, 200);
     }
     let page = app.get(As::Browser(&ada), "/events/alpha/1").await.text();
-    let excluded = page.split("Does not match the current filter of").nth(1).expect("the reason");
+    let excluded = page
+        .split("Does not match the current filter of")
+        .nth(1)
+        .expect("the reason");
     assert!(
-        excluded.contains(">large</a>") && excluded.contains("body.amount: {&quot;$gte&quot;:1000}"),
+        excluded.contains(">large</a>")
+            && excluded.contains("body.amount: {&quot;$gte&quot;:1000}"),
         "{page}"
     );
-    let pending = page.split("Pending for").nth(1).expect("the other subscription");
+    let pending = page
+        .split("Pending for")
+        .nth(1)
+        .expect("the other subscription");
     assert!(pending.contains(">small</a>"), "{page}");
-    let event = app.get(As::Browser(&ada), "/api/events/alpha/1").await.json();
-    let [excluded] = event["excluded"].as_array().expect("a list").as_slice() else { panic!("{event}") };
+    let event = app
+        .get(As::Browser(&ada), "/api/events/alpha/1")
+        .await
+        .json();
+    let [excluded] = event["excluded"].as_array().expect("a list").as_slice() else {
+        panic!("{event}")
+    };
     assert_eq!(excluded["subscription_name"], "large");
     assert_eq!(excluded["condition"], r#"body.amount: {"$gte":1000}"#);
 }
@@ -244,15 +449,26 @@ async fn event_page_and_api_name_the_filter_that_excludes_it() {
 async fn unchecking_all_sources_of_a_member_removes_their_access() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    let mem = app.user("member", "mem@example.com", &["alpha", "beta"]).await;
+    let mem = app
+        .user("member", "mem@example.com", &["alpha", "beta"])
+        .await;
     let path = format!("/users/{}/change", mem.user_id);
     let scopes = async || {
-        let row = app.db.query_one("select scopes from users where id = $1", &[&mem.user_id]).await;
+        let row = app
+            .db
+            .query_one("select scopes from users where id = $1", &[&mem.user_id])
+            .await;
         row.get::<_, Vec<String>>(0)
     };
-    app.form(Some(&ada), &path, &[("role", "member"), ("scopes", ""), ("scopes", "beta")]).await;
+    app.form(
+        Some(&ada),
+        &path,
+        &[("role", "member"), ("scopes", ""), ("scopes", "beta")],
+    )
+    .await;
     assert_eq!(scopes().await, ["beta"]);
-    app.form(Some(&ada), &path, &[("role", "member"), ("scopes", "")]).await;
+    app.form(Some(&ada), &path, &[("role", "member"), ("scopes", "")])
+        .await;
     assert_eq!(scopes().await, [""; 0]);
 }
 
@@ -260,14 +476,37 @@ async fn unchecking_all_sources_of_a_member_removes_their_access() {
 async fn audit_log_names_people_and_targets() {
     let app = TestApp::open_with(LOOPBACK).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    app.store("alpha", "1 hour", &[Stored { body: b"{}", ..Stored::default() }]).await;
-    let fields = [("source", "alpha"), ("url", "http://127.0.0.1:9/"), ("name", "shop")];
+    app.store(
+        "alpha",
+        "1 hour",
+        &[Stored {
+            body: b"{}",
+            ..Stored::default()
+        }],
+    )
+    .await;
+    let fields = [
+        ("source", "alpha"),
+        ("url", "http://127.0.0.1:9/"),
+        ("name", "shop"),
+    ];
     let made = app.form(Some(&ada), "/push", &fields).await;
     assert_eq!(made.status, 200, "{}", made.text());
-    let id: String = app.db.query_one("select id from push_subscriptions", &[]).await.get(0);
-    app.form(Some(&ada), &format!("/push/{id}/pause"), &[]).await;
-    app.form(Some(&ada), "/events/alpha/1/replay", &[("to", "listeners")]).await;
-    app.form(None, "/login", &[("email", "eve@example.com"), ("password", "guess")]).await;
+    let id: String = app
+        .db
+        .query_one("select id from push_subscriptions", &[])
+        .await
+        .get(0);
+    app.form(Some(&ada), &format!("/push/{id}/pause"), &[])
+        .await;
+    app.form(Some(&ada), "/events/alpha/1/replay", &[("to", "listeners")])
+        .await;
+    app.form(
+        None,
+        "/login",
+        &[("email", "eve@example.com"), ("password", "guess")],
+    )
+    .await;
     let page = app.get(As::Browser(&ada), "/audit").await.text();
     // Without tags, as people read it.
     let mut text = String::new();
@@ -283,24 +522,39 @@ async fn audit_log_names_people_and_targets() {
     ] {
         assert!(text.contains(sentence), "{sentence}: {text}");
     }
-    assert!(page.contains(&format!("title=\"push.paused {id}\"")), "{page}");
+    assert!(
+        page.contains(&format!("title=\"push.paused {id}\"")),
+        "{page}"
+    );
 }
 
 #[tokio::test]
 async fn retry_schedule_is_set_and_shown_on_the_pages() {
     let (app, ada) = crate::event_pages::open(&["a"]).await;
     let id = crate::event_pages::subscribe(&app, &ada, "warehouse", "latest").await;
-    let page = async |end: &str| app.get(As::Browser(&ada), &format!("/push/{id}{end}")).await.text();
+    let page = async |end: &str| {
+        app.get(As::Browser(&ada), &format!("/push/{id}{end}"))
+            .await
+            .text()
+    };
     for (text, shown) in [
         ("5s, 1h30m", "After 5s, 90m (3 attempts)"),
         ("none", "None (1 attempt)"),
         ("", "After 1m, 1h (3 attempts)"),
     ] {
-        let saved = app.form(Some(&ada), &format!("/push/{id}/change"), &[("retry.schedule", text)]).await;
+        let saved = app
+            .form(
+                Some(&ada),
+                &format!("/push/{id}/change"),
+                &[("retry.schedule", text)],
+            )
+            .await;
         assert_eq!(saved.status, 303, "{}", saved.text());
         assert!(page("").await.contains(shown), "{shown}");
         assert!(
-            page("/settings").await.contains(&format!("name=\"retry.schedule\" value=\"{text}\"")),
+            page("/settings")
+                .await
+                .contains(&format!("name=\"retry.schedule\" value=\"{text}\"")),
             "{text}"
         );
     }
@@ -311,10 +565,22 @@ async fn pages_hide_the_path_of_a_chat_webhook() {
     let (app, ada) = crate::event_pages::open(&["a"]).await;
     let id = crate::event_pages::subscribe(&app, &ada, "chat", "latest").await;
     app.db
-        .execute("update push_subscriptions set url = 'https://hooks.slack.com/services/s3cret'", &[])
+        .execute(
+            "update push_subscriptions set url = 'https://hooks.slack.com/services/s3cret'",
+            &[],
+        )
         .await;
-    for path in ["/", "/push", "/sources/alpha", &format!("/push/{id}"), &format!("/push/{id}/settings")] {
+    for path in [
+        "/",
+        "/push",
+        "/sources/alpha",
+        &format!("/push/{id}"),
+        &format!("/push/{id}/settings"),
+    ] {
         let page = app.get(As::Browser(&ada), path).await;
-        assert!(page.status == 200 && !page.text().contains("s3cret"), "{path}");
+        assert!(
+            page.status == 200 && !page.text().contains("s3cret"),
+            "{path}"
+        );
     }
 }

@@ -13,13 +13,27 @@ async fn invited_user_signs_in_and_out() {
     assert_eq!(me.status, 200);
     assert_eq!(me.json()["email"], "ada@example.com");
     assert_eq!(me.json()["held_scopes"], json!(["account", "admin"]));
-    let out = app.call(As::Browser(&ada), "POST", "/api/auth/logout", json!({})).await;
+    let out = app
+        .call(As::Browser(&ada), "POST", "/api/auth/logout", json!({}))
+        .await;
     assert_eq!(out.status, 204);
-    assert!(out.header("set-cookie").is_some_and(|cookie| cookie.contains("Max-Age=0")));
+    assert!(
+        out.header("set-cookie")
+            .is_some_and(|cookie| cookie.contains("Max-Age=0"))
+    );
     assert_eq!(app.get(As::Browser(&ada), "/api/me").await.status, 401);
     let audited = app.audited().await;
-    for action in ["invite.create", "invite.consume", "user.create", "session.create", "session.delete"] {
-        assert!(audited.contains(&(action.to_owned(), "done".to_owned())), "{action} in {audited:?}");
+    for action in [
+        "invite.create",
+        "invite.consume",
+        "user.create",
+        "session.create",
+        "session.delete",
+    ] {
+        assert!(
+            audited.contains(&(action.to_owned(), "done".to_owned())),
+            "{action} in {audited:?}"
+        );
     }
 }
 
@@ -41,9 +55,24 @@ async fn session_cookie_is_restricted_to_this_site() {
         assert!(cookie.contains(part), "{cookie}");
     }
     assert!(!cookie.contains("Secure"), "{cookie}");
-    let headers = [("Content-Type", "application/json"), ("X-Forwarded-Proto", "https")];
-    let behind_tls = app.send(As::Nobody, "POST", "/api/auth/login", &headers, input.as_bytes()).await;
-    assert!(behind_tls.header("set-cookie").is_some_and(|cookie| cookie.contains("Secure")));
+    let headers = [
+        ("Content-Type", "application/json"),
+        ("X-Forwarded-Proto", "https"),
+    ];
+    let behind_tls = app
+        .send(
+            As::Nobody,
+            "POST",
+            "/api/auth/login",
+            &headers,
+            input.as_bytes(),
+        )
+        .await;
+    assert!(
+        behind_tls
+            .header("set-cookie")
+            .is_some_and(|cookie| cookie.contains("Secure"))
+    );
     assert!(behind_tls.header("strict-transport-security").is_some());
 }
 
@@ -62,11 +91,18 @@ async fn wrong_password_and_unknown_account_get_the_same_response() {
             )
             .await;
         assert_eq!(response.status, 401);
-        texts.push((response.json()["error"]["code"].clone(), response.json()["error"]["message"].clone()));
+        texts.push((
+            response.json()["error"]["code"].clone(),
+            response.json()["error"]["message"].clone(),
+        ));
     }
     assert_eq!(texts[0], texts[1]);
-    let rejected: Vec<_> =
-        app.audited().await.into_iter().filter(|(_, outcome)| outcome == "rejected").collect();
+    let rejected: Vec<_> = app
+        .audited()
+        .await
+        .into_iter()
+        .filter(|(_, outcome)| outcome == "rejected")
+        .collect();
     assert_eq!(rejected.len(), 2, "{rejected:?}");
 }
 
@@ -77,10 +113,23 @@ async fn password_guessing_is_limited_per_account_across_addresses() {
     let mut statuses = Vec::new();
     for n in 0..12 {
         let address = format!("203.0.113.{n}");
-        let headers = [("Content-Type", "application/json"), ("X-Forwarded-For", address.as_str())];
-        let body = json!({"email": "ada@example.com", "password": format!("guess number {n}")}).to_string();
-        statuses
-            .push(app.send(As::Nobody, "POST", "/api/auth/login", &headers, body.as_bytes()).await.status);
+        let headers = [
+            ("Content-Type", "application/json"),
+            ("X-Forwarded-For", address.as_str()),
+        ];
+        let body = json!({"email": "ada@example.com", "password": format!("guess number {n}")})
+            .to_string();
+        statuses.push(
+            app.send(
+                As::Nobody,
+                "POST",
+                "/api/auth/login",
+                &headers,
+                body.as_bytes(),
+            )
+            .await
+            .status,
+        );
     }
     assert_eq!(statuses[..8], [401; 8], "{statuses:?}");
     assert_eq!(statuses[8..], [429; 4], "{statuses:?}");
@@ -101,7 +150,12 @@ async fn password_guessing_is_limited_per_account_across_addresses() {
             .is_some_and(|s| (1..=60).contains(&s))
     );
     // After a minute, one more attempt is allowed.
-    app.db.execute("update rate_limits set full_at = full_at - interval '61 seconds'", &[]).await;
+    app.db
+        .execute(
+            "update rate_limits set full_at = full_at - interval '61 seconds'",
+            &[],
+        )
+        .await;
     let later = app
         .call(
             As::Nobody,
@@ -117,18 +171,33 @@ async fn password_guessing_is_limited_per_account_across_addresses() {
 async fn sign_ins_beyond_the_limit_do_not_fill_the_audit_log() {
     let app = TestApp::open().await;
     let body = json!({"email": "ada@example.com", "password": "guess guess guess"});
-    let sign_in = async || app.call(As::Nobody, "POST", "/api/auth/login", body.clone()).await.status;
+    let sign_in = async || {
+        app.call(As::Nobody, "POST", "/api/auth/login", body.clone())
+            .await
+            .status
+    };
     for _ in 0..100 {
         if sign_in().await == 429 {
             break;
         }
     }
     // No attempt is regained, however slow the machine is.
-    app.db.execute("update rate_limits set full_at = full_at + interval '1 hour'", &[]).await;
+    app.db
+        .execute(
+            "update rate_limits set full_at = full_at + interval '1 hour'",
+            &[],
+        )
+        .await;
     for _ in 0..5 {
         assert_eq!(sign_in().await, 429);
     }
-    let rows = app.db.query("select id from audit where details->>'reason' = 'rate_limited'", &[]).await;
+    let rows = app
+        .db
+        .query(
+            "select id from audit where details->>'reason' = 'rate_limited'",
+            &[],
+        )
+        .await;
     assert_eq!(rows.len(), 1);
 }
 
@@ -142,22 +211,52 @@ async fn password_guessing_is_limited_per_address_across_accounts_and_instances(
     )
     .await
     .expect("a second instance");
-    let second = TestApp { db: hooks_testkit::db::TestDb::create().await, running: second, began: app.began };
+    let second = TestApp {
+        db: hooks_testkit::db::TestDb::create().await,
+        running: second,
+        began: app.began,
+    };
     let (mut tried, mut rejected) = (0, 0);
     // On a slow machine, attempts are regained meanwhile, so more than 20 may succeed.
     while rejected < 3 && tried < 100 {
         let body =
-            json!({"email": format!("user{tried}@example.com"), "password": "guess guess guess"}).to_string();
-        let headers = [("Content-Type", "application/json"), ("X-Forwarded-For", "198.51.100.7")];
+            json!({"email": format!("user{tried}@example.com"), "password": "guess guess guess"})
+                .to_string();
+        let headers = [
+            ("Content-Type", "application/json"),
+            ("X-Forwarded-For", "198.51.100.7"),
+        ];
         let instance = if tried % 2 == 0 { &app } else { &second };
-        let response = instance.send(As::Nobody, "POST", "/api/auth/login", &headers, body.as_bytes()).await;
+        let response = instance
+            .send(
+                As::Nobody,
+                "POST",
+                "/api/auth/login",
+                &headers,
+                body.as_bytes(),
+            )
+            .await;
         rejected += usize::from(response.status == 429);
         tried += 1;
     }
     assert!(rejected == 3, "{rejected} of {tried} were refused");
-    let other = [("Content-Type", "application/json"), ("X-Forwarded-For", "198.51.100.8")];
+    let other = [
+        ("Content-Type", "application/json"),
+        ("X-Forwarded-For", "198.51.100.8"),
+    ];
     let body = json!({"email": "x@example.com", "password": "guess guess guess"}).to_string();
-    assert_eq!(app.send(As::Nobody, "POST", "/api/auth/login", &other, body.as_bytes()).await.status, 401);
+    assert_eq!(
+        app.send(
+            As::Nobody,
+            "POST",
+            "/api/auth/login",
+            &other,
+            body.as_bytes()
+        )
+        .await
+        .status,
+        401
+    );
 }
 
 #[tokio::test]
@@ -167,8 +266,19 @@ async fn sign_in_replaces_a_planted_session() {
     // The browser sends a session cookie that an attacker may have planted. Signing in must create a new session and
     // end that one.
     let body = json!({"email": "ada@example.com", "password": PASSWORD}).to_string();
-    let headers = [("Content-Type", "application/json"), ("Cookie", first.cookie.as_str())];
-    let response = app.send(As::Nobody, "POST", "/api/auth/login", &headers, body.as_bytes()).await;
+    let headers = [
+        ("Content-Type", "application/json"),
+        ("Cookie", first.cookie.as_str()),
+    ];
+    let response = app
+        .send(
+            As::Nobody,
+            "POST",
+            "/api/auth/login",
+            &headers,
+            body.as_bytes(),
+        )
+        .await;
     assert_eq!(response.status, 200, "{}", response.text());
     let second = parse_browser(&response);
     assert_ne!(first.cookie, second.cookie);
@@ -176,29 +286,53 @@ async fn sign_in_replaces_a_planted_session() {
     assert_eq!(app.get(As::Browser(&second), "/api/me").await.status, 200);
     // Invented ids and secrets do not work either.
     let invented = format!("hooks_session={}.{}", uuid::Uuid::new_v4(), "A".repeat(43));
-    assert_eq!(app.send(As::Nobody, "GET", "/api/me", &[("Cookie", &invented)], b"").await.status, 401);
+    assert_eq!(
+        app.send(As::Nobody, "GET", "/api/me", &[("Cookie", &invented)], b"")
+            .await
+            .status,
+        401
+    );
     let (id, _) = second.cookie.split_once('.').expect("id and secret");
     let guessed = format!("{id}.{}", "A".repeat(43));
-    assert_eq!(app.send(As::Nobody, "GET", "/api/me", &[("Cookie", &guessed)], b"").await.status, 401);
+    assert_eq!(
+        app.send(As::Nobody, "GET", "/api/me", &[("Cookie", &guessed)], b"")
+            .await
+            .status,
+        401
+    );
 }
 
 #[tokio::test]
 async fn sessions_expire_and_are_extended_by_use() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    assert!(app.get(As::Browser(&ada), "/api/me").await.header("set-cookie").is_none());
+    assert!(
+        app.get(As::Browser(&ada), "/api/me")
+            .await
+            .header("set-cookie")
+            .is_none()
+    );
     app.db.execute("update sessions set last_used_at = now() - interval '2 hours', expires_at = now() + interval '1 hour'", &[]).await;
     // An open page that loads its parts again, or waits for new events, is not a user.
     for header in [("X-Hooks-Refresh", "1"), ("Accept", "text/event-stream")] {
-        let response = app.send(As::Browser(&ada), "GET", "/api/me", &[header], b"").await;
-        assert_eq!((response.status, response.header("set-cookie")), (200, None), "{header:?}");
+        let response = app
+            .send(As::Browser(&ada), "GET", "/api/me", &[header], b"")
+            .await;
+        assert_eq!(
+            (response.status, response.header("set-cookie")),
+            (200, None),
+            "{header:?}"
+        );
     }
     let used = app.get(As::Browser(&ada), "/api/me").await;
     assert!(
-        used.header("set-cookie").is_some_and(|cookie| cookie.contains("Max-Age=2592000")),
+        used.header("set-cookie")
+            .is_some_and(|cookie| cookie.contains("Max-Age=2592000")),
         "the cookie is renewed"
     );
-    app.db.execute("update sessions set expires_at = now()", &[]).await;
+    app.db
+        .execute("update sessions set expires_at = now()", &[])
+        .await;
     assert_eq!(app.get(As::Browser(&ada), "/api/me").await.status, 401);
 }
 
@@ -214,7 +348,15 @@ async fn unknown_host_names_are_rejected() {
         ("localhost.attacker.example", 421),
         ("hooks.example.com@attacker.example", 421),
     ] {
-        let response = app.send(As::Token(&token), "GET", "/api/tokens", &[("Host", host)], b"").await;
+        let response = app
+            .send(
+                As::Token(&token),
+                "GET",
+                "/api/tokens",
+                &[("Host", host)],
+                b"",
+            )
+            .await;
         assert_eq!(response.status, status, "{host}: {}", response.text());
     }
 }
@@ -225,48 +367,115 @@ async fn oversized_and_malformed_bodies_are_rejected() {
     let token = app.admin_token().await;
     let json = [("Content-Type", "application/json")];
     let long = vec![b' '; 70_000];
-    assert_eq!(app.send(As::Token(&token), "POST", "/api/tokens", &json, &long).await.status, 413);
-    assert_eq!(app.send(As::Nobody, "POST", "/api/auth/login", &json, &long).await.status, 413);
-    let response = app.send(As::Token(&token), "POST", "/api/tokens", &json, b"{\"name\":").await;
-    assert_eq!((response.status, response.json()["error"]["code"].clone()), (400, json!("invalid")));
-    let response = app.send(As::Token(&token), "POST", "/api/tokens", &json, b"[1]").await;
+    assert_eq!(
+        app.send(As::Token(&token), "POST", "/api/tokens", &json, &long)
+            .await
+            .status,
+        413
+    );
+    assert_eq!(
+        app.send(As::Nobody, "POST", "/api/auth/login", &json, &long)
+            .await
+            .status,
+        413
+    );
+    let response = app
+        .send(
+            As::Token(&token),
+            "POST",
+            "/api/tokens",
+            &json,
+            b"{\"name\":",
+        )
+        .await;
+    assert_eq!(
+        (response.status, response.json()["error"]["code"].clone()),
+        (400, json!("invalid"))
+    );
+    let response = app
+        .send(As::Token(&token), "POST", "/api/tokens", &json, b"[1]")
+        .await;
     assert_eq!(response.status, 400);
     assert!(!response.text().contains("NewToken"), "{}", response.text());
     let form = [("Content-Type", "text/plain")];
-    assert_eq!(app.send(As::Token(&token), "POST", "/api/tokens", &form, b"{}x").await.status, 415);
+    assert_eq!(
+        app.send(As::Token(&token), "POST", "/api/tokens", &form, b"{}x")
+            .await
+            .status,
+        415
+    );
     let nul = json!({"name": "a\0b", "scopes": ["alpha"]}).to_string();
-    assert_eq!(app.send(As::Token(&token), "POST", "/api/tokens", &json, nul.as_bytes()).await.status, 400);
+    assert_eq!(
+        app.send(
+            As::Token(&token),
+            "POST",
+            "/api/tokens",
+            &json,
+            nul.as_bytes()
+        )
+        .await
+        .status,
+        400
+    );
 }
 
 #[tokio::test]
 async fn responses_have_security_headers_and_a_request_id() {
     let app = TestApp::open().await;
-    let response = app.send(As::Nobody, "GET", "/api/tokens", &[("X-Request-Id", "mine-1")], b"").await;
+    let response = app
+        .send(
+            As::Nobody,
+            "GET",
+            "/api/tokens",
+            &[("X-Request-Id", "mine-1")],
+            b"",
+        )
+        .await;
     assert_eq!(response.status, 401);
     assert_eq!(response.header("x-request-id"), Some("mine-1"));
     assert_eq!(response.json()["error"]["request_id"], "mine-1");
     assert_eq!(response.header("x-content-type-options"), Some("nosniff"));
-    let policy = response.header("content-security-policy").expect("a policy");
-    assert!(policy.starts_with("default-src 'none'") && !policy.contains("unsafe"), "{policy}");
+    let policy = response
+        .header("content-security-policy")
+        .expect("a policy");
+    assert!(
+        policy.starts_with("default-src 'none'") && !policy.contains("unsafe"),
+        "{policy}"
+    );
 }
 
 async fn sign_in_with(app: &TestApp, cookie: &str, email: &str, password: &str) -> RawResponse {
     let headers = [("Content-Type", "application/json"), ("Cookie", cookie)];
     let body = json!({"email": email, "password": password}).to_string();
-    app.send(As::Nobody, "POST", "/api/auth/login", &headers, body.as_bytes()).await
+    app.send(
+        As::Nobody,
+        "POST",
+        "/api/auth/login",
+        &headers,
+        body.as_bytes(),
+    )
+    .await
 }
 
 /// Signs in with a new browser, and returns the cookie that outlasts its session.
 async fn known_browser(app: &TestApp, email: &str) -> String {
     let response = sign_in_with(app, "a=1", email, PASSWORD).await;
     let cookie = String::from_utf8_lossy(response.head.header_all("set-cookie")[1]).into_owned();
-    assert!(cookie.starts_with("hooks_browser_") && cookie.contains("HttpOnly"), "{cookie}");
+    assert!(
+        cookie.starts_with("hooks_browser_") && cookie.contains("HttpOnly"),
+        "{cookie}"
+    );
     cookie.split(';').next().expect("a cookie").to_owned()
 }
 
 /// Empties every limit that was used so far, for longer than the test takes.
 async fn exhaust_limits(app: &TestApp) {
-    app.db.execute("update rate_limits set full_at = now() + interval '1 day'", &[]).await;
+    app.db
+        .execute(
+            "update rate_limits set full_at = now() + interval '1 day'",
+            &[],
+        )
+        .await;
 }
 
 #[tokio::test]
@@ -275,20 +484,41 @@ async fn wrong_passwords_do_not_lock_out_a_known_browser() {
     let app = TestApp::open().await;
     app.user("admin", ADA, &[]).await;
     app.user("member", "eve@example.com", &["alpha"]).await;
-    let (laptop, phone) = (known_browser(&app, ADA).await, known_browser(&app, ADA).await);
+    let (laptop, phone) = (
+        known_browser(&app, ADA).await,
+        known_browser(&app, ADA).await,
+    );
     let eves = known_browser(&app, "eve@example.com").await;
-    assert_eq!(sign_in_with(&app, "a=1", ADA, "guess guess guess").await.status, 401);
+    assert_eq!(
+        sign_in_with(&app, "a=1", ADA, "guess guess guess")
+            .await
+            .status,
+        401
+    );
     exhaust_limits(&app).await;
     let (name, _) = laptop.split_once('=').expect("a name");
     let (_, eves_secret) = eves.split_once('=').expect("a secret");
     for cookie in ["a=1", &eves, &format!("{name}={eves_secret}")] {
-        assert_eq!(sign_in_with(&app, cookie, ADA, PASSWORD).await.status, 429, "{cookie}");
+        assert_eq!(
+            sign_in_with(&app, cookie, ADA, PASSWORD).await.status,
+            429,
+            "{cookie}"
+        );
     }
-    assert_eq!(app.send(As::Nobody, "GET", "/api/me", &[("Cookie", &laptop)], b"").await.status, 401);
+    assert_eq!(
+        app.send(As::Nobody, "GET", "/api/me", &[("Cookie", &laptop)], b"")
+            .await
+            .status,
+        401
+    );
 
     // A stolen cookie allows eight guesses, and one more per minute. It locks out no other browser.
     let mut guesses = 0;
-    while sign_in_with(&app, &phone, ADA, "guess guess guess").await.status == 401 {
+    while sign_in_with(&app, &phone, ADA, "guess guess guess")
+        .await
+        .status
+        == 401
+    {
         guesses += 1;
         assert!(guesses < 15);
     }
@@ -303,9 +533,16 @@ async fn wrong_passwords_do_not_lock_out_a_known_browser() {
     ada.cookie = format!("{}; {laptop}", ada.cookie);
     let new = "another long phrase";
     let change = json!({"current_password": PASSWORD, "new_password": new});
-    let changed = app.call(As::Browser(&ada), "POST", "/api/me/password", change).await;
+    let changed = app
+        .call(As::Browser(&ada), "POST", "/api/me/password", change)
+        .await;
     assert!(changed.status < 300, "{}", changed.text());
-    app.db.execute("delete from rate_limits where key like 'login-browser%'", &[]).await;
+    app.db
+        .execute(
+            "delete from rate_limits where key like 'login-browser%'",
+            &[],
+        )
+        .await;
     assert_eq!(sign_in_with(&app, &phone, ADA, new).await.status, 429);
     assert_eq!(sign_in_with(&app, &laptop, ADA, new).await.status, 200);
 }
@@ -315,22 +552,57 @@ async fn strangers_do_not_block_a_sign_up_or_the_polls_of_a_pairing() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
     let invite = app
-        .call(As::Token(&admin), "POST", "/api/invites", json!({"role": "admin", "sources": []}))
+        .call(
+            As::Token(&admin),
+            "POST",
+            "/api/invites",
+            json!({"role": "admin", "sources": []}),
+        )
         .await
         .json();
-    let started =
-        app.call(As::Nobody, "POST", "/api/auth/device/start", json!({"scopes": ["alpha"]})).await.json();
+    let started = app
+        .call(
+            As::Nobody,
+            "POST",
+            "/api/auth/device/start",
+            json!({"scopes": ["alpha"]}),
+        )
+        .await
+        .json();
     let poll = async |code: &serde_json::Value| {
-        app.call(As::Nobody, "POST", "/api/auth/device/poll", json!({"device_code": code})).await.status
+        app.call(
+            As::Nobody,
+            "POST",
+            "/api/auth/device/poll",
+            json!({"device_code": code}),
+        )
+        .await
+        .status
     };
     let guess = json!("A".repeat(43));
     assert_eq!(poll(&guess).await, 404);
-    assert_eq!(sign_in_with(&app, "a=1", "ada@example.com", "guess guess guess").await.status, 401);
+    assert_eq!(
+        sign_in_with(&app, "a=1", "ada@example.com", "guess guess guess")
+            .await
+            .status,
+        401
+    );
     exhaust_limits(&app).await;
     assert_eq!(poll(&guess).await, 429);
     assert!(poll(&started["device_code"]).await < 300);
     let code = invite["code"].as_str().expect("a code");
-    let fields = [("code", code), ("email", "ada@example.com"), ("name", "Ada"), ("password", PASSWORD)];
+    let fields = [
+        ("code", code),
+        ("email", "ada@example.com"),
+        ("name", "Ada"),
+        ("password", PASSWORD),
+    ];
     let response = app.form(None, "/signup", &fields).await;
-    assert_eq!((response.status, response.head.header_all("set-cookie").len()), (303, 2));
+    assert_eq!(
+        (
+            response.status,
+            response.head.header_all("set-cookie").len()
+        ),
+        (303, 2)
+    );
 }

@@ -43,11 +43,18 @@ impl Admin {
     }
 
     async fn add_stripe(&self, secret: &str) -> String {
-        self.submit("/sources", &[("verifier", "stripe"), ("name", "pay"), ("secret", secret)]).await
+        self.submit(
+            "/sources",
+            &[("verifier", "stripe"), ("name", "pay"), ("secret", secret)],
+        )
+        .await
     }
 
     async fn source(&self, name: &str) -> Value {
-        self.app.get(As::Browser(&self.browser), &format!("/api/sources/{name}")).await.json()
+        self.app
+            .get(As::Browser(&self.browser), &format!("/api/sources/{name}"))
+            .await
+            .json()
     }
 }
 
@@ -60,7 +67,10 @@ fn assert_has(page: &str, parts: &[&str]) {
 
 /// The text between two marks.
 fn between<'a>(page: &'a str, start: &str, end: &str) -> &'a str {
-    let rest = page.split_once(start).unwrap_or_else(|| panic!("no {start:?} in {page}")).1;
+    let rest = page
+        .split_once(start)
+        .unwrap_or_else(|| panic!("no {start:?} in {page}"))
+        .1;
     rest.split_once(end).expect("an end").0
 }
 
@@ -71,44 +81,92 @@ fn result_link(page: &str) -> String {
 
 #[tokio::test]
 async fn setup_page_follows_a_source_from_its_creation_to_the_first_event() {
-    let ada = Admin::open("public_url: https://hooks.example.com\ninspector: {hosts: [127.0.0.1]}").await;
+    let ada =
+        Admin::open("public_url: https://hooks.example.com\ninspector: {hosts: [127.0.0.1]}").await;
     let page = ada.add_stripe("").await;
     assert_has(
         &page,
-        &["https://hooks.example.com/ingest/pay", "Workbench", "Needs a secret", "Save secret"],
+        &[
+            "https://hooks.example.com/ingest/pay",
+            "Workbench",
+            "Needs a secret",
+            "Save secret",
+        ],
     );
-    assert!(!page.contains("Generate a secret"), "Stripe chooses the secret");
+    assert!(
+        !page.contains("Generate a secret"),
+        "Stripe chooses the secret"
+    );
     for path in ["/", "/sources", "/sources/pay"] {
-        assert_has(&ada.page(path).await, &["Needs a secret", r#"href="/sources/pay/setup""#]);
+        assert_has(
+            &ada.page(path).await,
+            &["Needs a secret", r#"href="/sources/pay/setup""#],
+        );
     }
 
-    let page = ada.submit("/sources/pay/secret", &[("secret", "sk_live_51Private0123456789")]).await;
-    assert_has(&page, &["looks like an API key", "Waiting for the first event"]);
+    let page = ada
+        .submit(
+            "/sources/pay/secret",
+            &[("secret", "sk_live_51Private0123456789")],
+        )
+        .await;
+    assert_has(
+        &page,
+        &["looks like an API key", "Waiting for the first event"],
+    );
     assert!(!page.contains("51Private"), "{page}");
     let reject = "insert into rejected_requests (source, at, verdict, status, certain, reasons, method, target, headers, \
         body, body_bytes) values ('pay', now() - interval '1h', 'bad_signature', 401, true, '{<wrong>}', 'POST', '/', '', '', 0)";
     ada.app.db.execute(reject, &[]).await;
-    assert_has(&ada.page(&result_link(&page)).await, &["A request was rejected", "&lt;wrong&gt;"]);
+    assert_has(
+        &ada.page(&result_link(&page)).await,
+        &["A request was rejected", "&lt;wrong&gt;"],
+    );
 
-    let page = ada.submit("/sources/pay/secret", &[("secret", SECRET), ("previous", "now")]).await;
+    let page = ada
+        .submit(
+            "/sources/pay/secret",
+            &[("secret", SECRET), ("previous", "now")],
+        )
+        .await;
     assert_has(&page, &["Waiting for the first event"]);
-    assert!(!page.contains(SECRET) && !page.contains("stays valid until"), "{page}");
+    assert!(
+        !page.contains(SECRET) && !page.contains("stays valid until"),
+        "{page}"
+    );
     ada.app.store("pay", "0s", &[Stored::default()]).await;
     for path in [&result_link(&page), "/sources/pay/setup"] {
-        assert_has(&ada.page(path).await, &["It works.", r#"href="/events/pay/1""#]);
+        assert_has(
+            &ada.page(path).await,
+            &["It works.", r#"href="/events/pay/1""#],
+        );
     }
 
-    let page = ada.submit("/sources/pay/secret", &[("secret", "whsec_next"), ("previous", "overlap")]).await;
+    let page = ada
+        .submit(
+            "/sources/pay/secret",
+            &[("secret", "whsec_next"), ("previous", "overlap")],
+        )
+        .await;
     assert_has(&page, &["Waiting for the next event", "stays valid until"]);
 }
 
 #[tokio::test]
 async fn generated_secret_is_shown_once() {
     let ada = Admin::open("").await;
-    let page = ada.submit("/sources", &[("verifier", "github"), ("generate_secret", "1")]).await;
+    let page = ada
+        .submit(
+            "/sources",
+            &[("verifier", "github"), ("generate_secret", "1")],
+        )
+        .await;
     let secret = between(&page, r#"<code id="secret">"#, "<");
     assert!(secret.len() >= 32, "{secret}");
-    for path in [&result_link(&page), "/sources/github", "/sources/github/settings"] {
+    for path in [
+        &result_link(&page),
+        "/sources/github",
+        "/sources/github/settings",
+    ] {
         assert!(!ada.page(path).await.contains(secret), "{path}");
     }
 }
@@ -119,7 +177,8 @@ async fn provider_without_a_secret_is_asked_for_its_id() {
     let page = ada.submit("/sources", &[("verifier", "paypal")]).await;
     assert_has(&page, &["The Webhook ID that PayPal shows"]);
     assert!(!page.contains("Public key"), "{page}");
-    ada.submit("/sources/paypal/secret", &[("secret", "WH-1")]).await;
+    ada.submit("/sources/paypal/secret", &[("secret", "WH-1")])
+        .await;
     assert_eq!(ada.source("paypal").await["status"], "active");
 }
 
@@ -137,12 +196,23 @@ async fn source_that_is_turned_off_is_not_shown_as_deleted() {
 async fn invalid_form_keeps_everything_but_secrets() {
     let ada = Admin::open("").await;
     for (name, status) in [("Not valid", 400), ("alpha", 409)] {
-        let fields =
-            [("verifier", "meta"), ("name", name), ("secret", SECRET), ("verify_token", "t0ken-t0ken")];
+        let fields = [
+            ("verifier", "meta"),
+            ("name", name),
+            ("secret", SECRET),
+            ("verify_token", "t0ken-t0ken"),
+        ];
         let response = ada.post("/sources", &fields).await;
         let page = response.text();
         assert_eq!(response.status, status, "{page}");
-        assert_has(&page, &[r#"role="alert""#, &format!(r#"value="{name}""#), r#"value="meta" checked"#]);
+        assert_has(
+            &page,
+            &[
+                r#"role="alert""#,
+                &format!(r#"value="{name}""#),
+                r#"value="meta" checked"#,
+            ],
+        );
         assert!(!page.contains(SECRET) && !page.contains("t0ken"), "{page}");
     }
 }
@@ -152,27 +222,47 @@ async fn every_provider_in_the_form_can_be_added() {
     let ada = Admin::open("").await;
     let form = ada.page("/sources?new").await;
     let styles = include_str!("../../assets/style.css");
-    for field in form.split(r#"data-field=""#).skip(1).filter_map(|rest| rest.split('"').next()) {
-        assert!(styles.contains(&format!("[data-field={field}]")), "style.css never hides {field}");
+    for field in form
+        .split(r#"data-field=""#)
+        .skip(1)
+        .filter_map(|rest| rest.split('"').next())
+    {
+        assert!(
+            styles.contains(&format!("[data-field={field}]")),
+            "style.css never hides {field}"
+        );
     }
     let mut failures = Vec::new();
-    for preset in form.split(r#"name="verifier" value=""#).skip(1).filter_map(|rest| rest.split('"').next()) {
+    for preset in form
+        .split(r#"name="verifier" value=""#)
+        .skip(1)
+        .filter_map(|rest| rest.split('"').next())
+    {
         // A browser also sends the fields that it hides.
         let fields = [
             ("verifier", preset),
             ("verify_token", "a-random-string"),
             ("webhook_id", "WH-1"),
             ("allow", "192.0.2.0/24, 2001:db8::/32"),
-            ("topic_arns", "arn:aws:sns:us-east-1:123456789012:a, arn:aws:sns:us-east-1:123456789012:b"),
+            (
+                "topic_arns",
+                "arn:aws:sns:us-east-1:123456789012:a, arn:aws:sns:us-east-1:123456789012:b",
+            ),
             ("public_url", "https://hooks.example.com/ingest/x"),
         ];
         let response = ada.post("/sources", &fields).await;
         if response.status >= 400 {
-            failures.push(format!("{preset}: {}", between(&response.text(), r#"role="alert">"#, "</p>")));
+            failures.push(format!(
+                "{preset}: {}",
+                between(&response.text(), r#"role="alert">"#, "</p>")
+            ));
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
-    assert_eq!(ada.source("stripe").await["settings"], json!({"verifier": "stripe"}));
+    assert_eq!(
+        ada.source("stripe").await["settings"],
+        json!({"verifier": "stripe"})
+    );
     let topics = &ada.source("sns").await["settings"]["verifier"]["topic_arns"];
     assert_eq!(topics.as_array().map(Vec::len), Some(2), "{topics}");
 }
@@ -181,25 +271,46 @@ async fn every_provider_in_the_form_can_be_added() {
 async fn settings_form_saves_only_what_changed() {
     let ada = Admin::open("").await;
     ada.add_stripe(SECRET).await;
-    let unchanged = [("verifier", "stripe"), ("record_rejected", "true"), ("resign", "true")];
-    let edited = [("retention", "7d"), ("methods", "POST, PATCH"), ("paused", "true")];
+    let unchanged = [
+        ("verifier", "stripe"),
+        ("record_rejected", "true"),
+        ("resign", "true"),
+    ];
+    let edited = [
+        ("retention", "7d"),
+        ("methods", "POST, PATCH"),
+        ("paused", "true"),
+    ];
     assert_has(
-        &ada.submit("/sources/pay/settings", &[unchanged, edited].concat()).await,
+        &ada.submit("/sources/pay/settings", &[unchanged, edited].concat())
+            .await,
         &["Saved.", "Paused."],
     );
     let source = ada.source("pay").await;
-    let settings =
-        json!({"verifier": "stripe", "retention": "7d", "methods": ["POST", "PATCH"], "paused": true});
-    assert_eq!((&source["settings"], &source["status"]), (&settings, &json!("active")));
-    assert_has(&ada.page("/sources/pay/settings").await, &[r#"value="7d""#, r#"value="POST, PATCH""#]);
+    let settings = json!({"verifier": "stripe", "retention": "7d", "methods": ["POST", "PATCH"], "paused": true});
+    assert_eq!(
+        (&source["settings"], &source["status"]),
+        (&settings, &json!("active"))
+    );
+    assert_has(
+        &ada.page("/sources/pay/settings").await,
+        &[r#"value="7d""#, r#"value="POST, PATCH""#],
+    );
 
-    let invalid = [&unchanged[..], &[("retention", "soon"), ("verify_token", "t0ken-t0ken")]].concat();
+    let invalid = [
+        &unchanged[..],
+        &[("retention", "soon"), ("verify_token", "t0ken-t0ken")],
+    ]
+    .concat();
     let response = ada.post("/sources/pay/settings", &invalid).await;
     assert_eq!(response.status, 400);
     assert_has(&response.text(), &["Retention: ", r#"value="soon""#]);
     assert!(!response.text().contains("t0ken"));
     ada.submit("/sources/pay/settings", &unchanged).await;
-    assert_eq!(ada.source("pay").await["settings"]["retention"], Value::Null);
+    assert_eq!(
+        ada.source("pay").await["settings"]["retention"],
+        Value::Null
+    );
 }
 
 #[tokio::test]
@@ -208,13 +319,25 @@ async fn deleted_source_is_restored_with_its_settings() {
     ada.add_stripe(SECRET).await;
     assert_has(&ada.page("/sources/pay/delete").await, &["Delete pay?"]);
     assert_eq!(ada.source("pay").await["status"], "active");
-    assert_has(&ada.submit("/sources/pay/delete", &[]).await, &["Deleted.", "/sources/pay/restore"]);
-    ada.submit("/sources/pay/settings", &[("retention", "forever")]).await;
-    let again = ada.post("/sources", &[("verifier", "stripe"), ("name", "pay")]).await;
+    assert_has(
+        &ada.submit("/sources/pay/delete", &[]).await,
+        &["Deleted.", "/sources/pay/restore"],
+    );
+    ada.submit("/sources/pay/settings", &[("retention", "forever")])
+        .await;
+    let again = ada
+        .post("/sources", &[("verifier", "stripe"), ("name", "pay")])
+        .await;
     assert_eq!(again.status, 409);
     assert_has(&again.text(), &["Restore the deleted source"]);
-    assert_has(&ada.submit("/sources/pay/restore", &[]).await, &["Needs a secret"]);
-    assert_eq!(ada.source("pay").await["settings"], json!({"verifier": "stripe", "retention": "forever"}));
+    assert_has(
+        &ada.submit("/sources/pay/restore", &[]).await,
+        &["Needs a secret"],
+    );
+    assert_eq!(
+        ada.source("pay").await["settings"],
+        json!({"verifier": "stripe", "retention": "forever"})
+    );
 }
 
 #[tokio::test]
@@ -222,18 +345,35 @@ async fn invalid_source_needs_attention_and_only_administrators_see_why() {
     let ada = Admin::open("").await;
     ada.add_stripe(SECRET).await;
     ada.app.store("alpha", "0s", &[Stored::default()]).await;
-    ada.app.db.execute("update sources set problem = 'its key is missing' where name = 'pay'", &[]).await;
+    ada.app
+        .db
+        .execute(
+            "update sources set problem = 'its key is missing' where name = 'pay'",
+            &[],
+        )
+        .await;
     for path in ["/", "/sources", "/sources/pay", "/sources/pay/setup"] {
         until(Duration::from_secs(30), path, async || {
             let page = ada.page(path).await;
-            if page.contains("Reason: its key is missing.") { Ok(()) } else { Err(page) }
+            if page.contains("Reason: its key is missing.") {
+                Ok(())
+            } else {
+                Err(page)
+            }
         })
         .await;
     }
     let member = ada.app.user("member", "bob@example.com", &["pay"]).await;
-    let page = ada.app.get(As::Browser(&member), "/sources/pay").await.text();
+    let page = ada
+        .app
+        .get(As::Browser(&member), "/sources/pay")
+        .await
+        .text();
     assert_has(&page, &["Invalid, so it responds with 503."]);
-    assert!(!page.contains("its key is missing") && !page.contains("/sources/pay/"), "{page}");
+    assert!(
+        !page.contains("its key is missing") && !page.contains("/sources/pay/"),
+        "{page}"
+    );
 }
 
 #[tokio::test]
@@ -244,7 +384,13 @@ async fn source_of_the_file_is_read_only() {
     for action in ["secret", "settings", "delete"] {
         let path = format!("/sources/alpha/{action}");
         assert!(!page.contains(&path), "{path}");
-        assert_eq!(ada.post(&path, &[("secret", SECRET), ("retention", "7d")]).await.status, 409, "{path}");
+        assert_eq!(
+            ada.post(&path, &[("secret", SECRET), ("retention", "7d")])
+                .await
+                .status,
+            409,
+            "{path}"
+        );
     }
 }
 
@@ -252,35 +398,70 @@ async fn source_of_the_file_is_read_only() {
 async fn page_turns_recovery_on_requests_a_run_and_shows_its_result() {
     let ada = Admin::open("").await;
     ada.add_stripe(SECRET).await;
-    assert_has(&ada.page("/sources/pay").await, &["Recovery is off", "Turn on recovery"]);
-    let (form, key, secret) =
-        ("/sources/pay/settings/recover", ("key", "rk_private"), ("signing_secret", SECRET));
+    assert_has(
+        &ada.page("/sources/pay").await,
+        &["Recovery is off", "Turn on recovery"],
+    );
+    let (form, key, secret) = (
+        "/sources/pay/settings/recover",
+        ("key", "rk_private"),
+        ("signing_secret", SECRET),
+    );
     let rejected = ada.post(form, &[key]).await.text();
     assert_has(&rejected, &["signing secret again"]);
-    let page = ada.submit(form, &[key, secret, ("hook", "we_7"), ("every", "")]).await;
+    let page = ada
+        .submit(form, &[key, secret, ("hook", "we_7"), ("every", "")])
+        .await;
     assert_has(&page, &["Ask Stripe for missed events", "None yet", "we_7"]);
     assert!(![page, rejected].concat().contains("rk_private"));
 
-    assert_eq!(ada.post("/sources/pay/recover", &[("since_seconds", "3600")]).await.status, 303);
+    assert_eq!(
+        ada.post("/sources/pay/recover", &[("since_seconds", "3600")])
+            .await
+            .status,
+        303
+    );
     assert_has(&ada.page("/sources/pay").await, &["Waiting for ingest"]);
     let start = "update recoveries set request_id = null where requested_at - request_since = '1h'";
     ada.app.db.execute(start, &[]).await;
     assert_has(&ada.page("/sources/pay").await, &["Running"]);
-    let found = json!(RecoveryReport { sent: 2, fetched: 2, ..RecoveryReport::default() });
-    let failed = json!(RecoveryReport { stopped: Some("it got 401".into()), ..RecoveryReport::default() });
+    let found = json!(RecoveryReport {
+        sent: 2,
+        fetched: 2,
+        ..RecoveryReport::default()
+    });
+    let failed = json!(RecoveryReport {
+        stopped: Some("it got 401".into()),
+        ..RecoveryReport::default()
+    });
     let end = "update recoveries set result_at = now(), result = $1, ran_at = now(), report = $2";
     ada.app.db.execute(end, &[&found, &failed]).await;
-    assert_has(&ada.page("/sources/pay").await, &["2 sent, 0 in the log, 2 fetched", "Failed", "got 401"]);
+    assert_has(
+        &ada.page("/sources/pay").await,
+        &["2 sent, 0 in the log, 2 fetched", "Failed", "got 401"],
+    );
     let member = ada.app.user("member", "mem@example.com", &["pay"]).await;
     for path in ["/sources/pay", "/api/sources/pay"] {
-        assert!(!ada.app.get(As::Browser(&member), path).await.text().contains("got 401"));
+        assert!(
+            !ada.app
+                .get(As::Browser(&member), path)
+                .await
+                .text()
+                .contains("got 401")
+        );
     }
 
     let reject = "insert into rejected_requests (source, verdict, status, certain, reasons, method, target, headers, \
         body, body_bytes) values ('pay', 'bad_signature', 401, true, '{}', 'POST', '/', '', '', 0)";
     ada.app.db.execute(reject, &[]).await;
-    assert_has(&ada.page("/sources/pay/rejected/1").await, &[r#"/sources/pay#recovery">Ask Stripe"#]);
-    assert_has(&ada.submit(form, &[secret, ("off", "1")]).await, &["Recovery is off"]);
+    assert_has(
+        &ada.page("/sources/pay/rejected/1").await,
+        &[r#"/sources/pay#recovery">Ask Stripe"#],
+    );
+    assert_has(
+        &ada.submit(form, &[secret, ("off", "1")]).await,
+        &["Recovery is off"],
+    );
 }
 
 #[tokio::test]
@@ -290,10 +471,26 @@ async fn deleting_an_overridden_source_leaves_that_of_the_file_unchanged() {
         values ('alpha', '"github"', '1h', '2020-01-01');
         insert into source_secrets (source, captured, for_renewal, signing, signing_until, recover_key)
         values ('alpha', 'c', 'r', '{s}', '{null}', 'k')"#;
-    ada.app.db.client().await.batch_execute(overridden).await.expect("inserted");
-    assert_has(&ada.page("/sources/alpha").await, &["Delete the overridden source"]);
-    assert_has(&ada.page("/sources/alpha/delete").await, &["continues unchanged"]);
-    assert!(!ada.submit("/sources/alpha/delete", &[]).await.contains("overrid"));
+    ada.app
+        .db
+        .client()
+        .await
+        .batch_execute(overridden)
+        .await
+        .expect("inserted");
+    assert_has(
+        &ada.page("/sources/alpha").await,
+        &["Delete the overridden source"],
+    );
+    assert_has(
+        &ada.page("/sources/alpha/delete").await,
+        &["continues unchanged"],
+    );
+    assert!(
+        !ada.submit("/sources/alpha/delete", &[])
+            .await
+            .contains("overrid")
+    );
     let left = "select from sources, source_secrets
         where (captured, for_renewal, signing, expect_every) = ('c', 'r', '{}', '1h') and recover_key is null
             and handshake_opened_at < '2021-01-01'";
@@ -303,17 +500,42 @@ async fn deleting_an_overridden_source_leaves_that_of_the_file_unchanged() {
 #[tokio::test]
 async fn generated_secret_is_shown_despite_errors_after_the_commit() {
     let ada = Admin::open("").await;
-    let break_later_steps = "alter table samples rename to a; alter table rejected_requests rename to b;
+    let break_later_steps =
+        "alter table samples rename to a; alter table rejected_requests rename to b;
         alter table source_revision rename change_id to c;
         create or replace function hooks_relay.raise_source_revision() returns trigger
             language plpgsql as 'begin return new; end';
         alter table idempotency_keys add check (status is null)";
-    ada.app.db.client().await.batch_execute(break_later_steps).await.expect("altered");
-    let page = ada.submit("/sources", &[("verifier", "github"), ("generate_secret", "1")]).await;
+    ada.app
+        .db
+        .client()
+        .await
+        .batch_execute(break_later_steps)
+        .await
+        .expect("altered");
+    let page = ada
+        .submit(
+            "/sources",
+            &[("verifier", "github"), ("generate_secret", "1")],
+        )
+        .await;
     assert_has(&page, &["shown only once", "Not every service"]);
-    let headers = [("Idempotency-Key", "1"), ("Content-Type", "application/json")];
-    let (path, body) = ("/api/sources/github/secret", br#"{"generate_secret": true}"#);
-    let changed = ada.app.send(As::Browser(&ada.browser), "POST", path, &headers, body).await.json();
+    let headers = [
+        ("Idempotency-Key", "1"),
+        ("Content-Type", "application/json"),
+    ];
+    let (path, body) = (
+        "/api/sources/github/secret",
+        br#"{"generate_secret": true}"#,
+    );
+    let changed = ada
+        .app
+        .send(As::Browser(&ada.browser), "POST", path, &headers, body)
+        .await
+        .json();
     assert!(changed["secret"].is_string(), "{changed}");
-    assert_eq!(json!([changed["status"], changed["applied"]]), json!(["active", false]));
+    assert_eq!(
+        json!([changed["status"], changed["applied"]]),
+        json!(["active", false])
+    );
 }

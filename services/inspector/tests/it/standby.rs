@@ -24,28 +24,50 @@ async fn events_are_searched_on_the_standby_unless_it_lags() {
         assert_eq!(response.status, 200, "{}", response.text());
         response.json()["items"].as_array().map_or(0, Vec::len)
     };
-    let stored = Stored { body: br#"{"order":7}"#, ..Stored::default() };
+    let stored = Stored {
+        body: br#"{"order":7}"#,
+        ..Stored::default()
+    };
 
     app.store("alpha", "1 minute", &[stored, stored]).await;
     app.indexed().await;
     // The indexer does not wait for the disk, but this commit does.
-    app.db.execute("select pg_logical_emit_message(true, 'test', '')", &[]).await;
+    app.db
+        .execute("select pg_logical_emit_message(true, 'test', '')", &[])
+        .await;
     standby.caught_up_with(&primary, TIMEOUT).await;
     assert_eq!(found("/api/events?q=body.order=7").await, 2);
     assert!(searches.fired() > 0, "the search ran on the primary");
-    assert_eq!(app.get(As::Token(&admin), "/api/events/alpha/1/body").await.body, stored.body);
+    assert_eq!(
+        app.get(As::Token(&admin), "/api/events/alpha/1/body")
+            .await
+            .body,
+        stored.body
+    );
     assert_eq!(bodies.fired(), 1, "the body came from the primary");
 
     link.clear_trips();
     let cut = link.cut_when(At::sql_with("e.headers"), Cut::Before);
-    assert_eq!(found("/api/events?q=body.order=7").await, 2, "the primary answers if the standby fails");
+    assert_eq!(
+        found("/api/events?q=body.order=7").await,
+        2,
+        "the primary answers if the standby fails"
+    );
     assert_eq!(cut.fired(), 1);
 
     let replay = standby.superuser_client("postgres").await;
-    replay.batch_execute("select pg_wal_replay_pause()").await.expect("pause the replay");
+    replay
+        .batch_execute("select pg_wal_replay_pause()")
+        .await
+        .expect("pause the replay");
     app.store("alpha", "0 minutes", &[stored]).await;
     assert_eq!(found("/api/events").await, 3);
     app.indexed().await;
     assert_eq!(found("/api/events?q=body.order=7").await, 3);
-    assert_eq!(app.get(As::Token(&admin), "/api/events/alpha/3").await.status, 200);
+    assert_eq!(
+        app.get(As::Token(&admin), "/api/events/alpha/3")
+            .await
+            .status,
+        200
+    );
 }

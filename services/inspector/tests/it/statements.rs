@@ -9,11 +9,21 @@ use tokio_postgres::error::SqlState;
 async fn every_statement_prepares_as_the_inspectors_role() {
     let db = TestDb::create().await;
     let target = Target::parse(&Secret::from(db.url_for("inspector"))).expect("a URL");
-    let session = connect(&target, &ConnectionOptions::service("test")).await.expect("connects");
+    let session = connect(&target, &ConnectionOptions::service("test"))
+        .await
+        .expect("connects");
     for sql in hooks_inspector::statements() {
-        session.statement(sql).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
+        session
+            .statement(sql)
+            .await
+            .unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
     }
-    db.assert_new_columns_are_ignored(hooks_inspector::statements().into_iter().map(|sql| sql.text)).await;
+    db.assert_new_columns_are_ignored(
+        hooks_inspector::statements()
+            .into_iter()
+            .map(|sql| sql.text),
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -21,7 +31,10 @@ async fn role_can_only_add_to_the_audit_log() {
     let db = TestDb::create().await;
     let client = db.client_for("inspector").await;
     client
-        .execute("insert into audit (actor, action, subject) values ('a', 'b', 'c')", &[])
+        .execute(
+            "insert into audit (actor, action, subject) values ('a', 'b', 'c')",
+            &[],
+        )
         .await
         .expect("adding rows is allowed");
     for sql in [
@@ -36,6 +49,10 @@ async fn role_can_only_add_to_the_audit_log() {
         "update listeners set cursor = 0",
     ] {
         let error = client.execute(sql, &[]).await.expect_err(sql);
-        assert_eq!(error.code(), Some(&SqlState::INSUFFICIENT_PRIVILEGE), "{sql}: {error:?}");
+        assert_eq!(
+            error.code(),
+            Some(&SqlState::INSUFFICIENT_PRIVILEGE),
+            "{sql}: {error:?}"
+        );
     }
 }

@@ -22,9 +22,23 @@ const SOURCES: &str = "sources:\n  alpha: {verifier: github}\n  beta: {verifier:
 
 /// `extra` comes before the default sources, or contains its own.
 pub fn config(db: &TestDb, extra: &str) -> Config {
-    let sources = if extra.contains("sources:") { "" } else { SOURCES };
-    let text = format!("database_url: {}\n{extra}\n{sources}", db.url_for("inspector"));
-    parse("hooks.yaml", &text, Path::new("."), Service::Inspector, &|_| None).expect("a good file")
+    let sources = if extra.contains("sources:") {
+        ""
+    } else {
+        SOURCES
+    };
+    let text = format!(
+        "database_url: {}\n{extra}\n{sources}",
+        db.url_for("inspector")
+    );
+    parse(
+        "hooks.yaml",
+        &text,
+        Path::new("."),
+        Service::Inspector,
+        &|_| None,
+    )
+    .expect("a good file")
 }
 
 /// A running inspector with its database.
@@ -73,11 +87,16 @@ impl TestApp {
     /// Starts an inspector with replaced dependencies.
     pub async fn with(db: TestDb, extra: &str, dependencies: Dependencies) -> Self {
         let keyring = Keyring::parse(&Keyring::mint("k1")).expect("a key");
-        let dependencies = Dependencies { keyring: Some(keyring), ..dependencies };
+        let dependencies = Dependencies {
+            keyring: Some(keyring),
+            ..dependencies
+        };
         let running = app::build(config(&db, extra), &Addresses::free(), dependencies)
             .await
             .expect("the inspector starts");
-        let began = OffsetDateTime::now_utc().replace_nanosecond(0).expect("a whole second");
+        let began = OffsetDateTime::now_utc()
+            .replace_nanosecond(0)
+            .expect("a whole second");
         Self { db, running, began }
     }
 
@@ -95,7 +114,9 @@ impl TestApp {
                 ("Cookie".into(), browser.cookie.clone()),
                 ("X-Hooks-CSRF".into(), browser.csrf.clone()),
             ],
-            As::BrowserWithoutCsrf(browser) => vec![origin, ("Cookie".into(), browser.cookie.clone())],
+            As::BrowserWithoutCsrf(browser) => {
+                vec![origin, ("Cookie".into(), browser.cookie.clone())]
+            }
         }
     }
 
@@ -110,11 +131,20 @@ impl TestApp {
     ) -> RawResponse {
         let host = ("Host".to_owned(), self.address().to_string());
         let close = ("Connection".to_owned(), "close".to_owned());
-        let own = [host, close].into_iter().chain(self.headers(&caller)).collect::<Vec<_>>();
-        let given = |name: &str| headers.iter().any(|(known, _)| known.eq_ignore_ascii_case(name));
+        let own = [host, close]
+            .into_iter()
+            .chain(self.headers(&caller))
+            .collect::<Vec<_>>();
+        let given = |name: &str| {
+            headers
+                .iter()
+                .any(|(known, _)| known.eq_ignore_ascii_case(name))
+        };
         let own = own.iter().filter(|(name, _)| !given(name));
-        let all: Vec<(&str, &str)> =
-            own.map(|(name, value)| (name.as_str(), value.as_str())).chain(headers.iter().copied()).collect();
+        let all: Vec<(&str, &str)> = own
+            .map(|(name, value)| (name.as_str(), value.as_str()))
+            .chain(headers.iter().copied())
+            .collect();
         exchange(self.address(), &request(method, path, &all, body)).await
     }
 
@@ -122,11 +152,20 @@ impl TestApp {
     pub async fn open_stream(&self, caller: As<'_>, path: &str) -> RawResponse {
         let host = ("Host".to_owned(), self.address().to_string());
         let own: Vec<_> = self.headers(&caller).into_iter().chain([host]).collect();
-        let own: Vec<_> = own.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+        let own: Vec<_> = own
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()))
+            .collect();
         let mut connection = RawConnection::connect(self.address()).await;
-        connection.send(&request("HEAD", path, &own, b"")).await.expect("sent");
+        connection
+            .send(&request("HEAD", path, &own, b""))
+            .await
+            .expect("sent");
         let patience = std::time::Duration::from_secs(20);
-        connection.recv_within(patience, hooks_testkit::http::Body::None).await.expect("a head")
+        connection
+            .recv_within(patience, hooks_testkit::http::Body::None)
+            .await
+            .expect("a head")
     }
 
     pub async fn get(&self, caller: As<'_>, path: &str) -> RawResponse {
@@ -135,12 +174,28 @@ impl TestApp {
 
     /// Sends JSON.
     pub async fn call(&self, caller: As<'_>, method: &str, path: &str, body: Value) -> RawResponse {
-        let text = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
-        self.send(caller, method, path, &[("Content-Type", "application/json")], &text).await
+        let text = if body.is_null() {
+            Vec::new()
+        } else {
+            body.to_string().into_bytes()
+        };
+        self.send(
+            caller,
+            method,
+            path,
+            &[("Content-Type", "application/json")],
+            &text,
+        )
+        .await
     }
 
     /// Sends a form as a browser does.
-    pub async fn form(&self, browser: Option<&Browser>, path: &str, fields: &[(&str, &str)]) -> RawResponse {
+    pub async fn form(
+        &self,
+        browser: Option<&Browser>,
+        path: &str,
+        fields: &[(&str, &str)],
+    ) -> RawResponse {
         let mut body = url::form_urlencoded::Serializer::new(String::new());
         body.extend_pairs(fields);
         if let Some(browser) = browser {
@@ -148,8 +203,12 @@ impl TestApp {
         }
         let caller = browser.map_or(As::Nobody, As::BrowserWithoutCsrf);
         let origin = format!("http://{}", self.address());
-        let headers = [("Content-Type", "application/x-www-form-urlencoded"), ("Origin", origin.as_str())];
-        self.send(caller, "POST", path, &headers, body.finish().as_bytes()).await
+        let headers = [
+            ("Content-Type", "application/x-www-form-urlencoded"),
+            ("Origin", origin.as_str()),
+        ];
+        self.send(caller, "POST", path, &headers, body.finish().as_bytes())
+            .await
     }
 
     /// Stores a token and returns its text.
@@ -183,19 +242,28 @@ impl TestApp {
     pub async fn user(&self, role: &str, email: &str, sources: &[&str]) -> Browser {
         let admin = self.admin_token().await;
         let invite = self
-            .call(As::Token(&admin), "POST", "/api/invites", json!({"role": role, "sources": sources}))
+            .call(
+                As::Token(&admin),
+                "POST",
+                "/api/invites",
+                json!({"role": role, "sources": sources}),
+            )
             .await;
         assert_eq!(invite.status, 201, "{}", invite.text());
         let code = invite.json()["code"].as_str().expect("a code").to_owned();
         let input = json!({"code": code, "email": email, "name": "Somebody", "password": PASSWORD});
-        let made = self.call(As::Nobody, "POST", "/api/auth/signup", input).await;
+        let made = self
+            .call(As::Nobody, "POST", "/api/auth/signup", input)
+            .await;
         assert_eq!(made.status, 201, "{}", made.text());
         self.sign_in(email).await
     }
 
     pub async fn sign_in(&self, email: &str) -> Browser {
         let input = json!({"email": email, "password": PASSWORD});
-        let response = self.call(As::Nobody, "POST", "/api/auth/login", input).await;
+        let response = self
+            .call(As::Nobody, "POST", "/api/auth/login", input)
+            .await;
         assert_eq!(response.status, 200, "{}", response.text());
         parse_browser(&response)
     }
@@ -249,7 +317,10 @@ impl TestApp {
                 .await
                 .unwrap_or_else(|error| panic!("store an event: {error:?}"));
         }
-        client.batch_execute(&format!("select pg_notify('hooks', '{source}')")).await.expect("a hint");
+        client
+            .batch_execute(&format!("select pg_notify('hooks', '{source}')"))
+            .await
+            .expect("a hint");
     }
 
     /// Waits until all events are in the search index.
@@ -272,7 +343,10 @@ impl TestApp {
 
     /// The actions in the audit log with their outcomes, oldest first.
     pub async fn audited(&self) -> Vec<(String, String)> {
-        let rows = self.db.query("select action, outcome from audit order by id", &[]).await;
+        let rows = self
+            .db
+            .query("select action, outcome from audit order by id", &[])
+            .await;
         rows.iter().map(|row| (row.get(0), row.get(1))).collect()
     }
 }
@@ -288,11 +362,19 @@ pub struct Stored<'a> {
 
 /// The browser session in the response to a sign-in.
 pub fn parse_browser(response: &RawResponse) -> Browser {
-    let cookie = response.header("set-cookie").expect("a cookie").split(';').next().unwrap_or_default();
+    let cookie = response
+        .header("set-cookie")
+        .expect("a cookie")
+        .split(';')
+        .next()
+        .unwrap_or_default();
     let json = response.json();
     Browser {
         cookie: cookie.to_owned(),
         csrf: json["csrf_token"].as_str().expect("a token").to_owned(),
-        user_id: json["user_id"].as_str().and_then(|id| id.parse().ok()).expect("an id"),
+        user_id: json["user_id"]
+            .as_str()
+            .and_then(|id| id.parse().ok())
+            .expect("an id"),
     }
 }

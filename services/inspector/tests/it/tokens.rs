@@ -20,18 +20,42 @@ async fn administrator_creates_lists_and_revokes_tokens() {
     assert_eq!(made.status, 201, "{}", made.text());
     let made = made.json();
     assert_eq!(made["scopes"], json!(["alpha", "beta", "nosuch"]));
-    assert_eq!((&made["kind"], &made["unknown_sources"]), (&json!("listener"), &json!(["nosuch"])));
-    assert!(made["plaintext"].as_str().is_some_and(|text| text.starts_with("hk_")));
+    assert_eq!(
+        (&made["kind"], &made["unknown_sources"]),
+        (&json!("listener"), &json!(["nosuch"]))
+    );
+    assert!(
+        made["plaintext"]
+            .as_str()
+            .is_some_and(|text| text.starts_with("hk_"))
+    );
     let list = app.get(As::Token(&admin), "/api/tokens").await.json();
     assert_eq!(list["items"][0]["name"], "ci");
-    assert!(!list.to_string().contains(made["plaintext"].as_str().expect("text")));
+    assert!(
+        !list
+            .to_string()
+            .contains(made["plaintext"].as_str().expect("text"))
+    );
     let id = made["id"].as_str().expect("an id");
     let revoke = format!("/api/tokens/{id}/revoke");
-    assert_eq!(app.call(As::Token(&admin), "POST", &revoke, json!(null)).await.status, 204);
-    assert_eq!(app.call(As::Token(&admin), "POST", &revoke, json!(null)).await.status, 404);
+    assert_eq!(
+        app.call(As::Token(&admin), "POST", &revoke, json!(null))
+            .await
+            .status,
+        204
+    );
+    assert_eq!(
+        app.call(As::Token(&admin), "POST", &revoke, json!(null))
+            .await
+            .status,
+        404
+    );
     let list = app.get(As::Token(&admin), "/api/tokens").await.json();
     assert!(!list.to_string().contains(id));
-    let list = app.get(As::Token(&admin), "/api/tokens?include_revoked=1").await.json();
+    let list = app
+        .get(As::Token(&admin), "/api/tokens?include_revoked=1")
+        .await
+        .json();
     assert!(list.to_string().contains(id));
 }
 
@@ -55,40 +79,113 @@ async fn token_pages_are_linked() {
     }
     assert_eq!(
         seen,
-        ["listener s4", "listener s3", "listener s2", "listener s1", "listener s0", "pat admin"]
+        [
+            "listener s4",
+            "listener s3",
+            "listener s2",
+            "listener s1",
+            "listener s0",
+            "pat admin"
+        ]
     );
-    assert_eq!(app.get(As::Token(&admin), "/api/tokens?cursor=x").await.status, 400);
-    assert_eq!(app.get(As::Token(&admin), "/api/tokens?limit=501").await.status, 400);
-    assert_eq!(app.get(As::Token(&admin), "/api/tokens?nosuch=1").await.status, 400);
+    assert_eq!(
+        app.get(As::Token(&admin), "/api/tokens?cursor=x")
+            .await
+            .status,
+        400
+    );
+    assert_eq!(
+        app.get(As::Token(&admin), "/api/tokens?limit=501")
+            .await
+            .status,
+        400
+    );
+    assert_eq!(
+        app.get(As::Token(&admin), "/api/tokens?nosuch=1")
+            .await
+            .status,
+        400
+    );
 }
 
 #[tokio::test]
 async fn repeated_request_with_an_idempotency_key_creates_once() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
-    let headers = [("Content-Type", "application/json"), ("Idempotency-Key", "k-1")];
+    let headers = [
+        ("Content-Type", "application/json"),
+        ("Idempotency-Key", "k-1"),
+    ];
     let body = json!({"name": "once", "scopes": ["alpha"]}).to_string();
-    let first = app.send(As::Token(&admin), "POST", "/api/tokens", &headers, body.as_bytes()).await;
-    let second = app.send(As::Token(&admin), "POST", "/api/tokens", &headers, body.as_bytes()).await;
-    assert_eq!((first.status, second.status), (201, 201), "{}", second.text());
+    let first = app
+        .send(
+            As::Token(&admin),
+            "POST",
+            "/api/tokens",
+            &headers,
+            body.as_bytes(),
+        )
+        .await;
+    let second = app
+        .send(
+            As::Token(&admin),
+            "POST",
+            "/api/tokens",
+            &headers,
+            body.as_bytes(),
+        )
+        .await;
+    assert_eq!(
+        (first.status, second.status),
+        (201, 201),
+        "{}",
+        second.text()
+    );
     assert_eq!(first.json(), second.json());
     assert_eq!(second.header("idempotent-replayed"), Some("true"));
     let other = json!({"name": "other", "scopes": ["alpha"]}).to_string();
-    let mismatch = app.send(As::Token(&admin), "POST", "/api/tokens", &headers, other.as_bytes()).await;
+    let mismatch = app
+        .send(
+            As::Token(&admin),
+            "POST",
+            "/api/tokens",
+            &headers,
+            other.as_bytes(),
+        )
+        .await;
     assert_eq!(
         (mismatch.status, mismatch.json()["error"]["code"].clone()),
         (422, json!("idempotency_mismatch"))
     );
     // The same key of another caller is independent, and the stored response is encrypted.
     let somebody = app.admin_token().await;
-    let third = app.send(As::Token(&somebody), "POST", "/api/tokens", &headers, body.as_bytes()).await;
+    let third = app
+        .send(
+            As::Token(&somebody),
+            "POST",
+            "/api/tokens",
+            &headers,
+            body.as_bytes(),
+        )
+        .await;
     assert_ne!(first.json()["id"], third.json()["id"]);
-    let count: i64 = app.db.query_one("select count(*) from tokens where name = 'once'", &[]).await.get(0);
+    let count: i64 = app
+        .db
+        .query_one("select count(*) from tokens where name = 'once'", &[])
+        .await
+        .get(0);
     assert_eq!(count, 2);
-    let text = first.json()["plaintext"].as_str().expect("text").as_bytes().to_vec();
+    let text = first.json()["plaintext"]
+        .as_str()
+        .expect("text")
+        .as_bytes()
+        .to_vec();
     let leaks: i64 = app
         .db
-        .query_one("select count(*) from idempotency_keys where position($1 in response) > 0", &[&text])
+        .query_one(
+            "select count(*) from idempotency_keys where position($1 in response) > 0",
+            &[&text],
+        )
         .await
         .get(0);
     assert_eq!(leaks, 0);
@@ -109,15 +206,50 @@ async fn user_cannot_create_tokens_with_scopes_they_lack() {
         (json!([]), "pat", 400),
         (json!(["alpha"]), "bearer", 400),
     ] {
-        let response = app.call(As::Browser(&member), "POST", path, make(scopes.clone(), kind)).await;
-        assert_eq!(response.status, status, "{scopes} {kind}: {}", response.text());
+        let response = app
+            .call(
+                As::Browser(&member),
+                "POST",
+                path,
+                make(scopes.clone(), kind),
+            )
+            .await;
+        assert_eq!(
+            response.status,
+            status,
+            "{scopes} {kind}: {}",
+            response.text()
+        );
     }
-    let pat = app.call(As::Browser(&admin), "POST", path, make(json!(["alpha"]), "pat")).await.json();
+    let pat = app
+        .call(
+            As::Browser(&admin),
+            "POST",
+            path,
+            make(json!(["alpha"]), "pat"),
+        )
+        .await
+        .json();
     assert_eq!(pat["scopes"], json!(["alpha", "account"]));
     // A personal token without `admin` cannot create one that has it.
     let pat = pat["plaintext"].as_str().expect("text");
-    assert_eq!(app.call(As::Token(pat), "POST", path, make(json!(["admin"]), "pat")).await.status, 403);
-    assert_eq!(app.call(As::Token(pat), "POST", path, make(json!(["beta"]), "listener")).await.status, 201);
+    assert_eq!(
+        app.call(As::Token(pat), "POST", path, make(json!(["admin"]), "pat"))
+            .await
+            .status,
+        403
+    );
+    assert_eq!(
+        app.call(
+            As::Token(pat),
+            "POST",
+            path,
+            make(json!(["beta"]), "listener")
+        )
+        .await
+        .status,
+        201
+    );
 }
 
 #[tokio::test]
@@ -127,17 +259,44 @@ async fn token_can_revoke_itself_and_only_tokens_of_its_owner() {
     let mem = app.user("member", "mem@example.com", &["alpha"]).await;
     let pat = app.token("pat", &["account"], Some(mem.user_id)).await;
     let of_ada = app
-        .call(As::Browser(&ada), "POST", "/api/me/tokens", json!({"name": "a", "scopes": ["account"]}))
+        .call(
+            As::Browser(&ada),
+            "POST",
+            "/api/me/tokens",
+            json!({"name": "a", "scopes": ["account"]}),
+        )
         .await
         .json();
-    let foreign = format!("/api/me/tokens/{}/revoke", of_ada["id"].as_str().expect("an id"));
-    assert_eq!(app.call(As::Token(&pat), "POST", &foreign, json!(null)).await.status, 404);
+    let foreign = format!(
+        "/api/me/tokens/{}/revoke",
+        of_ada["id"].as_str().expect("an id")
+    );
     assert_eq!(
-        app.call(As::Browser(&mem), "POST", "/api/me/tokens/self/revoke", json!(null)).await.status,
+        app.call(As::Token(&pat), "POST", &foreign, json!(null))
+            .await
+            .status,
+        404
+    );
+    assert_eq!(
+        app.call(
+            As::Browser(&mem),
+            "POST",
+            "/api/me/tokens/self/revoke",
+            json!(null)
+        )
+        .await
+        .status,
         400
     );
     assert_eq!(
-        app.call(As::Token(&pat), "POST", "/api/me/tokens/self/revoke", json!(null)).await.status,
+        app.call(
+            As::Token(&pat),
+            "POST",
+            "/api/me/tokens/self/revoke",
+            json!(null)
+        )
+        .await
+        .status,
         204
     );
     assert_eq!(app.get(As::Token(&pat), "/api/me").await.status, 401);
@@ -147,15 +306,26 @@ async fn token_can_revoke_itself_and_only_tokens_of_its_owner() {
 async fn revocation_notifies_the_subscribe_service() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
-    let target = hooks_core::db::Target::parse(&hooks_core::Secret::from(app.db.url())).expect("a URL");
+    let target =
+        hooks_core::db::Target::parse(&hooks_core::Secret::from(app.db.url())).expect("a URL");
     let (mut hints, _state) = hooks_core::db::listen(target, "test");
     assert_eq!(hints.recv().await, Some(hooks_core::db::Hint::Everything));
     let made = app
-        .call(As::Token(&admin), "POST", "/api/tokens", json!({"name": "x", "scopes": ["alpha"]}))
+        .call(
+            As::Token(&admin),
+            "POST",
+            "/api/tokens",
+            json!({"name": "x", "scopes": ["alpha"]}),
+        )
         .await
         .json();
     let path = format!("/api/tokens/{}/revoke", made["id"].as_str().expect("an id"));
-    assert_eq!(app.call(As::Token(&admin), "POST", &path, json!(null)).await.status, 204);
+    assert_eq!(
+        app.call(As::Token(&admin), "POST", &path, json!(null))
+            .await
+            .status,
+        204
+    );
     let hint = tokio::time::timeout(Duration::from_secs(10), hints.recv()).await;
     assert_eq!(hint, Ok(Some(hooks_core::db::Hint::Tokens)));
 }
@@ -163,7 +333,12 @@ async fn revocation_notifies_the_subscribe_service() {
 /// The reasons of rejected tokens in the audit log, oldest first.
 async fn rejected(app: &TestApp) -> Vec<String> {
     let sql = "select details->>'reason' as reason from audit where action = 'token.use' and outcome = 'rejected' order by id";
-    app.db.query(sql, &[]).await.iter().map(|row| row.get("reason")).collect()
+    app.db
+        .query(sql, &[])
+        .await
+        .iter()
+        .map(|row| row.get("reason"))
+        .collect()
 }
 
 #[tokio::test]
@@ -171,25 +346,44 @@ async fn rejected_token_is_audited_once_per_minute() {
     let app = TestApp::open().await;
     let admin = app.user("admin", "ada@example.com", &[]).await;
     let gone = app.user("member", "gone@example.com", &["alpha"]).await;
-    let [revoked, expired] =
-        [app.token("pat", &["admin"], None).await, app.token("pat", &["admin"], None).await];
+    let [revoked, expired] = [
+        app.token("pat", &["admin"], None).await,
+        app.token("pat", &["admin"], None).await,
+    ];
     let of_gone = app.token("pat", &["account"], Some(gone.user_id)).await;
     for (sql, token) in [
-        ("update tokens set revoked_at = now() where secret_hash = $1", &revoked),
-        ("update tokens set expires_at = now() where secret_hash = $1", &expired),
+        (
+            "update tokens set revoked_at = now() where secret_hash = $1",
+            &revoked,
+        ),
+        (
+            "update tokens set expires_at = now() where secret_hash = $1",
+            &expired,
+        ),
     ] {
-        app.db.execute(sql, &[&hooks_core::token::hash(token)]).await;
+        app.db
+            .execute(sql, &[&hooks_core::token::hash(token)])
+            .await;
     }
-    app.db.execute("update users set deactivated_at = now() where email = 'gone@example.com'", &[]).await;
-    let strangers: Vec<String> =
-        (0..3).map(|_| hooks_core::token::mint().expose_secret().to_owned()).collect();
+    app.db
+        .execute(
+            "update users set deactivated_at = now() where email = 'gone@example.com'",
+            &[],
+        )
+        .await;
+    let strangers: Vec<String> = (0..3)
+        .map(|_| hooks_core::token::mint().expose_secret().to_owned())
+        .collect();
     let bad = [&revoked, &expired, &of_gone].into_iter().chain(&strangers);
     let bad: Vec<&String> = bad.collect();
     let try_all = async || {
         for token in &bad {
             assert_eq!(app.get(As::Token(token), "/api/tokens").await.status, 401);
             // On public routes, callers with an invalid token count as anonymous. The token is audited nevertheless.
-            assert_eq!(app.get(As::Token(token), "/api/openapi.json").await.status, 200);
+            assert_eq!(
+                app.get(As::Token(token), "/api/openapi.json").await.status,
+                200
+            );
         }
     };
     try_all().await;
@@ -200,14 +394,29 @@ async fn rejected_token_is_audited_once_per_minute() {
     app.db.execute(later, &[]).await;
     try_all().await;
     assert_eq!(rejected(&app).await, [once, once].concat());
-    let rows = app.get(As::Browser(&admin), "/api/audit?action=token.use").await;
-    assert!(rows.text().contains("token pat admin") && rows.text().contains("127.0.0.1"), "{}", rows.text());
-    let page = app.get(As::Browser(&admin), "/audit?action=token.use").await.text();
+    let rows = app
+        .get(As::Browser(&admin), "/api/audit?action=token.use")
+        .await;
+    assert!(
+        rows.text().contains("token pat admin") && rows.text().contains("127.0.0.1"),
+        "{}",
+        rows.text()
+    );
+    let page = app
+        .get(As::Browser(&admin), "/audit?action=token.use")
+        .await
+        .text();
     assert!(page.contains("The token “pat admin”"), "{page}");
     for token in bad {
-        assert!(!rows.text().contains(token.as_str()), "the audit log contains a token");
+        assert!(
+            !rows.text().contains(token.as_str()),
+            "the audit log contains a token"
+        );
         let hash = hex::encode(hooks_core::token::hash(token));
-        assert!(!rows.text().contains(&hash), "the audit log contains the hash of a token");
+        assert!(
+            !rows.text().contains(&hash),
+            "the audit log contains the hash of a token"
+        );
     }
 }
 
@@ -218,7 +427,15 @@ async fn unknown_tokens_from_many_addresses_do_not_fill_the_audit_log() {
     for n in 0..40 {
         let address = format!("192.0.2.{n}");
         let headers = [("X-Forwarded-For", address.as_str())];
-        let response = app.send(As::Token(token.expose_secret()), "GET", "/api/tokens", &headers, b"").await;
+        let response = app
+            .send(
+                As::Token(token.expose_secret()),
+                "GET",
+                "/api/tokens",
+                &headers,
+                b"",
+            )
+            .await;
         assert_eq!(response.status, 401, "{}", response.text());
     }
     let told = rejected(&app).await.len();

@@ -8,21 +8,37 @@ async fn invite_works_only_once() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
     let invite = app
-        .call(As::Token(&admin), "POST", "/api/invites", json!({"role": "member", "sources": ["alpha"]}))
+        .call(
+            As::Token(&admin),
+            "POST",
+            "/api/invites",
+            json!({"role": "member", "sources": ["alpha"]}),
+        )
         .await
         .json();
     assert_eq!(invite["role"], "member");
     let code = invite["code"].as_str().expect("a code");
     let stored: i64 = app
         .db
-        .query_one("select count(*) from invites where code_hash::text like '%' || $1 || '%'", &[&code])
+        .query_one(
+            "select count(*) from invites where code_hash::text like '%' || $1 || '%'",
+            &[&code],
+        )
         .await
         .get(0);
     assert_eq!(stored, 0);
     let input = |email: &str, password: &str| json!({"code": code.to_lowercase(), "email": email, "name": "N", "password": password});
     let signup = "/api/auth/signup";
-    assert_eq!(app.call(As::Nobody, "POST", signup, input("n@example.com", "short")).await.status, 400);
-    let inputs = [input("n@example.com", PASSWORD), input("m@example.com", PASSWORD)];
+    assert_eq!(
+        app.call(As::Nobody, "POST", signup, input("n@example.com", "short"))
+            .await
+            .status,
+        400
+    );
+    let inputs = [
+        input("n@example.com", PASSWORD),
+        input("m@example.com", PASSWORD),
+    ];
     let [first, second] = inputs.map(|input| app.call(As::Nobody, "POST", signup, input));
     let (first, second) = tokio::join!(first, second);
     let mut statuses = [first.status, second.status];
@@ -40,7 +56,12 @@ async fn invite_works_only_once() {
         404
     );
     let delete = format!("/api/invites/{}", invite["id"].as_str().expect("an id"));
-    assert_eq!(app.call(As::Token(&admin), "DELETE", &delete, json!(null)).await.status, 409);
+    assert_eq!(
+        app.call(As::Token(&admin), "DELETE", &delete, json!(null))
+            .await
+            .status,
+        409
+    );
 }
 
 #[tokio::test]
@@ -48,15 +69,34 @@ async fn revoked_invite_cannot_be_used() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
     for by in ["id", "code"] {
-        let invite =
-            app.call(As::Token(&admin), "POST", "/api/invites", json!({"role": "member"})).await.json();
+        let invite = app
+            .call(
+                As::Token(&admin),
+                "POST",
+                "/api/invites",
+                json!({"role": "member"}),
+            )
+            .await
+            .json();
         let path = format!("/api/invites/{}", invite[by].as_str().expect("a name"));
-        assert_eq!(app.call(As::Token(&admin), "DELETE", &path, json!(null)).await.status, 204);
-        let input =
-            json!({"code": invite["code"], "email": "n@example.com", "name": "N", "password": PASSWORD});
-        assert_eq!(app.call(As::Nobody, "POST", "/api/auth/signup", input).await.status, 410);
+        assert_eq!(
+            app.call(As::Token(&admin), "DELETE", &path, json!(null))
+                .await
+                .status,
+            204
+        );
+        let input = json!({"code": invite["code"], "email": "n@example.com", "name": "N", "password": PASSWORD});
+        assert_eq!(
+            app.call(As::Nobody, "POST", "/api/auth/signup", input)
+                .await
+                .status,
+            410
+        );
     }
-    let list = app.get(As::Token(&admin), "/api/invites?consumed=false").await.json();
+    let list = app
+        .get(As::Token(&admin), "/api/invites?consumed=false")
+        .await
+        .json();
     assert_eq!(list["items"].as_array().map(Vec::len), Some(2));
 }
 
@@ -67,30 +107,82 @@ async fn deactivation_ends_all_access_but_spares_the_last_administrator() {
     let mem = app.user("member", "mem@example.com", &["alpha"]).await;
     let pat = app.token("pat", &["account"], Some(mem.user_id)).await;
     let path = format!("/api/users/{}/deactivate", mem.user_id);
-    assert_eq!(app.call(As::Browser(&ada), "POST", &path, json!({"confirm": "x"})).await.status, 400);
-    let done = app.call(As::Browser(&ada), "POST", &path, json!({"confirm": "MEM@example.com"})).await;
+    assert_eq!(
+        app.call(As::Browser(&ada), "POST", &path, json!({"confirm": "x"}))
+            .await
+            .status,
+        400
+    );
+    let done = app
+        .call(
+            As::Browser(&ada),
+            "POST",
+            &path,
+            json!({"confirm": "MEM@example.com"}),
+        )
+        .await;
     assert_eq!(
         (done.status, done.json()),
-        (200, json!({"tokens_revoked": 1, "sessions_ended": 1, "unowned_tokens": []}))
+        (
+            200,
+            json!({"tokens_revoked": 1, "sessions_ended": 1, "unowned_tokens": []})
+        )
     );
     assert_eq!(app.get(As::Browser(&mem), "/api/me").await.status, 401);
     assert_eq!(app.get(As::Token(&pat), "/api/me").await.status, 401);
     assert_eq!(
-        app.call(As::Browser(&ada), "POST", &path, json!({"confirm": "mem@example.com"})).await.status,
+        app.call(
+            As::Browser(&ada),
+            "POST",
+            &path,
+            json!({"confirm": "mem@example.com"})
+        )
+        .await
+        .status,
         409
     );
     let login = json!({"email": "mem@example.com", "password": PASSWORD});
-    assert_eq!(app.call(As::Nobody, "POST", "/api/auth/login", login.clone()).await.status, 403);
+    assert_eq!(
+        app.call(As::Nobody, "POST", "/api/auth/login", login.clone())
+            .await
+            .status,
+        403
+    );
     let own = format!("/api/users/{}/deactivate", ada.user_id);
-    let rejected = app.call(As::Browser(&ada), "POST", &own, json!({"confirm": "ada@example.com"})).await;
-    assert_eq!((rejected.status, rejected.json()["error"]["code"].clone()), (409, json!("last_admin")));
+    let rejected = app
+        .call(
+            As::Browser(&ada),
+            "POST",
+            &own,
+            json!({"confirm": "ada@example.com"}),
+        )
+        .await;
+    assert_eq!(
+        (rejected.status, rejected.json()["error"]["code"].clone()),
+        (409, json!("last_admin"))
+    );
     let demote = app
-        .call(As::Browser(&ada), "PATCH", &format!("/api/users/{}", ada.user_id), json!({"role": "member"}))
+        .call(
+            As::Browser(&ada),
+            "PATCH",
+            &format!("/api/users/{}", ada.user_id),
+            json!({"role": "member"}),
+        )
         .await;
     assert_eq!(demote.status, 409);
     let back = format!("/api/users/{}/reactivate", mem.user_id);
-    assert_eq!(app.call(As::Browser(&ada), "POST", &back, json!(null)).await.status, 204);
-    assert_eq!(app.call(As::Nobody, "POST", "/api/auth/login", login).await.status, 200);
+    assert_eq!(
+        app.call(As::Browser(&ada), "POST", &back, json!(null))
+            .await
+            .status,
+        204
+    );
+    assert_eq!(
+        app.call(As::Nobody, "POST", "/api/auth/login", login)
+            .await
+            .status,
+        200
+    );
 }
 
 #[tokio::test]
@@ -98,24 +190,52 @@ async fn password_change_ends_the_other_sessions() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let elsewhere = app.sign_in("ada@example.com").await;
-    let input = |current: &str, new: &str| json!({"current_password": current, "new_password": new});
+    let input =
+        |current: &str, new: &str| json!({"current_password": current, "new_password": new});
     let path = "/api/me/password";
     assert_eq!(
-        app.call(As::Browser(&ada), "POST", path, input("wrong", "another fine password")).await.status,
+        app.call(
+            As::Browser(&ada),
+            "POST",
+            path,
+            input("wrong", "another fine password")
+        )
+        .await
+        .status,
         401
     );
-    assert_eq!(app.call(As::Browser(&ada), "POST", path, input(PASSWORD, "short")).await.status, 400);
     assert_eq!(
-        app.call(As::Browser(&ada), "POST", path, input(PASSWORD, "another fine password")).await.status,
+        app.call(As::Browser(&ada), "POST", path, input(PASSWORD, "short"))
+            .await
+            .status,
+        400
+    );
+    assert_eq!(
+        app.call(
+            As::Browser(&ada),
+            "POST",
+            path,
+            input(PASSWORD, "another fine password")
+        )
+        .await
+        .status,
         204
     );
-    assert_eq!(app.get(As::Browser(&elsewhere), "/api/me").await.status, 401);
+    assert_eq!(
+        app.get(As::Browser(&elsewhere), "/api/me").await.status,
+        401
+    );
     assert_eq!(app.get(As::Browser(&ada), "/api/me").await.status, 200);
     let reset = format!("/api/users/{}/reset-password", ada.user_id);
     assert_eq!(
-        app.call(As::Browser(&ada), "POST", &reset, json!({"new_password": "a third fine password"}))
-            .await
-            .status,
+        app.call(
+            As::Browser(&ada),
+            "POST",
+            &reset,
+            json!({"new_password": "a third fine password"})
+        )
+        .await
+        .status,
         204
     );
     assert_eq!(app.get(As::Browser(&ada), "/api/me").await.status, 401);
@@ -125,23 +245,55 @@ async fn password_change_ends_the_other_sessions() {
 async fn audit_log_is_filtered_and_exported() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    app.call(As::Browser(&ada), "POST", "/api/tokens", json!({"name": "=cmd", "scopes": ["alpha"]})).await;
-    let of_ada = app.get(As::Browser(&ada), "/api/audit?actor=ada@example.com&action=token.").await.json();
+    app.call(
+        As::Browser(&ada),
+        "POST",
+        "/api/tokens",
+        json!({"name": "=cmd", "scopes": ["alpha"]}),
+    )
+    .await;
+    let of_ada = app
+        .get(
+            As::Browser(&ada),
+            "/api/audit?actor=ada@example.com&action=token.",
+        )
+        .await
+        .json();
     let events = of_ada["items"].as_array().expect("a list");
     assert_eq!(events.len(), 1, "{of_ada}");
-    assert_eq!((&events[0]["action"], &events[0]["target_type"]), (&json!("token.create"), &json!("token")));
+    assert_eq!(
+        (&events[0]["action"], &events[0]["target_type"]),
+        (&json!("token.create"), &json!("token"))
+    );
     assert_eq!(events[0]["actor_user_id"], json!(ada.user_id));
     assert_eq!(events[0]["address"], "127.0.0.1");
-    let csv = app.get(As::Browser(&ada), "/api/audit/export?outcome=done").await;
-    assert_eq!(csv.header("content-disposition"), Some("attachment; filename=\"audit.csv\""));
-    let total: i64 = app.db.query_one("select count(*) from audit", &[]).await.get(0);
+    let csv = app
+        .get(As::Browser(&ada), "/api/audit/export?outcome=done")
+        .await;
+    assert_eq!(
+        csv.header("content-disposition"),
+        Some("attachment; filename=\"audit.csv\"")
+    );
+    let total: i64 = app
+        .db
+        .query_one("select count(*) from audit", &[])
+        .await
+        .get(0);
     assert_eq!(csv.text().lines().count() as i64, total + 1);
-    let lines = app.get(As::Browser(&ada), "/api/audit/export?format=jsonl").await.text();
+    let lines = app
+        .get(As::Browser(&ada), "/api/audit/export?format=jsonl")
+        .await
+        .text();
     assert_eq!(lines.lines().count() as i64, total);
     for line in lines.lines() {
         serde_json::from_str::<serde_json::Value>(line).expect("JSON");
     }
-    assert_eq!(app.get(As::Browser(&ada), "/api/audit?from=yesterday").await.status, 400);
+    assert_eq!(
+        app.get(As::Browser(&ada), "/api/audit?from=yesterday")
+            .await
+            .status,
+        400
+    );
     let secrets: i64 = app.db.query_one("select count(*) from audit where details::text like '%hk!_%' escape '!' or details::text like '%horse%'", &[]).await.get(0);
     assert_eq!(secrets, 0);
 }
@@ -152,16 +304,37 @@ async fn first_administrator_signs_up_with_a_bootstrap_invite() {
     let url = app.db.url();
     let env = [("HOOKS_DATABASE_URL", url.as_str())];
     let invite = async || {
-        let link = hooks_testkit::process::run("hooksctl", &["admin", "init"], &env, b"").await.stdout;
-        link.trim().split_once("code=").map(|(_, code)| code.to_owned())
+        let link = hooks_testkit::process::run("hooksctl", &["admin", "init"], &env, b"")
+            .await
+            .stdout;
+        link.trim()
+            .split_once("code=")
+            .map(|(_, code)| code.to_owned())
     };
-    let (unused, code) = (invite().await.expect("an invite"), invite().await.expect("another"));
-    let input =
-        |code: &str, email: &str| json!({"code": code, "email": email, "name": "N", "password": PASSWORD});
+    let (unused, code) = (
+        invite().await.expect("an invite"),
+        invite().await.expect("another"),
+    );
+    let input = |code: &str, email: &str| json!({"code": code, "email": email, "name": "N", "password": PASSWORD});
     let signup = "/api/auth/signup";
-    let made = app.call(As::Nobody, "POST", signup, input(&code, "ada@example.com")).await;
-    assert_eq!((made.status, made.json()["role"].clone()), (201, json!("admin")), "{}", made.text());
+    let made = app
+        .call(As::Nobody, "POST", signup, input(&code, "ada@example.com"))
+        .await;
+    assert_eq!(
+        (made.status, made.json()["role"].clone()),
+        (201, json!("admin")),
+        "{}",
+        made.text()
+    );
     assert!(invite().await.is_none());
-    assert_eq!(app.call(As::Nobody, "POST", signup, input(&unused, "a@example.com")).await.status, 409);
-    assert_eq!(app.audited().await[0], ("invite.create".to_owned(), "done".to_owned()));
+    assert_eq!(
+        app.call(As::Nobody, "POST", signup, input(&unused, "a@example.com"))
+            .await
+            .status,
+        409
+    );
+    assert_eq!(
+        app.audited().await[0],
+        ("invite.create".to_owned(), "done".to_owned())
+    );
 }

@@ -20,10 +20,12 @@ pub fn wait(
 ) -> Option<(Duration, DueReason)> {
     let scheduled = schedule.wait_after(attempts)?;
     let scheduled = scheduled.mul_f64(1.0 + rand::rng().random_range(-JITTER..=JITTER));
-    Some(match retry_after.map(|retry_after| retry_after.min(MAX_RETRY_AFTER)) {
-        Some(retry_after) if retry_after > scheduled => (retry_after, DueReason::RetryAfter),
-        _ => (scheduled, DueReason::Schedule),
-    })
+    Some(
+        match retry_after.map(|retry_after| retry_after.min(MAX_RETRY_AFTER)) {
+            Some(retry_after) if retry_after > scheduled => (retry_after, DueReason::RetryAfter),
+            _ => (scheduled, DueReason::Schedule),
+        },
+    )
 }
 
 /// Parses `Retry-After` (RFC 9110, section 10.2.3): seconds, or an HTTP date in one of its three formats.
@@ -47,7 +49,10 @@ mod tests {
         for (index, expected) in schedule.waits().iter().enumerate() {
             for _ in 0..50 {
                 let (wait, reason) = wait(&schedule, index as u32 + 1, None).expect("an allowance");
-                assert!(wait >= expected.mul_f64(0.899) && wait <= expected.mul_f64(1.101), "{wait:?}");
+                assert!(
+                    wait >= expected.mul_f64(0.899) && wait <= expected.mul_f64(1.101),
+                    "{wait:?}"
+                );
                 assert_eq!(reason, DueReason::Schedule);
             }
         }
@@ -60,8 +65,14 @@ mod tests {
         let schedule = RetrySchedule::default();
         let retry_after =
             |seconds| wait(&schedule, 1, Some(Duration::from_secs(seconds))).expect("an allowance");
-        assert_eq!(retry_after(120), (Duration::from_secs(120), DueReason::RetryAfter));
-        assert_eq!(retry_after(99_999_999), (MAX_RETRY_AFTER, DueReason::RetryAfter));
+        assert_eq!(
+            retry_after(120),
+            (Duration::from_secs(120), DueReason::RetryAfter)
+        );
+        assert_eq!(
+            retry_after(99_999_999),
+            (MAX_RETRY_AFTER, DueReason::RetryAfter)
+        );
         assert_eq!(retry_after(1).1, DueReason::Schedule);
     }
 
@@ -71,12 +82,31 @@ mod tests {
         let read = |text| retry_after(text, now);
         assert_eq!(read("60.5"), Some(Duration::from_millis(60_500)));
         assert_eq!(read(" 120 "), Some(Duration::from_secs(120)));
-        assert_eq!(read("Tue, 01 Jan 2030 00:10:00 GMT"), Some(Duration::from_secs(600)));
-        assert_eq!(read("Tuesday, 01-Jan-30 00:10:00 GMT"), Some(Duration::from_secs(600)));
-        assert_eq!(read("Tue Jan  1 00:10:00 2030"), Some(Duration::from_secs(600)));
+        assert_eq!(
+            read("Tue, 01 Jan 2030 00:10:00 GMT"),
+            Some(Duration::from_secs(600))
+        );
+        assert_eq!(
+            read("Tuesday, 01-Jan-30 00:10:00 GMT"),
+            Some(Duration::from_secs(600))
+        );
+        assert_eq!(
+            read("Tue Jan  1 00:10:00 2030"),
+            Some(Duration::from_secs(600))
+        );
         assert_eq!(read("Mon, 31 Dec 2029 00:10:00 GMT"), Some(Duration::ZERO));
         assert!(read("99999999999999999999999").is_some_and(|wait| wait > MAX_RETRY_AFTER));
-        for text in ["", "soon", "-5", "1.5.0", ".", "1e3", "inf", "NaN", "Tue, 99 Jan 2030"] {
+        for text in [
+            "",
+            "soon",
+            "-5",
+            "1.5.0",
+            ".",
+            "1e3",
+            "inf",
+            "NaN",
+            "Tue, 99 Jan 2030",
+        ] {
             assert_eq!(read(text), None, "{text}");
         }
     }

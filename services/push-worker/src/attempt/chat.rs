@@ -12,7 +12,9 @@ const MAX_TEXT_BYTES: usize = 2000;
 pub fn apply(format: AlertFormat, draft: &mut Draft) {
     let alert: Value = serde_json::from_slice(&draft.request.body).unwrap_or_default();
     let link = alert["link"].as_str().unwrap_or_default();
-    let text = alert["text"].as_str().unwrap_or("hooks has reported an event on hooks.system.");
+    let text = alert["text"]
+        .as_str()
+        .unwrap_or("hooks has reported an event on hooks.system.");
     let sentence = harmless(text.strip_suffix(link).unwrap_or(text).trim_end());
     let sentence = shortened(sentence, MAX_TEXT_BYTES.saturating_sub(link.len() + 1));
     let text = format!("{sentence} {link}");
@@ -44,13 +46,16 @@ fn shortened(text: String, max_bytes: usize) -> String {
     if text.len() <= max_bytes {
         return text;
     }
-    format!("{}…", &text[..text.floor_char_boundary(max_bytes.saturating_sub('…'.len_utf8()))])
+    format!(
+        "{}…",
+        &text[..text.floor_char_boundary(max_bytes.saturating_sub('…'.len_utf8()))]
+    )
 }
 
 /// A Teams workflow posts the cards in `attachments`, and nothing else.
 fn adaptive_card(text: &str, link: &str) -> Value {
-    let open =
-        (!link.is_empty()).then(|| json!({"type": "Action.OpenUrl", "title": "Open in hooks", "url": link}));
+    let open = (!link.is_empty())
+        .then(|| json!({"type": "Action.OpenUrl", "title": "Open in hooks", "url": link}));
     json!({
         "type": "message",
         "attachments": [{

@@ -30,7 +30,10 @@ impl WorkerConfig {
     /// # Errors
     /// If the proxy or the destinations are invalid, or if TLS cannot be set up.
     pub fn new(config: &Config, wrap_sender: &WrapSender) -> Result<Self, StartError> {
-        let paused = config.file_sources().values().filter(|source| source.paused);
+        let paused = config
+            .file_sources()
+            .values()
+            .filter(|source| source.paused);
         Ok(Self {
             push: config.push.clone(),
             policy: config.push.policy()?,

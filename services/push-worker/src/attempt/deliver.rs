@@ -88,9 +88,10 @@ impl From<NoRequest> for Halt {
         match reason {
             NoRequest::Cancelled => Self::Cancelled,
             NoRequest::NoTurn => Self::GiveBack,
-            NoRequest::Failed(_) => {
-                Self::Ended(Ended { is_script_error: true, ..Ended::unsendable(reason.to_string()) })
-            }
+            NoRequest::Failed(_) => Self::Ended(Ended {
+                is_script_error: true,
+                ..Ended::unsendable(reason.to_string())
+            }),
             NoRequest::Unsendable(error) => Self::Ended(Ended::unsendable(error)),
         }
     }
@@ -136,12 +137,18 @@ impl Ended {
     }
 
     fn network_error(error_kind: Option<ErrorKind>, error: impl AsRef<str>) -> Self {
-        Self { error_kind, ..Self::without_response(Outcome::NetworkError, error) }
+        Self {
+            error_kind,
+            ..Self::without_response(Outcome::NetworkError, error)
+        }
     }
 
     /// The relay did not try to reach the receiver.
     fn unsent(outcome: Outcome, error: impl AsRef<str>) -> Self {
-        Self { sent: false, ..Self::without_response(outcome, error) }
+        Self {
+            sent: false,
+            ..Self::without_response(outcome, error)
+        }
     }
 
     pub(crate) fn unsendable(error: impl AsRef<str>) -> Self {
@@ -153,31 +160,57 @@ impl Ended {
 pub async fn deliver(deliverer: &Deliverer, mut job: Job) -> Report {
     let reservation = job.reservation.take();
     let began = Instant::now();
-    let mut ended = match AssertUnwindSafe(attempt(deliverer, &job, reservation)).catch_unwind().await {
+    let mut ended = match AssertUnwindSafe(attempt(deliverer, &job, reservation))
+        .catch_unwind()
+        .await
+    {
         Ok(Ok(ended)) => ended,
         Ok(Err(Halt::Ended(ended))) => ended,
         Ok(Err(Halt::GiveBack)) => return Report::Unsent(job.claim, job.slot),
         Ok(Err(Halt::Expired)) => return Report::Expired(job.claim, job.slot),
         Ok(Err(Halt::Erased)) => return Report::Erased(job.claim, job.slot),
         Ok(Err(Halt::Cancelled)) => return Report::Cancelled(job.claim, job.slot),
-        Err(_) => Ended::without_response(Outcome::Unsendable, "an internal error interrupted the request"),
+        Err(_) => Ended::without_response(
+            Outcome::Unsendable,
+            "an internal error interrupted the request",
+        ),
     };
     let attempts = job.claim.spent.max(0) as u32 + 1;
-    let verdict = outcome::judge(ended.outcome, &job.subscription.schedule, attempts, ended.retry_after);
+    let verdict = outcome::judge(
+        ended.outcome,
+        &job.subscription.schedule,
+        attempts,
+        ended.retry_after,
+    );
     let now = Instant::now();
     let ended_at = deliverer.network.clock.now();
     if ended.sent {
-        span::attempted(&deliverer.spans, &job, ended.outcome, ended.status, ended_at, now - began);
+        span::attempted(
+            &deliverer.spans,
+            &job,
+            ended.outcome,
+            ended.status,
+            ended_at,
+            now - began,
+        );
     }
-    ended.response.truncate(match job.subscription.settings.record_response {
-        0 if job.subscription.config.push.record_error_responses && ended.outcome != Outcome::Succeeded => {
-            RESPONSE_LIMIT
-        }
-        bytes => bytes.max(0) as usize,
-    });
+    ended
+        .response
+        .truncate(match job.subscription.settings.record_response {
+            0 if job.subscription.config.push.record_error_responses
+                && ended.outcome != Outcome::Succeeded =>
+            {
+                RESPONSE_LIMIT
+            }
+            bytes => bytes.max(0) as usize,
+        });
     let sample = Sample {
         // One of `success_statuses` must open the window as 2xx does.
-        status: if ended.outcome == Outcome::Succeeded { Some(200) } else { ended.status },
+        status: if ended.outcome == Outcome::Succeeded {
+            Some(200)
+        } else {
+            ended.status
+        },
         took: ended.took,
         retry_after: ended.retry_after,
         is_retry: attempts > 1,
@@ -211,8 +244,19 @@ pub async fn deliver(deliverer: &Deliverer, mut job: Job) -> Report {
     }))
 }
 
-async fn attempt(deliverer: &Deliverer, job: &Job, reservation: Option<Reservation>) -> Result<Ended, Halt> {
-    let Deliverer { network, scripts, pool, large_bodies, shutdown, .. } = deliverer;
+async fn attempt(
+    deliverer: &Deliverer,
+    job: &Job,
+    reservation: Option<Reservation>,
+) -> Result<Ended, Halt> {
+    let Deliverer {
+        network,
+        scripts,
+        pool,
+        large_bodies,
+        shutdown,
+        ..
+    } = deliverer;
     let claim = &job.claim;
     let label = Label::Attempt {
         delivery: &claim.id,
@@ -222,15 +266,27 @@ async fn attempt(deliverer: &Deliverer, job: &Job, reservation: Option<Reservati
     let composing = async {
         let mut event = whole_event(pool, large_bodies, job).await?;
         // The script runs before the attempt's time begins, so that waiting for a turn cannot cause a timeout.
-        let wait = spare_lease(job).unwrap_or_default().min(job.subscription.config.push.attempt_timeout);
-        let mut scripted = script::run(scripts, &job.subscription, &event, wait, reservation).await?;
+        let wait = spare_lease(job)
+            .unwrap_or_default()
+            .min(job.subscription.config.push.attempt_timeout);
+        let mut scripted =
+            script::run(scripts, &job.subscription, &event, wait, reservation).await?;
         still_ours(job).await?;
-        let destination = resolve(network, &job.subscription).await.map_err(Halt::Ended)?;
-        // This comes late, because some signatures are valid for only a few seconds.
-        let signature = renew(&network.clock, job, &mut event, scripted.as_mut()).await?;
-        let composed = compose(network, &job.subscription, &destination, &event, scripted, label)
+        let destination = resolve(network, &job.subscription)
             .await
             .map_err(Halt::Ended)?;
+        // This comes late, because some signatures are valid for only a few seconds.
+        let signature = renew(&network.clock, job, &mut event, scripted.as_mut()).await?;
+        let composed = compose(
+            network,
+            &job.subscription,
+            &destination,
+            &event,
+            scripted,
+            label,
+        )
+        .await
+        .map_err(Halt::Ended)?;
         Ok::<_, Halt>((composed, destination, signature))
     };
     let (mut composed, destination, signature) = tokio::select! {
@@ -243,7 +299,12 @@ async fn attempt(deliverer: &Deliverer, job: &Job, reservation: Option<Reservati
         return Err(Halt::GiveBack);
     }
     composed.outgoing.erasure_check = Some(ErasureCheck::new(job.recheck.clone(), claim));
-    Ok(Ended { signature, ..send(network, composed, destination).await.ok_or(Halt::GiveBack)? })
+    Ok(Ended {
+        signature,
+        ..send(network, composed, destination)
+            .await
+            .ok_or(Halt::GiveBack)?
+    })
 }
 
 /// Renews the provider's signature of the stored event. A script's output is never signed: it gets a copy of that signature,
@@ -254,9 +315,18 @@ async fn renew(
     event: &mut Event,
     scripted: Option<&mut Draft>,
 ) -> Result<Option<SignatureRenewal>, Halt> {
-    let is_signed = scripted.as_ref().is_none_or(|scripted| scripted.keeps_signature);
-    let Some(renewal) = job.subscription.renewal.as_ref().filter(|_| is_signed) else { return Ok(None) };
-    match renewal.renew(event, job.fetched.verified_scheme, job.claimed_at, clock.now()) {
+    let is_signed = scripted
+        .as_ref()
+        .is_none_or(|scripted| scripted.keeps_signature);
+    let Some(renewal) = job.subscription.renewal.as_ref().filter(|_| is_signed) else {
+        return Ok(None);
+    };
+    match renewal.renew(
+        event,
+        job.fetched.verified_scheme,
+        job.claimed_at,
+        clock.now(),
+    ) {
         Ok(signature) => {
             if let Some(scripted) = scripted {
                 scripted.copy_signature(&job.fetched.event.headers, &event.headers);
@@ -271,15 +341,24 @@ async fn renew(
 }
 
 /// Checks the URL of a subscription and finds its addresses. The attempt's time begins here.
-pub async fn resolve(network: &Network, subscription: &PreparedSubscription) -> Result<Destination, Ended> {
+pub async fn resolve(
+    network: &Network,
+    subscription: &PreparedSubscription,
+) -> Result<Destination, Ended> {
     let WorkerConfig { push, policy, .. } = &*subscription.config;
     let deadline = tokio::time::Instant::now() + push.attempt_timeout;
     let url = policy
         .check_url(&subscription.settings.url)
         .map_err(|error| without_address(ResolveError::Blocked(error)))?;
-    let late = |_| Ended::without_response(Outcome::Timeout, "the host name was not resolved in time");
-    let resolved = timeout_at(deadline, policy.resolve(&url, &network.resolver)).await.map_err(late)?;
-    Ok(Destination { addresses: resolved.map_err(without_address)?, deadline })
+    let late =
+        |_| Ended::without_response(Outcome::Timeout, "the host name was not resolved in time");
+    let resolved = timeout_at(deadline, policy.resolve(&url, &network.resolver))
+        .await
+        .map_err(late)?;
+    Ok(Destination {
+        addresses: resolved.map_err(without_address)?,
+        deadline,
+    })
 }
 
 fn without_address(error: ResolveError) -> Ended {
@@ -301,38 +380,78 @@ pub async fn compose<'a>(
     scripted: Option<Draft>,
     label: Label<'_>,
 ) -> Result<Composed<'a>, Ended> {
-    let shape = subscription.shape.as_ref().map_err(|error| Ended::unsendable(&error.message))?;
+    let shape = subscription
+        .shape
+        .as_ref()
+        .map_err(|error| Ended::unsendable(&error.message))?;
     let mut draft = match scripted {
         Some(draft) => draft,
-        None => shape.draft(event).map_err(|error| Ended::unsendable(error.message))?,
+        None => shape
+            .draft(event)
+            .map_err(|error| Ended::unsendable(error.message))?,
     };
     if let Some(format) = subscription.settings.alert_format(&event.source) {
         chat::apply(format, &mut draft);
     }
-    let token = shape.credentials.token(network, &subscription.config, destination.deadline).await;
+    let token = shape
+        .credentials
+        .token(network, &subscription.config, destination.deadline)
+        .await;
     let token = token.map_err(|error| without_token(&error))?;
     let now = network.clock.now();
     let outgoing = shape
         .finish(draft, token.as_deref(), event, label, now)
         .map_err(|error| Ended::unsendable(error.message))?;
-    Ok(Composed { outgoing, shape, config: &subscription.config, token })
+    Ok(Composed {
+        outgoing,
+        shape,
+        config: &subscription.config,
+        token,
+    })
 }
 
 fn without_token(error: &TokenError) -> Ended {
     let text = format!("the OAuth2 token request failed: {error}");
-    let admin_error = error.detail().map(|detail| outcome::storable(&format!("{text}: {detail}")));
-    Ended { admin_error, ..Ended::unsendable(text) }
+    let admin_error = error
+        .detail()
+        .map(|detail| outcome::storable(&format!("{text}: {detail}")));
+    Ended {
+        admin_error,
+        ..Ended::unsendable(text)
+    }
 }
 
 /// Sends the request and interprets the response. Returns None if its erasure check does not pass.
-pub async fn send(network: &Network, composed: Composed<'_>, destination: Destination) -> Option<Ended> {
-    let (Composed { outgoing, shape, config, token }, Destination { addresses, deadline }) =
-        (composed, destination);
+pub async fn send(
+    network: &Network,
+    composed: Composed<'_>,
+    destination: Destination,
+) -> Option<Ended> {
+    let (
+        Composed {
+            outgoing,
+            shape,
+            config,
+            token,
+        },
+        Destination {
+            addresses,
+            deadline,
+        },
+    ) = (composed, destination);
     let other_secrets = shape.other_secrets(&outgoing.request);
-    let response = match config.sender.send(outgoing, addresses, deadline, &network.cut).await {
+    let response = match config
+        .sender
+        .send(outgoing, addresses, deadline, &network.cut)
+        .await
+    {
         Ok(response) => response,
-        Err(SendError::Timeout(error)) => return Some(Ended::without_response(Outcome::Timeout, error)),
-        Err(SendError::Network { kind, message }) => return Some(Ended::network_error(kind, message)),
+        Err(SendError::Timeout(error)) => {
+            return Some(Ended::without_response(Outcome::Timeout, error));
+        }
+        Err(SendError::Network { kind, message }) => {
+            return Some(Ended::network_error(kind, message));
+        }
         Err(SendError::Unsendable(error)) => return Some(Ended::unsendable(error.message)),
         Err(SendError::Withheld) => return None,
     };
@@ -342,16 +461,27 @@ pub async fn send(network: &Network, composed: Composed<'_>, destination: Destin
         Some(_) if outcome == Outcome::Succeeded => shape.credentials.token_was_accepted(),
         _ => {}
     }
-    let masked =
-        |text: &[u8]| shape.credentials.masked(text, RESPONSE_LIMIT, token.as_deref(), &other_secrets);
+    let masked = |text: &[u8]| {
+        shape
+            .credentials
+            .masked(text, RESPONSE_LIMIT, token.as_deref(), &other_secrets)
+    };
     Some(responded(&network.clock, &response, outcome, masked))
 }
 
 /// Sends a probe. Fails if it ends before its request.
 pub async fn probe(network: &Network, subscription: &PreparedSubscription) -> Result<Ended, Ended> {
-    let shape = subscription.shape.as_ref().map_err(|error| Ended::unsendable(&error.message))?;
+    let shape = subscription
+        .shape
+        .as_ref()
+        .map_err(|error| Ended::unsendable(&error.message))?;
     let destination = resolve(network, subscription).await?;
-    let composed = Composed { outgoing: shape.probe(), shape, config: &subscription.config, token: None };
+    let composed = Composed {
+        outgoing: shape.probe(),
+        shape,
+        config: &subscription.config,
+        token: None,
+    };
     send(network, composed, destination)
         .await
         .ok_or_else(|| Ended::unsendable(SendError::Withheld.to_string()))
@@ -368,13 +498,19 @@ fn responded(
     let error = |shown: fn(&str) -> String| match &response.location {
         Some(location) => {
             let target = shown(&String::from_utf8_lossy(&masked(location.as_bytes())));
-            outcome::storable(&format!("the receiver redirects to {target} (status {status})"))
+            outcome::storable(&format!(
+                "the receiver redirects to {target} (status {status})"
+            ))
         }
         None => format!("the receiver responded with status {status}"),
     };
     let retry_after = response.retry_after.as_deref().filter(|_| has_failed);
     // The body of a redirect usually repeats the whole target, with its query.
-    let body = if response.location.is_some() { Vec::new() } else { masked(&response.body) };
+    let body = if response.location.is_some() {
+        Vec::new()
+    } else {
+        masked(&response.body)
+    };
     Ended {
         outcome,
         sent: true,
@@ -398,12 +534,21 @@ async fn whole_event(pool: &Pool, large_bodies: &LargeBodies, job: &Job) -> Resu
         return Err(Halt::Erased);
     }
     let mut event = job.fetched.event.clone();
-    let Some(size) = job.fetched.missing else { return Ok(event) };
-    let memory = large_bodies.reserve(size.unsigned_abs() as usize).await.ok_or(Halt::GiveBack)?;
+    let Some(size) = job.fetched.missing else {
+        return Ok(event);
+    };
+    let memory = large_bodies
+        .reserve(size.unsigned_abs() as usize)
+        .await
+        .ok_or(Halt::GiveBack)?;
     spare_lease(job).ok_or(Halt::GiveBack)?;
     let connection = pool.get().await.map_err(|_| Halt::GiveBack)?;
-    let loading =
-        event_body::load(&connection, &event.source, event.sequence, Day::containing(job.claim.received_at));
+    let loading = event_body::load(
+        &connection,
+        &event.source,
+        event.sequence,
+        Day::containing(job.claim.received_at),
+    );
     let body = loading.await.map_err(|error| {
         log::warn!(delivery = job.claim.id.as_str(), bytes = size; "cannot load a body, trying again: {}", describe(&error));
         Halt::GiveBack
@@ -425,12 +570,14 @@ async fn whole_event(pool: &Pool, large_bodies: &LargeBodies, job: &Job) -> Resu
 fn spare_lease(job: &Job) -> Option<Duration> {
     let push = &job.subscription.config.push;
     let needed = push.attempt_timeout + push.margin;
-    job.lease_until.checked_duration_since(Instant::now() + needed)
+    job.lease_until
+        .checked_duration_since(Instant::now() + needed)
 }
 
 /// Checks that the subscription is active, and that the lease then covers a whole attempt and its recording (L8).
 async fn still_ours(job: &Job) -> Result<(), Halt> {
     spare_lease(job).ok_or(Halt::GiveBack)?;
-    let may_send = job.recheck.is_active(&job.claim.subscription).await && spare_lease(job).is_some();
+    let may_send =
+        job.recheck.is_active(&job.claim.subscription).await && spare_lease(job).is_some();
     may_send.then_some(()).ok_or(Halt::GiveBack)
 }

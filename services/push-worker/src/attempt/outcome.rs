@@ -62,11 +62,28 @@ mod tests {
     #[test]
     fn failures_are_retried_until_the_schedule_ends() {
         let schedule = RetrySchedule::default();
-        assert_eq!(judge(Outcome::Succeeded, &schedule, 10, None), Verdict::Delivered);
-        assert_eq!(judge(Outcome::Gone, &schedule, 1, None), Verdict::Failed(FailureReason::Gone));
-        for outcome in [Outcome::HttpError, Outcome::Timeout, Outcome::Blocked, Outcome::Unsendable] {
-            assert!(matches!(judge(outcome, &schedule, 9, None), Verdict::Retry(..)));
-            assert_eq!(judge(outcome, &schedule, 10, None), Verdict::Failed(FailureReason::Exhausted));
+        assert_eq!(
+            judge(Outcome::Succeeded, &schedule, 10, None),
+            Verdict::Delivered
+        );
+        assert_eq!(
+            judge(Outcome::Gone, &schedule, 1, None),
+            Verdict::Failed(FailureReason::Gone)
+        );
+        for outcome in [
+            Outcome::HttpError,
+            Outcome::Timeout,
+            Outcome::Blocked,
+            Outcome::Unsendable,
+        ] {
+            assert!(matches!(
+                judge(outcome, &schedule, 9, None),
+                Verdict::Retry(..)
+            ));
+            assert_eq!(
+                judge(outcome, &schedule, 10, None),
+                Verdict::Failed(FailureReason::Exhausted)
+            );
         }
     }
 

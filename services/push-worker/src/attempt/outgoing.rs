@@ -26,7 +26,11 @@ pub struct Shape {
 
 impl Shape {
     /// Takes decrypted settings, and the signing secrets with the newest first. Errors contain no secret.
-    pub fn new(settings: &Settings, secrets: Vec<Secret>, locations: Locations) -> Result<Self, FieldError> {
+    pub fn new(
+        settings: &Settings,
+        secrets: Vec<Secret>,
+        locations: Locations,
+    ) -> Result<Self, FieldError> {
         let Settings {
             url,
             signing,
@@ -66,7 +70,12 @@ impl Shape {
             signing,
             secrets,
         };
-        Ok(Self { plan, locations, credentials, success_statuses: success_statuses.clone() })
+        Ok(Self {
+            plan,
+            locations,
+            credentials,
+            success_statuses: success_statuses.clone(),
+        })
     }
 
     /// What a response with this status means for the subscription.
@@ -124,10 +133,20 @@ impl Shape {
     pub fn probe(&self) -> Outgoing {
         let url = self.plan.url.clone();
         let target = url[Position::BeforePath..Position::AfterQuery].to_owned();
-        let mut request =
-            Request { method: "OPTIONS".to_owned(), target, headers: Vec::new(), body: Bytes::new() };
+        let mut request = Request {
+            method: "OPTIONS".to_owned(),
+            target,
+            headers: Vec::new(),
+            body: Bytes::new(),
+        };
         request.add("User-Agent", USER_AGENT);
-        Outgoing { url, request, tls: self.credentials.tls.clone(), erasure_check: None, needed_body: None }
+        Outgoing {
+            url,
+            request,
+            tls: self.credentials.tls.clone(),
+            erasure_check: None,
+            needed_body: None,
+        }
     }
 
     /// The secrets in a request besides those of [`Credentials`]: the sender's, and the signing secret, which some schemes
@@ -138,7 +157,10 @@ impl Shape {
             false => Secrets::default(),
         };
         if self.plan.signing.is_some() {
-            self.plan.secrets.iter().for_each(|secret| secrets.add(secret.expose_secret()));
+            self.plan
+                .secrets
+                .iter()
+                .for_each(|secret| secrets.add(secret.expose_secret()));
         }
         secrets
     }
@@ -146,10 +168,17 @@ impl Shape {
 
 /// Reads the setting `signing`. With `hooks`, a request has only `X-Hooks-Signature`.
 fn parse_signing(name: &str, secrets: &[Secret]) -> Result<Option<Signing>, FieldError> {
-    (name != "hooks").then(|| Signing::preset(name, secrets)).transpose().map_err(|errors| {
-        let messages: Vec<String> = errors.into_iter().map(|error| error.message).collect();
-        format!("the signing scheme `{name}` cannot be used: {}", messages.join("; ")).into()
-    })
+    (name != "hooks")
+        .then(|| Signing::preset(name, secrets))
+        .transpose()
+        .map_err(|errors| {
+            let messages: Vec<String> = errors.into_iter().map(|error| error.message).collect();
+            format!(
+                "the signing scheme `{name}` cannot be used: {}",
+                messages.join("; ")
+            )
+            .into()
+        })
 }
 
 /// The URL for the history: without query, fragment, user and password, and not too long.
@@ -164,7 +193,11 @@ pub fn without_query(url: &str) -> String {
         }
         Err(_) => url.split(['?', '#']).next().unwrap_or_default().to_owned(),
     };
-    shown.chars().filter(|c| !c.is_control()).take(2000).collect()
+    shown
+        .chars()
+        .filter(|c| !c.is_control())
+        .take(2000)
+        .collect()
 }
 
 #[cfg(test)]
@@ -173,7 +206,10 @@ mod tests {
 
     #[test]
     fn url_in_history_has_no_query_or_user() {
-        assert_eq!(without_query("https://u:p@example.com:8443/a?token=x#y"), "https://example.com:8443/a");
+        assert_eq!(
+            without_query("https://u:p@example.com:8443/a?token=x#y"),
+            "https://example.com:8443/a"
+        );
         assert_eq!(without_query("not a url?token=x"), "not a url");
     }
 }

@@ -35,7 +35,9 @@ pub async fn run(prober: Arc<Prober>, shutdown: CancellationToken) {
     loop {
         while sending.try_join_next().is_some() {}
         match start(&prober, CONCURRENCY - sending.len()).await {
-            Ok(due) => due.into_iter().for_each(|probe| drop(sending.spawn(send(prober.clone(), probe)))),
+            Ok(due) => due
+                .into_iter()
+                .for_each(|probe| drop(sending.spawn(send(prober.clone(), probe)))),
             Err(error) => log::debug!("cannot look for due probes: {error}"),
         }
         tokio::select! {
@@ -47,22 +49,40 @@ pub async fn run(prober: Arc<Prober>, shutdown: CancellationToken) {
 
 async fn start(prober: &Prober, limit: usize) -> Result<Vec<Probe>, StoreError> {
     let (connection, config) = (prober.pool.get().await?, prober.config.current());
-    Ok(store::start_probes(&connection, limit, config.push.lease, &config.paused_sources).await?)
+    Ok(store::start_probes(
+        &connection,
+        limit,
+        config.push.lease,
+        &config.paused_sources,
+    )
+    .await?)
 }
 
 async fn send(prober: Arc<Prober>, probe: Probe) {
     let subscription = probe.subscription.id.as_str();
     match try_send(&prober, &probe).await {
-        Ok(true) => log::info!(subscription; "the receiver responds again, retrying its oldest delivery"),
+        Ok(true) => {
+            log::info!(subscription; "the receiver responds again, retrying its oldest delivery")
+        }
         Ok(false) => {}
         Err(error) => log::warn!(subscription; "cannot store the result of a probe: {error}"),
     }
 }
 
 async fn try_send(prober: &Prober, probe: &Probe) -> Result<bool, StoreError> {
-    let Prober { network, pool, config, keyring, sources } = prober;
-    let subscription =
-        PreparedSubscription::new(&probe.subscription, keyring, &sources.current(), config.current());
+    let Prober {
+        network,
+        pool,
+        config,
+        keyring,
+        sources,
+    } = prober;
+    let subscription = PreparedSubscription::new(
+        &probe.subscription,
+        keyring,
+        &sources.current(),
+        config.current(),
+    );
     let (Ok(ended) | Err(ended)) = deliver::probe(network, &subscription).await;
     let has_failed = match ended.outcome {
         // No request was sent, so nothing new is known.

@@ -51,12 +51,19 @@ impl Recheck {
         events: Vec<(String, i64)>,
         confirmed: Instant,
     ) -> Self {
-        Self { pool, subscriptions, events, confirmed, last_read: Mutex::default() }
+        Self {
+            pool,
+            subscriptions,
+            events,
+            confirmed,
+            last_read: Mutex::default(),
+        }
     }
 
     /// Whether one of the subscriptions is still active. False if the database does not respond.
     pub async fn is_active(&self, subscription: &SubscriptionId) -> bool {
-        self.check(FRESH, |found| found.active.contains_key(subscription)).await
+        self.check(FRESH, |found| found.active.contains_key(subscription))
+            .await
     }
 
     /// Applies `passes` to a read that began less than `max_age` before this call. False if that read failed or took too long.
@@ -66,14 +73,21 @@ impl Recheck {
             return true;
         }
         let mut last_read = self.last_read.lock().await;
-        let is_recent = |read: &Read| asked < read.began + if read.found.is_some() { max_age } else { FRESH };
+        let is_recent =
+            |read: &Read| asked < read.began + if read.found.is_some() { max_age } else { FRESH };
         let read = match &mut *last_read {
             Some(read) if is_recent(read) => read,
             last_read => {
                 // Stored first, so that the other deliveries do not each repeat a read that is cancelled.
-                let read = last_read.insert(Read { began: Instant::now(), found: None });
+                let read = last_read.insert(Read {
+                    began: Instant::now(),
+                    found: None,
+                });
                 // Boxed, so that attempts stay small.
-                read.found = Box::pin(timeout(VALID_FOR, self.read())).await.ok().flatten();
+                read.found = Box::pin(timeout(VALID_FOR, self.read()))
+                    .await
+                    .ok()
+                    .flatten();
                 read
             }
         };
@@ -88,7 +102,10 @@ impl Recheck {
             store::confirm(&connection, &subscriptions),
             store::erased(&connection, &self.events)
         );
-        Some(Found { active: active.ok()?, erased: erased.ok()? })
+        Some(Found {
+            active: active.ok()?,
+            erased: erased.ok()?,
+        })
     }
 }
 
@@ -102,11 +119,16 @@ pub struct ErasureCheck {
 impl ErasureCheck {
     /// `recheck` must belong to the claim.
     pub fn new(recheck: Arc<Recheck>, claim: &Claimed) -> Self {
-        Self { recheck, event: (claim.source.clone(), claim.sequence) }
+        Self {
+            recheck,
+            event: (claim.source.clone(), claim.sequence),
+        }
     }
 
     /// Whether the event may be sent now. False if it was erased, or if the database does not respond in time.
     pub async fn passes(&self) -> bool {
-        self.recheck.check(VALID_FOR, |found| !found.erased.contains(&self.event)).await
+        self.recheck
+            .check(VALID_FOR, |found| !found.erased.contains(&self.event))
+            .await
     }
 }

@@ -40,9 +40,20 @@ pub async fn run(
     wait: Duration,
     reservation: Option<Reservation>,
 ) -> Result<Option<Draft>, NoRequest> {
-    let Some(script) = &subscription.settings.transform else { return Ok(None) };
+    let Some(script) = &subscription.settings.transform else {
+        return Ok(None);
+    };
     // Boxed, so that attempts without a script stay small.
-    Box::pin(transform(scripts, subscription, script, event, wait, reservation)).await.map(Some)
+    Box::pin(transform(
+        scripts,
+        subscription,
+        script,
+        event,
+        wait,
+        reservation,
+    ))
+    .await
+    .map(Some)
 }
 
 async fn transform(
@@ -54,9 +65,16 @@ async fn transform(
     reservation: Option<Reservation>,
 ) -> Result<Draft, NoRequest> {
     let shape = subscription.shape.as_ref().map_err(unsendable)?;
-    let script = Script { runner: &scripts.runner, key: &subscription.id, text: script, wait };
+    let script = Script {
+        runner: &scripts.runner,
+        key: &subscription.id,
+        text: script,
+        wait,
+    };
     let draft = shape.draft(event).map_err(unsendable)?;
-    let run = draft.transform(&shape.event(event), &shape.plan, script).await;
+    let run = draft
+        .transform(&shape.event(event), &shape.plan, script)
+        .await;
     output(&scripts.metrics, run, reservation, &shape.plan.url)
 }
 
@@ -78,7 +96,9 @@ fn output(
         Err(error @ Error::Unavailable(_)) => return Err(unsendable(error)),
     };
     metrics.script_seconds.observe(run.duration.as_secs_f64());
-    reservation.into_iter().for_each(|reservation| reservation.finish(run.duration));
+    reservation
+        .into_iter()
+        .for_each(|reservation| reservation.finish(run.duration));
     result
 }
 

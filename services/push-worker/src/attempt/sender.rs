@@ -36,7 +36,10 @@ pub enum SendError {
     #[error("{0}")]
     Timeout(String),
     #[error("{message}")]
-    Network { kind: Option<ErrorKind>, message: String },
+    Network {
+        kind: Option<ErrorKind>,
+        message: String,
+    },
     /// The request could not be built.
     #[error("{}", .0.message)]
     Unsendable(FieldError),
@@ -48,7 +51,10 @@ pub enum SendError {
 impl SendError {
     /// A network error of no known kind.
     pub fn network(message: impl ToString) -> Self {
-        Self::Network { kind: None, message: message.to_string() }
+        Self::Network {
+            kind: None,
+            message: message.to_string(),
+        }
     }
 }
 
@@ -109,14 +115,27 @@ impl HttpSender {
     pub fn new(settings: &PushSettings) -> Result<Self, StartError> {
         let tls = hooks_http1::tls().map_err(|error| format!("TLS cannot be set up: {error}"))?;
         let proxied = settings.proxied()?;
-        let proxy = settings.proxy.as_deref().map(|url| Proxy::parse(url, proxied)).transpose();
-        let proxy = proxy
-            .map_err(|error| format!("push.proxy {error}; use one such as http://proxy.example.com:3128"))?;
-        Ok(Self { connector: Connector::new(tls, proxy), connect_timeout: settings.connect_timeout })
+        let proxy = settings
+            .proxy
+            .as_deref()
+            .map(|url| Proxy::parse(url, proxied))
+            .transpose();
+        let proxy = proxy.map_err(|error| {
+            format!("push.proxy {error}; use one such as http://proxy.example.com:3128")
+        })?;
+        Ok(Self {
+            connector: Connector::new(tls, proxy),
+            connect_timeout: settings.connect_timeout,
+        })
     }
 
     async fn connect(&self, route: &Route) -> Result<Connection, SendError> {
-        let late = |_| SendError::Timeout(format!("could not connect within {:?}", self.connect_timeout));
+        let late = |_| {
+            SendError::Timeout(format!(
+                "could not connect within {:?}",
+                self.connect_timeout
+            ))
+        };
         timeout(self.connect_timeout, self.connector.connect(route))
             .await
             .map_err(late)?
@@ -171,13 +190,18 @@ impl HttpSender {
 
 fn failed_connection(error: ConnectError) -> SendError {
     let with_advice = |error: &ConnectError, advice: &str| match error {
-        ConnectError::Tls(cause) if hooks_http1::is_untrusted(cause) => format!("{error}; {advice}"),
+        ConnectError::Tls(cause) if hooks_http1::is_untrusted(cause) => {
+            format!("{error}; {advice}")
+        }
         _ => error.to_string(),
     };
     let kind = match &error {
         // Any kind would blame the receiver.
         ConnectError::Proxy(cause) => {
-            return SendError::network(format!("push.proxy: {}", with_advice(cause, TO_TRUST_PROXY)));
+            return SendError::network(format!(
+                "push.proxy: {}",
+                with_advice(cause, TO_TRUST_PROXY)
+            ));
         }
         ConnectError::NoAddress | ConnectError::Unresolved(_) => Some(ErrorKind::Dns),
         ConnectError::Tcp(_, cause) if cause.kind() == io::ErrorKind::ConnectionRefused => {
@@ -186,14 +210,18 @@ fn failed_connection(error: ConnectError) -> SendError {
         ConnectError::Tls(_) => Some(ErrorKind::Tls),
         ConnectError::Tcp(..) | ConnectError::Tunnel(_) => None,
     };
-    SendError::Network { kind, message: with_advice(&error, TO_TRUST) }
+    SendError::Network {
+        kind,
+        message: with_advice(&error, TO_TRUST),
+    }
 }
 
 fn failed_exchange(error: &io::Error, was_kept: bool) -> SendError {
     match hooks_http1::client_certificate_problem(error) {
-        Some(problem) => {
-            SendError::Network { kind: Some(ErrorKind::Tls), message: format!("TLS failed: {problem}") }
-        }
+        Some(problem) => SendError::Network {
+            kind: Some(ErrorKind::Tls),
+            message: format!("TLS failed: {problem}"),
+        },
         None if was_kept => SendError::network(format!("the reused connection failed: {error}")),
         None => SendError::network(error),
     }
@@ -218,7 +246,12 @@ struct Exchanged {
 
 impl Exchanged {
     /// Reads the body. The status is final, whatever the body does.
-    async fn finish(mut self, connector: &Connector, deadline: Instant, cut: &CancellationToken) -> Response {
+    async fn finish(
+        mut self,
+        connector: &Connector,
+        deadline: Instant,
+        cut: &CancellationToken,
+    ) -> Response {
         let mut body = Vec::new();
         let (limit, end) = match self.needed_body {
             Some(limit) => (limit, deadline),
@@ -236,13 +269,24 @@ impl Exchanged {
         let retry_after = hooks_http1::retry_after::value(status, |name| head.header(name));
         let response = Response {
             status,
-            retry_after: retry_after.filter(|_| matches!(status, 429 | 503)).map(str::to_owned),
-            location: head.header("location").filter(|_| (300..400).contains(&status)).map(str::to_owned),
+            retry_after: retry_after
+                .filter(|_| matches!(status, 429 | 503))
+                .map(str::to_owned),
+            location: head
+                .header("location")
+                .filter(|_| (300..400).contains(&status))
+                .map(str::to_owned),
             body: body.into(),
             took: self.took,
         };
         if let Some(stream) = self.response.into_reusable(whole) {
-            connector.keep(&self.route, Connection { stream, peer: self.peer });
+            connector.keep(
+                &self.route,
+                Connection {
+                    stream,
+                    peer: self.peer,
+                },
+            );
         }
         response
     }
@@ -259,7 +303,10 @@ impl Sender for HttpSender {
         Box::pin(async move {
             let route = Route::to(&outgoing.url, addresses)
                 .map_err(|error| SendError::Unsendable(format!("the URL {error}").into()))?;
-            let route = Route { tls_client: outgoing.tls.clone(), ..route };
+            let route = Route {
+                tls_client: outgoing.tls.clone(),
+                ..route
+            };
             let exchanged = self.exchange(outgoing, route, deadline, cut).await?;
             Ok(exchanged.finish(&self.connector, deadline, cut).await)
         })
@@ -275,18 +322,35 @@ mod tests {
     #[tokio::test]
     async fn status_is_kept_when_the_body_is_cut_off() {
         let (here, mut there) = tokio::io::duplex(1 << 10);
-        there.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf").await.expect("room");
+        there
+            .write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf")
+            .await
+            .expect("room");
         let stream: hooks_http1::Stream = Box::new(here);
-        let response = hooks_http1::send(stream, b"POST / HTTP/1.1\r\n\r\n", b"").await.expect("a head");
+        let response = hooks_http1::send(stream, b"POST / HTTP/1.1\r\n\r\n", b"")
+            .await
+            .expect("a head");
         let peer: SocketAddr = "127.0.0.1:9".parse().expect("an address");
-        let route =
-            Route::to(&Url::parse("http://127.0.0.1:9/").expect("a URL"), vec![peer]).expect("a route");
+        let route = Route::to(
+            &Url::parse("http://127.0.0.1:9/").expect("a URL"),
+            vec![peer],
+        )
+        .expect("a route");
         let cut = CancellationToken::new();
         cut.cancel();
         let deadline = Instant::now() + Duration::from_secs(60);
-        let exchanged = Exchanged { response, peer, route, took: Duration::ZERO, needed_body: None };
+        let exchanged = Exchanged {
+            response,
+            peer,
+            route,
+            took: Duration::ZERO,
+            needed_body: None,
+        };
         let connector = Connector::new(hooks_http1::tls().expect("TLS"), None);
-        let response = exchanged.finish(&connector, deadline, &cut).now_or_never().expect("at once");
+        let response = exchanged
+            .finish(&connector, deadline, &cut)
+            .now_or_never()
+            .expect("at once");
         assert_eq!((response.status, &response.body[..]), (200, &b"half"[..]));
     }
 }

@@ -23,9 +23,15 @@ pub fn attempted(
         ("hooks.source", event.source.clone().into()),
         ("hooks.event_id", event.event_id.clone().into()),
         ("hooks.sequence", event.sequence.into()),
-        ("hooks.subscription", job.claim.subscription.as_str().to_owned().into()),
+        (
+            "hooks.subscription",
+            job.claim.subscription.as_str().to_owned().into(),
+        ),
         ("hooks.delivery", job.claim.id.as_str().to_owned().into()),
-        ("hooks.attempt", i64::from(job.claim.attempts.saturating_add(1)).into()),
+        (
+            "hooks.attempt",
+            i64::from(job.claim.attempts.saturating_add(1)).into(),
+        ),
         ("hooks.outcome", outcome.as_str().into()),
     ];
     attributes.extend(status.map(|status| ("http.response.status_code", i64::from(status).into())));
@@ -36,5 +42,8 @@ pub fn attempted(
         attributes,
         failure: (outcome != Outcome::Succeeded).then_some(outcome.as_str()),
     };
-    spans.record_attempt(&TraceContext::new(&event.event_id, &event.headers), operation);
+    spans.record_attempt(
+        &TraceContext::new(&event.event_id, &event.headers),
+        operation,
+    );
 }

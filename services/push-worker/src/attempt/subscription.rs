@@ -37,7 +37,10 @@ impl PreparedSubscription {
         config: Arc<WorkerConfig>,
     ) -> Self {
         let settings = &stored.stored.settings;
-        let schedule = settings.retry.as_ref().and_then(|value| RetrySchedule::from_value(value).ok());
+        let schedule = settings
+            .retry
+            .as_ref()
+            .and_then(|value| RetrySchedule::from_value(value).ok());
         let decrypted = decrypted_settings(stored, keyring);
         let shape = decrypted
             .as_ref()
@@ -55,9 +58,13 @@ impl PreparedSubscription {
     }
 }
 
-fn decrypted_settings(stored: &StoredSubscription, keyring: &Keyring) -> Result<Settings, FieldError> {
-    let encrypted = encrypted_settings::open(keyring, &stored.id, stored.encrypted_settings.as_deref())
-        .map_err(|error| format!("cannot decrypt the settings of the subscription: {error}"))?;
+fn decrypted_settings(
+    stored: &StoredSubscription,
+    keyring: &Keyring,
+) -> Result<Settings, FieldError> {
+    let encrypted =
+        encrypted_settings::open(keyring, &stored.id, stored.encrypted_settings.as_deref())
+            .map_err(|error| format!("cannot decrypt the settings of the subscription: {error}"))?;
     Ok(stored.stored.settings.clone().with_encrypted(encrypted))
 }
 
@@ -67,8 +74,10 @@ fn shape(
     keyring: &Keyring,
     sources: &Snapshot,
 ) -> Result<Shape, FieldError> {
-    let mut locations =
-        Locations { credentials: stored.credentials.clone(), scheme_headers: stored.scheme_headers.clone() };
+    let mut locations = Locations {
+        credentials: stored.credentials.clone(),
+        scheme_headers: stored.scheme_headers.clone(),
+    };
     if let Some(source) = sources.get(&stored.source) {
         locations.extend(&Locations::from_verifier(&source.verifier));
     }
@@ -77,8 +86,13 @@ fn shape(
 
 fn secrets(stored: &StoredSubscription, keyring: &Keyring) -> Result<Vec<Secret>, FieldError> {
     let open = |sealed: &[u8], column| {
-        let place = Location { row: &stored.id, column };
-        keyring.open(sealed, place).map_err(|error| format!("cannot decrypt the signing secret: {error}"))
+        let place = Location {
+            row: &stored.id,
+            column,
+        };
+        keyring
+            .open(sealed, place)
+            .map_err(|error| format!("cannot decrypt the signing secret: {error}"))
     };
     let mut secrets = vec![open(&stored.secret, "secret")?];
     if let Some(previous) = &stored.previous_secret {

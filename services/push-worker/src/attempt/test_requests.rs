@@ -59,7 +59,9 @@ pub async fn run(
             )
         };
         match start.await {
-            Ok(tests) => tests.into_iter().for_each(|test| drop(sending.spawn(send(tester.clone(), test)))),
+            Ok(tests) => tests
+                .into_iter()
+                .for_each(|test| drop(sending.spawn(send(tester.clone(), test)))),
             Err(error) => log::debug!("cannot look for tests: {error}"),
         }
         tokio::select! {
@@ -77,13 +79,32 @@ async fn send(tester: Arc<Tester>, test: Test) {
 }
 
 async fn try_send(tester: &Tester, test: &Test) -> Result<(), StoreError> {
-    let Tester { network, scripts, pool, config, keyring, sources } = tester;
-    let subscription =
-        PreparedSubscription::new(&test.subscription, keyring, &sources.current(), config.current());
-    let renewer = subscription.renewal.as_ref().and_then(|renewal| renewal.renewer().ok());
-    let is_new =
-        subscription.renewal.as_ref().is_some_and(|renewal| renewal.is_new(test.subscription.read_at));
-    if renewer.is_none() && is_new && test.subscription.read_at - test.requested_at < WAIT_FOR_SECRETS {
+    let Tester {
+        network,
+        scripts,
+        pool,
+        config,
+        keyring,
+        sources,
+    } = tester;
+    let subscription = PreparedSubscription::new(
+        &test.subscription,
+        keyring,
+        &sources.current(),
+        config.current(),
+    );
+    let renewer = subscription
+        .renewal
+        .as_ref()
+        .and_then(|renewal| renewal.renewer().ok());
+    let is_new = subscription
+        .renewal
+        .as_ref()
+        .is_some_and(|renewal| renewal.is_new(test.subscription.read_at));
+    if renewer.is_none()
+        && is_new
+        && test.subscription.read_at - test.requested_at < WAIT_FOR_SECRETS
+    {
         return Ok(store::postpone_test(&*pool.get().await?, &test.id).await?);
     }
     let began = Instant::now();
@@ -93,10 +114,19 @@ async fn try_send(tester: &Tester, test: &Test) -> Result<(), StoreError> {
         is_signed = renewer.is_some_and(|renewer| sign(&mut event, renewer, network.clock.now()));
         let scripted = script::run(scripts, &subscription, &event, WAIT_FOR_TURN, None).await;
         let scripted = scripted.map_err(|reason| Ended::unsendable(reason.to_string()))?;
-        is_signed &= scripted.as_ref().is_none_or(|scripted| scripted.keeps_signature);
+        is_signed &= scripted
+            .as_ref()
+            .is_none_or(|scripted| scripted.keeps_signature);
         let destination = deliver::resolve(network, &subscription).await?;
-        let composed =
-            deliver::compose(network, &subscription, &destination, &event, scripted, Label::Test).await?;
+        let composed = deliver::compose(
+            network,
+            &subscription,
+            &destination,
+            &event,
+            scripted,
+            Label::Test,
+        )
+        .await?;
         deliver::send(network, composed, destination)
             .await
             .ok_or_else(|| Ended::unsendable(SendError::Withheld.to_string()))
@@ -139,13 +169,27 @@ fn test_event(test: &Test) -> Event {
 /// Adds the provider's signature. Returns false if the scheme cannot sign a test.
 fn sign(event: &mut Event, renewer: &Renewer, now: OffsetDateTime) -> bool {
     let url = String::from_utf8_lossy(&event.target);
-    let message =
-        Message { method: "POST", url: &url, body: BODY, id: &event.event_id, event_type: Some(TYPE), now };
-    let Some(signed) = renewer.sign(&message).ok().filter(|signed| signed.body.is_none()) else {
+    let message = Message {
+        method: "POST",
+        url: &url,
+        body: BODY,
+        id: &event.event_id,
+        event_type: Some(TYPE),
+        now,
+    };
+    let Some(signed) = renewer
+        .sign(&message)
+        .ok()
+        .filter(|signed| signed.body.is_none())
+    else {
         return false;
     };
     event.headers.extend(
-        signed.headers.into_iter().chain(signed.defaults).map(|(name, value)| (name.into(), value.into())),
+        signed
+            .headers
+            .into_iter()
+            .chain(signed.defaults)
+            .map(|(name, value)| (name.into(), value.into())),
     );
     true
 }

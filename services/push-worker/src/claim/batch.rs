@@ -4,7 +4,9 @@
 use crate::limits::script_queue::ScriptQueue;
 use crate::limits::slots::Capacity;
 use crate::limits::window::Windows;
-use crate::store::{self, Claimed, Fetched, Lease, Pick, Picked, Quota, Reclaimed, StoredSubscription, Take};
+use crate::store::{
+    self, Claimed, Fetched, Lease, Pick, Picked, Quota, Reclaimed, StoredSubscription, Take,
+};
 use hooks_api::SubscriptionId;
 use hooks_core::db::{Connection, Transaction};
 use std::collections::HashMap;
@@ -89,7 +91,10 @@ pub struct Unknown {
 
 impl From<tokio_postgres::Error> for ClaimError {
     fn from(error: tokio_postgres::Error) -> Self {
-        Self { error, unknown: None }
+        Self {
+            error,
+            unknown: None,
+        }
     }
 }
 
@@ -113,21 +118,43 @@ pub async fn claim(
     let (begun, picked) =
         tokio::join!(biased; Transaction::begin(connection), store::pick(connection, &pick));
     let (transaction, (picked, others)) = (begun?, picked?);
-    let again = Again::After(if picked.len() == limit { Duration::ZERO } else { LOCKED });
-    batch.unfinished.extend(others.into_iter().map(|id| (id, again)));
+    let again = Again::After(if picked.len() == limit {
+        Duration::ZERO
+    } else {
+        LOCKED
+    });
+    batch
+        .unfinished
+        .extend(others.into_iter().map(|id| (id, again)));
     if picked.is_empty() {
         transaction.abandon();
         return Ok(batch);
     }
     let (mut quotas, mut tokens) = (quotas_for(request, picked), Vec::new());
-    match take(connection, transaction, request, &mut quotas, is_known, &mut batch, &mut tokens).await {
+    match take(
+        connection,
+        transaction,
+        request,
+        &mut quotas,
+        is_known,
+        &mut batch,
+        &mut tokens,
+    )
+    .await
+    {
         Ok(()) => {
             batch.keep(quotas);
             Ok(batch)
         }
         Err(error) => {
             let subscriptions = quotas.into_iter().map(|quota| quota.picked.id).collect();
-            Err(ClaimError { error, unknown: Some(Unknown { subscriptions, tokens }) })
+            Err(ClaimError {
+                error,
+                unknown: Some(Unknown {
+                    subscriptions,
+                    tokens,
+                }),
+            })
         }
     }
 }
@@ -144,25 +171,48 @@ async fn take(
     tokens: &mut Vec<Uuid>,
 ) -> Result<(), tokio_postgres::Error> {
     // Also without a known note: the pick has read them before it had the lock.
-    let with_key: Vec<&SubscriptionId> =
-        quotas.iter().filter(|quota| quota.picked.has_key).map(|quota| &quota.picked.id).collect();
+    let with_key: Vec<&SubscriptionId> = quotas
+        .iter()
+        .filter(|quota| quota.picked.has_key)
+        .map(|quota| &quota.picked.id)
+        .collect();
     if !with_key.is_empty() {
         store::pass_turns(connection, request.lease.protocol, &with_key).await?;
     }
     reclaim(connection, request, quotas, batch, tokens).await?;
-    for quota in quotas.iter_mut().filter(|quota| quota.limit > 0 && quota.picked.is_turn_of_newest()) {
+    for quota in quotas
+        .iter_mut()
+        .filter(|quota| quota.limit > 0 && quota.picked.is_turn_of_newest())
+    {
         quota.picked.has_due |= store::put_newest_first(connection, &quota.picked).await?;
     }
-    let unknown: Vec<&SubscriptionId> =
-        quotas.iter().filter(|quota| !is_known(&quota.picked)).map(|quota| &quota.picked.id).collect();
-    let take = Take { lease: &request.lease, quotas, to_load: &unknown, inline: request.inline };
+    let unknown: Vec<&SubscriptionId> = quotas
+        .iter()
+        .filter(|quota| !is_known(&quota.picked))
+        .map(|quota| &quota.picked.id)
+        .collect();
+    let take = Take {
+        lease: &request.lease,
+        quotas,
+        to_load: &unknown,
+        inline: request.inline,
+    };
     batch.confirmed = Instant::now();
     let taken = store::take(connection, transaction, &take, tokens).await?;
-    let named = |fetched: Fetched| ((fetched.event.source.clone(), fetched.event.sequence), fetched);
+    let named = |fetched: Fetched| {
+        (
+            (fetched.event.source.clone(), fetched.event.sequence),
+            fetched,
+        )
+    };
     batch.claims.extend(taken.claims);
     batch.events.extend(taken.events.into_iter().map(named));
     (batch.loaded, batch.active) = (taken.loaded, taken.active);
-    let is_missing = |claim: &&Claimed| !batch.events.contains_key(&(claim.source.clone(), claim.sequence));
+    let is_missing = |claim: &&Claimed| {
+        !batch
+            .events
+            .contains_key(&(claim.source.clone(), claim.sequence))
+    };
     let missing: Vec<&Claimed> = batch.claims.iter().filter(is_missing).collect();
     if !missing.is_empty() {
         let events = store::fetch_events(connection, &missing, request.inline).await?;
@@ -178,18 +228,25 @@ async fn reclaim(
     batch: &mut Batch,
     tokens: &mut Vec<Uuid>,
 ) -> Result<(), tokio_postgres::Error> {
-    let lost = quotas.iter().filter(|quota| quota.picked.has_lost && quota.limit > 0);
+    let lost = quotas
+        .iter()
+        .filter(|quota| quota.picked.has_lost && quota.limit > 0);
     let lost: Vec<&SubscriptionId> = lost.map(|quota| &quota.picked.id).collect();
     if lost.is_empty() || !request.capacity.may_reclaim {
         return Ok(());
     }
     let ceiling = (request.max_lost_claims + SHARED_LOSSES) as i32;
-    let Some(reclaimed) = store::reclaim(connection, &request.lease, &lost, ceiling, tokens).await? else {
+    let Some(reclaimed) =
+        store::reclaim(connection, &request.lease, &lost, ceiling, tokens).await?
+    else {
         return Ok(());
     };
     let (Reclaimed::Claimed(delivery) | Reclaimed::Failed(delivery)) = &reclaimed;
     let is_failed = matches!(reclaimed, Reclaimed::Failed(_));
-    for quota in quotas.iter_mut().filter(|other| other.picked.id == delivery.subscription) {
+    for quota in quotas
+        .iter_mut()
+        .filter(|other| other.picked.id == delivery.subscription)
+    {
         // The failure may have disabled the subscription.
         quota.limit = if is_failed { 0 } else { quota.limit - 1 };
     }
@@ -201,8 +258,13 @@ async fn reclaim(
 }
 
 fn quotas_for(request: &ClaimRequest, picked: Vec<Picked>) -> Vec<Quota> {
-    let (all, unproven) =
-        (picked.len(), picked.iter().filter(|subscription| !subscription.last_attempt_succeeded).count());
+    let (all, unproven) = (
+        picked.len(),
+        picked
+            .iter()
+            .filter(|subscription| !subscription.last_attempt_succeeded)
+            .count(),
+    );
     let mut promised = 0;
     let quota = |picked: Picked| {
         let window = match picked.ordered {
@@ -214,15 +276,23 @@ fn quotas_for(request: &ClaimRequest, picked: Vec<Picked>) -> Vec<Quota> {
                 picked.max_in_flight as usize,
             ),
         };
-        let share =
-            request.capacity.share(&picked.id, all, (!picked.last_attempt_succeeded).then_some(unproven));
+        let share = request.capacity.share(
+            &picked.id,
+            all,
+            (!picked.last_attempt_succeeded).then_some(unproven),
+        );
         let wanted = share.min(window).min(MAX_EACH);
         let mut limit = wanted;
         if picked.has_script {
             limit = request.script_queue.admit(&picked.id, wanted, promised);
             promised += limit;
         }
-        Quota { limit, window, is_limited_by_script: limit < wanted, picked }
+        Quota {
+            limit,
+            window,
+            is_limited_by_script: limit < wanted,
+            picked,
+        }
     };
     picked.into_iter().map(quota).collect()
 }
@@ -255,24 +325,40 @@ impl Batch {
             let (count, in_flight) = got.entry(&claim.subscription).or_default();
             (*count, *in_flight) = (*count + 1, (*in_flight).max(claim.in_flight as usize));
         }
-        for Quota { picked, window, limit, is_limited_by_script } in quotas {
+        for Quota {
+            picked,
+            window,
+            limit,
+            is_limited_by_script,
+        } in quotas
+        {
             let (count, in_flight) = got.get(&picked.id).copied().unwrap_or_default();
-            let cursor = self.active.get(&picked.id).copied().unwrap_or(picked.cursor);
+            let cursor = self
+                .active
+                .get(&picked.id)
+                .copied()
+                .unwrap_or(picked.cursor);
             let has_more = picked.has_due || picked.has_more && cursor < picked.newest;
             // The queue of scripts puts such a subscription on the work list when it has room.
             let waits_for_script = is_limited_by_script && count >= limit;
             if has_more && !waits_for_script {
-                let of_rate = picked.rate.and_then(|rate| Duration::try_from_secs_f32(rate.recip()).ok());
+                let of_rate = picked
+                    .rate
+                    .and_then(|rate| Duration::try_from_secs_f32(rate.recip()).ok());
                 let wait = match of_rate {
                     // The cursor has only passed events that had a delivery already, so no result will follow.
                     _ if count == 0 && cursor > picked.cursor => Some(Duration::ZERO),
                     _ if count > 0 && in_flight >= window => None,
-                    _ if count > 0 && (of_rate.is_none() || count == MAX_EACH) => Some(Duration::ZERO),
+                    _ if count > 0 && (of_rate.is_none() || count == MAX_EACH) => {
+                        Some(Duration::ZERO)
+                    }
                     Some(interval) => Some(interval.clamp(HELD_BACK / 10, HELD_BACK * 10)),
                     None => (picked.failing && !picked.ordered).then_some(HELD_BACK),
                 };
-                self.unfinished.extend(wait.map(|wait| (picked.id.clone(), Again::After(wait))));
-                self.unfinished.push((picked.id.clone(), Again::AfterResult));
+                self.unfinished
+                    .extend(wait.map(|wait| (picked.id.clone(), Again::After(wait))));
+                self.unfinished
+                    .push((picked.id.clone(), Again::AfterResult));
             }
             self.subscriptions.insert(picked.id.clone(), picked);
         }

@@ -39,7 +39,14 @@ struct Known {
 impl SubscriptionCache {
     pub fn new(live_config: LiveConfig, keyring: Keyring, sources: LiveSources) -> Self {
         let config = live_config.current();
-        Self { live_config, config, keyring, sources, known: HashMap::new(), last_purge: Instant::now() }
+        Self {
+            live_config,
+            config,
+            keyring,
+            sources,
+            known: HashMap::new(),
+            last_purge: Instant::now(),
+        }
     }
 
     /// The configuration of the current claim.
@@ -53,7 +60,9 @@ impl SubscriptionCache {
 
     /// Whether the cache has the version that the claim has read.
     pub fn is_current(&self, picked: &Picked) -> bool {
-        self.known.get(&picked.id).is_some_and(|known| known.version == picked.version)
+        self.known
+            .get(&picked.id)
+            .is_some_and(|known| known.version == picked.version)
     }
 
     pub fn clear(&mut self) {
@@ -102,16 +111,33 @@ impl SubscriptionCache {
                 continue;
             }
             let (sources, config) = (self.sources.current(), self.config.clone());
-            let subscription = Arc::new(PreparedSubscription::new(&stored, &self.keyring, &sources, config));
+            let subscription = Arc::new(PreparedSubscription::new(
+                &stored,
+                &self.keyring,
+                &sources,
+                config,
+            ));
             limits.script_queue.forget(&stored.id);
-            self.known.insert(stored.id, Known { version: stored.version, subscription, used: now });
+            self.known.insert(
+                stored.id,
+                Known {
+                    version: stored.version,
+                    subscription,
+                    used: now,
+                },
+            );
         }
         for id in batch.subscriptions.keys() {
-            self.known.get_mut(id).into_iter().for_each(|known| known.used = now);
+            self.known
+                .get_mut(id)
+                .into_iter()
+                .for_each(|known| known.used = now);
         }
         if now - self.last_purge > KEEP_FOR / 10 {
             self.last_purge = now;
-            let unused = self.known.extract_if(|_, known| now - known.used > KEEP_FOR);
+            let unused = self
+                .known
+                .extract_if(|_, known| now - known.used > KEEP_FOR);
             for (id, _) in unused {
                 limits.windows.forget(&id);
                 limits.script_queue.forget(&id);

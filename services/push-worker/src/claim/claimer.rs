@@ -93,17 +93,22 @@ impl Claimer {
             self.resolve_unknown().await?;
         }
         self.subscriptions.adopt_config(&self.limits.windows);
-        let Some(request) = self.request() else { return Ok(false) };
+        let Some(request) = self.request() else {
+            return Ok(false);
+        };
         let connection = self.database.connection().await?;
         let began = Instant::now();
-        let mut batch =
-            match claim(&connection, &request, |picked| self.subscriptions.is_current(picked)).await {
-                Ok(batch) => batch,
-                Err(ClaimError { error, unknown }) => {
-                    self.unknown = unknown;
-                    return Err(error.into());
-                }
-            };
+        let mut batch = match claim(&connection, &request, |picked| {
+            self.subscriptions.is_current(picked)
+        })
+        .await
+        {
+            Ok(batch) => batch,
+            Err(ClaimError { error, unknown }) => {
+                self.unknown = unknown;
+                return Err(error.into());
+            }
+        };
         let took = began.elapsed();
         for (subscription, again) in &batch.unfinished {
             match again {
@@ -112,9 +117,16 @@ impl Claimer {
             }
         }
         let can_pause = batch.keeps_up_with_load() && !self.work.has_ready();
-        let reloaded = self.subscriptions.reload_sources(&connection, &mut batch).await;
-        self.subscriptions.update(&connection, &mut batch, &self.limits).await;
-        self.starter.start(batch, &self.subscriptions, &self.limits).await;
+        let reloaded = self
+            .subscriptions
+            .reload_sources(&connection, &mut batch)
+            .await;
+        self.subscriptions
+            .update(&connection, &mut batch, &self.limits)
+            .await;
+        self.starter
+            .start(batch, &self.subscriptions, &self.limits)
+            .await;
         reloaded?;
         connection.replan_after(took).await;
         self.pause.reset();
@@ -127,14 +139,25 @@ impl Claimer {
     }
 
     fn request(&self) -> Option<ClaimRequest> {
-        let (Limits { slots, windows, script_queue }, config) = (&self.limits, self.subscriptions.config());
+        let (
+            Limits {
+                slots,
+                windows,
+                script_queue,
+            },
+            config,
+        ) = (&self.limits, self.subscriptions.config());
         if !slots.has_capacity() {
             return None;
         }
         let capacity = slots.capacity();
         let (sources, subscriptions) = self.work.take(capacity.budget.min(MAX_SUBSCRIPTIONS));
         let is_idle = sources.is_empty() && subscriptions.is_empty();
-        if is_idle && self.last_success.is_some_and(|at| at.elapsed() < IDLE_INTERVAL) {
+        if is_idle
+            && self
+                .last_success
+                .is_some_and(|at| at.elapsed() < IDLE_INTERVAL)
+        {
             return None;
         }
         Some(ClaimRequest {
@@ -156,9 +179,12 @@ impl Claimer {
 
     /// Returns the claims of an interrupted commit, if it took effect.
     async fn resolve_unknown(&mut self) -> Result<(), StoreError> {
-        let Some(unknown) = self.unknown.clone() else { return Ok(()) };
+        let Some(unknown) = self.unknown.clone() else {
+            return Ok(());
+        };
         let connection = self.database.connection().await?;
-        let given = store::give_back_unknown(&connection, &unknown.subscriptions, &unknown.tokens).await?;
+        let given =
+            store::give_back_unknown(&connection, &unknown.subscriptions, &unknown.tokens).await?;
         log::info!(claims = given; "returned the claims of an interrupted commit");
         self.starter.metrics.given_back.inc_by(given as u64);
         self.unknown = None;
@@ -174,7 +200,8 @@ impl Claimer {
         self.last_success = None;
         if error.failure() != Failure::Contended {
             self.database.close();
-            self.readiness.fail(CLAIMS, format!("claiming failed: {error}"));
+            self.readiness
+                .fail(CLAIMS, format!("claiming failed: {error}"));
         }
     }
 }

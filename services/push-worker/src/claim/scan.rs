@@ -42,6 +42,9 @@ pub async fn run(
 async fn scan(pool: &Pool, config: &LiveConfig, work: &WorkList) -> Result<Duration, StoreError> {
     let connection = pool.get().await?;
     let began = Instant::now();
-    store::with_work(&connection, &config.current().paused_sources).await?.iter().for_each(|id| work.add(id));
+    store::with_work(&connection, &config.current().paused_sources)
+        .await?
+        .iter()
+        .for_each(|id| work.add(id));
     Ok(began.elapsed())
 }

@@ -31,16 +31,41 @@ impl Starter {
         let metrics = &self.metrics;
         if let Some(failed) = &batch.failed {
             metrics.lost_to_ceiling.inc();
-            let _ = self.health.send(HealthUpdate::unsent_failure(failed, FailureReason::LostClaims)).await;
+            let _ = self
+                .health
+                .send(HealthUpdate::unsent_failure(
+                    failed,
+                    FailureReason::LostClaims,
+                ))
+                .await;
         }
         metrics.claims.inc_by(batch.claims.len() as u64);
-        metrics.reclaims.inc_by(batch.claims.iter().filter(|claim| claim.lost_claims > 0).count() as u64);
-        let (active, events) =
-            (batch.active.keys().cloned().collect(), batch.events.keys().cloned().collect());
-        let recheck = Arc::new(Recheck::new(self.deliverer.pool.clone(), active, events, batch.confirmed));
+        metrics.reclaims.inc_by(
+            batch
+                .claims
+                .iter()
+                .filter(|claim| claim.lost_claims > 0)
+                .count() as u64,
+        );
+        let (active, events) = (
+            batch.active.keys().cloned().collect(),
+            batch.events.keys().cloned().collect(),
+        );
+        let recheck = Arc::new(Recheck::new(
+            self.deliverer.pool.clone(),
+            active,
+            events,
+            batch.confirmed,
+        ));
         for claim in &batch.claims {
             let (deliverer, reports) = (self.deliverer.clone(), self.reports.clone());
-            let job = job(claim.clone(), &batch, recheck.clone(), subscriptions, limits);
+            let job = job(
+                claim.clone(),
+                &batch,
+                recheck.clone(),
+                subscriptions,
+                limits,
+            );
             self.tasks.spawn(async move {
                 let report = match job {
                     Ok(job) => deliver(&deliverer, job).await,
@@ -59,11 +84,23 @@ fn job(
     subscriptions: &SubscriptionCache,
     limits: &Limits,
 ) -> Result<Job, Box<Report>> {
-    let (Limits { slots, windows, script_queue }, id) = (limits, &claim.subscription);
+    let (
+        Limits {
+            slots,
+            windows,
+            script_queue,
+        },
+        id,
+    ) = (limits, &claim.subscription);
     let picked = batch.subscriptions.get(id);
-    let slot = slots.take(id, picked.is_some_and(|picked| picked.last_attempt_succeeded), claim.is_alone());
-    let Some((picked, subscription)) =
-        picked.zip(subscriptions.get(id)).filter(|_| batch.active.contains_key(id))
+    let slot = slots.take(
+        id,
+        picked.is_some_and(|picked| picked.last_attempt_succeeded),
+        claim.is_alone(),
+    );
+    let Some((picked, subscription)) = picked
+        .zip(subscriptions.get(id))
+        .filter(|_| batch.active.contains_key(id))
     else {
         return Err(Report::Unsent(claim, slot).into());
     };
@@ -77,7 +114,9 @@ fn job(
         claimed_at: picked.read_at,
         lease_until: batch.started + subscriptions.config().push.lease,
         recheck,
-        ticket: (!picked.ordered).then(|| windows.start(id, claim.in_flight as usize)).flatten(),
+        ticket: (!picked.ordered)
+            .then(|| windows.start(id, claim.in_flight as usize))
+            .flatten(),
         reservation: picked.has_script.then(|| script_queue.enter(id)),
         slot,
         claim,

@@ -26,7 +26,12 @@ impl LargeBodies {
     /// Waits until a body of this many bytes fits.
     pub async fn reserve(&self, size: usize) -> Option<Reserved> {
         let kib = (size / 1024 + 1).min(BODIES_KIB) as u32;
-        self.0.clone().acquire_many_owned(kib).await.ok().map(Reserved)
+        self.0
+            .clone()
+            .acquire_many_owned(kib)
+            .await
+            .ok()
+            .map(Reserved)
     }
 }
 
@@ -37,7 +42,10 @@ pub struct Reserved(OwnedSemaphorePermit);
 impl Reserved {
     /// The memory stays reserved until the returned body and its clones are dropped.
     pub fn hold(self, body: Bytes) -> Bytes {
-        Bytes::from_owner(Held { body, _permit: self.0 })
+        Bytes::from_owner(Held {
+            body,
+            _permit: self.0,
+        })
     }
 }
 

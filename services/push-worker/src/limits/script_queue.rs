@@ -47,7 +47,10 @@ impl State {
     /// How many deliveries of a subscription may wait. One, until its script has been measured.
     fn allowance(&self, subscription: &SubscriptionId) -> usize {
         let fitting = |duration: &Duration| SOON.div_duration_f64(*duration) as usize;
-        self.durations.get(subscription).map_or(1, fitting).clamp(1, MAX_EACH)
+        self.durations
+            .get(subscription)
+            .map_or(1, fitting)
+            .clamp(1, MAX_EACH)
     }
 
     fn waiting(&self, subscription: &SubscriptionId) -> usize {
@@ -56,7 +59,10 @@ impl State {
 
     /// Removes the first subscription for which at most half of its allowance waits. Waking it sooner would make claims small.
     fn next_to_wake(&mut self) -> Option<SubscriptionId> {
-        let at = self.held_back.iter().position(|id| self.waiting(id) <= self.allowance(id) / 2)?;
+        let at = self
+            .held_back
+            .iter()
+            .position(|id| self.waiting(id) <= self.allowance(id) / 2)?;
         self.held_back.remove(at)
     }
 }
@@ -64,14 +70,21 @@ impl State {
 impl ScriptQueue {
     /// The queue takes at most a quarter of the worker's `slots`.
     pub fn new(slots: usize, work: Arc<WorkList>, length: Gauge) -> Self {
-        Self { state: Arc::default(), work, length, limit: (slots / 4).clamp(1, MAX_ALL) }
+        Self {
+            state: Arc::default(),
+            work,
+            length,
+            limit: (slots / 4).clamp(1, MAX_ALL),
+        }
     }
 
     /// How many of `wanted` deliveries a subscription may claim, if the same claim has `promised` places to others. If
     /// that is fewer, the subscription returns to the work list when there is room.
     pub fn admit(&self, subscription: &SubscriptionId, wanted: usize, promised: usize) -> usize {
         let mut state = self.state.lock();
-        let own = state.allowance(subscription).saturating_sub(state.waiting(subscription));
+        let own = state
+            .allowance(subscription)
+            .saturating_sub(state.waiting(subscription));
         let room = own.min(self.limit.saturating_sub(state.all + promised));
         if room < wanted && !state.held_back.iter().any(|id| id == subscription) {
             state.held_back.push_back(subscription.clone());
@@ -85,7 +98,10 @@ impl ScriptQueue {
         state.all += 1;
         *state.waiting.entry(subscription.clone()).or_default() += 1;
         self.length.inc();
-        Reservation { queue: self.clone(), subscription: subscription.clone() }
+        Reservation {
+            queue: self.clone(),
+            subscription: subscription.clone(),
+        }
     }
 
     /// Forgets how long the script of a subscription takes.
@@ -98,7 +114,10 @@ impl Reservation {
     /// Leaves the queue after the script has run for `duration`.
     pub fn finish(self, duration: Duration) {
         let mut state = self.queue.state.lock();
-        let average = state.durations.entry(self.subscription.clone()).or_insert(duration);
+        let average = state
+            .durations
+            .entry(self.subscription.clone())
+            .or_insert(duration);
         *average = (*average * 3 + duration) / 4;
     }
 }
@@ -113,7 +132,9 @@ impl Drop for Reservation {
         }
         self.queue.length.dec();
         let room = self.queue.limit.saturating_sub(state.all);
-        std::iter::from_fn(|| state.next_to_wake()).take(room).for_each(|id| self.queue.work.add(&id));
+        std::iter::from_fn(|| state.next_to_wake())
+            .take(room)
+            .for_each(|id| self.queue.work.add(&id));
     }
 }
 
@@ -126,8 +147,11 @@ mod tests {
         let queue = ScriptQueue::new(1024, Arc::default(), Gauge::default());
         let admit = |id: &str, promised| queue.admit(&id.into(), 100, promised);
         assert_eq!(admit("new", 0), 1);
-        for (id, millis, admitted) in [("slow", 1000, 1), ("medium", 24, 10), ("fast", 0, MAX_EACH)] {
-            queue.enter(&id.into()).finish(Duration::from_millis(millis));
+        for (id, millis, admitted) in [("slow", 1000, 1), ("medium", 24, 10), ("fast", 0, MAX_EACH)]
+        {
+            queue
+                .enter(&id.into())
+                .finish(Duration::from_millis(millis));
             assert_eq!(admit(id, 0), admitted, "{id}");
         }
         let _place = queue.enter(&"slow".into());
@@ -139,7 +163,10 @@ mod tests {
         let work = Arc::new(WorkList::default());
         let queue = ScriptQueue::new(4, work.clone(), Gauge::default());
         let mut place = queue.enter(&"a".into());
-        assert_eq!(["b", "c", "b", "a"].map(|id| queue.admit(&id.into(), 1, 0)), [0; 4]);
+        assert_eq!(
+            ["b", "c", "b", "a"].map(|id| queue.admit(&id.into(), 1, 0)),
+            [0; 4]
+        );
         for next in ["b", "c", "a"].map(SubscriptionId::from) {
             drop(place);
             assert_eq!(work.take(10).1, std::slice::from_ref(&next));

@@ -53,20 +53,32 @@ pub struct Capacity {
 
 impl Capacity {
     /// How many deliveries one of `all` subscriptions in a claim may take. If it is unproven, `unproven` says how many of them are.
-    pub fn share(&self, subscription: &SubscriptionId, all: usize, unproven: Option<usize>) -> usize {
+    pub fn share(
+        &self,
+        subscription: &SubscriptionId,
+        all: usize,
+        unproven: Option<usize>,
+    ) -> usize {
         let held = self.held.get(subscription).copied().unwrap_or_default();
         let first = usize::from(held == 0);
         // Even if all take as many, a third of what this one holds stays free. So slow receivers never fill a worker.
         let leaving_capacity = (3 * self.free).saturating_sub(held).div_ceil(3 * all + 1);
-        let as_unproven =
-            unproven.map_or(usize::MAX, |unproven| first.saturating_add(self.more_for_unproven / unproven));
-        (self.budget / all).min(leaving_capacity.max(first)).min(as_unproven)
+        let as_unproven = unproven.map_or(usize::MAX, |unproven| {
+            first.saturating_add(self.more_for_unproven / unproven)
+        });
+        (self.budget / all)
+            .min(leaving_capacity.max(first))
+            .min(as_unproven)
     }
 }
 
 impl Slots {
     pub fn new(total: usize, in_flight: Gauge) -> Self {
-        Self { taken: Arc::default(), in_flight, total }
+        Self {
+            taken: Arc::default(),
+            in_flight,
+            total,
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, Taken> {
@@ -81,7 +93,10 @@ impl Slots {
     /// one may take one slot and, together, they may take a quarter beyond that. They therefore leave room for first attempts.
     pub fn capacity(&self) -> Capacity {
         let (taken, quarter) = (self.lock(), self.total / 4);
-        let (free, unproven) = (self.total.saturating_sub(taken.all), taken.unproven.values().sum::<usize>());
+        let (free, unproven) = (
+            self.total.saturating_sub(taken.all),
+            taken.unproven.values().sum::<usize>(),
+        );
         let for_all = (self.total - quarter).saturating_sub(unproven).min(free);
         Capacity {
             budget: if for_all == 0 { free } else { for_all },
@@ -103,13 +118,19 @@ impl Slots {
             *taken.unproven.entry(subscription.clone()).or_default() += 1;
         }
         self.in_flight.inc();
-        Slot { slots: self.clone(), subscription: subscription.clone(), proven, alone }
+        Slot {
+            slots: self.clone(),
+            subscription: subscription.clone(),
+            proven,
+            alone,
+        }
     }
 }
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        let give_back = |counts: &mut HashMap<SubscriptionId, usize>| match counts.get_mut(&self.subscription)
+        let give_back = |counts: &mut HashMap<SubscriptionId, usize>| match counts
+            .get_mut(&self.subscription)
         {
             Some(count) if *count > 1 => *count -= 1,
             _ => drop(counts.remove(&self.subscription)),
@@ -149,7 +170,11 @@ mod tests {
         let slots = Slots::new(1024, Gauge::default());
         for (subscriptions, proven, limit) in [(1, true, 768), (8, true, 990), (20, false, 276)] {
             let held = fill(&slots, subscriptions, proven);
-            assert!((limit - 20..=limit).contains(&held.len()), "{subscriptions}: {}", held.len());
+            assert!(
+                (limit - 20..=limit).contains(&held.len()),
+                "{subscriptions}: {}",
+                held.len()
+            );
             assert!(slots.capacity().share(&"another".into(), 1, Some(1)) > 0);
         }
         assert_eq!(slots.capacity().free, 1024);

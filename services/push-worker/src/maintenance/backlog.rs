@@ -11,9 +11,15 @@ use serde_json::json;
 use time::OffsetDateTime;
 
 /// Whether push still needs events of this source in this partition.
-pub async fn needs(connection: &Connection, source: &str, partition: &Partition) -> Result<bool, Error> {
+pub async fn needs(
+    connection: &Connection,
+    source: &str,
+    partition: &Partition,
+) -> Result<bool, Error> {
     let (lower, upper) = (partition.lower(), partition.upper());
-    let row = connection.row(statements::NEEDED_BY_PUSH, &[&source, &lower, &upper]).await?;
+    let row = connection
+        .row(statements::NEEDED_BY_PUSH, &[&source, &lower, &upper])
+        .await?;
     Ok(row.is_some_and(|row| row.get("needed")))
 }
 
@@ -27,9 +33,12 @@ pub async fn expire(
     before: OffsetDateTime,
 ) -> Result<u64, Error> {
     let lost = under_cursor_locks(connection, source, async {
-        let lost = connection.rows(statements::EXPIRE_BACKLOG, &[&source, &from, &before]).await?;
+        let lost = connection
+            .rows(statements::EXPIRE_BACKLOG, &[&source, &from, &before])
+            .await?;
         let skipping = lost.iter().filter(|row| row.get::<_, i64>("events") > 0);
-        let skipping: Vec<SubscriptionId> = skipping.map(|row| row.get("subscription_id")).collect();
+        let skipping: Vec<SubscriptionId> =
+            skipping.map(|row| row.get("subscription_id")).collect();
         connection.run(statements::KEEP_ORDER, &[&skipping]).await?;
         Ok(lost)
     })
@@ -45,7 +54,15 @@ pub async fn expire(
         total += count as u64;
         log::warn!(subscription = subscription.as_str(), source, deliveries, events;
             "undelivered events expired after the backlog limit");
-        announce(connection, settings, &subscription, source, deliveries, events).await;
+        announce(
+            connection,
+            settings,
+            &subscription,
+            source,
+            deliveries,
+            events,
+        )
+        .await;
     }
     Ok(total)
 }
@@ -64,7 +81,13 @@ async fn announce(
     let done = connection
         .run(
             statements::ANNOUNCE_EXPIRED,
-            &[&subscription, &event_id, &details, &count, &settings.public_url],
+            &[
+                &subscription,
+                &event_id,
+                &details,
+                &count,
+                &settings.public_url,
+            ],
         )
         .await;
     if let Err(error) = done {
@@ -79,7 +102,9 @@ pub async fn under_cursor_locks<T>(
     work: impl Future<Output = Result<T, tokio_postgres::Error>>,
 ) -> Result<T, Error> {
     let done = transaction(connection, async {
-        connection.rows(statements::LOCK_SOURCE_CURSORS, &[&source]).await?;
+        connection
+            .rows(statements::LOCK_SOURCE_CURSORS, &[&source])
+            .await?;
         work.await
     });
     Ok(done.await?)

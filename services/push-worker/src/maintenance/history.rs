@@ -24,14 +24,19 @@ pub struct SourceDay {
 pub async fn purge(run: &mut Progress<'_>) -> Result<(), Error> {
     let history = run.settings.history.as_secs_f64();
     loop {
-        let gone = run.connection.run(statements::PURGE_HISTORY, &[&history]).await?;
+        let gone = run
+            .connection
+            .run(statements::PURGE_HISTORY, &[&history])
+            .await?;
         run.report.deliveries += gone;
         if gone < BATCH {
             break;
         }
         run.check_time()?;
     }
-    run.connection.run(statements::PURGE_SUBSCRIPTIONS, &[&history]).await?;
+    run.connection
+        .run(statements::PURGE_SUBSCRIPTIONS, &[&history])
+        .await?;
     Ok(())
 }
 
@@ -45,7 +50,10 @@ pub async fn purge_deleted(
     let (source, lower, upper) = (&of.source, Day(of.day).start(), Day(of.day).end());
     loop {
         let sql = statements::PURGE_DELIVERIES_OF_DELETED;
-        let gone = run.connection.run(sql, &[source, &last, &lower, &upper, &first]).await?;
+        let gone = run
+            .connection
+            .run(sql, &[source, &last, &lower, &upper, &first])
+            .await?;
         run.report.deliveries += gone;
         if gone < BATCH {
             break;
@@ -56,15 +64,29 @@ pub async fn purge_deleted(
         }
     }
     run.connection
-        .run(statements::PURGE_DUPLICATES_OF_DELETED, &[source, &last, &lower, &upper, &first])
+        .run(
+            statements::PURGE_DUPLICATES_OF_DELETED,
+            &[source, &last, &lower, &upper, &first],
+        )
         .await?;
     Ok(())
 }
 
 /// Deletes all that refers to a day whose events are gone. Its row goes last, so the next run finds unfinished work.
 pub async fn forget(run: &mut Progress<'_>, of: &SourceDay) -> Result<(), Error> {
-    purge_deleted(run, of, of.first_sequence, of.last_sequence.unwrap_or(i64::MAX)).await?;
+    purge_deleted(
+        run,
+        of,
+        of.first_sequence,
+        of.last_sequence.unwrap_or(i64::MAX),
+    )
+    .await?;
     let day = Day(of.day);
-    run.connection.run(statements::FORGET_DAY, &[&of.source, &of.day, &day.start(), &day.end()]).await?;
+    run.connection
+        .run(
+            statements::FORGET_DAY,
+            &[&of.source, &of.day, &day.start(), &day.end()],
+        )
+        .await?;
     Ok(())
 }

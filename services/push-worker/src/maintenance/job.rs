@@ -63,7 +63,9 @@ async fn round(file: &Path) -> Duration {
 async fn maintain_once(file: PathBuf) -> TaskResult {
     match read_schedule(&file)?.run().await? {
         RunResult::Done(report) => Ok(Some(report.to_string())),
-        RunResult::Busy => Err("another process is running maintenance now; try again in a minute".into()),
+        RunResult::Busy => {
+            Err("another process is running maintenance now; try again in a minute".into())
+        }
     }
 }
 
@@ -72,7 +74,10 @@ fn read_schedule(file: &Path) -> Result<Schedule, StartError> {
     let env = |name: &str| {
         let is_database = Service::PushWorker.database_variable() == Some(name);
         let own = std::env::var("HOOKS_MAINTENANCE_DATABASE_URL").ok();
-        own.filter(|url| is_database && !url.is_empty()).or_else(|| std::env::var(name).ok())
+        own.filter(|url| is_database && !url.is_empty())
+            .or_else(|| std::env::var(name).ok())
     };
-    Schedule::new(&config::load_with(file, Service::PushWorker, &env).map_err(|error| error.to_string())?)
+    Schedule::new(
+        &config::load_with(file, Service::PushWorker, &env).map_err(|error| error.to_string())?,
+    )
 }

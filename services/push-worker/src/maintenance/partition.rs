@@ -83,7 +83,8 @@ pub async fn detach(connection: &Connection, partition: Partition) -> Result<Ste
     let mut retries = LockRetries::default();
     loop {
         let how = if pending { "finalize" } else { "concurrently" };
-        let statement = format!("alter table hooks_relay.events detach partition hooks_relay.{name} {how}");
+        let statement =
+            format!("alter table hooks_relay.events detach partition hooks_relay.{name} {how}");
         let tried = connection.batch_execute(&statement).await;
         if let Some(step) = retries.after(tried).await? {
             return Ok(step);
@@ -93,9 +94,14 @@ pub async fn detach(connection: &Connection, partition: Partition) -> Result<Ste
     }
 }
 
-async fn is_pending(connection: &Connection, partition: &Partition) -> Result<bool, tokio_postgres::Error> {
+async fn is_pending(
+    connection: &Connection,
+    partition: &Partition,
+) -> Result<bool, tokio_postgres::Error> {
     let rows = connection.rows(statements::PARTITIONS, &[]).await?;
-    Ok(rows.iter().any(|row| row.get::<_, Date>("day") == partition.day && row.get("pending")))
+    Ok(rows
+        .iter()
+        .any(|row| row.get::<_, Date>("day") == partition.day && row.get("pending")))
 }
 
 /// The result of dropping a detached partition.
@@ -109,7 +115,10 @@ pub enum Dropped {
 
 /// Drops a detached partition. If an operator replayed one of its events before the detach, attaches it again instead.
 /// The check runs under the partition's lock.
-pub async fn drop_detached(connection: &Connection, partition: Partition) -> Result<Dropped, Error> {
+pub async fn drop_detached(
+    connection: &Connection,
+    partition: Partition,
+) -> Result<Dropped, Error> {
     let mut retries = LockRetries::default();
     loop {
         let mut needed = false;
@@ -133,12 +142,20 @@ async fn try_drop(
 ) -> Result<(), tokio_postgres::Error> {
     let name = partition.name();
     connection
-        .batch_execute(&format!("begin; lock table hooks_relay.{name} in access exclusive mode"))
+        .batch_execute(&format!(
+            "begin; lock table hooks_relay.{name} in access exclusive mode"
+        ))
         .await?;
     let (lower, upper) = (partition.lower(), partition.upper());
-    *needed =
-        connection.row(statements::OPEN_DELIVERIES, &[&lower, &upper]).await?.is_some_and(|r| r.get("open"));
-    let end = if *needed { "commit".to_owned() } else { format!("drop table hooks_relay.{name}; commit") };
+    *needed = connection
+        .row(statements::OPEN_DELIVERIES, &[&lower, &upper])
+        .await?
+        .is_some_and(|r| r.get("open"));
+    let end = if *needed {
+        "commit".to_owned()
+    } else {
+        format!("drop table hooks_relay.{name}; commit")
+    };
     connection.batch_execute(&end).await
 }
 
@@ -154,7 +171,11 @@ async fn reattach(connection: &Connection, partition: &Partition) -> Result<Drop
     loop {
         let tried = connection.batch_execute(&statement).await;
         if let Some(step) = retries.after(tried).await? {
-            return Ok(if step == Step::Done { Dropped::NeededAgain } else { Dropped::Locked });
+            return Ok(if step == Step::Done {
+                Dropped::NeededAgain
+            } else {
+                Dropped::Locked
+            });
         }
     }
 }
@@ -165,7 +186,10 @@ struct LockRetries(u32);
 
 impl LockRetries {
     /// Returns the result of a try, or None (after a pause) if the caller should try again.
-    async fn after(&mut self, tried: Result<(), tokio_postgres::Error>) -> Result<Option<Step>, Error> {
+    async fn after(
+        &mut self,
+        tried: Result<(), tokio_postgres::Error>,
+    ) -> Result<Option<Step>, Error> {
         match tried {
             Ok(()) => return Ok(Some(Step::Done)),
             Err(error) if failure_kind(&error) != Failure::Contended => return Err(error.into()),

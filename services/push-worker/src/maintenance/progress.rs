@@ -36,14 +36,20 @@ impl<'a> Progress<'a> {
         let now: OffsetDateTime = self.connection.query_one("select now()", &[]).await?.get(0);
         let difference = (now - (self.settings.clock)()).abs();
         if difference > MAX_CLOCK_DIFFERENCE {
-            return Err(Error::Clock { minutes: difference.whole_minutes() });
+            return Err(Error::Clock {
+                minutes: difference.whole_minutes(),
+            });
         }
         Ok(now)
     }
 
     /// Fails if the step has used up its time.
     pub fn check_time(&self) -> Result<(), Error> {
-        if self.step_began.elapsed() < self.settings.step_limit { Ok(()) } else { Err(Error::OutOfTime) }
+        if self.step_began.elapsed() < self.settings.step_limit {
+            Ok(())
+        } else {
+            Err(Error::OutOfTime)
+        }
     }
 
     /// Remembers a failure for the end of the run, and returns the default value instead. Fails only if the connection
@@ -55,7 +61,9 @@ impl<'a> Progress<'a> {
     ) -> Result<T, Error> {
         match result.map_err(Into::into) {
             Ok(value) => return Ok(value),
-            Err(Error::Database(error)) if failure_kind(&error) == Failure::Lost => return Err(error.into()),
+            Err(Error::Database(error)) if failure_kind(&error) == Failure::Lost => {
+                return Err(error.into());
+            }
             Err(Error::Database(error)) if failure_kind(&error) == Failure::Contended => {
                 self.report.blocked += 1
             }

@@ -40,20 +40,36 @@ impl fmt::Display for Report {
         let counts = [
             (self.partitions_created.len() as u64, "partitions created"),
             (self.partitions_dropped.len() as u64, "partitions dropped"),
-            (self.partitions_postponed.len() as u64, "partitions still in use, left for the next run"),
+            (
+                self.partitions_postponed.len() as u64,
+                "partitions still in use, left for the next run",
+            ),
             (self.events, "events deleted"),
             (self.expired_backlog, "undelivered events expired"),
             (self.deliveries, "finished deliveries deleted"),
             (self.audit, "audit rows deleted"),
             (self.tokens, "ended tokens deleted"),
             (self.replay_requests, "replay requests deleted"),
-            (self.stale_instances, "stale instances and listeners deleted"),
+            (
+                self.stale_instances,
+                "stale instances and listeners deleted",
+            ),
             (self.handshakes, "old handshakes deleted"),
-            (self.sign_ins, "ended sessions, pairings and invites deleted"),
+            (
+                self.sign_ins,
+                "ended sessions, pairings and invites deleted",
+            ),
             (self.blocked, "steps blocked by locks of other sessions"),
         ];
-        let words: Vec<String> =
-            counts.iter().filter(|(n, _)| *n > 0).map(|(n, what)| format!("{n} {what}")).collect();
-        if words.is_empty() { f.write_str("nothing to do") } else { f.write_str(&words.join(", ")) }
+        let words: Vec<String> = counts
+            .iter()
+            .filter(|(n, _)| *n > 0)
+            .map(|(n, what)| format!("{n} {what}"))
+            .collect();
+        if words.is_empty() {
+            f.write_str("nothing to do")
+        } else {
+            f.write_str(&words.join(", "))
+        }
     }
 }

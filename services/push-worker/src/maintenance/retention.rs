@@ -50,7 +50,13 @@ pub fn plan_for(
 ) -> Plan {
     if sources.is_empty() {
         let gone = upper + 2 * DAY <= now;
-        return if gone { Plan::Drop { expire_backlog: Vec::new() } } else { Plan::Keep(Vec::new()) };
+        return if gone {
+            Plan::Drop {
+                expire_backlog: Vec::new(),
+            }
+        } else {
+            Plan::Keep(Vec::new())
+        };
     }
     let expired = |stored: &StoredSource| match stored.retention {
         Retention::Forever => false,
@@ -60,10 +66,18 @@ pub fn plan_for(
     };
     if sources.iter().all(expired) {
         let needed = sources.iter().filter(|stored| stored.needed);
-        return Plan::Drop { expire_backlog: needed.map(|stored| stored.source.clone()).collect() };
+        return Plan::Drop {
+            expire_backlog: needed.map(|stored| stored.source.clone()).collect(),
+        };
     }
-    let cuts = sources.iter().filter_map(|stored| Some((stored.source.clone(), cut(stored.retention, now)?)));
-    Plan::Keep(cuts.filter(|(_, cut)| *cut > lower).map(|(name, cut)| (name, cut.min(upper))).collect())
+    let cuts = sources
+        .iter()
+        .filter_map(|stored| Some((stored.source.clone(), cut(stored.retention, now)?)));
+    Plan::Keep(
+        cuts.filter(|(_, cut)| *cut > lower)
+            .map(|(name, cut)| (name, cut.min(upper)))
+            .collect(),
+    )
 }
 
 /// The time before which events have expired.
@@ -90,7 +104,15 @@ pub async fn apply(run: &mut Progress<'_>, now: OffsetDateTime) -> Result<(), Er
         run.tolerate(&partition.name(), applied)?;
     }
     // These days have no partition any more.
-    forget(run, expired.values().flatten().filter(|day| day.last_sequence.is_some()).collect()).await
+    forget(
+        run,
+        expired
+            .values()
+            .flatten()
+            .filter(|day| day.last_sequence.is_some())
+            .collect(),
+    )
+    .await
 }
 
 async fn expired_days(
@@ -101,9 +123,16 @@ async fn expired_days(
 ) -> Result<BTreeMap<Date, Vec<SourceDay>>, Error> {
     let rows = connection.rows(statements::SOURCES, &[]).await?;
     let sources: Vec<&str> = rows.iter().map(|row| row.get("source")).collect();
-    let cuts: Vec<_> = sources.iter().map(|source| cut(retentions.of(source), now)).collect();
-    let days: Vec<SourceDay> =
-        connection.list(statements::EXPIRED_DAYS, &[&sources, &cuts, &oldest_partition]).await?;
+    let cuts: Vec<_> = sources
+        .iter()
+        .map(|source| cut(retentions.of(source), now))
+        .collect();
+    let days: Vec<SourceDay> = connection
+        .list(
+            statements::EXPIRED_DAYS,
+            &[&sources, &cuts, &oldest_partition],
+        )
+        .await?;
     let mut by_day: BTreeMap<Date, Vec<SourceDay>> = BTreeMap::new();
     for day in days {
         by_day.entry(day.day).or_default().push(day);
@@ -124,30 +153,45 @@ async fn apply_to(
     }
     let (connection, lower, upper) = (run.connection, partition.lower(), partition.upper());
     let sources = sources(connection, retentions, &partition, expired).await?;
-    let cuts: BTreeMap<_, _> = match plan_for(lower, upper, &sources, run.settings.backlog_limit, now) {
-        Plan::Drop { expire_backlog } => {
-            for source in expire_backlog {
-                run.report.expired_backlog +=
-                    backlog::expire(connection, run.settings, &source, lower, upper).await?;
+    let cuts: BTreeMap<_, _> =
+        match plan_for(lower, upper, &sources, run.settings.backlog_limit, now) {
+            Plan::Drop { expire_backlog } => {
+                for source in expire_backlog {
+                    run.report.expired_backlog +=
+                        backlog::expire(connection, run.settings, &source, lower, upper).await?;
+                }
+                return remove(run, partition, expired).await;
             }
-            return remove(run, partition, expired).await;
-        }
-        Plan::Keep(cuts) => cuts.into_iter().collect(),
-    };
+            Plan::Keep(cuts) => cuts.into_iter().collect(),
+        };
     for day in expired {
-        let Some(before) = cuts.get(&day.source) else { continue };
+        let Some(before) = cuts.get(&day.source) else {
+            continue;
+        };
         run.check_time()?;
         let deleted = delete_expired(run, &partition, day, *before, now).await;
         run.tolerate(&day.source, deleted)?;
     }
-    let closed: Vec<&SourceDay> = expired.iter().filter(|day| day.last_sequence.is_some()).collect();
+    let closed: Vec<&SourceDay> = expired
+        .iter()
+        .filter(|day| day.last_sequence.is_some())
+        .collect();
     if closed.is_empty() {
         return Ok(());
     }
     let names: Vec<&str> = closed.iter().map(|day| day.source.as_str()).collect();
-    let rows = connection.rows(statements::SOURCES_OF_DAY, &[&lower, &upper, &names]).await?;
+    let rows = connection
+        .rows(statements::SOURCES_OF_DAY, &[&lower, &upper, &names])
+        .await?;
     let stored: HashSet<&str> = rows.iter().map(|row| row.get("source")).collect();
-    forget(run, closed.into_iter().filter(|day| !stored.contains(day.source.as_str())).collect()).await
+    forget(
+        run,
+        closed
+            .into_iter()
+            .filter(|day| !stored.contains(day.source.as_str()))
+            .collect(),
+    )
+    .await
 }
 
 /// The expired sources that have events in the partition, and one other source if there is any.
@@ -160,22 +204,40 @@ async fn sources(
     let (lower, upper) = (partition.lower(), partition.upper());
     let names: Vec<&str> = expired.iter().map(|day| day.source.as_str()).collect();
     let mut all = Vec::new();
-    for row in connection.rows(statements::SOURCES_OF_DAY, &[&lower, &upper, &names]).await? {
+    for row in connection
+        .rows(statements::SOURCES_OF_DAY, &[&lower, &upper, &names])
+        .await?
+    {
         let source: String = row.get("source");
         let (retention, needed) = match row.get("is_listed") {
-            true => (retentions.of(&source), backlog::needs(connection, &source, partition).await?),
+            true => (
+                retentions.of(&source),
+                backlog::needs(connection, &source, partition).await?,
+            ),
             // It stands for all sources that were not read, so it must keep the partition.
             false => (Retention::Forever, false),
         };
-        all.push(StoredSource { source, retention, needed });
+        all.push(StoredSource {
+            source,
+            retention,
+            needed,
+        });
     }
     Ok(all)
 }
 
-async fn remove(run: &mut Progress<'_>, partition: Partition, days: &[SourceDay]) -> Result<(), Error> {
-    let is_locked = partition.attached && partition::detach(run.connection, partition).await? == Step::Locked;
-    let dropped =
-        if is_locked { Dropped::Locked } else { partition::drop_detached(run.connection, partition).await? };
+async fn remove(
+    run: &mut Progress<'_>,
+    partition: Partition,
+    days: &[SourceDay],
+) -> Result<(), Error> {
+    let is_locked =
+        partition.attached && partition::detach(run.connection, partition).await? == Step::Locked;
+    let dropped = if is_locked {
+        Dropped::Locked
+    } else {
+        partition::drop_detached(run.connection, partition).await?
+    };
     match dropped {
         Dropped::Yes => {
             log::info!(day:% = partition.day; "dropped an expired partition of the event log");
@@ -216,10 +278,18 @@ async fn delete_expired(
     before: OffsetDateTime,
     now: OffsetDateTime,
 ) -> Result<(), Error> {
-    let (connection, source, lower, upper) =
-        (run.connection, &day.source, partition.lower(), partition.upper());
-    let last = connection.row(statements::LAST_BEFORE, &[source, &lower, &upper, &before]).await?;
-    let Some(last) = last.and_then(|row| row.get::<_, Option<i64>>("sequence")) else { return Ok(()) };
+    let (connection, source, lower, upper) = (
+        run.connection,
+        &day.source,
+        partition.lower(),
+        partition.upper(),
+    );
+    let last = connection
+        .row(statements::LAST_BEFORE, &[source, &lower, &upper, &before])
+        .await?;
+    let Some(last) = last.and_then(|row| row.get::<_, Option<i64>>("sequence")) else {
+        return Ok(());
+    };
     let backlog_ends = before.min(now - run.settings.backlog_limit);
     if backlog_ends > lower {
         run.report.expired_backlog +=
@@ -228,12 +298,30 @@ async fn delete_expired(
     let (mut after, deleted_before) = (day.first_sequence - 1, run.report.events);
     while after < last {
         run.check_time()?;
-        let mut found =
-            connection.list(statements::FIND_EXPIRED, &[source, &lower, &before, &after, &last]).await?;
-        let Some(Batch { last: reached, low, high, unneeded }) = found.pop() else { break };
+        let mut found = connection
+            .list(
+                statements::FIND_EXPIRED,
+                &[source, &lower, &before, &after, &last],
+            )
+            .await?;
+        let Some(Batch {
+            last: reached,
+            low,
+            high,
+            unneeded,
+        }) = found.pop()
+        else {
+            break;
+        };
         if !unneeded.is_empty() {
-            let delete =
-                async { connection.run(statements::DELETE_EXPIRED, &[source, &low, &high, &unneeded]).await };
+            let delete = async {
+                connection
+                    .run(
+                        statements::DELETE_EXPIRED,
+                        &[source, &low, &high, &unneeded],
+                    )
+                    .await
+            };
             run.report.events += backlog::under_cursor_locks(connection, source, delete).await?;
             history::purge_deleted(run, day, after + 1, reached).await?;
         }
@@ -241,7 +329,10 @@ async fn delete_expired(
     }
     if run.report.events > deleted_before {
         connection
-            .run(statements::PURGE_SEARCH_OF_DELETED, &[source, &last, &lower, &upper, &day.day])
+            .run(
+                statements::PURGE_SEARCH_OF_DELETED,
+                &[source, &last, &lower, &upper, &day.day],
+            )
             .await?;
     }
     Ok(())
@@ -255,7 +346,10 @@ mod tests {
     const NOW: OffsetDateTime = datetime!(2030-03-31 10:00 UTC);
 
     fn plan_without_backlog(day: u8, sources: &[(&str, Retention)]) -> Plan {
-        let unneeded: Vec<_> = sources.iter().map(|(name, retention)| (*name, *retention, false)).collect();
+        let unneeded: Vec<_> = sources
+            .iter()
+            .map(|(name, retention)| (*name, *retention, false))
+            .collect();
         plan(day, &unneeded)
     }
 
@@ -272,7 +366,9 @@ mod tests {
         plan_for(lower, lower + DAY, &sources, 14 * DAY, NOW)
     }
 
-    const DROP: Plan = Plan::Drop { expire_backlog: Vec::new() };
+    const DROP: Plan = Plan::Drop {
+        expire_backlog: Vec::new(),
+    };
 
     #[test]
     fn events_that_push_needs_are_kept_up_to_the_backlog_limit() {
@@ -281,8 +377,17 @@ mod tests {
             Plan::Keep(vec![("a".into(), datetime!(2030-03-21 0:00 UTC))])
         );
         assert_eq!(plan(20, &[("a", days(7), false)]), DROP);
-        assert_eq!(plan(10, &[("a", days(7), true)]), Plan::Drop { expire_backlog: vec!["a".into()] });
-        assert_eq!(plan(10, &[("a", days(30), true)]), Plan::Keep(vec![]), "a longer retention is kept");
+        assert_eq!(
+            plan(10, &[("a", days(7), true)]),
+            Plan::Drop {
+                expire_backlog: vec!["a".into()]
+            }
+        );
+        assert_eq!(
+            plan(10, &[("a", days(30), true)]),
+            Plan::Keep(vec![]),
+            "a longer retention is kept"
+        );
     }
 
     fn days(n: u32) -> Retention {
@@ -292,8 +397,14 @@ mod tests {
     #[test]
     fn partition_is_dropped_when_its_last_event_has_expired() {
         assert_eq!(plan_without_backlog(23, &[("a", days(7))]), DROP);
-        assert_eq!(plan_without_backlog(24, &[("a", days(7))]), Plan::Keep(vec![]));
-        assert_eq!(plan_without_backlog(23, &[("a", days(7)), ("b", days(1))]), DROP);
+        assert_eq!(
+            plan_without_backlog(24, &[("a", days(7))]),
+            Plan::Keep(vec![])
+        );
+        assert_eq!(
+            plan_without_backlog(23, &[("a", days(7)), ("b", days(1))]),
+            DROP
+        );
     }
 
     #[test]

@@ -21,15 +21,27 @@ impl Retentions {
     /// # Errors
     /// If the sources cannot be read.
     pub async fn read(connection: &Connection, config: &Config) -> Result<Self, Error> {
-        let snapshot = Snapshot::load(config, connection, None).await.map_err(Error::Sources)?;
+        let snapshot = Snapshot::load(config, connection, None)
+            .await
+            .map_err(Error::Sources)?;
         let mut by_source = HashMap::new();
         for row in connection.rows(statements::RETENTIONS, &[]).await? {
             let seconds: Option<f64> = row.get("seconds");
             let kept = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-            by_source.insert(row.get("name"), kept.map_or(Retention::Forever, Retention::For));
+            by_source.insert(
+                row.get("name"),
+                kept.map_or(Retention::Forever, Retention::For),
+            );
         }
-        by_source.extend(snapshot.iter().map(|source| (source.name.clone(), source.retention)));
-        Ok(Self { by_source, default: config.retention })
+        by_source.extend(
+            snapshot
+                .iter()
+                .map(|source| (source.name.clone(), source.retention)),
+        );
+        Ok(Self {
+            by_source,
+            default: config.retention,
+        })
     }
 
     /// How long the events of `source` are kept.

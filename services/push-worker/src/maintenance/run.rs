@@ -31,15 +31,20 @@ pub enum RunResult {
 /// Opens a connection that acts as the owner of the tables. Do not connect through a transaction pooler, because locks
 /// and roles belong to the session.
 pub async fn open(target: &Target) -> Result<Connection, Error> {
-    let options =
-        ConnectionOptions { lock_timeout: LOCK_TIMEOUT, ..ConnectionOptions::unhurried("hooks-maintenance") };
+    let options = ConnectionOptions {
+        lock_timeout: LOCK_TIMEOUT,
+        ..ConnectionOptions::unhurried("hooks-maintenance")
+    };
     let connection = connect(target, &options).await?;
     become_owner(&connection).await?;
     Ok(connection)
 }
 
 async fn become_owner(connection: &Connection) -> Result<(), Error> {
-    let row = connection.row(statements::ACCESS, &[]).await?.ok_or(Error::NoSchema)?;
+    let row = connection
+        .row(statements::ACCESS, &[])
+        .await?
+        .ok_or(Error::NoSchema)?;
     if row.get("is_owner") {
         return Ok(());
     }
@@ -48,26 +53,37 @@ async fn become_owner(connection: &Connection) -> Result<(), Error> {
         return Err(Error::NotOwner { me, owner });
     }
     // A role name cannot be a parameter. This one comes from the catalogue and is quoted.
-    connection.batch_execute(&format!("set role \"{}\"", owner.replace('"', "\"\""))).await?;
+    connection
+        .batch_execute(&format!("set role \"{}\"", owner.replace('"', "\"\"")))
+        .await?;
     Ok(())
 }
 
 /// Runs all maintenance once, on a connection from [`open`].
 pub async fn run_once(connection: &Connection, settings: &Settings) -> Result<RunResult, Error> {
-    let locked: bool = connection.query_one("select pg_try_advisory_lock($1)", &[&LOCK]).await?.get(0);
+    let locked: bool = connection
+        .query_one("select pg_try_advisory_lock($1)", &[&LOCK])
+        .await?
+        .get(0);
     if !locked {
         return Ok(RunResult::Busy);
     }
     let done = run_locked(connection, settings).await;
     // If this fails, the session is broken, and PostgreSQL releases the lock when it ends.
-    let _ = connection.execute("select pg_advisory_unlock($1)", &[&LOCK]).await;
+    let _ = connection
+        .execute("select pg_advisory_unlock($1)", &[&LOCK])
+        .await;
     Ok(RunResult::Done(done?))
 }
 
 async fn run_locked(connection: &Connection, settings: &Settings) -> Result<Report, Error> {
     // Statistics mislead here: one dead receiver can own most deliveries, and expired rows have just been deleted.
     let limit = (settings.step_limit / 2).as_millis();
-    connection.batch_execute(&format!("set enable_seqscan = off; set statement_timeout = {limit}")).await?;
+    connection
+        .batch_execute(&format!(
+            "set enable_seqscan = off; set statement_timeout = {limit}"
+        ))
+        .await?;
     let mut run = Progress::new(connection, settings);
     // First, because ingest cannot store events without partitions.
     let created = partition::create_ahead(connection, &mut run.report).await;
@@ -83,7 +99,12 @@ async fn run_locked(connection: &Connection, settings: &Settings) -> Result<Repo
     let report = run.finish()?;
     if report.blocked == 0 {
         let late_after = MIN_LATE_AFTER.max(settings.interval * LATE_AFTER_INTERVALS);
-        connection.run(statements::RECORD_COMPLETE_RUN, &[&late_after.as_secs_f64()]).await?;
+        connection
+            .run(
+                statements::RECORD_COMPLETE_RUN,
+                &[&late_after.as_secs_f64()],
+            )
+            .await?;
     }
     Ok(report)
 }
@@ -91,8 +112,8 @@ async fn run_locked(connection: &Connection, settings: &Settings) -> Result<Repo
 async fn purge_tables(run: &mut Progress<'_>) -> Result<(), Error> {
     run.report.tokens = purge(run, statements::PURGE_TOKENS).await?;
     run.report.replay_requests = purge(run, statements::PURGE_REPLAYS).await?;
-    run.report.stale_instances =
-        purge(run, statements::PURGE_INSTANCES).await? + purge(run, statements::PURGE_LISTENERS).await?;
+    run.report.stale_instances = purge(run, statements::PURGE_INSTANCES).await?
+        + purge(run, statements::PURGE_LISTENERS).await?;
     run.report.handshakes = purge(run, statements::PURGE_HANDSHAKES).await?;
     let accounts = run.connection.row(statements::PURGE_ACCOUNTS, &[]).await;
     if let Some(row) = run.tolerate("accounts", accounts)? {
@@ -103,7 +124,10 @@ async fn purge_tables(run: &mut Progress<'_>) -> Result<(), Error> {
     purge(run, statements::PURGE_TESTS).await?;
     purge(run, statements::PURGE_INCIDENTS).await?;
     if let Retention::For(kept) = run.settings.audit_retention {
-        let deleted = run.connection.run(statements::PURGE_AUDIT, &[&kept.as_secs_f64()]).await;
+        let deleted = run
+            .connection
+            .run(statements::PURGE_AUDIT, &[&kept.as_secs_f64()])
+            .await;
         run.report.audit = run.tolerate("audit", deleted)?;
     }
     Ok(())

@@ -81,7 +81,9 @@ pub fn spawn(
                 }
                 Err(Error::NotOwner { .. }) if !schedule.has_own_url => {
                     if first {
-                        log::info!("this worker leaves maintenance to `hooks-push-worker --maintain`");
+                        log::info!(
+                            "this worker leaves maintenance to `hooks-push-worker --maintain`"
+                        );
                     }
                     readiness.note(CONDITION, None);
                     interval
@@ -118,7 +120,9 @@ pub fn spawn(
 /// # Errors
 /// If the URL is invalid.
 pub fn target(config: &Config) -> Result<Target, StartError> {
-    let Some(url) = &config.maintenance_url else { return Ok(Target::primary(config)?) };
+    let Some(url) = &config.maintenance_url else {
+        return Ok(Target::primary(config)?);
+    };
     Ok(Target::parse(url).map_err(|error| format!("HOOKS_MAINTENANCE_DATABASE_URL: {error}"))?)
 }
 

@@ -136,7 +136,12 @@ pub async fn run(tracker: HealthTracker, mut updates: mpsc::Receiver<HealthUpdat
 }
 
 async fn apply(tracker: &HealthTracker, batch: Vec<HealthUpdate>) -> Result<(), StoreError> {
-    let HealthTracker { pool, config, work, new_incidents } = tracker;
+    let HealthTracker {
+        pool,
+        config,
+        work,
+        new_incidents,
+    } = tracker;
     let connection = pool.get().await?;
     let health = health_by_subscription(&batch);
     let mut appended = false;
@@ -152,14 +157,18 @@ async fn apply(tracker: &HealthTracker, batch: Vec<HealthUpdate>) -> Result<(), 
         }
     }
     for ((subscription, source), (count, details)) in failures(&batch) {
-        appended |= report_failures(config, &connection, &subscription, &source, count, &details).await?;
+        appended |=
+            report_failures(config, &connection, &subscription, &source, count, &details).await?;
     }
     if appended {
         notify_once(&connection, SYSTEM_SOURCE).await;
     }
     drop(connection);
     // Any failure may have disabled its subscription.
-    if batch.iter().any(|result| result.outcome != Some(Outcome::Succeeded)) {
+    if batch
+        .iter()
+        .any(|result| result.outcome != Some(Outcome::Succeeded))
+    {
         report_suppressed(pool, config).await?;
     }
     Ok(())
@@ -169,26 +178,40 @@ async fn apply(tracker: &HealthTracker, batch: Vec<HealthUpdate>) -> Result<(), 
 fn health_by_subscription(batch: &[HealthUpdate]) -> Vec<(SubscriptionId, Health)> {
     let mut by_subscription: BTreeMap<&SubscriptionId, Health> = BTreeMap::new();
     for result in batch {
-        let Some(outcome) = result.outcome else { continue };
+        let Some(outcome) = result.outcome else {
+            continue;
+        };
         let health = by_subscription.entry(&result.subscription).or_default();
         if outcome == Outcome::Succeeded {
-            *health = Health { succeeded: true, ..Health::default() };
+            *health = Health {
+                succeeded: true,
+                ..Health::default()
+            };
         } else {
             let retry_after = health.last.retry_after.max(result.last.retry_after);
-            health.last = LastFailure { retry_after, ..result.last.clone() };
+            health.last = LastFailure {
+                retry_after,
+                ..result.last.clone()
+            };
             health.failures += 1;
         }
     }
-    by_subscription.into_iter().map(|(id, health)| (id.clone(), health)).collect()
+    by_subscription
+        .into_iter()
+        .map(|(id, health)| (id.clone(), health))
+        .collect()
 }
 
 /// For each subscription, the number of failed deliveries and the details of the last one.
 fn failures(batch: &[HealthUpdate]) -> BTreeMap<(SubscriptionId, String), (i32, Value)> {
     let mut all: BTreeMap<(SubscriptionId, String), (i32, Value)> = BTreeMap::new();
     for result in batch {
-        let Some(details) = &result.failed else { continue };
-        let entry =
-            all.entry((result.subscription.clone(), result.source.clone())).or_insert((0, Value::Null));
+        let Some(details) = &result.failed else {
+            continue;
+        };
+        let entry = all
+            .entry((result.subscription.clone(), result.source.clone()))
+            .or_insert((0, Value::Null));
         *entry = (entry.0 + 1, details.clone());
     }
     all
@@ -211,15 +234,27 @@ async fn report_failures(
     }
     let config = config.current();
     let public_url = config.public_url.as_deref();
-    Ok(store::announce(connection, subscription, DELIVERY_FAILED, Some(details), count, public_url)
-        .await?
-        .is_some())
+    Ok(store::announce(
+        connection,
+        subscription,
+        DELIVERY_FAILED,
+        Some(details),
+        count,
+        public_url,
+    )
+    .await?
+    .is_some())
 }
 
 async fn report_suppressed(pool: &Pool, config: &LiveConfig) -> Result<(), StoreError> {
     let connection = pool.get().await?;
     let mut appended = false;
-    for Suppressed { subscription, kind, reason } in store::suppressed(&connection).await? {
+    for Suppressed {
+        subscription,
+        kind,
+        reason,
+    } in store::suppressed(&connection).await?
+    {
         let number = store::announce(
             &connection,
             &subscription,

@@ -13,7 +13,12 @@ use tokio_util::sync::CancellationToken;
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs until shutdown. `new_incidents` wakes it before the next interval.
-pub async fn run(pool: Pool, config: LiveConfig, new_incidents: Arc<Notify>, shutdown: CancellationToken) {
+pub async fn run(
+    pool: Pool,
+    config: LiveConfig,
+    new_incidents: Arc<Notify>,
+    shutdown: CancellationToken,
+) {
     loop {
         match report_next(&pool, &config).await {
             Ok(true) => continue,
@@ -31,11 +36,14 @@ pub async fn run(pool: Pool, config: LiveConfig, new_incidents: Arc<Notify>, shu
 /// Returns false if there is nothing to report.
 async fn report_next(pool: &Pool, config: &LiveConfig) -> Result<bool, StoreError> {
     let connection = pool.get().await?;
-    let reported = store::report_incidents(&connection, config.current().public_url.as_deref()).await?;
+    let reported =
+        store::report_incidents(&connection, config.current().public_url.as_deref()).await?;
     if reported.is_empty() {
         return Ok(false);
     }
-    reported.iter().for_each(|event| log::warn!("reported on {SYSTEM_SOURCE}: {event}"));
+    reported
+        .iter()
+        .for_each(|event| log::warn!("reported on {SYSTEM_SOURCE}: {event}"));
     notify_once(&connection, SYSTEM_SOURCE).await;
     Ok(true)
 }

@@ -44,7 +44,15 @@ impl Recorder {
         metrics: Metrics,
         readiness: Readiness,
     ) -> Self {
-        Self { identity, database, work, health, metrics, readiness, pause: Reconnect::default() }
+        Self {
+            identity,
+            database,
+            work,
+            health,
+            metrics,
+            readiness,
+            pause: Reconnect::default(),
+        }
     }
 
     /// Runs until all senders are dropped.
@@ -59,7 +67,8 @@ impl Recorder {
         let (mut finished, mut unsent, mut expired) = (Vec::new(), Vec::new(), Vec::new());
         let (mut cancelled, mut erased) = (Vec::new(), Vec::new());
         let mut slots = Vec::with_capacity(reports.len());
-        let subscriptions: HashSet<&SubscriptionId> = reports.iter().map(Report::subscription).collect();
+        let subscriptions: HashSet<&SubscriptionId> =
+            reports.iter().map(Report::subscription).collect();
         let subscriptions: Vec<SubscriptionId> = subscriptions.into_iter().cloned().collect();
         let with_work: HashSet<SubscriptionId> = reports
             .iter()
@@ -109,7 +118,9 @@ impl Recorder {
         }
         drop((finished, slots));
         self.readiness.hold(RESULTS);
-        with_work.iter().for_each(|subscription| self.work.add(subscription));
+        with_work
+            .iter()
+            .for_each(|subscription| self.work.add(subscription));
         self.work.finished(subscriptions);
     }
 
@@ -119,8 +130,11 @@ impl Recorder {
         let ends: Vec<Instant> = finished.iter().map(|attempt| attempt.ended).collect();
         let began = Instant::now();
         let recorded = self.record(rows, &ends).await;
-        self.metrics.record_seconds.observe(began.elapsed().as_secs_f64());
-        let mut by_token: HashMap<Uuid, Recorded> = recorded.into_iter().map(|r| (r.token, r)).collect();
+        self.metrics
+            .record_seconds
+            .observe(began.elapsed().as_secs_f64());
+        let mut by_token: HashMap<Uuid, Recorded> =
+            recorded.into_iter().map(|r| (r.token, r)).collect();
         let noted = finished.iter_mut().filter_map(|attempt| {
             let recorded = by_token.remove(&attempt.claim.token);
             self.note(attempt, recorded)
@@ -196,7 +210,10 @@ impl Recorder {
                     self.metrics.script_cancellations.inc_by(cancelled as u64);
                     return;
                 }
-                Err(error) => self.failed("cannot mark deliveries as cancelled", error).await,
+                Err(error) => {
+                    self.failed("cannot mark deliveries as cancelled", error)
+                        .await
+                }
             }
         }
     }
@@ -207,7 +224,10 @@ impl Recorder {
             let connection = self.connection().await;
             match store::cancel_erased(&connection, &ids, &tokens).await {
                 Ok(()) => return,
-                Err(error) => self.failed("cannot cancel the deliveries of erased events", error).await,
+                Err(error) => {
+                    self.failed("cannot cancel the deliveries of erased events", error)
+                        .await
+                }
             }
         }
     }
@@ -217,11 +237,17 @@ impl Recorder {
             let connection = self.connection().await;
             match store::fail_unsent(&connection, claims, FailureReason::Expired).await {
                 Ok(held) => break held,
-                Err(error) => self.failed("cannot mark expired deliveries as failed", error).await,
+                Err(error) => {
+                    self.failed("cannot mark expired deliveries as failed", error)
+                        .await
+                }
             }
         };
         for claim in claims.iter().filter(|claim| held.contains(&claim.id)) {
-            let _ = self.health.send(HealthUpdate::unsent_failure(claim, FailureReason::Expired)).await;
+            let _ = self
+                .health
+                .send(HealthUpdate::unsent_failure(claim, FailureReason::Expired))
+                .await;
         }
     }
 
@@ -231,7 +257,9 @@ impl Recorder {
         let metrics = &self.metrics;
         metrics.attempt(finished.row.outcome);
         if !matches!(finished.row.outcome, Outcome::Blocked | Outcome::Unsendable) {
-            metrics.attempt_seconds.observe(finished.row.duration.as_secs_f64());
+            metrics
+                .attempt_seconds
+                .observe(finished.row.duration.as_secs_f64());
         }
         let delivery = finished.claim.id.as_str();
         match recorded {
@@ -252,11 +280,17 @@ impl Recorder {
             Some(recorded) => {
                 if recorded.number == 1 {
                     let age = time::OffsetDateTime::now_utc() - finished.claim.received_at;
-                    metrics.first_attempt_seconds.observe(age.as_seconds_f64().max(0.0));
+                    metrics
+                        .first_attempt_seconds
+                        .observe(age.as_seconds_f64().max(0.0));
                 }
                 let failed = finished.row.verdict.is_failure();
                 log::debug!(delivery, attempt = recorded.number, outcome = finished.row.outcome.as_str(), failed; "recorded");
-                finished.sample.take().into_iter().for_each(|(ticket, sample)| ticket.finish(sample));
+                finished
+                    .sample
+                    .take()
+                    .into_iter()
+                    .for_each(|(ticket, sample)| ticket.finish(sample));
                 HealthUpdate::new(finished)
             }
         }
@@ -266,7 +300,10 @@ impl Recorder {
         loop {
             match self.database.connection().await {
                 Ok(connection) => return connection,
-                Err(error) => self.failed("cannot connect to the database to record results", error).await,
+                Err(error) => {
+                    self.failed("cannot connect to the database to record results", error)
+                        .await
+                }
             }
         }
     }
@@ -278,8 +315,10 @@ impl Recorder {
         if error.failure() != Failure::Contended {
             self.readiness.fail(RESULTS, format!("{what}: {error}"));
         }
-        if matches!(error.failure(), Failure::Lost | Failure::ReadOnly | Failure::Cancelled | Failure::Other)
-        {
+        if matches!(
+            error.failure(),
+            Failure::Lost | Failure::ReadOnly | Failure::Cancelled | Failure::Other
+        ) {
             self.database.close();
         }
         self.pause.wait().await;
@@ -287,5 +326,8 @@ impl Recorder {
 }
 
 fn keys(claims: &[Claimed]) -> (Vec<DeliveryId>, Vec<Uuid>) {
-    claims.iter().map(|claim| (claim.id.clone(), claim.token)).unzip()
+    claims
+        .iter()
+        .map(|claim| (claim.id.clone(), claim.token))
+        .unzip()
 }

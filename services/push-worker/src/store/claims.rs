@@ -3,9 +3,9 @@
 use super::claimed::Claimed;
 use super::events::Fetched;
 use super::{
-    CANCEL, CANCEL_ERASED, CLAIM_DUE, CONFIRM, DISABLE, Error, FAIL_UNSENT, FAN_OUT, FETCH_NEW, GIVE_BACK,
-    GIVE_BACK_UNKNOWN, LOAD_SUBSCRIPTIONS, LOCK_CURSORS, NEWEST_UNTRIED, PASS_TURNS, PICK, PUT_FIRST,
-    RECLAIM, WITH_WORK, failing, new_ids,
+    CANCEL, CANCEL_ERASED, CLAIM_DUE, CONFIRM, DISABLE, Error, FAIL_UNSENT, FAN_OUT, FETCH_NEW,
+    GIVE_BACK, GIVE_BACK_UNKNOWN, LOAD_SUBSCRIPTIONS, LOCK_CURSORS, NEWEST_UNTRIED, PASS_TURNS,
+    PICK, PUT_FIRST, RECLAIM, WITH_WORK, failing, new_ids,
 };
 use crate::work::window::{Baseline, Window};
 use futures_util::future::join_all;
@@ -95,16 +95,22 @@ impl Picked {
 
     /// True after every second pause for no response, because each pause increases the window's version by one.
     pub fn is_turn_of_newest(&self) -> bool {
-        let has_paused = self.window_reason == Some(WindowReason::NoResponse) && self.backoff_seconds > 0.0;
+        let has_paused =
+            self.window_reason == Some(WindowReason::NoResponse) && self.backoff_seconds > 0.0;
         has_paused && !self.ordered && self.window_version % 2 == 0
     }
 
     /// The stored window. Its pause is over, or the subscription would not have been selected.
     pub fn window(&self) -> Window {
-        let span = |seconds: f64| Duration::try_from_secs_f64(seconds.min(86_400.0)).unwrap_or_default();
+        let span =
+            |seconds: f64| Duration::try_from_secs_f64(seconds.min(86_400.0)).unwrap_or_default();
         let baseline = || {
             let until = Instant::now() + span(self.baseline_left?);
-            Some(Baseline { seconds: self.baseline_seconds?, failures: self.baseline_failures?, until })
+            Some(Baseline {
+                seconds: self.baseline_seconds?,
+                failures: self.baseline_failures?,
+                until,
+            })
         };
         Window {
             size: self.window_size as usize,
@@ -142,7 +148,11 @@ impl Quota {
     /// How many deliveries to prepare ids and tokens for.
     fn for_fan_out(&self) -> usize {
         let behind = usize::try_from(self.picked.newest - self.picked.cursor).unwrap_or_default();
-        if self.picked.has_due { self.limit } else { self.limit.min(behind) }
+        if self.picked.has_due {
+            self.limit
+        } else {
+            self.limit.min(behind)
+        }
     }
 }
 
@@ -186,14 +196,36 @@ pub async fn pick(
     connection: &Connection,
     pick: &Pick<'_>,
 ) -> Result<(Vec<Picked>, Vec<SubscriptionId>), Error> {
-    let Pick { protocol, sources, subscriptions, paused_sources, limit, only_proven } = pick;
+    let Pick {
+        protocol,
+        sources,
+        subscriptions,
+        paused_sources,
+        limit,
+        only_proven,
+    } = pick;
     let rows = connection
-        .rows(PICK, &[protocol, sources, subscriptions, paused_sources, limit, only_proven])
+        .rows(
+            PICK,
+            &[
+                protocol,
+                sources,
+                subscriptions,
+                paused_sources,
+                limit,
+                only_proven,
+            ],
+        )
         .await?;
     let others = rows.first().map(|row| row.try_get("others")).transpose()?;
-    let picked =
-        rows.iter().filter(|row| row.get::<_, Option<&str>>("id").is_some()).map(Picked::try_from_row);
-    Ok((picked.collect::<Result<_, _>>()?, others.unwrap_or_default()))
+    let picked = rows
+        .iter()
+        .filter(|row| row.get::<_, Option<&str>>("id").is_some())
+        .map(Picked::try_from_row);
+    Ok((
+        picked.collect::<Result<_, _>>()?,
+        others.unwrap_or_default(),
+    ))
 }
 
 /// Gives the turn to the next delivery of each key that has a note (L21).
@@ -202,22 +234,38 @@ pub async fn pass_turns(
     protocol: i32,
     subscriptions: &[&SubscriptionId],
 ) -> Result<(), Error> {
-    if connection.row(PASS_TURNS, &[&protocol, &subscriptions]).await?.is_some() {
+    if connection
+        .row(PASS_TURNS, &[&protocol, &subscriptions])
+        .await?
+        .is_some()
+    {
         // A delivery has lost the turn. The earlier event gets it now.
-        connection.row(PASS_TURNS, &[&protocol, &subscriptions]).await?;
+        connection
+            .row(PASS_TURNS, &[&protocol, &subscriptions])
+            .await?;
     }
     Ok(())
 }
 
 /// Lets the claim that follows begin with the newest untried event. Returns false if there is none that may start now.
 pub async fn put_newest_first(connection: &Connection, picked: &Picked) -> Result<bool, Error> {
-    let Some(row) = connection.row(NEWEST_UNTRIED, &[&picked.id, &picked.newest]).await? else {
+    let Some(row) = connection
+        .row(NEWEST_UNTRIED, &[&picked.id, &picked.newest])
+        .await?
+    else {
         return Ok(false);
     };
-    let (source, sequence, day): (&str, i64, Day) = (row.get("source"), row.get("sequence"), row.get("day"));
-    let (statement, id) = (connection.statement_for_day(PUT_FIRST, day).await?, &new_ids(1)[0]);
+    let (source, sequence, day): (&str, i64, Day) =
+        (row.get("source"), row.get("sequence"), row.get("day"));
+    let (statement, id) = (
+        connection.statement_for_day(PUT_FIRST, day).await?,
+        &new_ids(1)[0],
+    );
     Ok(connection
-        .execute(&statement, &[&picked.id, &source, &sequence, id, &day.start(), &day.end()])
+        .execute(
+            &statement,
+            &[&picked.id, &source, &sequence, id, &day.start(), &day.end()],
+        )
         .await?
         > 0)
 }
@@ -230,15 +278,22 @@ macro_rules! query {
 }
 
 /// Sends all statements at once, in their order.
-async fn pipeline<T: FromRow>(connection: &Connection, queries: &[Query<'_>]) -> Result<Vec<T>, Error> {
+async fn pipeline<T: FromRow>(
+    connection: &Connection,
+    queries: &[Query<'_>],
+) -> Result<Vec<T>, Error> {
     let mut sent = Vec::new();
     for Query(statement, values) in queries {
         sent.push(async move {
-            let values: Vec<&(dyn ToSql + Sync)> = values.iter().map(|value| &**value as _).collect();
+            let values: Vec<&(dyn ToSql + Sync)> =
+                values.iter().map(|value| &**value as _).collect();
             connection.query(statement, &values).await
         });
     }
-    let rows = join_all(sent).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let rows = join_all(sent)
+        .await
+        .into_iter()
+        .collect::<Result<Vec<_>, _>>()?;
     rows.iter().flatten().map(T::try_from_row).collect()
 }
 
@@ -250,10 +305,20 @@ pub async fn take(
     take: &Take<'_>,
     tokens: &mut Vec<Uuid>,
 ) -> Result<Taken, Error> {
-    let (Lease { protocol, worker, length }, with_capacity) =
-        (take.lease, || take.quotas.iter().filter(|quota| quota.limit > 0));
+    let (
+        Lease {
+            protocol,
+            worker,
+            length,
+        },
+        with_capacity,
+    ) = (take.lease, || {
+        take.quotas.iter().filter(|quota| quota.limit > 0)
+    });
     let (mut claims, mut loaded, mut events) = (Vec::new(), Vec::new(), Vec::new());
-    let due: Vec<&Quota> = with_capacity().filter(|quota| quota.picked.has_due).collect();
+    let due: Vec<&Quota> = with_capacity()
+        .filter(|quota| quota.picked.has_due)
+        .collect();
     if !due.is_empty() {
         let (ids, limit, windows) = columns(&due, |quota| quota.limit);
         let has_more: Vec<bool> = due.iter().map(|quota| quota.picked.has_more).collect();
@@ -277,8 +342,19 @@ pub async fn take(
         let cursors: Vec<i64> = behind.iter().map(|quota| quota.picked.cursor).collect();
         let (count, start, end) = (limit.iter().sum::<i32>() as usize, day.start(), day.end());
         let statement = connection.statement_for_day(FETCH_NEW, day).await?;
-        events.push(query!(statement, ids.clone(), cursors, limit.clone(), start, end, take.inline as i32));
-        let (statement, new) = (connection.statement_for_day(FAN_OUT, day).await?, new_tokens(tokens, count));
+        events.push(query!(
+            statement,
+            ids.clone(),
+            cursors,
+            limit.clone(),
+            start,
+            end,
+            take.inline as i32
+        ));
+        let (statement, new) = (
+            connection.statement_for_day(FAN_OUT, day).await?,
+            new_tokens(tokens, count),
+        );
         let seconds = length.as_secs_f64();
         claims.push(query!(
             statement,
@@ -297,7 +373,10 @@ pub async fn take(
         ));
     }
     if !take.to_load.is_empty() {
-        loaded.push(query!(connection.statement(LOAD_SUBSCRIPTIONS).await?, take.to_load));
+        loaded.push(query!(
+            connection.statement(LOAD_SUBSCRIPTIONS).await?,
+            take.to_load
+        ));
     }
     connection.statement(CONFIRM).await?;
     let picked: Vec<&SubscriptionId> = take.quotas.iter().map(|quota| &quota.picked.id).collect();
@@ -312,7 +391,12 @@ pub async fn take(
     );
     let claims = claims?;
     committed?;
-    Ok(Taken { claims, loaded: loaded?, events: events?, active: active? })
+    Ok(Taken {
+        claims,
+        loaded: loaded?,
+        events: events?,
+        active: active?,
+    })
 }
 
 /// The ids, the maximum numbers of deliveries, and the windows.
@@ -320,7 +404,10 @@ fn columns<'q>(
     quotas: &[&'q Quota],
     limit: fn(&Quota) -> usize,
 ) -> (Vec<&'q SubscriptionId>, Vec<i32>, Vec<i32>) {
-    quotas.iter().map(|quota| (&quota.picked.id, limit(quota) as i32, quota.window as i32)).collect()
+    quotas
+        .iter()
+        .map(|quota| (&quota.picked.id, limit(quota) as i32, quota.window as i32))
+        .collect()
 }
 
 /// Groups subscriptions with new events by the day of their next event. If there is no such day, the head of the log
@@ -328,9 +415,14 @@ fn columns<'q>(
 fn by_day<'q>(quotas: impl Iterator<Item = &'q Quota>) -> BTreeMap<Day, Vec<&'q Quota>> {
     let mut days: BTreeMap<Day, Vec<&Quota>> = BTreeMap::new();
     for quota in quotas.filter(|quota| quota.picked.has_more) {
-        days.entry(quota.picked.day.unwrap_or(Day::containing(OffsetDateTime::UNIX_EPOCH)))
-            .or_default()
-            .push(quota);
+        days.entry(
+            quota
+                .picked
+                .day
+                .unwrap_or(Day::containing(OffsetDateTime::UNIX_EPOCH)),
+        )
+        .or_default()
+        .push(quota);
     }
     days
 }
@@ -363,11 +455,25 @@ pub async fn reclaim(
 ) -> Result<Option<Reclaimed>, Error> {
     let (token, seconds) = (new_tokens(tokens, 1)[0], lease.length.as_secs_f64());
     let row = connection
-        .row(RECLAIM, &[&lease.protocol, &subscriptions, &token, &seconds, &lease.worker, &ceiling])
+        .row(
+            RECLAIM,
+            &[
+                &lease.protocol,
+                &subscriptions,
+                &token,
+                &seconds,
+                &lease.worker,
+                &ceiling,
+            ],
+        )
         .await?;
     Ok(row.map(|row| {
         let delivery = Claimed::from_row(&row);
-        if row.get("failed") { Reclaimed::Failed(delivery) } else { Reclaimed::Claimed(delivery) }
+        if row.get("failed") {
+            Reclaimed::Failed(delivery)
+        } else {
+            Reclaimed::Claimed(delivery)
+        }
     }))
 }
 
@@ -377,16 +483,27 @@ pub async fn confirm(
     subscriptions: &[&SubscriptionId],
 ) -> Result<HashMap<SubscriptionId, i64>, Error> {
     let rows = connection.rows(CONFIRM, &[&subscriptions]).await?;
-    Ok(rows.iter().map(|row| (row.get("subscription_id"), row.get("cursor"))).collect())
+    Ok(rows
+        .iter()
+        .map(|row| (row.get("subscription_id"), row.get("cursor")))
+        .collect())
 }
 
 /// Returns unsent claims. The result is how many were still valid.
-pub async fn give_back(connection: &Connection, ids: &[DeliveryId], tokens: &[Uuid]) -> Result<usize, Error> {
+pub async fn give_back(
+    connection: &Connection,
+    ids: &[DeliveryId],
+    tokens: &[Uuid],
+) -> Result<usize, Error> {
     Ok(connection.rows(GIVE_BACK, &[&ids, &tokens]).await?.len())
 }
 
 /// Cancels deliveries at their script's request. The result is how many claims were still valid.
-pub async fn cancel(connection: &Connection, ids: &[DeliveryId], tokens: &[Uuid]) -> Result<usize, Error> {
+pub async fn cancel(
+    connection: &Connection,
+    ids: &[DeliveryId],
+    tokens: &[Uuid],
+) -> Result<usize, Error> {
     Ok(connection.rows(CANCEL, &[&ids, &tokens]).await?.len())
 }
 
@@ -396,7 +513,10 @@ pub async fn cancel_erased(
     ids: &[DeliveryId],
     tokens: &[Uuid],
 ) -> Result<(), Error> {
-    connection.run(CANCEL_ERASED, &[&ids, &tokens]).await.map(drop)
+    connection
+        .run(CANCEL_ERASED, &[&ids, &tokens])
+        .await
+        .map(drop)
 }
 
 /// Returns the claims of an interrupted commit. Waits until it has either succeeded or failed.
@@ -407,7 +527,10 @@ pub async fn give_back_unknown(
 ) -> Result<usize, Error> {
     transaction(connection, async {
         connection.rows(LOCK_CURSORS, &[&subscriptions]).await?;
-        Ok(connection.rows(GIVE_BACK_UNKNOWN, &[&subscriptions, &tokens]).await?.len())
+        Ok(connection
+            .rows(GIVE_BACK_UNKNOWN, &[&subscriptions, &tokens])
+            .await?
+            .len())
     })
     .await
 }
@@ -420,10 +543,15 @@ pub async fn fail_unsent(
 ) -> Result<Vec<DeliveryId>, Error> {
     let (ids, tokens): (Vec<&DeliveryId>, Vec<Uuid>) =
         claims.iter().map(|claim| (&claim.id, claim.token)).unzip();
-    let subscriptions: Vec<&SubscriptionId> = claims.iter().map(|claim| &claim.subscription).collect();
+    let subscriptions: Vec<&SubscriptionId> =
+        claims.iter().map(|claim| &claim.subscription).collect();
     let failures = vec![failure; ids.len()];
-    let rows = failing(connection, &subscriptions, connection.rows(FAIL_UNSENT, &[&ids, &tokens, &failures]))
-        .await?;
+    let rows = failing(
+        connection,
+        &subscriptions,
+        connection.rows(FAIL_UNSENT, &[&ids, &tokens, &failures]),
+    )
+    .await?;
     Ok(rows.iter().map(|row| row.get("id")).collect())
 }
 
@@ -435,5 +563,8 @@ pub async fn disable_unusable(
 ) -> Result<(), Error> {
     log::error!(subscription = subscription.as_str(); "disabling the subscription, because its setting `{column}` cannot be read");
     let reason = format!("its setting `{column}` cannot be read: set it again");
-    connection.run(DISABLE, &[&subscription, &reason]).await.map(drop)
+    connection
+        .run(DISABLE, &[&subscription, &reason])
+        .await
+        .map(drop)
 }

@@ -28,14 +28,23 @@ pub async fn fetch_events(
 ) -> Result<Vec<Fetched>, Error> {
     let mut days: BTreeMap<Day, BTreeSet<(&str, i64)>> = BTreeMap::new();
     for claim in claims {
-        days.entry(Day::containing(claim.received_at)).or_default().insert((&claim.source, claim.sequence));
+        days.entry(Day::containing(claim.received_at))
+            .or_default()
+            .insert((&claim.source, claim.sequence));
     }
     let mut rows = Vec::new();
     for (day, events) in days {
         let (sources, firsts, lasts) = ranges(&Vec::from_iter(events));
         let statement = connection.statement_for_day(FETCH_EVENTS, day).await?;
         let (start, end, inline) = (day.start(), day.end(), inline as i32);
-        rows.extend(connection.query(&statement, &[&sources, &firsts, &lasts, &start, &end, &inline]).await?);
+        rows.extend(
+            connection
+                .query(
+                    &statement,
+                    &[&sources, &firsts, &lasts, &start, &end, &inline],
+                )
+                .await?,
+        );
     }
     rows.iter().map(Fetched::try_from_row).collect()
 }
@@ -43,7 +52,8 @@ pub async fn fetch_events(
 /// The source, the first and the last number of each run of consecutive events. One index search finds a whole run.
 fn ranges<'a>(events: &[(&'a str, i64)]) -> (Vec<&'a str>, Vec<i64>, Vec<i64>) {
     let runs = events.chunk_by(|&(source, sequence), &next| next == (source, sequence + 1));
-    runs.map(|run| (run[0].0, run[0].1, run[run.len() - 1].1)).collect()
+    runs.map(|run| (run[0].0, run[0].1, run[run.len() - 1].1))
+        .collect()
 }
 
 /// Which of these events, each a source and a sequence, were erased.
@@ -51,11 +61,20 @@ pub async fn erased(
     connection: &Connection,
     events: &[(String, i64)],
 ) -> Result<HashSet<(String, i64)>, Error> {
-    let mut sorted = Vec::from_iter(events.iter().map(|(source, sequence)| (source.as_str(), *sequence)));
+    let mut sorted = Vec::from_iter(
+        events
+            .iter()
+            .map(|(source, sequence)| (source.as_str(), *sequence)),
+    );
     sorted.sort_unstable();
     let (sources, firsts, lasts) = ranges(&sorted);
-    let rows = connection.rows(ERASED, &[&sources, &firsts, &lasts]).await?;
-    Ok(rows.iter().map(|row| (row.get("source"), row.get("sequence"))).collect())
+    let rows = connection
+        .rows(ERASED, &[&sources, &firsts, &lasts])
+        .await?;
+    Ok(rows
+        .iter()
+        .map(|row| (row.get("source"), row.get("sequence")))
+        .collect())
 }
 
 #[cfg(test)]

@@ -35,7 +35,9 @@ pub async fn filtered(
     paused_sources: &[String],
     full: &[&SubscriptionId],
 ) -> Result<Vec<Waiting>, Error> {
-    connection.list(FILTERED, &[&protocol, &paused_sources, &full]).await
+    connection
+        .list(FILTERED, &[&protocol, &paused_sources, &full])
+        .await
 }
 
 /// Whether any subscription has a filter.
@@ -94,13 +96,29 @@ pub async fn next_events(
 ) -> Result<Page, Error> {
     let Some(next) = connection.row(NEXT_DAY, &[&source, &after]).await? else {
         // All events up to the newest one have expired.
-        return Ok(Page { after, last: newest.max(after), events: Vec::new(), index: Index::default() });
+        return Ok(Page {
+            after,
+            last: newest.max(after),
+            events: Vec::new(),
+            index: Index::default(),
+        });
     };
     let day: Day = next.get("day");
     let last_of_day: Option<i64> = next.get("last_sequence");
     let inline = BYTES_PER_SECOND as i32;
     let rows = connection
-        .rows(NEXT_EVENTS, &[&source, &after, &day.start(), &day.end(), &limit.events, &limit.bytes, &inline])
+        .rows(
+            NEXT_EVENTS,
+            &[
+                &source,
+                &after,
+                &day.start(),
+                &day.end(),
+                &limit.events,
+                &limit.bytes,
+                &inline,
+            ],
+        )
         .await?;
     let (mut events, mut bytes, mut last_read) = (Vec::new(), 0, after);
     for row in &rows {
@@ -125,8 +143,17 @@ pub async fn next_events(
         found < limit.events && found == events.len() as i64
     });
     // Sequences have gaps. After the last event of the day, nothing is left before the next day, or before the newest event.
-    let last = if is_end_of_day { last_read.max(last_of_day.unwrap_or(newest)) } else { last_read };
-    Ok(Page { after, last, events, index: Index::default() })
+    let last = if is_end_of_day {
+        last_read.max(last_of_day.unwrap_or(newest))
+    } else {
+        last_read
+    };
+    Ok(Page {
+        after,
+        last,
+        events,
+        index: Index::default(),
+    })
 }
 
 impl Candidate {
@@ -187,23 +214,45 @@ pub async fn pass_events(
     protocol: i32,
     all: &[Passing<'_>],
 ) -> Result<Vec<Passed>, Error> {
-    let matching =
-        || all.iter().flat_map(|passing| passing.matching.iter().map(|event| (passing.subscription, event)));
+    let matching = || {
+        all.iter().flat_map(|passing| {
+            passing
+                .matching
+                .iter()
+                .map(|event| (passing.subscription, event))
+        })
+    };
     connection
         .list(
             PASS_EVENTS,
             &[
                 &protocol,
-                &all.iter().map(|passing| passing.subscription).collect::<Vec<_>>(),
-                &all.iter().map(|passing| passing.filter_id).collect::<Vec<_>>(),
+                &all.iter()
+                    .map(|passing| passing.subscription)
+                    .collect::<Vec<_>>(),
+                &all.iter()
+                    .map(|passing| passing.filter_id)
+                    .collect::<Vec<_>>(),
                 &all.iter().map(|passing| passing.began).collect::<Vec<_>>(),
-                &all.iter().map(|passing| passing.reached).collect::<Vec<_>>(),
-                &all.iter().map(|passing| passing.is_newest).collect::<Vec<_>>(),
+                &all.iter()
+                    .map(|passing| passing.reached)
+                    .collect::<Vec<_>>(),
+                &all.iter()
+                    .map(|passing| passing.is_newest)
+                    .collect::<Vec<_>>(),
                 &new_ids(matching().count()),
-                &matching().map(|(subscription, _)| subscription).collect::<Vec<_>>(),
-                &matching().map(|(_, event)| event.sequence).collect::<Vec<_>>(),
-                &matching().map(|(_, event)| event.received_at).collect::<Vec<_>>(),
-                &matching().map(|(_, event)| event.key_hash).collect::<Vec<_>>(),
+                &matching()
+                    .map(|(subscription, _)| subscription)
+                    .collect::<Vec<_>>(),
+                &matching()
+                    .map(|(_, event)| event.sequence)
+                    .collect::<Vec<_>>(),
+                &matching()
+                    .map(|(_, event)| event.received_at)
+                    .collect::<Vec<_>>(),
+                &matching()
+                    .map(|(_, event)| event.key_hash)
+                    .collect::<Vec<_>>(),
             ],
         )
         .await

@@ -38,16 +38,34 @@ pub async fn update_health(
     let ids: Vec<&SubscriptionId> = health.iter().map(|(id, _)| id).collect();
     let succeeded: Vec<bool> = health.iter().map(|(_, health)| health.succeeded).collect();
     let failures: Vec<i32> = health.iter().map(|(_, health)| health.failures).collect();
-    let statuses: Vec<Option<i32>> =
-        health.iter().map(|(_, health)| health.last.status.map(i32::from)).collect();
-    let errors: Vec<Option<&str>> = health.iter().map(|(_, health)| health.last.error.as_deref()).collect();
-    let down: Vec<bool> = health.iter().map(|(_, health)| health.last.is_down).collect();
-    let waits: Vec<Option<f64>> =
-        health.iter().map(|(_, health)| health.last.retry_after.map(|wait| wait.as_secs_f64())).collect();
+    let statuses: Vec<Option<i32>> = health
+        .iter()
+        .map(|(_, health)| health.last.status.map(i32::from))
+        .collect();
+    let errors: Vec<Option<&str>> = health
+        .iter()
+        .map(|(_, health)| health.last.error.as_deref())
+        .collect();
+    let down: Vec<bool> = health
+        .iter()
+        .map(|(_, health)| health.last.is_down)
+        .collect();
+    let waits: Vec<Option<f64>> = health
+        .iter()
+        .map(|(_, health)| health.last.retry_after.map(|wait| wait.as_secs_f64()))
+        .collect();
     transaction(connection, async {
         connection.rows(LOCK_CURSORS, &[&ids]).await?;
-        let params: [&(dyn ToSql + Sync); 8] =
-            [&ids, &succeeded, &failures, &statuses, &errors, &disable_after.as_secs_f64(), &down, &waits];
+        let params: [&(dyn ToSql + Sync); 8] = [
+            &ids,
+            &succeeded,
+            &failures,
+            &statuses,
+            &errors,
+            &disable_after.as_secs_f64(),
+            &down,
+            &waits,
+        ];
         let mut recovered = Vec::new();
         for row in connection.rows(UPDATE_HEALTH, &params).await? {
             let id: SubscriptionId = row.get("subscription_id");
@@ -70,25 +88,51 @@ pub async fn save_windows(
     fn column<'c, T>(changes: &[&'c WindowChange], of: impl Fn(&'c WindowChange) -> T) -> Vec<T> {
         changes.iter().copied().map(of).collect()
     }
-    let left = |until: Instant| until.saturating_duration_since(Instant::now()).as_secs_f64();
+    let left = |until: Instant| {
+        until
+            .saturating_duration_since(Instant::now())
+            .as_secs_f64()
+    };
     let params: [&(dyn ToSql + Sync); 10] = [
         &column(changes, |change| &change.subscription),
         &column(changes, |change| change.version),
         &column(changes, |change| change.new_version),
         &column(changes, |change| change.window.size as i32),
         &column(changes, |change| change.window.reason),
-        &column(changes, |change| change.window.baseline.map(|baseline| baseline.seconds)),
-        &column(changes, |change| change.window.baseline.map(|baseline| baseline.failures)),
-        &column(changes, |change| change.window.baseline.map(|baseline| left(baseline.until))),
+        &column(changes, |change| {
+            change.window.baseline.map(|baseline| baseline.seconds)
+        }),
+        &column(changes, |change| {
+            change.window.baseline.map(|baseline| baseline.failures)
+        }),
+        &column(changes, |change| {
+            change.window.baseline.map(|baseline| left(baseline.until))
+        }),
         &column(changes, |change| change.window.backoff.as_secs_f64()),
-        &column(changes, |change| change.window.backoff_until.map(left).filter(|left| *left > 0.0)),
+        &column(changes, |change| {
+            change
+                .window
+                .backoff_until
+                .map(left)
+                .filter(|left| *left > 0.0)
+        }),
     ];
-    Ok(connection.rows(SAVE_WINDOWS, &params).await?.iter().map(|row| row.get("subscription_id")).collect())
+    Ok(connection
+        .rows(SAVE_WINDOWS, &params)
+        .await?
+        .iter()
+        .map(|row| row.get("subscription_id"))
+        .collect())
 }
 
 /// The names of the subscriptions that have been failing longest, with the seconds since the first failure.
 pub async fn failing_longest(connection: &Connection) -> Result<Vec<(String, f64)>, Error> {
-    Ok(connection.rows(FAILING, &[]).await?.iter().map(|row| (row.get("name"), row.get("seconds"))).collect())
+    Ok(connection
+        .rows(FAILING, &[])
+        .await?
+        .iter()
+        .map(|row| (row.get("name"), row.get("seconds")))
+        .collect())
 }
 
 /// Opens or closes some incidents. Returns the type and the subject of each event.
@@ -98,7 +142,11 @@ pub async fn report_incidents(
 ) -> Result<Vec<String>, Error> {
     /// Each call looks at all subscriptions, and other system events wait for it.
     const BATCH: usize = 50;
-    let event_ids: Vec<_> = (0..BATCH).map(|_| ids::event_id(time::OffsetDateTime::now_utc())).collect();
-    let rows = connection.rows(REPORT_INCIDENTS, &[&event_ids, &public_url]).await?;
+    let event_ids: Vec<_> = (0..BATCH)
+        .map(|_| ids::event_id(time::OffsetDateTime::now_utc()))
+        .collect();
+    let rows = connection
+        .rows(REPORT_INCIDENTS, &[&event_ids, &public_url])
+        .await?;
     Ok(rows.iter().map(|row| row.get("reported")).collect())
 }

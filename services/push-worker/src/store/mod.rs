@@ -12,15 +12,17 @@ mod test_requests;
 pub use claimed::Claimed;
 pub use claims::{Lease, Pick, Picked, Quota, Reclaimed, StoredSubscription, Take, Taken};
 pub use claims::{
-    cancel, cancel_erased, confirm, disable_unusable, fail_unsent, give_back, give_back_unknown, pass_turns,
-    pick, put_newest_first, reclaim, take, with_work,
+    cancel, cancel_erased, confirm, disable_unusable, fail_unsent, give_back, give_back_unknown,
+    pass_turns, pick, put_newest_first, reclaim, take, with_work,
 };
 pub use events::{Fetched, erased, fetch_events};
 pub use filters::{
     Candidate, Matching, Page, PageLimit, Passed, Passing, Waiting, filtered, filters, has_filters,
     next_events, pass_events,
 };
-pub use health::{Health, LastFailure, failing_longest, report_incidents, save_windows, update_health};
+pub use health::{
+    Health, LastFailure, failing_longest, report_incidents, save_windows, update_health,
+};
 pub use probes::{Probe, finish_probe, start_probes};
 pub use results::{Recorded, Row, record};
 pub use test_requests::{FinishedTest, Test, finish_test, postpone_test, start_tests};
@@ -32,8 +34,10 @@ use hooks_core::ids;
 
 type Error = tokio_postgres::Error;
 
-const FAN_OUT: DaySql =
-    DaySql { name: "store::FAN_OUT", text: |events| format!(include_str!("fan_out.sql"), events = events) };
+const FAN_OUT: DaySql = DaySql {
+    name: "store::FAN_OUT",
+    text: |events| format!(include_str!("fan_out.sql"), events = events),
+};
 const FETCH_EVENTS: DaySql = DaySql {
     name: "store::FETCH_EVENTS",
     text: |events| format!(include_str!("fetch_events.sql"), events = events),
@@ -152,7 +156,10 @@ async fn failing<T>(
 
 /// The version of the claim protocol in the database (L12).
 pub async fn protocol(connection: &Connection) -> Result<i32, Error> {
-    Ok(connection.row(PROTOCOL, &[]).await?.map_or(0, |row| row.get("version")))
+    Ok(connection
+        .row(PROTOCOL, &[])
+        .await?
+        .map_or(0, |row| row.get("version")))
 }
 
 /// Ascending ids for new deliveries. A bulk retry takes its batches in this order, and an index grows most cheaply at its end.
@@ -207,7 +214,17 @@ pub async fn announce(
 ) -> Result<Option<i64>, Error> {
     let event_id = ids::event_id(time::OffsetDateTime::now_utc());
     let row = connection
-        .row(ANNOUNCE, &[&subscription, &kind, &event_id, &details, &happened, &public_url])
+        .row(
+            ANNOUNCE,
+            &[
+                &subscription,
+                &kind,
+                &event_id,
+                &details,
+                &happened,
+                &public_url,
+            ],
+        )
         .await?;
     Ok(row.and_then(|row| row.get("number")))
 }

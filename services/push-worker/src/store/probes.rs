@@ -22,7 +22,12 @@ pub async fn start_probes(
     lease: Duration,
     paused_sources: &[String],
 ) -> Result<Vec<Probe>, Error> {
-    connection.list(START_PROBES, &[&(limit as i64), &lease.as_secs_f64(), &paused_sources]).await
+    connection
+        .list(
+            START_PROBES,
+            &[&(limit as i64), &lease.as_secs_f64(), &paused_sources],
+        )
+        .await
 }
 
 /// Returns whether it has brought a delivery forward.
@@ -34,5 +39,11 @@ pub async fn finish_probe(
 ) -> Result<bool, Error> {
     let (id, is_back) = (&probe.subscription.id, probe.follows_failure && !has_failed);
     let wait = retry_after.unwrap_or_default().as_secs_f64();
-    Ok(connection.run(FINISH_PROBE, &[id, &probe.lease_until, &has_failed, &is_back, &wait]).await? > 0)
+    Ok(connection
+        .run(
+            FINISH_PROBE,
+            &[id, &probe.lease_until, &has_failed, &is_back, &wait],
+        )
+        .await?
+        > 0)
 }

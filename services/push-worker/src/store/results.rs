@@ -3,7 +3,8 @@
 use super::{Error, LOCK_DELIVERIES, RECORD_LATE, RECORD_OWNED, failing};
 use crate::work::verdict::Verdict;
 use hooks_api::{
-    DeliveryId, DeliveryState, DueReason, ErrorKind, FailureReason, Outcome, SignatureRenewal, SubscriptionId,
+    DeliveryId, DeliveryState, DueReason, ErrorKind, FailureReason, Outcome, SignatureRenewal,
+    SubscriptionId,
 };
 use hooks_core::db::{Connection, FromRow};
 use std::collections::HashSet;
@@ -62,9 +63,12 @@ pub async fn record(
     let failed = rows.iter().filter(|row| row.verdict.is_failure());
     let failed: Vec<&SubscriptionId> = failed.map(|row| &row.subscription).collect();
     let columns = Columns::new(&rows);
-    let owned =
-        failing(connection, &failed, connection.list(RECORD_OWNED, &columns.params(&protocol, &worker)))
-            .await?;
+    let owned = failing(
+        connection,
+        &failed,
+        connection.list(RECORD_OWNED, &columns.params(&protocol, &worker)),
+    )
+    .await?;
     done.extend::<Vec<Recorded>>(owned);
     let others = without(batch, done);
     if !others.is_empty() {
@@ -75,7 +79,10 @@ pub async fn record(
 
 fn without<'a>(batch: &'a [Row], done: &[Recorded]) -> Vec<&'a Row> {
     let done: HashSet<Uuid> = done.iter().map(|recorded| recorded.token).collect();
-    batch.iter().filter(|row| !done.contains(&row.token)).collect()
+    batch
+        .iter()
+        .filter(|row| !done.contains(&row.token))
+        .collect()
 }
 
 /// Records results of superseded claims, and finds those that an interrupted commit has recorded. This takes a
@@ -154,7 +161,11 @@ impl<'a> Columns<'a> {
         }
     }
 
-    fn params<'p>(&'p self, protocol: &'p i32, worker: &'p &'p str) -> [&'p (dyn ToSql + Sync); 18] {
+    fn params<'p>(
+        &'p self,
+        protocol: &'p i32,
+        worker: &'p &'p str,
+    ) -> [&'p (dyn ToSql + Sync); 18] {
         [
             protocol,
             &self.ids,
@@ -181,8 +192,18 @@ impl<'a> Columns<'a> {
 /// Returns the state, the wait, the reason for the due time, and the reason for the failure.
 fn parts(verdict: &Verdict) -> (DeliveryState, Duration, DueReason, Option<FailureReason>) {
     match *verdict {
-        Verdict::Delivered => (DeliveryState::Delivered, Duration::ZERO, DueReason::New, None),
+        Verdict::Delivered => (
+            DeliveryState::Delivered,
+            Duration::ZERO,
+            DueReason::New,
+            None,
+        ),
         Verdict::Retry(wait, reason) => (DeliveryState::Pending, wait, reason, None),
-        Verdict::Failed(reason) => (DeliveryState::Failed, Duration::ZERO, DueReason::New, Some(reason)),
+        Verdict::Failed(reason) => (
+            DeliveryState::Failed,
+            Duration::ZERO,
+            DueReason::New,
+            Some(reason),
+        ),
     }
 }

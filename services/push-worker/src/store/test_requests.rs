@@ -41,7 +41,11 @@ pub async fn postpone_test(connection: &Connection, id: &str) -> Result<(), Erro
     connection.run(POSTPONE_TEST, &[&id]).await.map(drop)
 }
 
-pub async fn finish_test(connection: &Connection, id: &str, result: &FinishedTest) -> Result<(), Error> {
+pub async fn finish_test(
+    connection: &Connection,
+    id: &str,
+    result: &FinishedTest,
+) -> Result<(), Error> {
     let FinishedTest {
         outcome,
         status,

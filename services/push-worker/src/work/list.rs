@@ -88,12 +88,20 @@ impl WorkList {
     pub fn take(&self, limit: usize) -> (Vec<String>, Vec<SubscriptionId>) {
         let (mut items, now) = (self.lock(), Instant::now());
         items.finished.clear();
-        let mut ready: Vec<(&Instant, &SubscriptionId)> =
-            items.subscriptions.iter().filter(|(_, at)| **at <= now).map(|(id, at)| (at, id)).collect();
+        let mut ready: Vec<(&Instant, &SubscriptionId)> = items
+            .subscriptions
+            .iter()
+            .filter(|(_, at)| **at <= now)
+            .map(|(id, at)| (at, id))
+            .collect();
         if ready.len() > limit {
             ready.select_nth_unstable(limit);
         }
-        let ready: Vec<SubscriptionId> = ready.into_iter().take(limit).map(|(_, id)| id.clone()).collect();
+        let ready: Vec<SubscriptionId> = ready
+            .into_iter()
+            .take(limit)
+            .map(|(_, id)| id.clone())
+            .collect();
         for id in &ready {
             items.subscriptions.remove(id);
         }
@@ -102,12 +110,22 @@ impl WorkList {
 
     /// Whether a subscription is waiting for a claim.
     pub fn has_ready(&self) -> bool {
-        self.lock().subscriptions.values().min().is_some_and(|at| *at <= Instant::now())
+        self.lock()
+            .subscriptions
+            .values()
+            .min()
+            .is_some_and(|at| *at <= Instant::now())
     }
 
     /// Waits until something has changed, or the time of a subscription has come. `has_capacity`: whether the worker could use that.
     pub async fn wait(&self, has_capacity: bool) {
-        let next = self.lock().subscriptions.values().min().copied().filter(|_| has_capacity);
+        let next = self
+            .lock()
+            .subscriptions
+            .values()
+            .min()
+            .copied()
+            .filter(|_| has_capacity);
         let limit = next.unwrap_or_else(|| Instant::now() + Duration::from_secs(1));
         let _ = tokio::time::timeout_at(limit.into(), self.wake.notified()).await;
     }

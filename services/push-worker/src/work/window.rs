@@ -29,7 +29,13 @@ pub struct Window {
 
 impl Default for Window {
     fn default() -> Self {
-        Self { size: START, reason: None, baseline: None, backoff: Duration::ZERO, backoff_until: None }
+        Self {
+            size: START,
+            reason: None,
+            baseline: None,
+            backoff: Duration::ZERO,
+            backoff_until: None,
+        }
     }
 }
 

@@ -16,12 +16,20 @@ async fn every_statement_prepares_for_its_role() {
     let rig = Rig::new().await;
     let (worker, operator) = (rig.connection().await, rig.operator().await);
     for sql in STATEMENTS {
-        worker.statement(*sql).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
+        worker
+            .statement(*sql)
+            .await
+            .unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
     }
     for sql in hooks_inspector::push::STATEMENTS {
-        operator.statement(*sql).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
+        operator
+            .statement(*sql)
+            .await
+            .unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
     }
-    rig.db.assert_new_columns_are_ignored(STATEMENTS.iter().map(|sql| sql.text)).await;
+    rig.db
+        .assert_new_columns_are_ignored(STATEMENTS.iter().map(|sql| sql.text))
+        .await;
 }
 
 #[tokio::test]
@@ -31,12 +39,21 @@ async fn cl1_locked_delivery_is_skipped() {
     for locked in &due {
         let holder = rig.db.client().await;
         holder.batch_execute("begin").await.expect("begin");
-        holder.query("select from deliveries where id = $1 for update", &[&locked.id]).await.expect("lock");
+        holder
+            .query(
+                "select from deliveries where id = $1 for update",
+                &[&locked.id],
+            )
+            .await
+            .expect("lock");
         let connection = rig.connection().await;
         // If the claim waited for the lock, it would fail because of the lock timeout.
         let claims = claim_up_to(&connection, 1).await;
         let other = due.iter().find(|claim| claim.id != locked.id).expect("two");
-        assert_eq!(claims.iter().map(|c| &c.id).collect::<Vec<_>>(), [&other.id]);
+        assert_eq!(
+            claims.iter().map(|c| &c.id).collect::<Vec<_>>(),
+            [&other.id]
+        );
         give_back(&connection, &claims).await;
         holder.batch_execute("rollback").await.expect("rollback");
     }
@@ -46,9 +63,15 @@ async fn cl1_locked_delivery_is_skipped() {
 async fn cl2_claims_do_not_wait_for_locks() {
     let rig = Rig::new().await;
     let due = rig.due(1).await;
-    for lock in ["select from deliveries for update", "select from subscription_cursors for update"] {
+    for lock in [
+        "select from deliveries for update",
+        "select from subscription_cursors for update",
+    ] {
         let holder = rig.db.client().await;
-        holder.batch_execute(&format!("begin; {lock}")).await.expect("lock");
+        holder
+            .batch_execute(&format!("begin; {lock}"))
+            .await
+            .expect("lock");
         assert_eq!(claim_up_to(&rig.connection().await, 10).await, []);
     }
     assert_eq!(rig.delivery(&due[0].id).await.state, "pending");
@@ -64,7 +87,10 @@ async fn cl3_concurrent_claims_do_not_overlap() {
     for id in &due {
         let row = rig.delivery(id).await;
         let left = row.lease_left.expect("a lease");
-        assert!(row.state == "processing" && left > 50.0 && left <= 60.0, "{row:?}");
+        assert!(
+            row.state == "processing" && left > 50.0 && left <= 60.0,
+            "{row:?}"
+        );
     }
 }
 
@@ -73,8 +99,14 @@ async fn cl4_concurrent_claims_get_as_many_as_they_request() {
     let rig = Rig::new().await;
     rig.due(40).await;
     let claims = claim_concurrently(&rig, 4, 5).await;
-    assert_eq!(claims.iter().map(Vec::len).collect::<Vec<_>>(), [5, 5, 5, 5]);
-    assert_eq!(claims.concat().into_iter().collect::<BTreeSet<_>>().len(), 20);
+    assert_eq!(
+        claims.iter().map(Vec::len).collect::<Vec<_>>(),
+        [5, 5, 5, 5]
+    );
+    assert_eq!(
+        claims.concat().into_iter().collect::<BTreeSet<_>>().len(),
+        20
+    );
 }
 
 /// Claims on several connections at the same time. Returns the ids that each of them gets.
@@ -86,7 +118,11 @@ async fn claim_concurrently(rig: &Rig, claimers: usize, limit: usize) -> Vec<Vec
     let barrier = tokio::sync::Barrier::new(claimers);
     let claims = sessions.iter().map(async |connection| {
         barrier.wait().await;
-        claim_up_to(connection, limit).await.into_iter().map(|claim| claim.id).collect::<Vec<_>>()
+        claim_up_to(connection, limit)
+            .await
+            .into_iter()
+            .map(|claim| claim.id)
+            .collect::<Vec<_>>()
     });
     futures_util::future::join_all(claims).await
 }
@@ -96,7 +132,10 @@ async fn cl5_claim_is_committed() {
     let rig = Rig::new().await;
     let claimed = rig.one_claimed(&rig.connection().await).await;
     let row = rig.delivery(&claimed.id).await;
-    assert_eq!((row.counts(), row.token), (("processing", 0, 0), Some(claimed.token)));
+    assert_eq!(
+        (row.counts(), row.token),
+        (("processing", 0, 0), Some(claimed.token))
+    );
 }
 
 #[tokio::test]
@@ -114,7 +153,11 @@ async fn cl7_delivery_is_claimed_with_a_new_token_after_its_lease() {
     let connection = rig.connection().await;
     let first = rig.one_claimed(&connection).await;
     rig.advance(61.0).await;
-    let again = only_claim(claim(&connection, &claim_request(10)).await.expect("a claim"));
+    let again = only_claim(
+        claim(&connection, &claim_request(10))
+            .await
+            .expect("a claim"),
+    );
     assert_eq!(again.id, first.id);
     assert_ne!(again.token, first.token);
     assert_eq!((again.lost_claims, again.is_alone()), (1, false));
@@ -126,7 +169,12 @@ async fn cl7b_lease_ends_at_exactly_its_time() {
     let connection = rig.connection().await;
     rig.one_claimed(&connection).await;
     // The claim compares this with the start time of its own statement, which is later.
-    rig.db.execute("update deliveries set claim_expires_at = clock_timestamp()", &[]).await;
+    rig.db
+        .execute(
+            "update deliveries set claim_expires_at = clock_timestamp()",
+            &[],
+        )
+        .await;
     assert_eq!(claim_up_to(&connection, 10).await.len(), 1);
 }
 
@@ -135,7 +183,11 @@ async fn cl8_only_one_worker_takes_over_a_lost_claim() {
     let rig = Rig::new().await;
     rig.one_claimed(&rig.connection().await).await;
     rig.advance(61.0).await;
-    let mut got: Vec<usize> = claim_concurrently(&rig, 2, 10).await.iter().map(Vec::len).collect();
+    let mut got: Vec<usize> = claim_concurrently(&rig, 2, 10)
+        .await
+        .iter()
+        .map(Vec::len)
+        .collect();
     got.sort_unstable();
     assert_eq!(got, [0, 1]);
 }
@@ -145,23 +197,50 @@ async fn cl8_only_one_worker_takes_over_a_lost_claim() {
 async fn cl10_lost_claims_are_taken_over_together_once_and_then_one_at_a_time() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
-    let all: BTreeSet<DeliveryId> = rig.due(30).await.into_iter().map(|claim| claim.id).collect();
+    let all: BTreeSet<DeliveryId> = rig
+        .due(30)
+        .await
+        .into_iter()
+        .map(|claim| claim.id)
+        .collect();
     assert_eq!(claim_up_to(&connection, 30).await.len(), 30);
     rig.advance(61.0).await;
     let first = claim_up_to(&connection, 30).await;
-    assert_eq!(first.iter().map(|claim| claim.id.clone()).collect::<BTreeSet<_>>(), all);
-    assert!(first.iter().all(|claim| claim.lost_claims == 1 && !claim.is_alone()), "{first:?}");
+    assert_eq!(
+        first
+            .iter()
+            .map(|claim| claim.id.clone())
+            .collect::<BTreeSet<_>>(),
+        all
+    );
+    assert!(
+        first
+            .iter()
+            .all(|claim| claim.lost_claims == 1 && !claim.is_alone()),
+        "{first:?}"
+    );
     rig.advance(61.0).await;
     let second = claim_up_to(&connection, 30).await;
     assert!(second.len() == 1 && second[0].is_alone(), "{second:?}");
     let mut busy = claim_request(30);
     busy.capacity.may_reclaim = false;
     let batch = claim(&connection, &busy).await.expect("a claim");
-    assert!(batch.claims.is_empty(), "a worker holds only one at a time: {:?}", batch.claims);
+    assert!(
+        batch.claims.is_empty(),
+        "a worker holds only one at a time: {:?}",
+        batch.claims
+    );
     record(&connection, success(&second[0])).await;
     give_back(&connection, &claim_up_to(&connection, 30).await).await;
-    let healed = rig.db.query_one("select count(*) from deliveries where lost_claims = 0", &[]).await;
-    assert_eq!(healed.get::<_, i64>(0), 2, "a result and a returned claim both reset the count");
+    let healed = rig
+        .db
+        .query_one("select count(*) from deliveries where lost_claims = 0", &[])
+        .await;
+    assert_eq!(
+        healed.get::<_, i64>(0),
+        2,
+        "a result and a returned claim both reset the count"
+    );
 }
 
 #[tokio::test]
@@ -171,11 +250,18 @@ async fn cl11_lost_claims_are_taken_over_within_the_usual_limits() {
     new.settings.max_in_flight = 20;
     let id = rig.subscribe_with(new).await;
     rig.many_events(20).await;
-    rig.db.execute("update subscription_cursors set window_size = 20", &[]).await;
+    rig.db
+        .execute("update subscription_cursors set window_size = 20", &[])
+        .await;
     let connection = rig.connection().await;
     assert_eq!(claim_up_to(&connection, 20).await.len(), 20);
     rig.advance(61.0).await;
-    rig.db.execute("update push_subscriptions set max_in_flight = 5 where id = $1", &[&id]).await;
+    rig.db
+        .execute(
+            "update push_subscriptions set max_in_flight = 5 where id = $1",
+            &[&id],
+        )
+        .await;
     assert_eq!(claim_up_to(&connection, 20).await.len(), 5);
     assert_eq!(claim_up_to(&connection, 20).await, []);
 }
@@ -201,7 +287,11 @@ async fn max_in_flight_is_exact_with_concurrent_claims() {
     let rig = Rig::new().await;
     rig.subscribe("one", "http://127.0.0.1:9/").await;
     rig.many_events(200).await;
-    let claimed: usize = claim_concurrently(&rig, 8, 50).await.iter().map(Vec::len).sum();
+    let claimed: usize = claim_concurrently(&rig, 8, 50)
+        .await
+        .iter()
+        .map(Vec::len)
+        .sum();
     assert_eq!(claimed, 10);
     assert_eq!(claim_up_to(&rig.connection().await, 50).await, []);
 }
@@ -213,11 +303,19 @@ async fn worker_with_older_protocol_neither_claims_nor_records() {
     let claimed = rig.one_claimed(&connection).await;
     rig.events(1).await;
     rig.advance(61.0).await;
-    rig.db.execute("update claim_protocol set version = $1 + 1", &[&PROTOCOL_VERSION]).await;
+    rig.db
+        .execute(
+            "update claim_protocol set version = $1 + 1",
+            &[&PROTOCOL_VERSION],
+        )
+        .await;
     assert_eq!(claim_up_to(&connection, 10).await, []);
     let recorded = record_all(&connection, 1, &[success(&claimed)]).await;
     assert_eq!(recorded, []);
-    assert_eq!(rig.delivery(&claimed.id).await.counts(), ("processing", 0, 0));
+    assert_eq!(
+        rig.delivery(&claimed.id).await.counts(),
+        ("processing", 0, 0)
+    );
 }
 
 #[tokio::test]
@@ -235,8 +333,13 @@ async fn constraints_enforce_the_laws() {
         "cycle_attempts = 1",
         "failure = 'why'",
     ] {
-        let rejected = client.execute(&format!("update deliveries set {broken}"), &[]).await;
-        assert!(rejected.is_err_and(|error| error.code().is_some_and(|c| c.code() == "23514")), "{broken}");
+        let rejected = client
+            .execute(&format!("update deliveries set {broken}"), &[])
+            .await;
+        assert!(
+            rejected.is_err_and(|error| error.code().is_some_and(|c| c.code() == "23514")),
+            "{broken}"
+        );
     }
 }
 
@@ -248,15 +351,30 @@ async fn unproven_subscriptions_get_one_delivery_and_a_share_of_the_rest() {
     let proven = rig.subscribe("proven", "http://127.0.0.1:9/").await;
     rig.many_events(20).await;
     rig.db
-        .execute("update subscription_cursors set last_attempt_succeeded = subscription_id = $1", &[&proven])
+        .execute(
+            "update subscription_cursors set last_attempt_succeeded = subscription_id = $1",
+            &[&proven],
+        )
         .await;
     let connection = rig.connection().await;
     // The budget of 18 is six for each subscription.
-    for (more, expected) in [(0, [0, 1, 6]), (1, [0, 1, 6]), (4, [2, 3, 6]), (usize::MAX, [6, 6, 6])] {
+    for (more, expected) in [
+        (0, [0, 1, 6]),
+        (1, [0, 1, 6]),
+        (4, [2, 3, 6]),
+        (usize::MAX, [6, 6, 6]),
+    ] {
         let mut request = claim_request(18);
-        (request.capacity.held, request.capacity.more_for_unproven) = ([(held.clone(), 1)].into(), more);
+        (request.capacity.held, request.capacity.more_for_unproven) =
+            ([(held.clone(), 1)].into(), more);
         let batch = claim(&connection, &request).await.expect("a claim");
-        let of = |id: &SubscriptionId| batch.claims.iter().filter(|claim| claim.subscription == *id).count();
+        let of = |id: &SubscriptionId| {
+            batch
+                .claims
+                .iter()
+                .filter(|claim| claim.subscription == *id)
+                .count()
+        };
         assert_eq!([of(&held), of(&other), of(&proven)], expected, "{more}");
         give_back(&connection, &batch.claims).await;
     }
@@ -277,16 +395,30 @@ async fn events_and_retries_of_a_paused_source_wait() {
     let held = claim(&connection, &paused).await.expect("a claim");
     assert!(held.claims.is_empty(), "{:?}", held.claims);
     // The same with a whole worker, whose configuration pauses the source.
-    let yaml = rig.yaml("").replace("verifier: github", "verifier: github, paused: true");
-    let config = parse("hooks.yaml", &yaml, ".".as_ref(), Service::PushWorker, &|_| None).expect("valid");
+    let yaml = rig
+        .yaml("")
+        .replace("verifier: github", "verifier: github, paused: true");
+    let config = parse(
+        "hooks.yaml",
+        &yaml,
+        ".".as_ref(),
+        Service::PushWorker,
+        &|_| None,
+    )
+    .expect("valid");
     let worker = rig.start(config, |dependencies| dependencies).await;
     worker.stop().await;
-    assert_eq!((receiver.requests().len(), rig.count("delivered").await), (0, 0));
+    assert_eq!(
+        (receiver.requests().len(), rig.count("delivered").await),
+        (0, 0)
+    );
     let worker = rig.worker("").await;
     assert_eq!(receiver.wait_for(2, TIMEOUT).await.len(), 2);
-    until(TIMEOUT, "both to be delivered", async || match rig.count("delivered").await {
-        2 => Ok(()),
-        count => Err(count),
+    until(TIMEOUT, "both to be delivered", async || {
+        match rig.count("delivered").await {
+            2 => Ok(()),
+            count => Err(count),
+        }
     })
     .await;
     worker.stop().await;
@@ -297,10 +429,18 @@ async fn worker_pauses_between_claims_neither_for_a_few_events_nor_for_a_backlog
     for (events, claimed, pauses) in [(32, 32, false), (33, 33, true), (101, 100, false)] {
         let rig = Rig::new().await;
         rig.subscribe("one", "http://127.0.0.1:9/").await;
-        rig.db.execute("update subscription_cursors set window_size = 200", &[]).await;
+        rig.db
+            .execute("update subscription_cursors set window_size = 200", &[])
+            .await;
         rig.many_events(events).await;
-        let batch = claim(&rig.connection().await, &claim_request(200)).await.expect("a claim");
-        assert_eq!((batch.claims.len(), batch.keeps_up_with_load()), (claimed, pauses), "{events} events");
+        let batch = claim(&rig.connection().await, &claim_request(200))
+            .await
+            .expect("a claim");
+        assert_eq!(
+            (batch.claims.len(), batch.keeps_up_with_load()),
+            (claimed, pauses),
+            "{events} events"
+        );
     }
 }
 
@@ -326,11 +466,22 @@ async fn subscription_at_its_limit_continues_while_another_always_has_work() {
         create trigger one_more after insert on deliveries for each row when (new.subscription_id = '{busy}')
         execute function one_more()"
     );
-    rig.db.client().await.batch_execute(&endless).await.expect("a trigger");
+    rig.db
+        .client()
+        .await
+        .batch_execute(&endless)
+        .await
+        .expect("a trigger");
     rig.events(1).await;
     let worker = rig.worker("").await;
-    until(TIMEOUT, "requests for busy", async || receiver.requests_to("/busy").len() >= 10).await;
+    until(TIMEOUT, "requests for busy", async || {
+        receiver.requests_to("/busy").len() >= 10
+    })
+    .await;
     gate.open();
-    until(TIMEOUT, "requests for limited", async || receiver.requests_to("/limited").len() >= 5).await;
+    until(TIMEOUT, "requests for limited", async || {
+        receiver.requests_to("/limited").len() >= 5
+    })
+    .await;
     worker.stop().await;
 }

@@ -15,31 +15,46 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 pub async fn subscribe(rig: &Rig, name: &str, url: &str, settings: Value) -> SubscriptionId {
     let mut new = NewSubscription::new(name, SOURCE, url);
-    new.settings = new.settings.with(settings.as_object().expect("an object")).expect("valid settings");
+    new.settings = new
+        .settings
+        .with(settings.as_object().expect("an object"))
+        .expect("valid settings");
     rig.subscribe_with(new).await
 }
 
 /// Sends a test request and waits for its result.
 async fn test_request(rig: &Rig, subscription: &SubscriptionId) -> SubscriptionTest {
     let operator = rig.operator().await;
-    let id = test_requests::request(&operator, &tester(), subscription).await.expect("requested");
+    let id = test_requests::request(&operator, &tester(), subscription)
+        .await
+        .expect("requested");
     until(TIMEOUT, "the test to finish", async || {
         let test = test_requests::show(&operator, subscription, &id, hooks_api::Role::Admin)
             .await
             .expect("read")
             .expect("there");
-        if test.outcome.is_some() { Ok(test) } else { Err(format!("{test:?}")) }
+        if test.outcome.is_some() {
+            Ok(test)
+        } else {
+            Err(format!("{test:?}"))
+        }
     })
     .await
 }
 
 pub async fn delivered(rig: &Rig, count: i64) {
-    until(TIMEOUT, &format!("{count} deliveries"), async || rig.count("delivered").await == count).await;
+    until(TIMEOUT, &format!("{count} deliveries"), async || {
+        rig.count("delivered").await == count
+    })
+    .await;
 }
 
 async fn unsent_reason(rig: &Rig, subscription: &SubscriptionId) -> String {
     let (id, _) = rig.unsent(subscription).await;
-    rig.db.query_one("select unsent_reason from deliveries where id = $1", &[&id]).await.get(0)
+    rig.db
+        .query_one("select unsent_reason from deliveries where id = $1", &[&id])
+        .await
+        .get(0)
 }
 
 pub fn oauth2(token_url: &str) -> Value {
@@ -51,7 +66,8 @@ fn issue_tokens(server: &Receiver, expires_in: Value) {
     let issued = AtomicUsize::new(0);
     server.respond_with("/token", move |_| {
         let token = format!("token-{}", issued.fetch_add(1, Ordering::SeqCst) + 1);
-        Script::status(200).body(json!({"access_token": token, "expires_in": expires_in}).to_string())
+        Script::status(200)
+            .body(json!({"access_token": token, "expires_in": expires_in}).to_string())
     });
 }
 
@@ -75,16 +91,31 @@ async fn headers_and_password_replace_those_of_the_sender_and_echoes_are_masked(
         "record_response": 30,
     });
     let subscription = subscribe(&rig, "one", &receiver.url("/"), settings).await;
-    rig.event(b"{}", &[("X_Api_Key", "forged"), ("X-Tenant", "forged"), ("authorization", "forged")]).await;
+    rig.event(
+        b"{}",
+        &[
+            ("X_Api_Key", "forged"),
+            ("X-Tenant", "forged"),
+            ("authorization", "forged"),
+        ],
+    )
+    .await;
     let _worker = rig.worker("").await;
     delivered(&rig, 1).await;
     let test = test_request(&rig, &subscription).await;
     for request in receiver.wait_for(2, TIMEOUT).await {
         assert_eq!(authorization(&request), "Basic c2hvcDpwOnc=");
         assert_eq!(request.header("x-api-key"), Some("the-key-of-billing"));
-        assert_eq!((request.header("x_api_key"), request.header("x-tenant")), (None, None));
+        assert_eq!(
+            (request.header("x_api_key"), request.header("x-tenant")),
+            (None, None)
+        );
     }
-    let recorded: Vec<u8> = rig.db.query_one("select response from attempts", &[]).await.get(0);
+    let recorded: Vec<u8> = rig
+        .db
+        .query_one("select response from attempts", &[])
+        .await
+        .get(0);
     assert_eq!(String::from_utf8_lossy(&recorded), "*** ***");
     assert_eq!(test.response.expect("a response").0, "*** ***");
 }
@@ -92,15 +123,29 @@ async fn headers_and_password_replace_those_of_the_sender_and_echoes_are_masked(
 #[tokio::test]
 async fn echo_in_a_mix_of_encodings_is_not_stored() {
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
-    receiver.respond("/", Script::status(200).body(r"SEKRET/a%2Bb%3Dc, SEKRET\/a%2bb\u003dc."));
+    receiver.respond(
+        "/",
+        Script::status(200).body(r"SEKRET/a%2Bb%3Dc, SEKRET\/a%2bb\u003dc."),
+    );
     let settings = json!({"headers": {"X-Api-Key": "SEKRET/a+b=c"}, "record_response": 100});
     let subscription = subscribe(&rig, "one", &receiver.url("/"), settings).await;
     rig.events(1).await;
     let _worker = rig.worker("").await;
     delivered(&rig, 1).await;
-    let recorded: Vec<u8> = rig.db.query_one("select response from attempts", &[]).await.get(0);
+    let recorded: Vec<u8> = rig
+        .db
+        .query_one("select response from attempts", &[])
+        .await
+        .get(0);
     assert_eq!(String::from_utf8_lossy(&recorded), "***, ***.");
-    assert_eq!(test_request(&rig, &subscription).await.response.expect("a response").0, "***, ***.");
+    assert_eq!(
+        test_request(&rig, &subscription)
+            .await
+            .response
+            .expect("a response")
+            .0,
+        "***, ***."
+    );
 }
 
 #[tokio::test]
@@ -110,52 +155,93 @@ async fn echoed_signing_secret_and_forwarded_credential_are_masked() {
         let token = request.header("x-gitlab-token").unwrap_or_default();
         Script::status(200).body(format!("{} {token}", authorization(request)))
     });
-    let settings = json!({"signing": "gitlab", "forward_credentials": true, "record_response": 100});
+    let settings =
+        json!({"signing": "gitlab", "forward_credentials": true, "record_response": 100});
     subscribe(&rig, "one", &receiver.url("/"), settings).await;
-    rig.event(b"{}", &[("Authorization", "Bearer of-the-sender")]).await;
+    rig.event(b"{}", &[("Authorization", "Bearer of-the-sender")])
+        .await;
     let _worker = rig.worker("").await;
     delivered(&rig, 1).await;
-    let recorded: Vec<u8> = rig.db.query_one("select response from attempts", &[]).await.get(0);
+    let recorded: Vec<u8> = rig
+        .db
+        .query_one("select response from attempts", &[])
+        .await
+        .get(0);
     assert_eq!(String::from_utf8_lossy(&recorded), "*** ***");
 }
 
 #[tokio::test]
 async fn echoed_query_of_the_url_is_masked() {
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
-    receiver
-        .respond_with("/in", |request| Script::status(200).body(format!("{} hunter/2", request.target())));
+    receiver.respond_with("/in", |request| {
+        Script::status(200).body(format!("{} hunter/2", request.target()))
+    });
     let url = receiver.url("/in?v=1.0&sig=hunter%2f2&without-name");
     subscribe(&rig, "one", &url, json!({"record_response": 100})).await;
     rig.events(1).await;
     let _worker = rig.worker("").await;
     delivered(&rig, 1).await;
-    let recorded: Vec<u8> = rig.db.query_one("select response from attempts", &[]).await.get(0);
-    assert_eq!(String::from_utf8_lossy(&recorded), "/in?v=1.0&sig=***&*** ***");
+    let recorded: Vec<u8> = rig
+        .db
+        .query_one("select response from attempts", &[])
+        .await
+        .get(0);
+    assert_eq!(
+        String::from_utf8_lossy(&recorded),
+        "/in?v=1.0&sig=***&*** ***"
+    );
 }
 
 #[tokio::test]
 async fn nothing_is_sent_if_the_settings_cannot_be_decrypted() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
-    let subscription = subscribe(&rig, "one", &receiver.url("/"), json!({"headers": {"X-Key": "k"}})).await;
-    rig.db.execute("update push_subscriptions set encrypted_settings = secret", &[]).await;
+    let subscription = subscribe(
+        &rig,
+        "one",
+        &receiver.url("/"),
+        json!({"headers": {"X-Key": "k"}}),
+    )
+    .await;
+    rig.db
+        .execute(
+            "update push_subscriptions set encrypted_settings = secret",
+            &[],
+        )
+        .await;
     rig.events(1).await;
     let _worker = rig.worker("").await;
-    assert!(unsent_reason(&rig, &subscription).await.starts_with("cannot decrypt the settings"));
+    assert!(
+        unsent_reason(&rig, &subscription)
+            .await
+            .starts_with("cannot decrypt the settings")
+    );
     assert!(receiver.requests().is_empty());
 }
 
 #[tokio::test]
 async fn concurrent_attempts_share_one_token_until_an_edit() {
     let rig = Rig::new().await;
-    let (server, receiver, gate) = (Receiver::start().await, Receiver::start().await, Gate::closed());
+    let (server, receiver, gate) = (
+        Receiver::start().await,
+        Receiver::start().await,
+        Gate::closed(),
+    );
     let token = Script::status(200).body(r#"{"access_token":"first-token","expires_in":"3600"}"#);
     server.respond("/token", token.after(gate.clone()));
-    receiver.respond_with("/", |request| Script::status(200).body(authorization(request)));
+    receiver.respond_with("/", |request| {
+        Script::status(200).body(authorization(request))
+    });
     let mut settings = oauth2(&server.url("/token"));
-    (settings["scopes"], settings["params"]) = (json!(["a", "b"]), json!({"audience": "https://x"}));
-    let id =
-        subscribe(&rig, "one", &receiver.url("/"), json!({"oauth2": settings, "record_response": 99})).await;
+    (settings["scopes"], settings["params"]) =
+        (json!(["a", "b"]), json!({"audience": "https://x"}));
+    let id = subscribe(
+        &rig,
+        "one",
+        &receiver.url("/"),
+        json!({"oauth2": settings, "record_response": 99}),
+    )
+    .await;
     rig.many_events(50).await;
     let _worker = rig.worker("").await;
     until(TIMEOUT, "several attempts to wait", async || {
@@ -164,12 +250,26 @@ async fn concurrent_attempts_share_one_token_until_an_edit() {
     .await;
     gate.open();
     delivered(&rig, 50).await;
-    let [request] = &server.requests()[..] else { panic!("{:?}", server.requests()) };
+    let [request] = &server.requests()[..] else {
+        panic!("{:?}", server.requests())
+    };
     // `my+id:a%2Bb%25c%3Ad`
     assert_eq!(authorization(request), "Basic bXkraWQ6YSUyQmIlMjVjJTNBZA==");
-    assert_eq!(request.body, b"grant_type=client_credentials&scope=a+b&audience=https%3A%2F%2Fx");
-    assert!(receiver.requests().iter().all(|request| authorization(request) == "Bearer first-token"));
-    let recorded: Vec<u8> = rig.db.query_one("select distinct response from attempts", &[]).await.get(0);
+    assert_eq!(
+        request.body,
+        b"grant_type=client_credentials&scope=a+b&audience=https%3A%2F%2Fx"
+    );
+    assert!(
+        receiver
+            .requests()
+            .iter()
+            .all(|request| authorization(request) == "Bearer first-token")
+    );
+    let recorded: Vec<u8> = rig
+        .db
+        .query_one("select distinct response from attempts", &[])
+        .await
+        .get(0);
     assert_eq!(recorded, b"Bearer ***");
 
     issue_tokens(&server, Value::Null);
@@ -177,11 +277,19 @@ async fn concurrent_attempts_share_one_token_until_an_edit() {
     settings["client_auth"] = json!("body");
     let change = json!({"oauth2": settings});
     let (operator, change) = (rig.operator().await, change.as_object().expect("an object"));
-    subscriptions::update(&operator, &settings_context(), &id, change).await.expect("updated");
+    subscriptions::update(&operator, &settings_context(), &id, change)
+        .await
+        .expect("updated");
     rig.events(1).await;
-    assert_eq!(authorization(&receiver.wait_for(51, TIMEOUT).await[50]), "Bearer token-1");
+    assert_eq!(
+        authorization(&receiver.wait_for(51, TIMEOUT).await[50]),
+        "Bearer token-1"
+    );
     let request = &server.requests()[1];
-    assert_eq!(request.body, b"grant_type=client_credentials&client_id=my+id&client_secret=a%2Bb%25c%3Ad");
+    assert_eq!(
+        request.body,
+        b"grant_type=client_credentials&client_id=my+id&client_secret=a%2Bb%25c%3Ad"
+    );
     assert_eq!(request.header("authorization"), None);
 }
 
@@ -192,7 +300,8 @@ async fn rejected_or_expired_token_is_replaced() {
         let receiver = Receiver::start().await;
         issue_tokens(&receiver, expires_in);
         receiver.respond_in_turn("/", [Script::status(status), Script::status(200)]);
-        let settings = json!({"oauth2": oauth2(&receiver.url("/token")), "retry": {"schedule": ["1s"]}});
+        let settings =
+            json!({"oauth2": oauth2(&receiver.url("/token")), "retry": {"schedule": ["1s"]}});
         subscribe(&rig, "one", &receiver.url("/"), settings).await;
         rig.events(1).await;
         let _worker = rig.worker("").await;
@@ -215,13 +324,20 @@ async fn failed_token_request_is_unsendable_even_with_status_410() {
     let subscription = subscribe(&rig, "one", &receiver.url("/"), settings).await;
     rig.events(1).await;
     let _worker = rig.worker(LONG_WAIT).await;
-    let expected = "the OAuth2 token request failed: the server responded with status 410 (invalid_client)";
+    let expected =
+        "the OAuth2 token request failed: the server responded with status 410 (invalid_client)";
     assert_eq!(unsent_reason(&rig, &subscription).await, expected);
-    assert_eq!(rig.unsent(&subscription).await.1.counts(), ("pending", 0, 0));
+    assert_eq!(
+        rig.unsent(&subscription).await.1.counts(),
+        ("pending", 0, 0)
+    );
     let test = test_request(&rig, &subscription).await;
     assert_eq!(
         (test.outcome, test.error),
-        (Some(Outcome::Unsendable), Some(format!("{expected}: *** is wrong")))
+        (
+            Some(Outcome::Unsendable),
+            Some(format!("{expected}: *** is wrong"))
+        )
     );
     assert!(test.response.is_none() && receiver.requests_to("/").is_empty());
 }
@@ -231,9 +347,11 @@ async fn secret_is_sent_as_it_is_to_a_server_that_does_not_decode_it() {
     // `id:ab%2Bc%2Fd%3D` and `id:ab+c/d=`
     let (encoded, plain) = ("Basic aWQ6YWIlMkJjJTJGZCUzRA==", "Basic aWQ6YWIrYy9kPQ==");
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
-    receiver.respond_with("/token", move |request| match authorization(request) == plain {
-        true => Script::status(200).body(r#"{"access_token":"token","expires_in":0.000001}"#),
-        false => Script::status(401).body(r#"{"error":"invalid_client"}"#),
+    receiver.respond_with("/token", move |request| {
+        match authorization(request) == plain {
+            true => Script::status(200).body(r#"{"access_token":"token","expires_in":0.000001}"#),
+            false => Script::status(401).body(r#"{"error":"invalid_client"}"#),
+        }
     });
     let settings = |secret: &str| {
         let oauth2 = json!({"token_url": receiver.url("/token"), "client_id": "id", "client_secret": secret});
@@ -244,11 +362,18 @@ async fn secret_is_sent_as_it_is_to_a_server_that_does_not_decode_it() {
     let _worker = rig.worker("").await;
     delivered(&rig, 2).await;
     let requests = receiver.requests_to("/token");
-    assert_eq!(requests.iter().map(authorization).collect::<Vec<_>>(), [encoded, plain, plain]);
+    assert_eq!(
+        requests.iter().map(authorization).collect::<Vec<_>>(),
+        [encoded, plain, plain]
+    );
     for (name, secret, total) in [("one-form", "wrong", 4), ("two-forms", "wrong=", 6)] {
         // Without deliveries, only the test requests a token.
         let settings = json!({"oauth2": settings(secret)["oauth2"], "where": "type=none"});
-        test_request(&rig, &subscribe(&rig, name, &receiver.url("/"), settings).await).await;
+        test_request(
+            &rig,
+            &subscribe(&rig, name, &receiver.url("/"), settings).await,
+        )
+        .await;
         assert_eq!(receiver.requests_to("/token").len(), total);
     }
 }
@@ -258,39 +383,72 @@ async fn only_a_test_shows_the_details_of_a_failed_token_request() {
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
     receiver.respond_with("/expired", |request| {
         let text = format!("AADSTS7000222: {} is expired.", authorization(request));
-        Script::status(401).body(json!({"error": "invalid_client", "error_description": text}).to_string())
+        Script::status(401)
+            .body(json!({"error": "invalid_client", "error_description": text}).to_string())
     });
-    receiver.respond("/moved", Script::redirect("https://example.com/v2?key=s3cret"));
-    receiver
-        .respond("/huge", Script::status(200).body(json!({"access_token": "t".repeat(300_000)}).to_string()));
+    receiver.respond(
+        "/moved",
+        Script::redirect("https://example.com/v2?key=s3cret"),
+    );
+    receiver.respond(
+        "/huge",
+        Script::status(200).body(json!({"access_token": "t".repeat(300_000)}).to_string()),
+    );
     let moved = "to https://example.com (status 302); set token_url to the final URL";
     let mut all = Vec::new();
     for (path, error, detail) in [
-        ("/expired", "401 (invalid_client)", ": AADSTS7000222: *** is expired."),
+        (
+            "/expired",
+            "401 (invalid_client)",
+            ": AADSTS7000222: *** is expired.",
+        ),
         ("/moved", moved, ": https://example.com/v2"),
         ("/huge", "longer than the limit of 256 KiB", ""),
     ] {
         let settings = json!({"oauth2": oauth2(&receiver.url(path))});
-        all.push((subscribe(&rig, &path[1..], &receiver.url("/"), settings).await, error, detail));
+        all.push((
+            subscribe(&rig, &path[1..], &receiver.url("/"), settings).await,
+            error,
+            detail,
+        ));
     }
     rig.events(1).await;
     let _worker = rig.worker(LONG_WAIT).await;
     for (subscription, error, detail) in all {
         let reason = unsent_reason(&rig, &subscription).await;
         assert!(reason.ends_with(error), "{reason}");
-        assert_eq!(test_request(&rig, &subscription).await.error, Some(reason + detail));
+        assert_eq!(
+            test_request(&rig, &subscription).await.error,
+            Some(reason + detail)
+        );
     }
 }
 
 #[tokio::test]
 async fn token_of_18_kilobytes_is_used() {
-    let (rig, receiver, token) = (Rig::new().await, Receiver::start().await, "t".repeat(18_000));
-    receiver.respond("/token", Script::status(200).body(json!({"access_token": token}).to_string()));
-    subscribe(&rig, "one", &receiver.url("/"), json!({"oauth2": oauth2(&receiver.url("/token"))})).await;
+    let (rig, receiver, token) = (
+        Rig::new().await,
+        Receiver::start().await,
+        "t".repeat(18_000),
+    );
+    receiver.respond(
+        "/token",
+        Script::status(200).body(json!({"access_token": token}).to_string()),
+    );
+    subscribe(
+        &rig,
+        "one",
+        &receiver.url("/"),
+        json!({"oauth2": oauth2(&receiver.url("/token"))}),
+    )
+    .await;
     rig.events(1).await;
     let _worker = rig.worker("").await;
     delivered(&rig, 1).await;
-    assert_eq!(authorization(&receiver.requests_to("/")[0]), format!("Bearer {token}"));
+    assert_eq!(
+        authorization(&receiver.requests_to("/")[0]),
+        format!("Bearer {token}")
+    );
 }
 
 #[tokio::test]
@@ -304,24 +462,36 @@ async fn token_url_is_checked_before_every_token_request() {
     config.push.allow_destinations = vec!["127.0.0.1/32".to_owned()];
     let _worker = rig.start(config, |dependencies| dependencies).await;
     let reason = unsent_reason(&rig, &subscription).await;
-    assert!(reason.contains("127.0.0.2") && reason.contains("allow_destinations"), "{reason}");
+    assert!(
+        reason.contains("127.0.0.2") && reason.contains("allow_destinations"),
+        "{reason}"
+    );
 }
 
 #[tokio::test]
 async fn subscriptions_never_use_the_connections_or_sessions_of_others() {
     let rig = Rig::new().await;
     let server = Certificate::from_openssl();
-    let (ca, a, b) = (server.pem(), Certificate::self_signed(&["a"]), Certificate::self_signed(&["b"]));
+    let (ca, a, b) = (
+        server.pem(),
+        Certificate::self_signed(&["a"]),
+        Certificate::self_signed(&["b"]),
+    );
     let receiver = Receiver::start_tls(server.accepting_clients(&[&a, &b])).await;
     let identities = [("/a", Some(&a)), ("/b", Some(&b)), ("/none", None)];
     for (path, identity) in identities {
         // Every third connection closes, so that later ones resume sessions.
         let count = AtomicUsize::new(0);
-        receiver.respond_with(path, move |_| match count.fetch_add(1, Ordering::SeqCst) % 3 {
-            0 => Script::status(200).closing(),
-            _ => Script::status(200),
+        receiver.respond_with(path, move |_| {
+            match count.fetch_add(1, Ordering::SeqCst) % 3 {
+                0 => Script::status(200).closing(),
+                _ => Script::status(200),
+            }
         });
-        let (cert, key) = (identity.map(Certificate::pem), identity.map(Certificate::key_pem));
+        let (cert, key) = (
+            identity.map(Certificate::pem),
+            identity.map(Certificate::key_pem),
+        );
         subscribe(
             &rig,
             &path[1..],
@@ -336,7 +506,10 @@ async fn subscriptions_never_use_the_connections_or_sessions_of_others() {
     for (path, identity) in identities {
         let expected = identity.map(Certificate::der);
         assert!(
-            receiver.requests_to(path).iter().all(|request| request.client_certificate == expected),
+            receiver
+                .requests_to(path)
+                .iter()
+                .all(|request| request.client_certificate == expected),
             "{path}"
         );
     }
@@ -345,7 +518,11 @@ async fn subscriptions_never_use_the_connections_or_sessions_of_others() {
     let other_ca = json!({"tls": {"ca": a.pem()}});
     for (name, settings) in [("machine", json!({})), ("other", other_ca)] {
         let subscription = subscribe(&rig, name, &receiver.url("/untrusting"), settings).await;
-        assert_eq!(test_request(&rig, &subscription).await.error_kind, Some(ErrorKind::Tls), "{name}");
+        assert_eq!(
+            test_request(&rig, &subscription).await.error_kind,
+            Some(ErrorKind::Tls),
+            "{name}"
+        );
     }
     assert!(receiver.requests_to("/untrusting").is_empty());
 }
@@ -354,31 +531,55 @@ async fn subscriptions_never_use_the_connections_or_sessions_of_others() {
 async fn ca_replaces_the_machines_authorities_except_for_token_requests() {
     let rig = Rig::new().await;
     let [public, private] = [(); 2].map(|()| Certificate::self_signed(&["localhost"]));
-    let (roots, tls) = (ConfigFile::write(&public.pem()), json!({"ca": private.pem()}));
-    let (public, private) = (Receiver::start_tls(public).await, Receiver::start_tls(private).await);
+    let (roots, tls) = (
+        ConfigFile::write(&public.pem()),
+        json!({"ca": private.pem()}),
+    );
+    let (public, private) = (
+        Receiver::start_tls(public).await,
+        Receiver::start_tls(private).await,
+    );
     let file = ConfigFile::write(&rig.yaml(""));
-    let launch = Launch::service("hooks-push-worker").config(file.path()).env("HOOKS_SECRET_KEYS", KEYS);
-    let _worker = launch.env("SSL_CERT_FILE", roots.path().display().to_string()).start_ready(TIMEOUT).await;
+    let launch = Launch::service("hooks-push-worker")
+        .config(file.path())
+        .env("HOOKS_SECRET_KEYS", KEYS);
+    let _worker = launch
+        .env("SSL_CERT_FILE", roots.path().display().to_string())
+        .start_ready(TIMEOUT)
+        .await;
     for (name, server) in [("public", &public), ("private", &private)] {
         issue_tokens(server, Value::Null);
         let settings = json!({"tls": tls, "oauth2": oauth2(&server.url("/token"))});
-        let test = test_request(&rig, &subscribe(&rig, name, &private.url("/"), settings).await).await;
+        let test = test_request(
+            &rig,
+            &subscribe(&rig, name, &private.url("/"), settings).await,
+        )
+        .await;
         assert_eq!(test.status, Some(200), "{test:?}");
     }
     let replaced = subscribe(&rig, "replaced", &public.url("/"), json!({"tls": tls})).await;
-    assert_eq!(test_request(&rig, &replaced).await.error_kind, Some(ErrorKind::Tls));
+    assert_eq!(
+        test_request(&rig, &replaced).await.error_kind,
+        Some(ErrorKind::Tls)
+    );
 }
 
 #[tokio::test]
 async fn missing_client_certificate_is_reported_as_such() {
     let rig = Rig::new().await;
-    let (server, client) = (Certificate::self_signed(&["localhost"]), Certificate::self_signed(&["a"]));
+    let (server, client) = (
+        Certificate::self_signed(&["localhost"]),
+        Certificate::self_signed(&["a"]),
+    );
     let settings = json!({"tls": {"ca": server.pem()}});
     let receiver = Receiver::start_tls(server.requiring_clients(&[&client])).await;
     let subscription = subscribe(&rig, "one", &receiver.url("/"), settings).await;
     let _worker = rig.worker("").await;
     let test = test_request(&rig, &subscription).await;
-    assert_eq!(test.error.as_deref(), Some("TLS failed: the server requires a client certificate"));
+    assert_eq!(
+        test.error.as_deref(),
+        Some("TLS failed: the server requires a client certificate")
+    );
     assert_eq!(test.error_kind, Some(ErrorKind::Tls));
 }
 
@@ -389,24 +590,52 @@ async fn preserved_path_has_no_credentials_and_stays_inside_the_url() {
     for (name, settings) in [
         ("plain", json!({})),
         ("path", json!({"preserve_path": true})),
-        ("all", json!({"preserve_path": true, "forward_credentials": true})),
+        (
+            "all",
+            json!({"preserve_path": true, "forward_credentials": true}),
+        ),
     ] {
-        subscribe(&rig, name, &receiver.url(&format!("/{name}?id=1")), settings).await;
+        subscribe(
+            &rig,
+            name,
+            &receiver.url(&format!("/{name}?id=1")),
+            settings,
+        )
+        .await;
     }
-    for target in ["/ingest/render/e%2Fu?id=2&token=secret&x=a+b", "/ingest/render/..%2fadmin"] {
+    for target in [
+        "/ingest/render/e%2Fu?id=2&token=secret&x=a+b",
+        "/ingest/render/..%2fadmin",
+    ] {
         let sequence = rig.event(b"{}", &[]).await;
         rig.db
-            .execute("update events set target = $1 where sequence = $2", &[&target.as_bytes(), &sequence])
+            .execute(
+                "update events set target = $1 where sequence = $2",
+                &[&target.as_bytes(), &sequence],
+            )
             .await;
     }
     let _worker = rig.worker(LONG_WAIT).await;
     delivered(&rig, 4).await;
-    let unsent = "select from deliveries where sequence = 2 and unsent_reason like 'preserve_path%'";
-    until(TIMEOUT, "two unsendable deliveries", async || rig.db.query(unsent, &[]).await.len() == 2).await;
-    let mut targets: Vec<_> = receiver.requests().iter().map(|request| request.target().to_owned()).collect();
+    let unsent =
+        "select from deliveries where sequence = 2 and unsent_reason like 'preserve_path%'";
+    until(TIMEOUT, "two unsendable deliveries", async || {
+        rig.db.query(unsent, &[]).await.len() == 2
+    })
+    .await;
+    let mut targets: Vec<_> = receiver
+        .requests()
+        .iter()
+        .map(|request| request.target().to_owned())
+        .collect();
     targets.sort();
     assert_eq!(
         targets,
-        ["/all/e%2Fu?id=1&token=secret&x=a+b", "/path/e%2Fu?id=1&x=a+b", "/plain?id=1", "/plain?id=1"]
+        [
+            "/all/e%2Fu?id=1&token=secret&x=a+b",
+            "/path/e%2Fu?id=1&x=a+b",
+            "/plain?id=1",
+            "/plain?id=1"
+        ]
     );
 }

@@ -27,7 +27,12 @@ impl Sender for Counting {
         _: &'a CancellationToken,
     ) -> BoxFuture<'a, Result<Response, SendError>> {
         self.0.fetch_add(1, Ordering::SeqCst);
-        Box::pin(async { Ok(Response { status: 200, ..Response::default() }) })
+        Box::pin(async {
+            Ok(Response {
+                status: 200,
+                ..Response::default()
+            })
+        })
     }
 }
 
@@ -37,9 +42,15 @@ struct Names(Mutex<Vec<(String, Vec<Vec<IpAddr>>)>>);
 
 impl Names {
     fn response(self, name: &str, responses: &[&str]) -> Self {
-        let responses =
-            responses.iter().map(|address| vec![address.parse().expect("an address")]).rev().collect();
-        self.0.lock().expect("no panic").push((name.to_owned(), responses));
+        let responses = responses
+            .iter()
+            .map(|address| vec![address.parse().expect("an address")])
+            .rev()
+            .collect();
+        self.0
+            .lock()
+            .expect("no panic")
+            .push((name.to_owned(), responses));
         self
     }
 }
@@ -77,7 +88,14 @@ async fn ds1_internal_addresses_are_blocked_in_every_notation() {
         "flips.test",
     ];
     // The subscriptions are created while everything is allowed. This tests the check before each request.
-    let open = ["loopback", "private", "0.0.0.0/0", "::/0", "169.254.169.254/32"].map(str::to_owned);
+    let open = [
+        "loopback",
+        "private",
+        "0.0.0.0/0",
+        "::/0",
+        "169.254.169.254/32",
+    ]
+    .map(str::to_owned);
     let names = Arc::new(
         Names::default()
             .response("inner.test", &["192.168.0.7"])
@@ -125,13 +143,19 @@ async fn ds1b_subscription_to_internal_address_cannot_be_created() {
     let rig = Rig::new().await;
     let operator = rig.operator().await;
     let names = Names::default().response("inner.test", &["192.168.0.7"]);
-    let settings_context =
-        SettingsContext { policy: Policy::default(), resolver: Arc::new(names), ..settings_context() };
+    let settings_context = SettingsContext {
+        policy: Policy::default(),
+        resolver: Arc::new(names),
+        ..settings_context()
+    };
     for host in ["inner.test", "127.1", "169.254.169.254", "168.63.129.16"] {
         let new = NewSubscription::new(host, SOURCE, &format!("http://{host}/"));
-        let rejected = subscriptions::create(&operator, &settings_context, &new).await.expect_err(host);
+        let rejected = subscriptions::create(&operator, &settings_context, &new)
+            .await
+            .expect_err(host);
         assert!(
-            matches!(rejected, OperatorError::Invalid { .. }) && rejected.to_string().contains("url:"),
+            matches!(rejected, OperatorError::Invalid { .. })
+                && rejected.to_string().contains("url:"),
             "{rejected}"
         );
     }
@@ -159,13 +183,23 @@ async fn proxy_receives_the_absolute_url_and_its_credentials() {
 async fn listed_hosts_and_localhost_names_bypass_the_proxy() {
     let rig = Rig::new().await;
     let (proxy, receiver) = (Receiver::start().await, Receiver::start().await);
-    let local =
-        rig.subscribe("local", &format!("http://shop.localhost:{}/", receiver.address().port())).await;
+    let local = rig
+        .subscribe(
+            "local",
+            &format!("http://shop.localhost:{}/", receiver.address().port()),
+        )
+        .await;
     rig.subscribe("listed", "http://shop.corp.invalid/").await;
     rig.events(1).await;
-    let worker = rig.worker(&format!("proxy: 'http://{}', no_proxy: [corp.invalid]", proxy.address())).await;
+    let worker = rig
+        .worker(&format!(
+            "proxy: 'http://{}', no_proxy: [corp.invalid]",
+            proxy.address()
+        ))
+        .await;
     rig.settled(&local, "delivered", 1).await;
-    let unresolved = "select from attempts where error like '%shop.corp.invalid cannot be resolved%'";
+    let unresolved =
+        "select from attempts where error like '%shop.corp.invalid cannot be resolved%'";
     hooks_testkit::until(
         std::time::Duration::from_secs(60),
         "the listed name to be resolved here",

@@ -10,13 +10,21 @@ use serde_json::json;
 use std::time::Duration;
 
 async fn erase(rig: &Rig, sequence: i64) {
-    rig.db.execute("select erase_events(array[$1::text], array[$2::bigint])", &[&SOURCE, &sequence]).await;
+    rig.db
+        .execute(
+            "select erase_events(array[$1::text], array[$2::bigint])",
+            &[&SOURCE, &sequence],
+        )
+        .await;
 }
 
 /// The numbers in the bodies that a path has received, in order. The first event has 0.
 fn received(receiver: &Receiver, path: &str) -> Vec<i64> {
     let requests = receiver.requests_to(path);
-    requests.iter().map(|request| request.json()["n"].as_i64().expect("a whole event")).collect()
+    requests
+        .iter()
+        .map(|request| request.json()["n"].as_i64().expect("a whole event"))
+        .collect()
 }
 
 async fn count(rig: &Rig, sql: &str) -> i64 {
@@ -26,25 +34,52 @@ async fn count(rig: &Rig, sql: &str) -> i64 {
 #[tokio::test]
 async fn er1_erased_events_leave_the_backlog_and_get_no_delivery() {
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
-    subscribe(&rig, "all", &receiver.url("/all"), json!({"ordered": true, "on_failure": "stop"})).await;
-    subscribe(&rig, "some", &receiver.url("/some"), json!({"where": {"method": "POST"}})).await;
+    subscribe(
+        &rig,
+        "all",
+        &receiver.url("/all"),
+        json!({"ordered": true, "on_failure": "stop"}),
+    )
+    .await;
+    subscribe(
+        &rig,
+        "some",
+        &receiver.url("/some"),
+        json!({"where": {"method": "POST"}}),
+    )
+    .await;
     rig.events(5).await;
     for sequence in [1, 3, 5] {
         erase(&rig, sequence).await;
     }
-    assert_eq!(count(&rig, "select max(behind) from subscription_lag()").await, 2);
+    assert_eq!(
+        count(&rig, "select max(behind) from subscription_lag()").await,
+        2
+    );
     let _worker = rig.worker("").await;
     delivered(&rig, 4).await;
     let passed = "select count(*) from subscription_cursors where cursor = 5 and state = 'active'";
     until(TIMEOUT, passed, async || count(&rig, passed).await == 2).await;
     assert_eq!(count(&rig, "select count(*) from deliveries").await, 4);
-    assert_eq!((received(&receiver, "/all"), received(&receiver, "/some").len()), (vec![1, 3], 2));
+    assert_eq!(
+        (
+            received(&receiver, "/all"),
+            received(&receiver, "/some").len()
+        ),
+        (vec![1, 3], 2)
+    );
 }
 
 #[tokio::test]
 async fn er2_delivery_that_is_created_after_the_erasure_is_cancelled() {
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
-    let id = subscribe(&rig, "one", &receiver.url("/"), json!({"ordered": true, "on_failure": "stop"})).await;
+    let id = subscribe(
+        &rig,
+        "one",
+        &receiver.url("/"),
+        json!({"ordered": true, "on_failure": "stop"}),
+    )
+    .await;
     rig.events(2).await;
     erase(&rig, 1).await;
     // As a filter does that has read the event before.
@@ -54,15 +89,21 @@ async fn er2_delivery_that_is_created_after_the_erasure_is_cancelled() {
     let _worker = rig.worker("").await;
     delivered(&rig, 1).await;
     assert_eq!(received(&receiver, "/"), [1]);
-    let cancelled = "select count(*) from deliveries where state = 'cancelled' and erased and attempts = 0";
+    let cancelled =
+        "select count(*) from deliveries where state = 'cancelled' and erased and attempts = 0";
     assert_eq!(count(&rig, cancelled).await, 1);
 }
 
 #[tokio::test]
 async fn er3_response_that_arrives_after_the_erasure_is_not_stored() {
     let (rig, receiver, gate) = (Rig::new().await, Receiver::start().await, Gate::closed());
-    receiver
-        .respond_in_turn("/", [Script::status(410).body("an echo").after(gate.clone()), Script::status(200)]);
+    receiver.respond_in_turn(
+        "/",
+        [
+            Script::status(410).body("an echo").after(gate.clone()),
+            Script::status(200),
+        ],
+    );
     let settings = json!({"ordered": true, "on_failure": "stop", "record_response": 100});
     subscribe(&rig, "one", &receiver.url("/"), settings).await;
     rig.events(2).await;
@@ -70,21 +111,49 @@ async fn er3_response_that_arrives_after_the_erasure_is_not_stored() {
     receiver.wait_for(1, TIMEOUT).await;
     erase(&rig, 1).await;
     gate.open();
-    until(TIMEOUT, "both attempts", async || count(&rig, "select count(*) from attempts").await == 2).await;
-    assert_eq!((rig.count("cancelled").await, rig.count("delivered").await), (1, 1));
-    assert_eq!(count(&rig, "select count(response) + count(error) from attempts").await, 0);
-    assert_eq!(count(&rig, "select count(*) from subscription_cursors where state = 'active'").await, 1);
+    until(TIMEOUT, "both attempts", async || {
+        count(&rig, "select count(*) from attempts").await == 2
+    })
+    .await;
+    assert_eq!(
+        (rig.count("cancelled").await, rig.count("delivered").await),
+        (1, 1)
+    );
+    assert_eq!(
+        count(&rig, "select count(response) + count(error) from attempts").await,
+        0
+    );
+    assert_eq!(
+        count(
+            &rig,
+            "select count(*) from subscription_cursors where state = 'active'"
+        )
+        .await,
+        1
+    );
 }
 
 #[tokio::test]
 async fn er4_claimed_event_is_not_sent_if_it_is_erased_while_the_request_waits() {
     let (rig, receiver, gate) = (Rig::new().await, Receiver::start().await, Gate::closed());
     let token = json!({"access_token": "token-1", "expires_in": 3600}).to_string();
-    receiver.respond("/token", Script::status(200).body(token).after(gate.clone()));
-    subscribe(&rig, "one", &receiver.url("/"), json!({"oauth2": oauth2(&receiver.url("/token"))})).await;
+    receiver.respond(
+        "/token",
+        Script::status(200).body(token).after(gate.clone()),
+    );
+    subscribe(
+        &rig,
+        "one",
+        &receiver.url("/"),
+        json!({"oauth2": oauth2(&receiver.url("/token"))}),
+    )
+    .await;
     rig.events(2).await;
     let worker = rig.worker("").await;
-    until(TIMEOUT, "both claims", async || rig.count("processing").await == 2 && gate.waiting() > 0).await;
+    until(TIMEOUT, "both claims", async || {
+        rig.count("processing").await == 2 && gate.waiting() > 0
+    })
+    .await;
     erase(&rig, 1).await;
     // The promise is about this time, and nothing shows from outside that it is over.
     tokio::time::sleep(Duration::from_secs(5)).await;
@@ -98,10 +167,17 @@ async fn er4_claimed_event_is_not_sent_if_it_is_erased_while_the_request_waits()
 async fn er5_subscription_stops_failing_when_its_last_open_delivery_is_erased() {
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
     receiver.respond("/", Script::status(500));
-    subscribe(&rig, "one", &receiver.url("/"), json!({"retry": {"schedule": ["1h"]}})).await;
+    subscribe(
+        &rig,
+        "one",
+        &receiver.url("/"),
+        json!({"retry": {"schedule": ["1h"]}}),
+    )
+    .await;
     rig.events(2).await;
     let _worker = rig.worker("").await;
-    let failing = "select count(failing_since) from subscription_cursors where consecutive_failures = 2";
+    let failing =
+        "select count(failing_since) from subscription_cursors where consecutive_failures = 2";
     until(TIMEOUT, failing, async || count(&rig, failing).await == 1).await;
     for (sequence, expected) in [(1, 1), (2, 0)] {
         erase(&rig, sequence).await;
@@ -115,7 +191,11 @@ async fn er6_script_message_is_stored_only_where_an_erasure_removes_it() {
     let mut new = with_script(&receiver, "one", "throw new Error(webhook.payload.to);");
     new.settings.retry = Some(json!({"schedule": []}));
     rig.subscribe_with(new).await;
-    rig.event(br#"{"to": "lovelace"}"#, &[("Content-Type", "application/json")]).await;
+    rig.event(
+        br#"{"to": "lovelace"}"#,
+        &[("Content-Type", "application/json")],
+    )
+    .await;
     let (worker, _config) = start(&rig, "").await;
     let alerts = "select count(*) from events where event_type = 'delivery.failed'";
     until(TIMEOUT, alerts, async || count(&rig, alerts).await == 1).await;

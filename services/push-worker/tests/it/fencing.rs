@@ -24,7 +24,12 @@ async fn contest() -> Contest {
     let connection = rig.connection().await;
     let a = rig.one_claimed(&connection).await;
     let b = reclaimed(&rig, &connection).await;
-    Contest { rig, connection, a, b }
+    Contest {
+        rig,
+        connection,
+        a,
+        b,
+    }
 }
 
 async fn reclaimed(rig: &Rig, connection: &Connection) -> Claimed {
@@ -52,12 +57,22 @@ async fn fn1_late_success_does_not_override_the_owners_failure() {
     let c = contest().await;
     assert!(!c.owns(success(&c.a)).await);
     let meanwhile = c.row().await;
-    assert_eq!((meanwhile.counts(), meanwhile.token), (("processing", 1, 0), Some(c.b.token)));
-    assert!(meanwhile.lease_left.is_some_and(|left| left > 50.0) && meanwhile.completed_at.is_none());
+    assert_eq!(
+        (meanwhile.counts(), meanwhile.token),
+        (("processing", 1, 0), Some(c.b.token))
+    );
+    assert!(
+        meanwhile.lease_left.is_some_and(|left| left > 50.0) && meanwhile.completed_at.is_none()
+    );
     assert!(c.owns(final_failure(&c.b)).await);
     let end = c.row().await;
-    assert_eq!((end.counts(), end.token, end.lease_left), (("failed", 2, 1), None, None));
-    assert!(end.completed_at > meanwhile.completed_at && end.failure.as_deref() == Some("exhausted"));
+    assert_eq!(
+        (end.counts(), end.token, end.lease_left),
+        (("failed", 2, 1), None, None)
+    );
+    assert!(
+        end.completed_at > meanwhile.completed_at && end.failure.as_deref() == Some("exhausted")
+    );
 }
 
 #[tokio::test]
@@ -87,7 +102,13 @@ async fn fn4_attempts_are_numbered_in_the_order_of_recording() {
     assert_eq!(record(&c.connection, success(&c.a)).await.number, 1);
     assert_eq!(record(&c.connection, success(&c.b)).await.number, 2);
     let history = c.rig.history(&c.a.id).await;
-    assert_eq!(history, [(1, "succeeded".into(), true), (2, "succeeded".into(), false)]);
+    assert_eq!(
+        history,
+        [
+            (1, "succeeded".into(), true),
+            (2, "succeeded".into(), false)
+        ]
+    );
 }
 
 #[tokio::test]
@@ -100,9 +121,15 @@ async fn fn5_concurrent_results_get_two_numbers_and_one_owner() {
             barrier.wait().await;
             record(connection, row).await
         };
-        let (a, b) = tokio::join!(at_once(&c.connection, success(&c.a)), at_once(&other, success(&c.b)));
+        let (a, b) = tokio::join!(
+            at_once(&c.connection, success(&c.a)),
+            at_once(&other, success(&c.b))
+        );
         assert_eq!((a.owner, b.owner), (false, true));
-        assert_eq!((c.numbers().await, c.row().await.counts()), (vec![1, 2], ("delivered", 2, 1)));
+        assert_eq!(
+            (c.numbers().await, c.row().await.counts()),
+            (vec![1, 2], ("delivered", 2, 1))
+        );
     }
 }
 
@@ -112,10 +139,15 @@ async fn fn5b_results_in_one_batch_get_two_numbers_and_one_owner() {
     let batch = [success(&c.b), final_failure(&c.a)];
     let recorded = record_all(&c.connection, PROTOCOL_VERSION, &batch).await;
     assert_eq!(recorded.iter().filter(|result| result.owner).count(), 1);
-    assert_eq!((c.numbers().await, c.row().await.counts()), (vec![1, 2], ("delivered", 2, 1)));
+    assert_eq!(
+        (c.numbers().await, c.row().await.counts()),
+        (vec![1, 2], ("delivered", 2, 1))
+    );
     // After an error, the recorder repeats the call. What is recorded stays as it was reported.
     let mut known = recorded.clone();
-    store::record(&c.connection, PROTOCOL_VERSION, "test", &batch, &mut known).await.expect("nothing to do");
+    store::record(&c.connection, PROTOCOL_VERSION, "test", &batch, &mut known)
+        .await
+        .expect("nothing to do");
     assert_eq!(known, recorded);
 }
 
@@ -125,7 +157,10 @@ async fn fn6_third_worker_delivers_after_a_late_and_a_dead_one() {
     assert!(!c.owns(success(&c.a)).await);
     let third = reclaimed(&c.rig, &c.connection).await;
     assert!(c.owns(success(&third)).await);
-    assert_eq!((c.numbers().await, c.row().await.counts()), (vec![1, 2], ("delivered", 2, 1)));
+    assert_eq!(
+        (c.numbers().await, c.row().await.counts()),
+        (vec![1, 2], ("delivered", 2, 1))
+    );
 }
 
 #[tokio::test]
@@ -159,12 +194,17 @@ async fn fn9_late_success_after_a_replay_only_adds_an_attempt() {
     let before = c.row().await;
     assert!(!c.owns(success(&c.a)).await);
     let after = c.row().await;
-    assert_eq!((after.counts(), after.due_at), (("pending", 2, 0), before.due_at));
+    assert_eq!(
+        (after.counts(), after.due_at),
+        (("pending", 2, 0), before.due_at)
+    );
 }
 
 async fn replay(rig: &Rig, id: &str) {
     let connection = rig.operator().await;
-    hooks_inspector::push::deliveries::retry(&connection, &tester(), &id.into()).await.expect("replayed");
+    hooks_inspector::push::deliveries::retry(&connection, &tester(), &id.into())
+        .await
+        .expect("replayed");
 }
 
 #[tokio::test]
@@ -174,7 +214,10 @@ async fn fn10_late_result_does_not_change_the_due_time() {
     let before = c.row().await;
     assert!(!c.owns(retryable(&c.a)).await);
     let after = c.row().await;
-    assert_eq!((after.counts(), after.due_at), (("pending", 2, 1), before.due_at));
+    assert_eq!(
+        (after.counts(), after.due_at),
+        (("pending", 2, 1), before.due_at)
+    );
 }
 
 #[tokio::test]
@@ -198,14 +241,23 @@ async fn fn12_nine_concurrent_results_are_numbered_without_gaps() {
         sessions.push(rig.connection().await);
     }
     let barrier = tokio::sync::Barrier::new(claims.len());
-    let all = claims.iter().zip(&sessions).map(async |(claim, connection)| {
-        barrier.wait().await;
-        record(connection, retryable(claim)).await
-    });
+    let all = claims
+        .iter()
+        .zip(&sessions)
+        .map(async |(claim, connection)| {
+            barrier.wait().await;
+            record(connection, retryable(claim)).await
+        });
     let recorded = futures_util::future::join_all(all).await;
     assert_eq!(recorded.iter().filter(|result| result.owner).count(), 1);
-    assert_eq!(rig.numbers(&claims[0].id).await, (1..=9).collect::<Vec<_>>());
-    assert_eq!(rig.delivery(&claims[0].id).await.counts(), ("pending", 9, 1));
+    assert_eq!(
+        rig.numbers(&claims[0].id).await,
+        (1..=9).collect::<Vec<_>>()
+    );
+    assert_eq!(
+        rig.delivery(&claims[0].id).await.counts(),
+        ("pending", 9, 1)
+    );
 }
 
 #[tokio::test]
@@ -227,20 +279,35 @@ async fn fn14_wrong_token_never_changes_the_state() {
             "failed" => drop(c.owns(final_failure(&c.b)).await),
             "cancelled" => {
                 c.owns(retryable(&c.b)).await;
-                hooks_inspector::push::deliveries::cancel(&operator, &tester(), &c.a.id.as_str().into())
-                    .await
-                    .expect("cancelled");
+                hooks_inspector::push::deliveries::cancel(
+                    &operator,
+                    &tester(),
+                    &c.a.id.as_str().into(),
+                )
+                .await
+                .expect("cancelled");
             }
             _ => {}
         }
         let before = c.row().await;
         for make in [success, retryable, final_failure] {
-            let stranger = Claimed { token: Uuid::new_v4(), ..c.a.clone() };
+            let stranger = Claimed {
+                token: Uuid::new_v4(),
+                ..c.a.clone()
+            };
             assert!(!c.owns(make(&stranger)).await, "{state}");
         }
         let after = c.row().await;
         assert_eq!(after.state, state);
-        let same = |row: &Delivery| (row.cycle, row.token, row.due_at, row.completed_at, row.failure.clone());
+        let same = |row: &Delivery| {
+            (
+                row.cycle,
+                row.token,
+                row.due_at,
+                row.completed_at,
+                row.failure.clone(),
+            )
+        };
         assert_eq!(same(&after), same(&before));
     }
 }
@@ -264,22 +331,54 @@ async fn blocked_destination_uses_up_the_schedule_but_is_not_an_attempt() {
         .await
         .expect("there")
     };
-    assert!(shown().await.queue.unsent_reason.is_some_and(|reason| reason.contains("10.0.0.1")));
+    assert!(
+        shown()
+            .await
+            .queue
+            .unsent_reason
+            .is_some_and(|reason| reason.contains("10.0.0.1"))
+    );
     rig.advance(61.0).await;
-    let second = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
+    let second = only_claim(
+        claim(&connection, &claim_request(1))
+            .await
+            .expect("a claim"),
+    );
     assert_eq!((second.attempts, second.spent), (0, 1));
     record(&connection, retryable(&second)).await;
-    assert!(!record(&connection, blocked(&first, wait)).await.owner, "its claim was superseded");
+    assert!(
+        !record(&connection, blocked(&first, wait)).await.owner,
+        "its claim was superseded"
+    );
     let row = rig.delivery(&first.id).await;
-    assert_eq!((row.counts(), row.unsent, rig.numbers(&first.id).await), (("pending", 1, 1), 1, vec![1]));
-    assert_eq!(shown().await.queue.unsent_reason, None, "a request has been sent since");
+    assert_eq!(
+        (row.counts(), row.unsent, rig.numbers(&first.id).await),
+        (("pending", 1, 1), 1, vec![1])
+    );
+    assert_eq!(
+        shown().await.queue.unsent_reason,
+        None,
+        "a request has been sent since"
+    );
     rig.advance(61.0).await;
-    let third = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
+    let third = only_claim(
+        claim(&connection, &claim_request(1))
+            .await
+            .expect("a claim"),
+    );
     assert_eq!(third.spent, 2);
-    record(&connection, blocked(&third, Verdict::Failed(hooks_api::FailureReason::Exhausted))).await;
+    record(
+        &connection,
+        blocked(&third, Verdict::Failed(hooks_api::FailureReason::Exhausted)),
+    )
+    .await;
     replay(&rig, &first.id).await;
     let row = rig.delivery(&first.id).await;
-    assert_eq!((row.counts(), row.unsent), (("pending", 1, 0), 0), "a whole schedule again");
+    assert_eq!(
+        (row.counts(), row.unsent),
+        (("pending", 1, 0), 0),
+        "a whole schedule again"
+    );
 }
 
 #[tokio::test]
@@ -301,9 +400,19 @@ async fn result_of_a_deleted_delivery_is_ignored_and_the_rest_of_the_batch_recor
     let rig = Rig::new().await;
     let connection = rig.connection().await;
     let a = rig.one_claimed(&connection).await;
-    let gone = Claimed { id: "dlv_gone".into(), token: Uuid::new_v4(), ..a.clone() };
+    let gone = Claimed {
+        id: "dlv_gone".into(),
+        token: Uuid::new_v4(),
+        ..a.clone()
+    };
     let batch = [success(&gone), success(&a)];
     let recorded = record_all(&connection, PROTOCOL_VERSION, &batch).await;
-    assert_eq!(recorded.iter().map(|result| result.delivery.as_str()).collect::<Vec<_>>(), [a.id.as_str()]);
+    assert_eq!(
+        recorded
+            .iter()
+            .map(|result| result.delivery.as_str())
+            .collect::<Vec<_>>(),
+        [a.id.as_str()]
+    );
     assert_eq!(rig.delivery(&a.id).await.state, "delivered");
 }

@@ -28,15 +28,25 @@ async fn subscribe(rig: &Rig, name: &str, url: &str, filter: Value) -> Subscript
 
 async fn set_filter(rig: &Rig, subscription: &SubscriptionId, filter: Value) {
     let changes = serde_json::from_value(json!({ "where": filter })).expect("settings");
-    subscriptions::update(&rig.operator().await, &settings_context(), subscription, &changes)
-        .await
-        .expect("changed");
+    subscriptions::update(
+        &rig.operator().await,
+        &settings_context(),
+        subscription,
+        &changes,
+    )
+    .await
+    .expect("changed");
 }
 
 /// The sequences of a subscription's deliveries.
 async fn delivered(rig: &Rig, subscription: &str) -> BTreeSet<i64> {
     let read = "select sequence from deliveries where subscription_id = $1";
-    rig.db.query(read, &[&subscription]).await.iter().map(|row| row.get(0)).collect()
+    rig.db
+        .query(read, &[&subscription])
+        .await
+        .iter()
+        .map(|row| row.get(0))
+        .collect()
 }
 
 /// Waits until all events have been decided and delivered.
@@ -44,12 +54,14 @@ async fn settle(rig: &Rig) {
     let open = "select count(*) from subscription_cursors c join source_heads h using (source)
         where cursor < last_sequence
             or exists (select from deliveries where state in ('pending', 'processing'))";
-    until(TIMEOUT, "all events to be passed and delivered", async || {
-        match rig.db.query_one(open, &[]).await.get::<_, i64>(0) {
+    until(
+        TIMEOUT,
+        "all events to be passed and delivered",
+        async || match rig.db.query_one(open, &[]).await.get::<_, i64>(0) {
             0 => Ok(()),
             behind => Err(format!("{behind} subscriptions have more")),
-        }
-    })
+        },
+    )
     .await;
 }
 
@@ -57,7 +69,13 @@ async fn settle(rig: &Rig) {
 async fn only_matching_events_get_a_delivery() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
-    let few = subscribe(&rig, "few", &receiver.url("/few"), json!({"body": {"n": {"$in": [3, 7]}}})).await;
+    let few = subscribe(
+        &rig,
+        "few",
+        &receiver.url("/few"),
+        json!({"body": {"n": {"$in": [3, 7]}}}),
+    )
+    .await;
     let none = subscribe(&rig, "none", &receiver.url("/none"), json!("type=push")).await;
     let all = rig.subscribe("all", &receiver.url("/all")).await;
     rig.events(10).await;
@@ -67,10 +85,18 @@ async fn only_matching_events_get_a_delivery() {
     assert_eq!(delivered(&rig, &none).await, BTreeSet::new());
     assert_eq!(delivered(&rig, &all).await.len(), 10);
     let requests = |path| receiver.requests_to(path).len();
-    assert_eq!((requests("/few"), requests("/none"), requests("/all")), (2, 0, 10));
-    let metrics = get(worker.0.skeleton.admin_address, "/metrics", &[]).await.text();
+    assert_eq!(
+        (requests("/few"), requests("/none"), requests("/all")),
+        (2, 0, 10)
+    );
+    let metrics = get(worker.0.skeleton.admin_address, "/metrics", &[])
+        .await
+        .text();
     for line in ["{subscription=\"few\"} 8\n", "{subscription=\"none\"} 10\n"] {
-        assert!(metrics.contains(&format!("hooks_push_filtered_out_total{line}")), "{metrics}");
+        assert!(
+            metrics.contains(&format!("hooks_push_filtered_out_total{line}")),
+            "{metrics}"
+        );
     }
     worker.stop().await;
 }
@@ -84,7 +110,10 @@ async fn changed_filter_decides_all_events_after_the_cursor() {
     let odd = |n: i64| json!({"body": {"n": {"$in": (0..60).map(|i| 2 * i + n % 2).collect::<Vec<_>>()}}});
     let id = subscribe(&rig, "one", &receiver.url("/"), odd(0)).await;
     rig.db
-        .execute("create table changes (number int generated always as identity, cursor bigint)", &[])
+        .execute(
+            "create table changes (number int generated always as identity, cursor bigint)",
+            &[],
+        )
         .await;
     rig.db
         .client()
@@ -99,11 +128,22 @@ async fn changed_filter_decides_all_events_after_the_cursor() {
         .await
         .expect("a trigger");
     let file = ConfigFile::write(&rig.yaml(""));
-    let launch = || Launch::service("hooks-push-worker").config(file.path()).env("HOOKS_SECRET_KEYS", KEYS);
-    let (first, second) = (launch().start_ready(TIMEOUT).await, launch().start_ready(TIMEOUT).await);
+    let launch = || {
+        Launch::service("hooks-push-worker")
+            .config(file.path())
+            .env("HOOKS_SECRET_KEYS", KEYS)
+    };
+    let (first, second) = (
+        launch().start_ready(TIMEOUT).await,
+        launch().start_ready(TIMEOUT).await,
+    );
     for change in 1..=10 {
         for n in 0..12 {
-            rig.event(format!("{{\"n\": {}}}", (change * 12 + n) % 120).as_bytes(), &[]).await;
+            rig.event(
+                format!("{{\"n\": {}}}", (change * 12 + n) % 120).as_bytes(),
+                &[],
+            )
+            .await;
         }
         if change == 5 {
             first.signal(Signal::Kill);
@@ -119,10 +159,19 @@ async fn changed_filter_decides_all_events_after_the_cursor() {
             && rig.count("pending").await + rig.count("processing").await == 0
     })
     .await;
-    let changes = rig.db.query("select cursor from changes order by number", &[]).await;
+    let changes = rig
+        .db
+        .query("select cursor from changes order by number", &[])
+        .await;
     let changes: Vec<i64> = changes.iter().map(|row| row.get(0)).collect();
     assert_eq!(changes.len(), 10);
-    let events = rig.db.query("select sequence, convert_from(body, 'UTF8')::jsonb from events", &[]).await;
+    let events = rig
+        .db
+        .query(
+            "select sequence, convert_from(body, 'UTF8')::jsonb from events",
+            &[],
+        )
+        .await;
     let expected = events.iter().filter_map(|row| {
         let (sequence, body): (i64, Value) = (row.get(0), row.get(1));
         let filter = changes.iter().filter(|cursor| **cursor < sequence).count() as i64;
@@ -131,7 +180,9 @@ async fn changed_filter_decides_all_events_after_the_cursor() {
     let expected: BTreeSet<i64> = expected.collect();
     assert_eq!(delivered(&rig, &id).await, expected);
     let received = receiver.requests();
-    let received = received.iter().filter_map(|request| request.header("X-Hooks-Sequence")?.parse().ok());
+    let received = received
+        .iter()
+        .filter_map(|request| request.header("X-Hooks-Sequence")?.parse().ok());
     assert_eq!(received.collect::<BTreeSet<i64>>(), expected);
     second.signal(Signal::Term);
     assert!(second.wait_exit(TIMEOUT).await.success());
@@ -144,7 +195,9 @@ async fn events_are_not_passed_under_another_filter_cursor_or_state() {
     let id = subscribe(&rig, "one", "http://127.0.0.1:9/", json!({"type": "a"})).await;
     rig.events(2).await;
     let filter = async || {
-        let waiting = store::filtered(&connection, PROTOCOL_VERSION, &[], &[]).await.expect("subscriptions");
+        let waiting = store::filtered(&connection, PROTOCOL_VERSION, &[], &[])
+            .await
+            .expect("subscriptions");
         waiting.first().map(|subscription| subscription.filter_id)
     };
     let old = filter().await.expect("a filter");
@@ -152,23 +205,68 @@ async fn events_are_not_passed_under_another_filter_cursor_or_state() {
     let new = filter().await.expect("a filter");
     let at = time::OffsetDateTime::now_utc();
     let pass = async |filter_id, began, protocol| {
-        let matching = &[store::Matching { sequence: 1, received_at: at, key_hash: None }];
-        let passing = Passing { subscription: &id, filter_id, began, reached: 2, is_newest: true, matching };
-        store::pass_events(&connection, protocol, &[passing]).await.expect("a response").len()
+        let matching = &[store::Matching {
+            sequence: 1,
+            received_at: at,
+            key_hash: None,
+        }];
+        let passing = Passing {
+            subscription: &id,
+            filter_id,
+            began,
+            reached: 2,
+            is_newest: true,
+            matching,
+        };
+        store::pass_events(&connection, protocol, &[passing])
+            .await
+            .expect("a response")
+            .len()
     };
-    assert_eq!(pass(old, 0, PROTOCOL_VERSION).await, 0, "the filter has changed");
-    assert_eq!(pass(new, 1, PROTOCOL_VERSION).await, 0, "the cursor was elsewhere");
-    assert_eq!(pass(new, 0, PROTOCOL_VERSION - 1).await, 0, "the protocol is older");
-    subscriptions::pause(&rig.operator().await, &tester(), &id, None).await.expect("paused");
-    assert_eq!((pass(new, 0, PROTOCOL_VERSION).await, filter().await), (0, None), "paused");
-    subscriptions::resume(&rig.operator().await, &tester(), &id).await.expect("resumed");
+    assert_eq!(
+        pass(old, 0, PROTOCOL_VERSION).await,
+        0,
+        "the filter has changed"
+    );
+    assert_eq!(
+        pass(new, 1, PROTOCOL_VERSION).await,
+        0,
+        "the cursor was elsewhere"
+    );
+    assert_eq!(
+        pass(new, 0, PROTOCOL_VERSION - 1).await,
+        0,
+        "the protocol is older"
+    );
+    subscriptions::pause(&rig.operator().await, &tester(), &id, None)
+        .await
+        .expect("paused");
+    assert_eq!(
+        (pass(new, 0, PROTOCOL_VERSION).await, filter().await),
+        (0, None),
+        "paused"
+    );
+    subscriptions::resume(&rig.operator().await, &tester(), &id)
+        .await
+        .expect("resumed");
     let client = rig.db.client().await;
-    client.batch_execute("begin; select from subscription_cursors for update").await.expect("a lock");
-    assert_eq!(pass(new, 0, PROTOCOL_VERSION).await, 0, "the cursor is locked");
+    client
+        .batch_execute("begin; select from subscription_cursors for update")
+        .await
+        .expect("a lock");
+    assert_eq!(
+        pass(new, 0, PROTOCOL_VERSION).await,
+        0,
+        "the cursor is locked"
+    );
     client.batch_execute("rollback").await.expect("unlocked");
     assert_eq!(delivered(&rig, &id).await, BTreeSet::new());
     assert_eq!(pass(new, 0, PROTOCOL_VERSION).await, 1);
-    assert_eq!(pass(new, 0, PROTOCOL_VERSION).await, 0, "another worker was faster");
+    assert_eq!(
+        pass(new, 0, PROTOCOL_VERSION).await,
+        0,
+        "another worker was faster"
+    );
     assert_eq!(delivered(&rig, &id).await, BTreeSet::from([1]));
 }
 
@@ -192,9 +290,18 @@ async fn cursor_is_written_once_a_second_while_nothing_matches() {
     let began = Instant::now();
     rig.events(300).await;
     settle(&rig).await;
-    let writes: i64 = rig.db.query_one("select count(*) from writes", &[]).await.get(0);
-    assert!(writes as f64 <= began.elapsed().as_secs_f64() + 2.0, "{writes} writes");
-    let shown = subscriptions::show(&rig.operator().await, &id).await.expect("a subscription");
+    let writes: i64 = rig
+        .db
+        .query_one("select count(*) from writes", &[])
+        .await
+        .get(0);
+    assert!(
+        writes as f64 <= began.elapsed().as_secs_f64() + 2.0,
+        "{writes} writes"
+    );
+    let shown = subscriptions::show(&rig.operator().await, &id)
+        .await
+        .expect("a subscription");
     assert_eq!((shown.behind, shown.open, shown.cursor), (0, 0, 300));
     worker.stop().await;
 }
@@ -203,7 +310,13 @@ async fn cursor_is_written_once_a_second_while_nothing_matches() {
 async fn at_most_a_thousand_deliveries_wait_for_their_first_try() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
-    let id = subscribe(&rig, "one", &receiver.url("/"), json!({"body": {"n": {"$gt": 100}}})).await;
+    let id = subscribe(
+        &rig,
+        "one",
+        &receiver.url("/"),
+        json!({"body": {"n": {"$gt": 100}}}),
+    )
+    .await;
     subscriptions::update(
         &rig.operator().await,
         &settings_context(),
@@ -232,7 +345,11 @@ async fn at_most_a_thousand_deliveries_wait_for_their_first_try() {
     settle(&rig).await;
     assert_eq!(delivered(&rig, &id).await, (101..=2_500).collect());
     assert_eq!(receiver.requests().len(), 2_400, "each once");
-    let limit: i64 = rig.db.query_one("select max(most) from open_deliveries", &[]).await.get(0);
+    let limit: i64 = rig
+        .db
+        .query_one("select max(most) from open_deliveries", &[])
+        .await
+        .get(0);
     assert!(limit <= 1_000, "{limit}");
     worker.stop().await;
 }
@@ -243,18 +360,43 @@ async fn every_body_is_decided() {
     let receiver = Receiver::start().await;
     let json = [("Content-Type", "application/json")];
     let large = format!("{{\"text\": \"{}\", \"id\": 7}}", "x".repeat(25 << 20));
-    let deep = format!("{{\"deep\": {}1{}, \"id\": 7}}", "[".repeat(10_000), "]".repeat(10_000));
-    for body in [b"id=7".as_slice(), b"{\"id\": 7", b"", b"\xff\xfe", large.as_bytes(), deep.as_bytes()] {
+    let deep = format!(
+        "{{\"deep\": {}1{}, \"id\": 7}}",
+        "[".repeat(10_000),
+        "]".repeat(10_000)
+    );
+    for body in [
+        b"id=7".as_slice(),
+        b"{\"id\": 7",
+        b"",
+        b"\xff\xfe",
+        large.as_bytes(),
+        deep.as_bytes(),
+    ] {
         rig.event(body, &json).await;
     }
     let with_id = subscribe(&rig, "id", &receiver.url("/"), json!({"body": {"id": 7}})).await;
-    let without = subscribe(&rig, "none", &receiver.url("/"), json!({"body": {"$exist": false}})).await;
+    let without = subscribe(
+        &rig,
+        "none",
+        &receiver.url("/"),
+        json!({"body": {"$exist": false}}),
+    )
+    .await;
     let worker = rig.worker("").await;
     settle(&rig).await;
     assert_eq!(delivered(&rig, &with_id).await, BTreeSet::from([5, 6]));
-    assert_eq!(delivered(&rig, &without).await, BTreeSet::from([1, 2, 3, 4]));
-    let metrics = get(worker.0.skeleton.admin_address, "/metrics", &[]).await.text();
-    assert!(metrics.contains("hooks_push_broken_bodies_total 3\n"), "{metrics}");
+    assert_eq!(
+        delivered(&rig, &without).await,
+        BTreeSet::from([1, 2, 3, 4])
+    );
+    let metrics = get(worker.0.skeleton.admin_address, "/metrics", &[])
+        .await
+        .text();
+    assert!(
+        metrics.contains("hooks_push_broken_bodies_total 3\n"),
+        "{metrics}"
+    );
     worker.stop().await;
 }
 
@@ -270,7 +412,9 @@ async fn subscription_that_matches_one_event_in_100_000_is_up_to_date() {
         settle(&rig).await;
     }
     assert_eq!(delivered(&rig, &id).await, BTreeSet::from([40_000]));
-    let shown = subscriptions::show(&rig.operator().await, &id).await.expect("a subscription");
+    let shown = subscriptions::show(&rig.operator().await, &id)
+        .await
+        .expect("a subscription");
     assert_eq!((shown.behind, shown.open, shown.cursor), (0, 0, 100_000));
     worker.stop().await;
 }
@@ -283,13 +427,23 @@ async fn replay_respects_the_filter_even_if_it_is_unreadable() {
     let matching = subscribe(&rig, "matching", url, json!({"body": {"n": 0}})).await;
     let other = subscribe(&rig, "other", url, json!({"body": {"n": 1}})).await;
     rig.events(1).await;
-    rig.db.execute("update subscription_cursors set cursor = 1", &[]).await;
+    rig.db
+        .execute("update subscription_cursors set cursor = 1", &[])
+        .await;
     let replay = async |push| {
-        let to = ReplayTargets { push, ..ReplayTargets::default() };
-        replay_event(&operator, &tester(), SOURCE, 1, &to).await.expect("replayed")
+        let to = ReplayTargets {
+            push,
+            ..ReplayTargets::default()
+        };
+        replay_event(&operator, &tester(), SOURCE, 1, &to)
+            .await
+            .expect("replayed")
     };
     let replayed = replay(PushTargets::All).await;
-    assert_eq!((replayed.deliveries.len(), replayed.filtered_out), (1, vec![other.clone()]));
+    assert_eq!(
+        (replayed.deliveries.len(), replayed.filtered_out),
+        (1, vec![other.clone()])
+    );
     assert_eq!(delivered(&rig, &matching).await, BTreeSet::from([1]));
     // A provider that requests a redelivery means everybody who had the event.
     rig.db
@@ -302,12 +456,23 @@ async fn replay_respects_the_filter_even_if_it_is_unreadable() {
         )
         .await
         .expect("an older event");
-    let redelivered = rig.db.query_one("select record_duplicate($1, 1, 'github')", &[&SOURCE]).await;
+    let redelivered = rig
+        .db
+        .query_one("select record_duplicate($1, 1, 'github')", &[&SOURCE])
+        .await;
     assert!(redelivered.get::<_, bool>(0));
     assert_eq!(delivered(&rig, &other).await, BTreeSet::new());
     let replayed = replay(PushTargets::Only(vec![other.clone()])).await;
-    assert_eq!((replayed.deliveries.len(), replayed.filtered_out.len()), (0, 1));
-    rig.db.execute(r#"update push_subscriptions set filter = '{"$unknown": 1}'"#, &[]).await;
+    assert_eq!(
+        (replayed.deliveries.len(), replayed.filtered_out.len()),
+        (0, 1)
+    );
+    rig.db
+        .execute(
+            r#"update push_subscriptions set filter = '{"$unknown": 1}'"#,
+            &[],
+        )
+        .await;
     assert_eq!(replay(PushTargets::All).await.filtered_out.len(), 2);
     assert_eq!(delivered(&rig, &other).await, BTreeSet::new());
 }
@@ -318,7 +483,8 @@ async fn large_body_passes_a_slow_network() {
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
     subscribe(&rig, "one", &receiver.url("/"), json!({"body": {"n": 1}})).await;
     let body = format!(r#"{{"text":"{}","n":1}}"#, "x".repeat(14 << 20));
-    rig.event(body.as_bytes(), &[("Content-Type", "application/json")]).await;
+    rig.event(body.as_bytes(), &[("Content-Type", "application/json")])
+        .await;
     let url = rig.db.url_for("push_worker");
     let proxy = Proxy::to_database(&url).await;
     proxy.throttle(Direction::ToClient);
@@ -326,6 +492,9 @@ async fn large_body_passes_a_slow_network() {
     config.database_url = proxy.url(&url).into();
     let worker = rig.start(config, |dependencies| dependencies).await;
     settle(&rig).await;
-    assert!(receiver.requests_to("/")[0].body == body.as_bytes(), "the body differs");
+    assert!(
+        receiver.requests_to("/")[0].body == body.as_bytes(),
+        "the body differs"
+    );
     worker.stop().await;
 }

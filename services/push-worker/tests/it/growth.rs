@@ -21,9 +21,15 @@ async fn partitions_in_plan(
     args: &str,
 ) -> Vec<String> {
     let prepare = format!("prepare {name:?} as {text}");
-    client.batch_execute(&prepare).await.unwrap_or_else(|error| panic!("{name}: {error:?}"));
+    client
+        .batch_execute(&prepare)
+        .await
+        .unwrap_or_else(|error| panic!("{name}: {error:?}"));
     let explain = format!("explain (costs off) execute {name:?}({args})");
-    let rows = client.query(&explain, &[]).await.unwrap_or_else(|error| panic!("{name}: {error:?}"));
+    let rows = client
+        .query(&explain, &[])
+        .await
+        .unwrap_or_else(|error| panic!("{name}: {error:?}"));
     let plan: Vec<String> = rows.iter().map(|row| row.get(0)).collect();
     let mut names: Vec<String> = plan
         .iter()
@@ -37,7 +43,9 @@ async fn partitions_in_plan(
 }
 
 fn named(all: &[Sql], name: &str) -> Sql {
-    *all.iter().find(|sql| sql.name == name).unwrap_or_else(|| panic!("no statement {name}"))
+    *all.iter()
+        .find(|sql| sql.name == name)
+        .unwrap_or_else(|| panic!("no statement {name}"))
 }
 
 #[tokio::test]
@@ -49,7 +57,10 @@ async fn statements_use_only_one_of_400_partitions() {
     )
     .await;
     let client = db.client().await;
-    client.batch_execute("set plan_cache_mode = force_custom_plan").await.expect("set");
+    client
+        .batch_execute("set plan_cache_mode = force_custom_plan")
+        .await
+        .expect("set");
     let day = "(now() at time zone 'UTC')::date - 100";
     let lower = format!("(({day})::timestamp at time zone 'UTC')");
     let upper = format!("(({day} + 1)::timestamp at time zone 'UTC')");
@@ -61,9 +72,18 @@ async fn statements_use_only_one_of_400_partitions() {
                 "1, '{{a}}', '{{1}}', '{{1}}', '{{f}}', '{{d}}', array[{token}]::uuid[], 60, 'w', {day}, {lower}, {upper}"
             ),
         ),
-        ("store::FETCH_EVENTS", format!("'{{a}}', '{{1}}', '{{1}}', {lower}, {upper}, 10")),
-        ("store::FETCH_NEW", format!("'{{a}}', '{{1}}', '{{1}}', {lower}, {upper}, 10")),
-        ("store::PUT_FIRST", format!("'s', 'a', 1, 'd', {lower}, {upper}")),
+        (
+            "store::FETCH_EVENTS",
+            format!("'{{a}}', '{{1}}', '{{1}}', {lower}, {upper}, 10"),
+        ),
+        (
+            "store::FETCH_NEW",
+            format!("'{{a}}', '{{1}}', '{{1}}', {lower}, {upper}, 10"),
+        ),
+        (
+            "store::PUT_FIRST",
+            format!("'s', 'a', 1, 'd', {lower}, {upper}"),
+        ),
     ];
     for (name, args) in &worker {
         let text = match store::DAY_STATEMENTS.iter().find(|sql| sql.name == *name) {
@@ -74,14 +94,27 @@ async fn statements_use_only_one_of_400_partitions() {
         assert_eq!(seen.len(), 1, "{name}: {seen:?}");
     }
     let operators = [
-        ("statements::RETRY_DELIVERY", format!("'d', {lower}, {upper}, null")),
-        ("statements::RETRY_PICKED", format!("'{{d}}', {lower}, {upper}, null, 's', '{{1}}'")),
-        ("statements::FIND_EVENT", format!("'a', 1, {lower}, {upper}")),
+        (
+            "statements::RETRY_DELIVERY",
+            format!("'d', {lower}, {upper}, null"),
+        ),
+        (
+            "statements::RETRY_PICKED",
+            format!("'{{d}}', {lower}, {upper}, null, 's', '{{1}}'"),
+        ),
+        (
+            "statements::FIND_EVENT",
+            format!("'a', 1, {lower}, {upper}"),
+        ),
     ];
     for (name, args) in &operators {
-        let seen =
-            partitions_in_plan(&client, name, named(hooks_inspector::push::STATEMENTS, name).text, args)
-                .await;
+        let seen = partitions_in_plan(
+            &client,
+            name,
+            named(hooks_inspector::push::STATEMENTS, name).text,
+            args,
+        )
+        .await;
         assert_eq!(seen.len(), 1, "{name}: {seen:?}");
     }
 }
@@ -104,22 +137,47 @@ async fn backlog_of_one_subscription_does_not_slow_down_others() {
     rig.db.execute("analyze deliveries", &[]).await;
     let connection = rig.connection().await;
     let claims = claim_up_to(&connection, 10).await;
-    let of = |id: &SubscriptionId| claims.iter().filter(|claim| claim.subscription == *id).count();
+    let of = |id: &SubscriptionId| {
+        claims
+            .iter()
+            .filter(|claim| claim.subscription == *id)
+            .count()
+    };
     assert_eq!((of(&heavy), of(&light)), (5, 5), "an even share");
     let (picked, read) = rows_read_by_pick(&rig, &[], &[heavy, light]).await;
-    assert!(picked == 2 && read < 100, "{read} rows read to select {picked} subscriptions");
+    assert!(
+        picked == 2 && read < 100,
+        "{read} rows read to select {picked} subscriptions"
+    );
 }
 
 /// How many subscriptions a pick selects, and how many cursors and deliveries it reads. Its duration would vary.
-async fn rows_read_by_pick(rig: &Rig, sources: &[String], subscriptions: &[SubscriptionId]) -> (usize, i64) {
+async fn rows_read_by_pick(
+    rig: &Rig,
+    sources: &[String],
+    subscriptions: &[SubscriptionId],
+) -> (usize, i64) {
     let connection = rig.claiming_session().await;
     let count = "select sum(idx_tup_fetch + seq_tup_read)::bigint from pg_stat_xact_user_tables
         where relname in ('deliveries', 'subscription_cursors', 'push_subscriptions')";
     connection.batch_execute("begin").await.expect("begin");
-    let pick =
-        Pick { protocol: 1, sources, subscriptions, paused_sources: &[], limit: 10, only_proven: false };
+    let pick = Pick {
+        protocol: 1,
+        sources,
+        subscriptions,
+        paused_sources: &[],
+        limit: 10,
+        only_proven: false,
+    };
     let (picked, _) = store::pick(&connection, &pick).await.expect("picked");
-    (picked.len(), connection.query_one(count, &[]).await.expect("stats").get(0))
+    (
+        picked.len(),
+        connection
+            .query_one(count, &[])
+            .await
+            .expect("stats")
+            .get(0),
+    )
 }
 
 #[tokio::test]
@@ -132,10 +190,18 @@ async fn claim_reads_nothing_of_subscriptions_that_are_idle_or_wait_for_a_retry(
         insert into deliveries (id, subscription_id, source, sequence, received_at, state, attempts, cycle_attempts, next_attempt_at)
             select 'dlv_' || n, 'sub_' || n, 'other', 1, now(), 'pending', 1, 1, now() + interval '1 hour' from generate_series(1, 1000) n;
         analyze";
-    rig.db.client().await.batch_execute(others).await.expect("stored");
+    rig.db
+        .client()
+        .await
+        .batch_execute(others)
+        .await
+        .expect("stored");
     rig.events(1).await;
     let (picked, read) = rows_read_by_pick(&rig, &[SOURCE.to_owned()], &[]).await;
-    assert!(picked == 1 && read < 20, "{read} rows read to select {picked} subscriptions");
+    assert!(
+        picked == 1 && read < 20,
+        "{read} rows read to select {picked} subscriptions"
+    );
 }
 
 #[tokio::test]
@@ -143,13 +209,20 @@ async fn slow_claims_are_planned_again_but_not_each_time() {
     let db = TestDb::create().await;
     let proxy = Proxy::to_database(&db.url()).await;
     let target = Target::parse(&proxy.url(&db.url()).into()).expect("a URL");
-    let connection = connect(&target, &ConnectionOptions::service("test")).await.expect("a session");
+    let connection = connect(&target, &ConnectionOptions::service("test"))
+        .await
+        .expect("a session");
     let discarded = proxy.count(At::sql_with("discard plans").always());
     let slow = async || {
-        connection.replan_after(std::time::Duration::from_secs(1)).await;
+        connection
+            .replan_after(std::time::Duration::from_secs(1))
+            .await;
         discarded.fired()
     };
-    until(TIMEOUT, "a slow claim that keeps its plans", async || slow().await == slow().await).await;
+    until(TIMEOUT, "a slow claim that keeps its plans", async || {
+        slow().await == slow().await
+    })
+    .await;
     let before = discarded.fired();
     until(TIMEOUT, "new plans", async || slow().await > before).await;
 }
@@ -161,8 +234,13 @@ async fn new_event_needs_two_round_trips() {
     rig.subscribe("one", "http://127.0.0.1:9/").await;
     let proxy = Proxy::to_database(&rig.db.url_for("push_worker")).await;
     let target = Target::parse(&proxy.url(&rig.db.url_for("push_worker")).into()).expect("a URL");
-    let connection = connect(&target, &ConnectionOptions::unhurried("test")).await.expect("a session");
-    let request = ClaimRequest { sources: vec![SOURCE.to_owned()], ..claim_request(10) };
+    let connection = connect(&target, &ConnectionOptions::unhurried("test"))
+        .await
+        .expect("a session");
+    let request = ClaimRequest {
+        sources: vec![SOURCE.to_owned()],
+        ..claim_request(10)
+    };
     let claim = || hooks_push_worker::claim::batch::claim(&connection, &request, |_| false);
     // The first claim prepares the statements.
     rig.events(1).await;
@@ -170,17 +248,28 @@ async fn new_event_needs_two_round_trips() {
 
     rig.events(1).await;
     let blocker = rig.db.client().await;
-    blocker.batch_execute("begin; lock deliveries in share mode").await.expect("a lock");
+    blocker
+        .batch_execute("begin; lock deliveries in share mode")
+        .await
+        .expect("a lock");
     let statements = proxy.count(At::sql(|_| true).always());
     let release = async {
         // begin and pick; fan-out, commit, definition, event and confirmation.
-        until(TIMEOUT, "seven statements", async || statements.fired() == 7).await;
+        until(TIMEOUT, "seven statements", async || {
+            statements.fired() == 7
+        })
+        .await;
         blocker.batch_execute("commit").await.expect("commit");
     };
     let (batch, ()) = tokio::join!(claim(), release);
     let batch = batch.expect("a claim");
     assert_eq!(
-        (batch.claims.len(), batch.events.len(), batch.active.len(), statements.fired()),
+        (
+            batch.claims.len(),
+            batch.events.len(),
+            batch.active.len(),
+            statements.fired()
+        ),
         (1, 1, 1, 7)
     );
 }
@@ -200,9 +289,13 @@ async fn plan_for_an_empty_table_does_not_read_finished_deliveries() {
         tokio_postgres::SimpleQueryMessage::Row(row) => row.get(0),
         _ => None,
     });
-    let scans: Vec<&str> = lines.filter(|line| line.contains(" on deliveries")).collect();
+    let scans: Vec<&str> = lines
+        .filter(|line| line.contains(" on deliveries"))
+        .collect();
     assert!(
-        scans.len() == 2 && scans[0].contains("deliveries_processing") && scans[1].contains("deliveries_due"),
+        scans.len() == 2
+            && scans[0].contains("deliveries_processing")
+            && scans[1].contains("deliveries_due"),
         "{scans:?}"
     );
 }
@@ -212,7 +305,9 @@ async fn wk18_deliveries_of_a_slow_claim_are_checked_again_together() {
     let (rig, receiver, gate) = (Rig::new().await, Receiver::start().await, Gate::closed());
     rig.subscribe("active", &receiver.url("/active")).await;
     let paused = rig.subscribe("paused", &receiver.url("/paused")).await;
-    rig.db.execute("update subscription_cursors set window_size = 50", &[]).await;
+    rig.db
+        .execute("update subscription_cursors set window_size = 50", &[])
+        .await;
     rig.events(50).await;
     // The events of returned claims are loaded after their subscriptions were confirmed.
     let connection = rig.connection().await;
@@ -228,7 +323,10 @@ async fn wk18_deliveries_of_a_slow_claim_are_checked_again_together() {
     loading.wait(TIMEOUT).await;
     assert_eq!(rig.count("processing").await, 100);
     rig.db
-        .execute("update subscription_cursors set state = 'paused' where subscription_id = $1", &[&paused])
+        .execute(
+            "update subscription_cursors set state = 'paused' where subscription_id = $1",
+            &[&paused],
+        )
         .await;
     // Nothing shows from outside that the confirmation has become too old.
     tokio::time::sleep(Duration::from_millis(500)).await;
@@ -238,6 +336,13 @@ async fn wk18_deliveries_of_a_slow_claim_are_checked_again_together() {
     })
     .await;
     worker.stop().await;
-    assert_eq!(["/active", "/paused"].map(|path| receiver.requests_to(path).len()), [50, 0]);
-    assert!((2..20).contains(&confirmations.fired()), "{} confirmations", confirmations.fired());
+    assert_eq!(
+        ["/active", "/paused"].map(|path| receiver.requests_to(path).len()),
+        [50, 0]
+    );
+    assert!(
+        (2..20).contains(&confirmations.fired()),
+        "{} confirmations",
+        confirmations.fired()
+    );
 }

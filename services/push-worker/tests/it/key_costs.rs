@@ -35,10 +35,19 @@ impl Meter {
         let mut new = NewSubscription::new("one", SOURCE, "http://127.0.0.1:9/");
         change(&mut new);
         let subscription = rig.subscribe_with(new).await;
-        rig.db.execute("update subscription_cursors set window_size = 100", &[]).await;
-        rig.db.execute("vacuum analyze deliveries, attempts, changed_keys", &[]).await;
+        rig.db
+            .execute("update subscription_cursors set window_size = 100", &[])
+            .await;
+        rig.db
+            .execute("vacuum analyze deliveries, attempts, changed_keys", &[])
+            .await;
         let (claiming, filtering) = (rig.claiming_session().await, rig.connection().await);
-        let meter = Self { rig, subscription, claiming, filtering };
+        let meter = Self {
+            rig,
+            subscription,
+            claiming,
+            filtering,
+        };
         for _ in 0..10 {
             meter.rig.many_events(1).await;
             meter.deliver(1, |_| None).await;
@@ -48,19 +57,46 @@ impl Meter {
 
     /// Creates the deliveries of the next events, if the subscription has a filter or a key.
     async fn pass(&self, events: i32, key: fn(i64) -> Option<Uuid>) {
-        let waiting = store::filtered(&self.filtering, PROTOCOL_VERSION, &[], &[&self.subscription]).await;
-        let Some(store::Waiting { cursor, filter_id, is_full, .. }) = waiting.expect("a list").pop() else {
+        let waiting = store::filtered(
+            &self.filtering,
+            PROTOCOL_VERSION,
+            &[],
+            &[&self.subscription],
+        )
+        .await;
+        let Some(store::Waiting {
+            cursor,
+            filter_id,
+            is_full,
+            ..
+        }) = waiting.expect("a list").pop()
+        else {
             return;
         };
-        assert!(!is_full, "deliveries that wait for their turn count towards no limit");
+        assert!(
+            !is_full,
+            "deliveries that wait for their turn count towards no limit"
+        );
         let (reached, received_at) = (cursor + i64::from(events), OffsetDateTime::now_utc());
         let matching: Vec<_> = (cursor + 1..=reached)
-            .map(|sequence| Matching { sequence, received_at, key_hash: key(sequence) })
+            .map(|sequence| Matching {
+                sequence,
+                received_at,
+                key_hash: key(sequence),
+            })
             .collect();
         let subscription = &self.subscription;
-        let passing =
-            Passing { subscription, filter_id, began: cursor, reached, is_newest: true, matching: &matching };
-        let passed = store::pass_events(&self.filtering, PROTOCOL_VERSION, &[passing]).await.expect("passed");
+        let passing = Passing {
+            subscription,
+            filter_id,
+            began: cursor,
+            reached,
+            is_newest: true,
+            matching: &matching,
+        };
+        let passed = store::pass_events(&self.filtering, PROTOCOL_VERSION, &[passing])
+            .await
+            .expect("passed");
         assert_eq!(passed[0].cursor, reached);
     }
 
@@ -68,8 +104,11 @@ impl Meter {
         self.pass(events, key).await;
         let mut left = events as usize;
         while left > 0 {
-            let results: Vec<_> =
-                claim_up_to(&self.claiming, left.min(50)).await.iter().map(success).collect();
+            let results: Vec<_> = claim_up_to(&self.claiming, left.min(50))
+                .await
+                .iter()
+                .map(success)
+                .collect();
             assert!(!results.is_empty(), "{left} deliveries cannot be claimed");
             record_all(&self.claiming, PROTOCOL_VERSION, &results).await;
             left -= results.len();
@@ -79,9 +118,13 @@ impl Meter {
     /// Without the log, which the test writes.
     async fn buffers(&self) -> f64 {
         for session in [&self.claiming, &self.filtering] {
-            session.batch_execute("select pg_stat_force_next_flush()").await.expect("statistics");
+            session
+                .batch_execute("select pg_stat_force_next_flush()")
+                .await
+                .expect("statistics");
         }
-        let sql = "select sum(heap_blks_hit + heap_blks_read + idx_blks_hit + idx_blks_read)::float8
+        let sql =
+            "select sum(heap_blks_hit + heap_blks_read + idx_blks_hit + idx_blks_read)::float8
             from pg_statio_user_tables where relname not like 'events%'";
         self.rig.db.query_one(sql, &[]).await.get(0)
     }
@@ -99,14 +142,22 @@ impl Meter {
     /// Runs a statement, and keeps its buffers out of the next measurement.
     async fn execute(&self, sql: &str) {
         let sql = format!("{sql}; select pg_stat_force_next_flush()");
-        self.rig.db.client().await.batch_execute(&sql).await.expect(&sql);
+        self.rig
+            .db
+            .client()
+            .await
+            .batch_execute(&sql)
+            .await
+            .expect(&sql);
     }
 }
 
 #[tokio::test]
 async fn stuck_key_raises_the_buffers_of_other_keys_by_at_most_a_quarter() {
-    let stuck = std::env::var("HOOKS_TEST_STUCK_EVENTS").map_or(10_000, |n| n.parse().expect("a number"));
-    let meter = Meter::start(|new| new.settings.ordering_key = Some(vec!["n".to_owned()].into())).await;
+    let stuck =
+        std::env::var("HOOKS_TEST_STUCK_EVENTS").map_or(10_000, |n| n.parse().expect("a number"));
+    let meter =
+        Meter::start(|new| new.settings.ordering_key = Some(vec!["n".to_owned()].into())).await;
     let others = |sequence| Some(Uuid::from_u128(2 * (sequence % KEYS_IN_PAGE) as u128));
     let alone = meter.per_delivery(others).await;
 
@@ -115,12 +166,18 @@ async fn stuck_key_raises_the_buffers_of_other_keys_by_at_most_a_quarter() {
         // In the index, this key lies among the others.
         meter.pass(PAGE, |_| Some(Uuid::from_u128(99))).await;
     }
-    let first = only_claim(claim(&meter.claiming, &claim_request(10)).await.expect("a claim"));
+    let first = only_claim(
+        claim(&meter.claiming, &claim_request(10))
+            .await
+            .expect("a claim"),
+    );
     let retry = Verdict::Retry(Duration::from_secs(3600), DueReason::Schedule);
     record(&meter.claiming, result(&first, Outcome::HttpError, retry)).await;
 
     let with_old_plans = meter.per_delivery(others).await;
-    meter.execute("analyze deliveries, attempts, changed_keys").await;
+    meter
+        .execute("analyze deliveries, attempts, changed_keys")
+        .await;
     let with_new_plans = meter.per_delivery(others).await;
     println!(
         "{alone:.1} buffers alone, {with_old_plans:.1} beside {stuck} events, {with_new_plans:.1} with new plans"
@@ -133,7 +190,10 @@ async fn stuck_key_raises_the_buffers_of_other_keys_by_at_most_a_quarter() {
 async fn subscriptions_without_a_key_need_at_most_15_percent_more_buffers() {
     // The buffers that a delivery used in 1.0.0-rc.1, without ordering keys. Runs differ by about 0.1.
     for (filter, before) in [(None, 29.0), (Some(json!("n?")), 53.0)] {
-        let buffers = Meter::start(|new| new.settings.r#where = filter).await.per_delivery(|_| None).await;
+        let buffers = Meter::start(|new| new.settings.r#where = filter)
+            .await
+            .per_delivery(|_| None)
+            .await;
         println!("{buffers:.1} buffers, {before} before");
         assert!(buffers > 0.0 && buffers <= 1.15 * before);
     }

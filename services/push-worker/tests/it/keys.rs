@@ -39,9 +39,20 @@ impl Keyed {
     /// `key` is SQL that computes an event's key from its `sequence`.
     async fn new(events: i32, key: &str) -> Self {
         let rig = Rig::new().await;
-        let id = subscribe(&rig, "one", "http://127.0.0.1:9/", json!({"ordering_key": "key"})).await;
+        let id = subscribe(
+            &rig,
+            "one",
+            "http://127.0.0.1:9/",
+            json!({"ordering_key": "key"}),
+        )
+        .await;
         rig.many_events(events).await;
-        let keyed = Self { id, worker: rig.claiming_session().await, operator: rig.operator().await, rig };
+        let keyed = Self {
+            id,
+            worker: rig.claiming_session().await,
+            operator: rig.operator().await,
+            rig,
+        };
         keyed
             .run(&format!(
                 "update events set body = convert_to(json_build_object('key', {key})::text, 'UTF8')"
@@ -51,7 +62,13 @@ impl Keyed {
     }
 
     async fn run(&self, sql: &str) {
-        self.rig.db.client().await.batch_execute(sql).await.expect(sql);
+        self.rig
+            .db
+            .client()
+            .await
+            .batch_execute(sql)
+            .await
+            .expect(sql);
     }
 
     async fn count(&self, sql: &str) -> i64 {
@@ -66,7 +83,10 @@ impl Keyed {
     }
 
     async fn erase(&self, sequence: i64) {
-        self.run(&format!("select erase_events('{{{SOURCE}}}', '{{{sequence}}}')")).await;
+        self.run(&format!(
+            "select erase_events('{{{SOURCE}}}', '{{{sequence}}}')"
+        ))
+        .await;
     }
 
     async fn create(&self, events: i64) {
@@ -75,10 +95,25 @@ impl Keyed {
 
     /// Reads the next events, runs `meanwhile`, and creates their deliveries.
     async fn create_after(&self, events: i64, meanwhile: impl Future<Output = ()>) {
-        let mut all = store::filtered(&self.worker, PROTOCOL_VERSION, &[], &[]).await.expect("subscriptions");
-        let Some(store::Waiting { filter_id, cursor: began, newest, .. }) = all.pop() else { return };
-        let limit = PageLimit { events, bytes: 1 << 20 };
-        let page = store::next_events(&self.worker, SOURCE, began, newest, limit).await.expect("events");
+        let mut all = store::filtered(&self.worker, PROTOCOL_VERSION, &[], &[])
+            .await
+            .expect("subscriptions");
+        let Some(store::Waiting {
+            filter_id,
+            cursor: began,
+            newest,
+            ..
+        }) = all.pop()
+        else {
+            return;
+        };
+        let limit = PageLimit {
+            events,
+            bytes: 1 << 20,
+        };
+        let page = store::next_events(&self.worker, SOURCE, began, newest, limit)
+            .await
+            .expect("events");
         let key = OrderingKey::from(vec!["key".to_owned()]);
         let matching = page.events.iter().map(|event| Matching {
             sequence: event.sequence,
@@ -95,51 +130,85 @@ impl Keyed {
             is_newest: false,
             matching,
         };
-        store::pass_events(&self.worker, PROTOCOL_VERSION, &[passing]).await.expect("passed");
+        store::pass_events(&self.worker, PROTOCOL_VERSION, &[passing])
+            .await
+            .expect("passed");
     }
 
     /// Claims, and expects exactly these events.
     async fn claims<const N: usize>(&self, expected: [i64; N]) -> [Claimed; N] {
         let mut claims = claim_up_to(&self.worker, 10).await;
         claims.sort_by_key(|claim| claim.sequence);
-        assert_eq!(claims.iter().map(|claim| claim.sequence).collect::<Vec<_>>(), expected);
+        assert_eq!(
+            claims
+                .iter()
+                .map(|claim| claim.sequence)
+                .collect::<Vec<_>>(),
+            expected
+        );
         claims.try_into().expect("as many as expected")
     }
 
     async fn reported(&self) -> String {
-        let reported = store::report_incidents(&self.rig.connection().await, None).await.expect("reported");
+        let reported = store::report_incidents(&self.rig.connection().await, None)
+            .await
+            .expect("reported");
         reported.concat().replace(&format!(" {}", self.id), "")
     }
 }
 
 fn number(request: &Request, header: &str) -> u64 {
-    request.header(header).and_then(|text| text.parse().ok()).expect(header)
+    request
+        .header(header)
+        .and_then(|text| text.parse().ok())
+        .expect(header)
 }
 
 #[tokio::test]
 async fn ok1_each_key_arrives_in_order_despite_failures_and_kills() {
     const HANDLER: Duration = Duration::from_millis(20);
-    let (keyed, receiver) = (Keyed::new(1_000, "(sequence - 1) / 5").await, Receiver::start().await);
-    let try_of =
-        |request: &Request| (number(request, "X-Hooks-Sequence"), number(request, "X-Hooks-Attempt"));
+    let (keyed, receiver) = (
+        Keyed::new(1_000, "(sequence - 1) / 5").await,
+        Receiver::start().await,
+    );
+    let try_of = |request: &Request| {
+        (
+            number(request, "X-Hooks-Sequence"),
+            number(request, "X-Hooks-Attempt"),
+        )
+    };
     receiver.respond_with("/", move |request| {
         let (sequence, attempt) = try_of(request);
-        Script::status(if sequence.is_multiple_of(7) && attempt == 1 { 500 } else { 200 }).delay(HANDLER)
+        Script::status(if sequence.is_multiple_of(7) && attempt == 1 {
+            500
+        } else {
+            200
+        })
+        .delay(HANDLER)
     });
-    keyed.change(json!({"url": receiver.url("/"), "retry": {"schedule": ["10ms", "10ms"]}})).await;
+    keyed
+        .change(json!({"url": receiver.url("/"), "retry": {"schedule": ["10ms", "10ms"]}}))
+        .await;
     let file = ConfigFile::write(&keyed.rig.yaml(""));
-    let launch = Launch::service("hooks-push-worker").config(file.path()).env("HOOKS_SECRET_KEYS", KEYS);
+    let launch = Launch::service("hooks-push-worker")
+        .config(file.path())
+        .env("HOOKS_SECRET_KEYS", KEYS);
     let (mut workers, mut names, mut killed) = (Vec::new(), Vec::<String>::new(), Vec::new());
-    keyed.run("update subscription_cursors set state = 'paused'").await;
+    keyed
+        .run("update subscription_cursors set state = 'paused'")
+        .await;
     for _ in 0..4 {
         workers.push(launch.start());
         let new = "select id::text from service_instances where id::text <> all($1)";
-        let row =
-            until(TIMEOUT, "the worker's name", async || keyed.rig.db.query(new, &[&names]).await.pop())
-                .await;
+        let row = until(TIMEOUT, "the worker's name", async || {
+            keyed.rig.db.query(new, &[&names]).await.pop()
+        })
+        .await;
         names.push(row.get(0));
     }
-    keyed.run("update subscription_cursors set state = 'active'").await;
+    keyed
+        .run("update subscription_cursors set state = 'active'")
+        .await;
     for (worker, requests) in workers.iter_mut().zip([100, 200, 300, 400]) {
         receiver.wait_for(requests, TIMEOUT).await;
         killed.push(names.remove(0));
@@ -158,13 +227,22 @@ async fn ok1_each_key_arrives_in_order_despite_failures_and_kills() {
     requests.retain(|request| request.complete);
     let key = |request: &Request| (try_of(request).0 - 1) / 5;
     requests.sort_by_key(|request| (key(request), request.arrived));
-    for pair in requests.windows(2).filter(|pair| key(&pair[0]) == key(&pair[1])) {
+    for pair in requests
+        .windows(2)
+        .filter(|pair| key(&pair[0]) == key(&pair[1]))
+    {
         let (first, second) = (try_of(&pair[0]), try_of(&pair[1]));
         assert!(first <= second, "{first:?} has overtaken {second:?}");
         // Only a kill repeats the number of an attempt.
-        assert!(first == second || pair[1].arrived >= pair[0].arrived + HANDLER, "{second:?} overlaps");
+        assert!(
+            first == second || pair[1].arrived >= pair[0].arrived + HANDLER,
+            "{second:?} overlaps"
+        );
     }
-    assert!(receiver.peak_in_flight() > 1, "different keys are sent in parallel");
+    assert!(
+        receiver.peak_in_flight() > 1,
+        "different keys are sent in parallel"
+    );
 }
 
 /// Ends the leases of these workers.
@@ -212,7 +290,9 @@ async fn ok2_no_key_is_forgotten_beside_operators_erasure_and_expiry() {
             actions.set(step + 1);
         }
         is_done.set(true);
-        hooks_core::backlog::restart(&keyed.operator, &keyed.id).await.expect("restarted");
+        hooks_core::backlog::restart(&keyed.operator, &keyed.id)
+            .await
+            .expect("restarted");
     };
     keyed.create(30).await;
     tokio::join!(join_all((0..4).map(|_| work())), operate);
@@ -220,36 +300,66 @@ async fn ok2_no_key_is_forgotten_beside_operators_erasure_and_expiry() {
 
 /// One action on a random delivery. It may be rejected, because workers change states meanwhile.
 async fn act(keyed: &Keyed, step: usize) {
-    let (Keyed { rig, id, operator, .. }, actor) = (keyed, &tester());
+    let (
+        Keyed {
+            rig, id, operator, ..
+        },
+        actor,
+    ) = (keyed, &tester());
     let random = "select id, sequence from deliveries where not erased
         order by (completed_at is null and next_attempt_at is not null) = $1 desc, random() limit 1";
     let row = rig.db.query_one(random, &[&rand::random::<bool>()]).await;
     let (delivery, sequence): (DeliveryId, i64) = (row.get(0), row.get(1));
-    let to = ReplayTargets { push: PushTargets::All, ..ReplayTargets::default() };
+    let to = ReplayTargets {
+        push: PushTargets::All,
+        ..ReplayTargets::default()
+    };
     let check = |error: Option<OperatorError>| {
-        assert!(!matches!(error, Some(OperatorError::Database(_))), "{error:?}")
+        assert!(
+            !matches!(error, Some(OperatorError::Database(_))),
+            "{error:?}"
+        )
     };
     match step % 8 {
         _ if step == 40 => {
             let owner = rig.db.client().await;
             let expire = include_str!("../../src/maintenance/store/expire_backlog.sql");
-            let (from, before) =
-                (time::OffsetDateTime::UNIX_EPOCH, time::OffsetDateTime::now_utc() - time::Duration::HOUR);
+            let (from, before) = (
+                time::OffsetDateTime::UNIX_EPOCH,
+                time::OffsetDateTime::now_utc() - time::Duration::HOUR,
+            );
             let age = format!("begin; select from subscription_cursors for no key update;
                 update deliveries set received_at = 'epoch' where sequence between {sequence} and {sequence} + 5");
             owner.batch_execute(&age).await.expect("aged");
-            owner.execute(expire, &[&SOURCE, &from, &before]).await.expect("expired");
+            owner
+                .execute(expire, &[&SOURCE, &from, &before])
+                .await
+                .expect("expired");
             let undo = "update deliveries set received_at = (select min(received_at) from events) where received_at = 'epoch'; commit";
             owner.batch_execute(undo).await.expect("committed");
         }
         0 => check(deliveries::retry(operator, actor, &delivery).await.err()),
         1 => check(deliveries::cancel(operator, actor, &delivery).await.err()),
-        2 | 3 => check(replay_event(operator, actor, SOURCE, sequence, &to).await.err()),
-        4 => check(deliveries::retry_where(operator, actor, &deliveries::Filter::default()).await.err()),
+        2 | 3 => check(
+            replay_event(operator, actor, SOURCE, sequence, &to)
+                .await
+                .err(),
+        ),
+        4 => check(
+            deliveries::retry_where(operator, actor, &deliveries::Filter::default())
+                .await
+                .err(),
+        ),
         5 => keyed.erase(sequence).await,
-        6 => keyed.change(json!({"ordering_key": ["key", format!("other{step}")]})).await,
+        6 => {
+            keyed
+                .change(json!({"ordering_key": ["key", format!("other{step}")]}))
+                .await
+        }
         _ => {
-            hooks_core::backlog::restart(operator, id).await.expect("restarted");
+            hooks_core::backlog::restart(operator, id)
+                .await
+                .expect("restarted");
         }
     }
 }
@@ -292,7 +402,11 @@ async fn ok4_retried_earlier_event_goes_next() {
         let [first] = keyed.claims([1]).await;
         record(&keyed.worker, final_failure(&first)).await;
         let [second] = keyed.claims([2]).await;
-        let retry = async || deliveries::retry(&keyed.operator, &tester(), &first.id).await.expect("retried");
+        let retry = async || {
+            deliveries::retry(&keyed.operator, &tester(), &first.id)
+                .await
+                .expect("retried")
+        };
         if is_being_sent {
             retry().await;
             keyed.claims([]).await;
@@ -317,13 +431,17 @@ async fn ok5_erasure_leaves_no_hash_and_frees_other_keys() {
     keyed.create_after(1, keyed.erase(6)).await;
     let [_, done, _] = keyed.claims([1, 3, 6]).await;
     record(&keyed.worker, success(&done)).await;
-    keyed.run("update subscription_cursors set state = 'paused'").await;
+    keyed
+        .run("update subscription_cursors set state = 'paused'")
+        .await;
     for sequence in [1, 3, 4, 5] {
         keyed.erase(sequence).await;
     }
     let hashes = "select count(key_hash) from (select key_hash from deliveries union select key_hash from changed_keys) h";
     assert_eq!(keyed.count(hashes).await, 1, "only that of event 2");
-    keyed.run("update subscription_cursors set state = 'active'").await;
+    keyed
+        .run("update subscription_cursors set state = 'active'")
+        .await;
     keyed.claims([2]).await;
     keyed.erase(2).await;
     assert_eq!(keyed.count(hashes).await, 0);
@@ -331,17 +449,37 @@ async fn ok5_erasure_leaves_no_hash_and_frees_other_keys() {
 
 #[tokio::test]
 async fn ok6_stuck_key_holds_up_neither_other_keys_nor_events_without_one() {
-    let keyed = Keyed::new(1_210, "case when sequence <= 1200 then 1 when sequence > 1203 then 2 end").await;
+    let keyed = Keyed::new(
+        1_210,
+        "case when sequence <= 1200 then 1 when sequence > 1203 then 2 end",
+    )
+    .await;
     let receiver = Receiver::start().await;
     receiver.respond_with("/", |request| {
-        Script::status(if [1, 1_201].contains(&number(request, "X-Hooks-Sequence")) { 500 } else { 200 })
+        Script::status(
+            if [1, 1_201].contains(&number(request, "X-Hooks-Sequence")) {
+                500
+            } else {
+                200
+            },
+        )
     });
     keyed.change(json!({"url": receiver.url("/")})).await;
     let worker = keyed.rig.worker(LONG_WAIT).await;
     delivered(&keyed.rig, 9).await;
-    assert_eq!(keyed.count("select count(*) from deliveries where next_attempt_at is null").await, 1_199);
-    let metrics = get(worker.0.skeleton.admin_address, "/metrics", &[]).await.text();
-    assert!(metrics.contains("hooks_push_without_key_total{subscription=\"one\"} 3\n"), "{metrics}");
+    assert_eq!(
+        keyed
+            .count("select count(*) from deliveries where next_attempt_at is null")
+            .await,
+        1_199
+    );
+    let metrics = get(worker.0.skeleton.admin_address, "/metrics", &[])
+        .await
+        .text();
+    assert!(
+        metrics.contains("hooks_push_without_key_total{subscription=\"one\"} 3\n"),
+        "{metrics}"
+    );
 }
 
 #[tokio::test]
@@ -352,10 +490,14 @@ async fn ok7_removing_the_setting_or_the_subscription_ends_all_waiting() {
         let [first, _] = keyed.claims([1, 2]).await;
         record(&keyed.worker, final_failure(&first)).await;
         if deletes {
-            subscriptions::delete(&keyed.operator, &tester(), &keyed.id).await.expect("deleted");
+            subscriptions::delete(&keyed.operator, &tester(), &keyed.id)
+                .await
+                .expect("deleted");
         } else {
             keyed.change(json!({"ordering_key": null})).await;
-            deliveries::retry(&keyed.operator, &tester(), &first.id).await.expect("retried");
+            deliveries::retry(&keyed.operator, &tester(), &first.id)
+                .await
+                .expect("retried");
             give_back(&keyed.worker, &keyed.claims([1, 3, 4]).await).await;
         }
         assert_eq!(keyed.count(NOTES).await, 0);
@@ -369,7 +511,12 @@ async fn ok8_final_failure_stops_the_subscription_if_it_should() {
     keyed.create(2).await;
     let [first] = keyed.claims([1]).await;
     record(&keyed.worker, final_failure(&first)).await;
-    assert_eq!(keyed.count("select count(*) from subscription_cursors where state = 'disabled'").await, 1);
+    assert_eq!(
+        keyed
+            .count("select count(*) from subscription_cursors where state = 'disabled'")
+            .await,
+        1
+    );
 }
 
 #[tokio::test]
@@ -393,7 +540,10 @@ async fn ok10_wait_is_lagging_unless_it_is_behind_a_failing_delivery() {
         insert into service_instances values (gen_random_uuid(), 'push-worker', '', '', now(), 'infinity')";
     keyed.run(age).await;
     assert_eq!(keyed.reported().await, "subscription.lagging");
-    assert_eq!(store::lag(&keyed.worker).await.expect("the lag")[0].limited_by, Some(LagCause::Order));
+    assert_eq!(
+        store::lag(&keyed.worker).await.expect("the lag")[0].limited_by,
+        Some(LagCause::Order)
+    );
     record(&keyed.worker, success(&first)).await;
     assert_eq!(keyed.reported().await, "", "between two turns");
     let [second] = keyed.claims([2]).await;
@@ -416,9 +566,13 @@ async fn ok10_wait_is_lagging_unless_it_is_behind_a_failing_delivery() {
         keyed.rig.db.query_one(text, &[]).await.get::<_, &str>(0),
         "Subscription one has a blocked key: render/2 has been failing for 16 minutes. 2 events are waiting for it."
     );
-    deliveries::retry(&keyed.operator, &tester(), &second.id).await.expect("retried");
+    deliveries::retry(&keyed.operator, &tester(), &second.id)
+        .await
+        .expect("retried");
     assert_eq!(keyed.reported().await, "", "a retry is no success yet");
-    deliveries::cancel(&keyed.operator, &tester(), &second.id).await.expect("cancelled");
+    deliveries::cancel(&keyed.operator, &tester(), &second.id)
+        .await
+        .expect("cancelled");
     assert_eq!(keyed.reported().await, "subscription.unblocked");
     assert_eq!(keyed.reported().await, "", "the key gets time to catch up");
 }

@@ -33,11 +33,17 @@ async fn age_events(rig: &Rig, minutes: u32) {
 }
 
 async fn lag(rig: &Rig, id: &SubscriptionId) -> Lag {
-    subscriptions::show(&rig.operator().await, id).await.expect("a subscription").lag
+    subscriptions::show(&rig.operator().await, id)
+        .await
+        .expect("a subscription")
+        .lag
 }
 
 async fn reported(rig: &Rig) -> String {
-    store::report_incidents(&rig.connection().await, None).await.expect("reported").concat()
+    store::report_incidents(&rig.connection().await, None)
+        .await
+        .expect("reported")
+        .concat()
 }
 
 #[tokio::test]
@@ -45,19 +51,44 @@ async fn wait_counts_from_the_last_resume_or_recovery() {
     let (rig, id) = behind().await;
     for (change, is_lagging) in [
         ("subscription_cursors set state = 'paused'", false),
-        ("subscription_cursors set state = 'active', state_at = now() - interval '10 minutes'", false),
-        ("subscription_cursors set state_at = now() - interval '16 minutes'", true),
-        ("subscription_cursors set failing_since = now(), recovered_at = now()", true),
-        ("subscription_cursors set failing_since = now() - interval '6 minutes'", false),
-        ("subscription_cursors set failing_since = null, outage_ended_at = now()", false),
-        ("subscription_cursors set outage_ended_at = now() - interval '16 minutes'", true),
+        (
+            "subscription_cursors set state = 'active', state_at = now() - interval '10 minutes'",
+            false,
+        ),
+        (
+            "subscription_cursors set state_at = now() - interval '16 minutes'",
+            true,
+        ),
+        (
+            "subscription_cursors set failing_since = now(), recovered_at = now()",
+            true,
+        ),
+        (
+            "subscription_cursors set failing_since = now() - interval '6 minutes'",
+            false,
+        ),
+        (
+            "subscription_cursors set failing_since = null, outage_ended_at = now()",
+            false,
+        ),
+        (
+            "subscription_cursors set outage_ended_at = now() - interval '16 minutes'",
+            true,
+        ),
         ("sources set paused = true", false),
         ("sources set paused = false", false),
-        ("sources set resumed_at = resumed_at - interval '16 minutes'", true),
+        (
+            "sources set resumed_at = resumed_at - interval '16 minutes'",
+            true,
+        ),
     ] {
         run(&rig, &format!("update {change}")).await;
         let lag = lag(&rig, &id).await;
-        assert_eq!((lag.events, lag.limited_by.is_some()), (100, is_lagging), "{change}");
+        assert_eq!(
+            (lag.events, lag.limited_by.is_some()),
+            (100, is_lagging),
+            "{change}"
+        );
         assert!(lag.oldest_seconds >= Some(1200.0), "{change}: {lag:?}");
     }
 }
@@ -68,7 +99,11 @@ async fn incident_ends_only_below_five_minutes() {
     assert_eq!(reported(&rig).await, format!("subscription.lagging {id}"));
     age_events(&rig, 6).await;
     for state in ["active", "paused", "active"] {
-        run(&rig, &format!("update subscription_cursors set state = '{state}', state_at = now()")).await;
+        run(
+            &rig,
+            &format!("update subscription_cursors set state = '{state}', state_at = now()"),
+        )
+        .await;
         assert_eq!(reported(&rig).await, "");
     }
     assert!(lag(&rig, &id).await.limited_by.is_some());
@@ -83,7 +118,12 @@ async fn cause_is_named_and_only_work_for_more_workers_is_claimable() {
         ("max_in_flight = 256", 3, LagCause::Workers, 7),
         ("rate = 0.001", 50, LagCause::Rate, 0),
         ("ordered = true", 50, LagCause::Order, 0),
-        ("encrypted_names = '{transform}', encrypted_settings = ''", 50, LagCause::Script, 9),
+        (
+            "encrypted_names = '{transform}', encrypted_settings = ''",
+            50,
+            LagCause::Script,
+            9,
+        ),
     ] {
         let (rig, _) = behind().await;
         run(&rig, &format!("update push_subscriptions set {settings}")).await;
@@ -109,8 +149,14 @@ async fn count_is_an_upper_bound_with_a_filter_or_very_many_deliveries() {
         from events join subscription_cursors using (source)";
     for (change, expected) in [
         (format!("{replay} where sequence = 501"), (12_000, false)),
-        (r#"update push_subscriptions set filter = '"n=1"'"#.to_owned(), (12_000, true)),
-        ("update subscription_cursors set cursor = 12000".to_owned(), (1, false)),
+        (
+            r#"update push_subscriptions set filter = '"n=1"'"#.to_owned(),
+            (12_000, true),
+        ),
+        (
+            "update subscription_cursors set cursor = 12000".to_owned(),
+            (1, false),
+        ),
         (format!("{replay} where sequence > 501"), (11_500, true)),
     ] {
         run(&rig, &change).await;

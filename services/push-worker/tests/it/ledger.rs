@@ -12,7 +12,9 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 fn launch(file: &ConfigFile) -> Launch {
-    Launch::service("hooks-push-worker").config(file.path()).env("HOOKS_SECRET_KEYS", KEYS)
+    Launch::service("hooks-push-worker")
+        .config(file.path())
+        .env("HOOKS_SECRET_KEYS", KEYS)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -23,27 +25,41 @@ async fn wk12_every_request_is_accounted_for_when_workers_are_killed() {
     let receiver = Receiver::start().await;
     receiver.respond_elsewhere(Script::status(200).delay(Duration::from_millis(30)));
     for n in 0..SUBSCRIPTIONS {
-        rig.subscribe(&n.to_string(), &receiver.url(&format!("/{n}"))).await;
+        rig.subscribe(&n.to_string(), &receiver.url(&format!("/{n}")))
+            .await;
     }
     rig.many_events(EVENTS).await;
     let push = "lease: 6s, attempt_timeout: 1s, connect_timeout: 1s, margin: 2s, drain: 3s, concurrency: 64";
     let file = ConfigFile::write(&rig.yaml(push));
-    let workers: RefCell<Vec<Service>> = RefCell::new((0..4).map(|_| launch(&file).start()).collect());
+    let workers: RefCell<Vec<Service>> =
+        RefCell::new((0..4).map(|_| launch(&file).start()).collect());
     let (kills, held_at_kills) = (Cell::new(0), Cell::new(0));
-    let (next_kill, victim) = (Cell::new(Instant::now() + Duration::from_secs(2)), Cell::new(0));
+    let (next_kill, victim) = (
+        Cell::new(Instant::now() + Duration::from_secs(2)),
+        Cell::new(0),
+    );
     let total = i64::from(EVENTS * SUBSCRIPTIONS);
-    until(Duration::from_secs(240), "every delivery delivered", async || {
-        if Instant::now() >= next_kill.get() {
-            next_kill.set(Instant::now() + Duration::from_secs(2));
-            let index = victim.get();
-            victim.set((index + 1) % 4);
-            let killed = std::mem::replace(&mut workers.borrow_mut()[index], launch(&file).start());
-            held_at_kills.set(held_at_kills.get() + kill(&rig, killed).await);
-            kills.set(kills.get() + 1);
-        }
-        let delivered = rig.count("delivered").await;
-        if delivered == total { Ok(()) } else { Err((delivered, kills.get())) }
-    })
+    until(
+        Duration::from_secs(240),
+        "every delivery delivered",
+        async || {
+            if Instant::now() >= next_kill.get() {
+                next_kill.set(Instant::now() + Duration::from_secs(2));
+                let index = victim.get();
+                victim.set((index + 1) % 4);
+                let killed =
+                    std::mem::replace(&mut workers.borrow_mut()[index], launch(&file).start());
+                held_at_kills.set(held_at_kills.get() + kill(&rig, killed).await);
+                kills.set(kills.get() + 1);
+            }
+            let delivered = rig.count("delivered").await;
+            if delivered == total {
+                Ok(())
+            } else {
+                Err((delivered, kills.get()))
+            }
+        },
+    )
     .await;
     for worker in workers.into_inner() {
         worker.signal(Signal::Term);
@@ -51,12 +67,18 @@ async fn wk12_every_request_is_accounted_for_when_workers_are_killed() {
     }
     let ledger = Ledger::read(&rig, &receiver).await;
     let (kills, held) = (kills.get(), held_at_kills.get());
-    println!("ledger: events {EVENTS}, kills {kills}, deliveries held at the kills {held}, {ledger:?}");
+    println!(
+        "ledger: events {EVENTS}, kills {kills}, deliveries held at the kills {held}, {ledger:?}"
+    );
     assert_eq!((ledger.deliveries, ledger.delivered), (total, total));
     assert_eq!(ledger.gaps, 0, "attempt numbers have no gaps");
     assert!(kills >= 1, "at least one worker was killed");
     let allowed = held + ledger.late + ledger.unsuccessful;
-    assert!(ledger.duplicates <= allowed, "{} duplicates, {allowed} allowed", ledger.duplicates);
+    assert!(
+        ledger.duplicates <= allowed,
+        "{} duplicates, {allowed} allowed",
+        ledger.duplicates
+    );
     let unaccounted = ledger.requests - ledger.attempts;
     let possible = -ledger.unsuccessful..=held;
     assert!(
@@ -68,7 +90,9 @@ async fn wk12_every_request_is_accounted_for_when_workers_are_killed() {
 /// Kills a worker and returns how many deliveries it held. Nobody has taken them over yet, because their leases last a
 /// few more seconds.
 async fn kill(rig: &Rig, worker: Service) -> i64 {
-    let name = worker.wait_log("claiming deliveries under this name", TIMEOUT).await;
+    let name = worker
+        .wait_log("claiming deliveries under this name", TIMEOUT)
+        .await;
     let name = name
         .split("worker=")
         .nth(1)
@@ -114,7 +138,10 @@ impl Ledger {
         let mut seen: HashMap<(String, String), i64> = HashMap::new();
         let requests = receiver.requests();
         for request in &requests {
-            let event = request.header("X-Hooks-Event-Id").unwrap_or_default().to_owned();
+            let event = request
+                .header("X-Hooks-Event-Id")
+                .unwrap_or_default()
+                .to_owned();
             *seen.entry((request.path().to_owned(), event)).or_default() += 1;
         }
         Self {
@@ -137,7 +164,8 @@ async fn failing_receivers_do_not_delay_others() {
     slow.respond_elsewhere(Script::hang());
     let refusing = format!("http://127.0.0.1:{}/", hooks_testkit::port::free());
     for n in 0..20 {
-        rig.subscribe(&format!("hanging {n}"), &slow.url(&format!("/{n}"))).await;
+        rig.subscribe(&format!("hanging {n}"), &slow.url(&format!("/{n}")))
+            .await;
         rig.subscribe(&format!("refusing {n}"), &refusing).await;
     }
     let good = rig.subscribe("fast", &fast.url("/")).await;
@@ -149,12 +177,18 @@ async fn failing_receivers_do_not_delay_others() {
             &[&SOURCE, &good],
         )
         .await;
-    let worker = rig.worker("concurrency: 64, attempt_timeout: 300s, lease: 400s").await;
+    let worker = rig
+        .worker("concurrency: 64, attempt_timeout: 300s, lease: 400s")
+        .await;
     // When all refusing receivers have been paused, the hanging ones hold as many slots as they can get.
-    until(TIMEOUT, "the failing receivers to hold all slots that they can get", async || {
-        let open = "select count(*) from subscription_cursors where backoff_seconds > 0";
-        slow.in_flight() >= 20 && rig.db.query_one(open, &[]).await.get::<_, i64>(0) == 20
-    })
+    until(
+        TIMEOUT,
+        "the failing receivers to hold all slots that they can get",
+        async || {
+            let open = "select count(*) from subscription_cursors where backoff_seconds > 0";
+            slow.in_flight() >= 20 && rig.db.query_one(open, &[]).await.get::<_, i64>(0) == 20
+        },
+    )
     .await;
     let mut delays = Vec::new();
     for n in 1..=20 {
@@ -176,7 +210,10 @@ async fn failing_receivers_do_not_delay_others() {
 async fn memory_and_connections_are_limited_with_a_large_backlog() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
-    receiver.respond_elsewhere(Script::endless(vec![b'x'; 64 << 10], Duration::from_millis(1)));
+    receiver.respond_elsewhere(Script::endless(
+        vec![b'x'; 64 << 10],
+        Duration::from_millis(1),
+    ));
     let mut new = NewSubscription::new("one", SOURCE, &receiver.url("/"));
     new.settings.max_in_flight = 100;
     rig.subscribe_with(new).await;
@@ -196,14 +233,23 @@ async fn memory_and_connections_are_limited_with_a_large_backlog() {
     })
     .await;
     let after = worker.rss_kib();
-    let rows: i64 =
-        rig.db.query_one("select count(*) from deliveries where completed_at is null", &[]).await.get(0);
+    let rows: i64 = rig
+        .db
+        .query_one(
+            "select count(*) from deliveries where completed_at is null",
+            &[],
+        )
+        .await
+        .get(0);
     println!(
         "memory {before} KiB -> {after} KiB, {} database connections, {rows} open rows",
         most_connections.get()
     );
     assert!(after < before + 128 * 1024, "{before} KiB -> {after} KiB");
-    assert!(most_connections.get() <= 8 && rows <= 1_000, "the backlog stays in the log");
+    assert!(
+        most_connections.get() <= 8 && rows <= 1_000,
+        "the backlog stays in the log"
+    );
     worker.signal(Signal::Term);
     assert!(worker.wait_exit(TIMEOUT).await.success());
 }
@@ -218,18 +264,37 @@ async fn interrupted_commits_leave_no_claims_behind() {
     let mut config = rig.config("concurrency: 4");
     config.database_url = hooks_core::Secret::from(proxy.url(&rig.db.url_for("push_worker")));
     // Interrupt commits of claims and of results, before and after they reach the server.
-    for (nth, cut) in
-        [(5, Cut::Before), (9, Cut::AfterForwarding), (14, Cut::AfterResponse), (19, Cut::AfterForwarding)]
-    {
+    for (nth, cut) in [
+        (5, Cut::Before),
+        (9, Cut::AfterForwarding),
+        (14, Cut::AfterResponse),
+        (19, Cut::AfterForwarding),
+    ] {
         proxy.cut_when(At::commit().nth(nth), cut);
     }
     let worker = rig.start(config, |dependencies| dependencies).await;
-    until(TIMEOUT, "all delivered, long before any lease ends", async || {
-        let delivered = rig.count("delivered").await;
-        if delivered == 60 { Ok(()) } else { Err(delivered) }
-    })
+    until(
+        TIMEOUT,
+        "all delivered, long before any lease ends",
+        async || {
+            let delivered = rig.count("delivered").await;
+            if delivered == 60 {
+                Ok(())
+            } else {
+                Err(delivered)
+            }
+        },
+    )
     .await;
     worker.stop().await;
-    let late: i64 = rig.db.query_one("select count(*) from attempts where late", &[]).await.get(0);
-    assert_eq!((late, receiver.requests().len()), (0, 60), "no event was sent twice");
+    let late: i64 = rig
+        .db
+        .query_one("select count(*) from attempts where late", &[])
+        .await
+        .get(0);
+    assert_eq!(
+        (late, receiver.requests().len()),
+        (0, 60),
+        "no event was sent twice"
+    );
 }

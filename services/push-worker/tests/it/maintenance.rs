@@ -31,7 +31,14 @@ push: {backlog_limit: 20d, history: 30d}
 ";
 
 fn config() -> Config {
-    parse("hooks.yaml", YAML, Path::new("."), Service::PushWorker, &|_| None).expect("a good file")
+    parse(
+        "hooks.yaml",
+        YAML,
+        Path::new("."),
+        Service::PushWorker,
+        &|_| None,
+    )
+    .expect("a good file")
 }
 
 fn settings() -> Settings {
@@ -43,11 +50,16 @@ pub fn target(url: &str) -> Target {
 }
 
 pub async fn open(db: &TestDb) -> Connection {
-    maintenance::open(&target(&db.url_for("maintenance"))).await.expect("the maintenance role may")
+    maintenance::open(&target(&db.url_for("maintenance")))
+        .await
+        .expect("the maintenance role may")
 }
 
 pub async fn run(connection: &Connection) -> Report {
-    match maintenance::run_once(connection, &settings()).await.expect("a round of maintenance") {
+    match maintenance::run_once(connection, &settings())
+        .await
+        .expect("a round of maintenance")
+    {
         RunResult::Done(report) => report,
         RunResult::Busy => panic!("no other process runs maintenance"),
     }
@@ -76,7 +88,9 @@ pub async fn store(db: &TestDb, source: &str, age: &str, count: i32) {
 }
 
 pub async fn count(db: &TestDb, source: &str) -> i64 {
-    db.query_one("select count(*) from events where source = $1", &[&source]).await.get(0)
+    db.query_one("select count(*) from events where source = $1", &[&source])
+        .await
+        .get(0)
 }
 
 #[tokio::test]
@@ -84,9 +98,13 @@ async fn every_statement_prepares_on_the_migrated_database() {
     let db = TestDb::create().await;
     let connection = open(&db).await;
     for sql in STATEMENTS {
-        connection.statement(*sql).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
+        connection
+            .statement(*sql)
+            .await
+            .unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
     }
-    db.assert_new_columns_are_ignored(STATEMENTS.iter().map(|sql| sql.text)).await;
+    db.assert_new_columns_are_ignored(STATEMENTS.iter().map(|sql| sql.text))
+        .await;
 }
 
 #[tokio::test]
@@ -104,12 +122,27 @@ async fn events_are_deleted_after_the_retention_of_their_source() {
     store(&db, "gone_from_the_file", "33 days", 3).await;
     let connection = open(&db).await;
     let report = run(&connection).await;
-    assert_eq!(count(&db, "short").await, 3, "the older three are deleted: {report:?}");
-    assert_eq!(count(&db, "long").await, 3, "those of 70 days ago are deleted");
+    assert_eq!(
+        count(&db, "short").await,
+        3,
+        "the older three are deleted: {report:?}"
+    );
+    assert_eq!(
+        count(&db, "long").await,
+        3,
+        "those of 70 days ago are deleted"
+    );
     assert_eq!(count(&db, "kept").await, 4);
     assert_eq!(count(&db, "brief").await, 1, "deleted within the day");
-    assert_eq!(count(&db, "gone_from_the_file").await, 0, "the top-level retention applies");
-    assert!(report.partitions_dropped.len() >= 2 && report.events >= 5, "{report:?}");
+    assert_eq!(
+        count(&db, "gone_from_the_file").await,
+        0,
+        "the top-level retention applies"
+    );
+    assert!(
+        report.partitions_dropped.len() >= 2 && report.events >= 5,
+        "{report:?}"
+    );
     let again = run(&connection).await;
     assert!(again.is_empty(), "nothing is left to do: {again:?}");
 }
@@ -119,16 +152,33 @@ async fn maintain_once_deletes_expired_events_and_exits() {
     let db = TestDb::create().await;
     store(&db, "brief", "3 hours", 2).await;
     store(&db, "brief", "0 days", 1).await;
-    let config =
-        ConfigFile::write(&YAML.replace("postgres://nobody@localhost/none", &db.url_for("push_worker")));
-    let args = ["--maintain-once", "--config", &config.path().display().to_string()];
+    let config = ConfigFile::write(&YAML.replace(
+        "postgres://nobody@localhost/none",
+        &db.url_for("push_worker"),
+    ));
+    let args = [
+        "--maintain-once",
+        "--config",
+        &config.path().display().to_string(),
+    ];
     let rejected = process::run("hooks-push-worker", &args, &[], b"").await;
     assert_eq!(rejected.code(), 1);
-    assert!(rejected.stderr.contains("set HOOKS_MAINTENANCE_DATABASE_URL"), "{}", rejected.stderr);
+    assert!(
+        rejected
+            .stderr
+            .contains("set HOOKS_MAINTENANCE_DATABASE_URL"),
+        "{}",
+        rejected.stderr
+    );
     assert_eq!(count(&db, "brief").await, 3);
 
-    let env = [("HOOKS_MAINTENANCE_DATABASE_URL", &*db.url_for("maintenance"))];
-    let done = process::run("hooks-push-worker", &args, &env, b"").await.expect_success();
+    let env = [(
+        "HOOKS_MAINTENANCE_DATABASE_URL",
+        &*db.url_for("maintenance"),
+    )];
+    let done = process::run("hooks-push-worker", &args, &env, b"")
+        .await
+        .expect_success();
     assert!(done.stdout.contains("2 events deleted"), "{}", done.stdout);
     assert_eq!(count(&db, "brief").await, 1);
 }
@@ -142,18 +192,34 @@ async fn every_run_reads_the_retention_of_managed_sources_or_deletes_nothing() {
     db.execute(create, &[]).await;
     let connection = open(&db).await;
     run(&connection).await;
-    assert_eq!(count(&db, "billing").await, 3, "its own retention applies, not the top-level one");
+    assert_eq!(
+        count(&db, "billing").await,
+        3,
+        "its own retention applies, not the top-level one"
+    );
 
-    db.execute(r#"update sources set settings = '{"retention": "7d"}'"#, &[]).await;
+    db.execute(
+        r#"update sources set settings = '{"retention": "7d"}'"#,
+        &[],
+    )
+    .await;
     store(&db, "short", "20 days", 1).await;
-    db.execute("alter view managed_sources rename to unreadable", &[]).await;
+    db.execute("alter view managed_sources rename to unreadable", &[])
+        .await;
     let failed = maintenance::run_once(&connection, &settings()).await;
     assert!(matches!(failed, Err(Error::Sources(_))), "{failed:?}");
-    assert_eq!((count(&db, "billing").await, count(&db, "short").await), (3, 1));
+    assert_eq!(
+        (count(&db, "billing").await, count(&db, "short").await),
+        (3, 1)
+    );
 
-    db.execute("alter view unreadable rename to managed_sources", &[]).await;
+    db.execute("alter view unreadable rename to managed_sources", &[])
+        .await;
     run(&connection).await;
-    assert_eq!((count(&db, "billing").await, count(&db, "short").await), (0, 0));
+    assert_eq!(
+        (count(&db, "billing").await, count(&db, "short").await),
+        (0, 0)
+    );
 }
 
 #[tokio::test]
@@ -161,16 +227,27 @@ async fn sighup_runs_maintenance_with_the_changed_retention() {
     let db = TestDb::create().await;
     store(&db, "short", "20 days", 1).await;
     store(&db, "long", "20 days", 1).await;
-    let yaml = YAML.replace("postgres://nobody@localhost/none", &db.url_for("push_worker"));
+    let yaml = YAML.replace(
+        "postgres://nobody@localhost/none",
+        &db.url_for("push_worker"),
+    );
     let file = ConfigFile::write(&yaml);
-    let launch = Launch::service("hooks-push-worker").config(file.path()).env("HOOKS_SECRET_KEYS", KEYS);
+    let launch = Launch::service("hooks-push-worker")
+        .config(file.path())
+        .env("HOOKS_SECRET_KEYS", KEYS);
     let launch = launch.env("HOOKS_MAINTENANCE_DATABASE_URL", db.url_for("maintenance"));
     let worker = launch.start_ready(TIMEOUT).await;
-    until(TIMEOUT, "the first run", async || count(&db, "short").await == 0).await;
+    until(TIMEOUT, "the first run", async || {
+        count(&db, "short").await == 0
+    })
+    .await;
     assert_eq!(count(&db, "long").await, 1);
     file.rewrite(&yaml.replace("60d", "7d"));
     worker.signal(Signal::Hup);
-    until(TIMEOUT, "the second run", async || count(&db, "long").await == 0).await;
+    until(TIMEOUT, "the second run", async || {
+        count(&db, "long").await == 0
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -181,13 +258,30 @@ async fn sequences_continue_after_all_events_are_deleted() {
     let connection = open(&db).await;
     run(&connection).await;
     assert_eq!(count(&db, "short").await, 0);
-    let days: i64 = db.query_one("select count(*) from event_days where source = 'short'", &[]).await.get(0);
+    let days: i64 = db
+        .query_one(
+            "select count(*) from event_days where source = 'short'",
+            &[],
+        )
+        .await
+        .get(0);
     assert_eq!(days, 0);
-    let head: i64 =
-        db.query_one("select last_sequence from source_heads where source = 'short'", &[]).await.get(0);
+    let head: i64 = db
+        .query_one(
+            "select last_sequence from source_heads where source = 'short'",
+            &[],
+        )
+        .await
+        .get(0);
     assert_eq!(head, 10, "the next number is 11");
     store(&db, "short", "0 days", 1).await;
-    let next: i64 = db.query_one("select max(sequence) from events where source = 'short'", &[]).await.get(0);
+    let next: i64 = db
+        .query_one(
+            "select max(sequence) from events where source = 'short'",
+            &[],
+        )
+        .await
+        .get(0);
     assert_eq!(next, 11);
 }
 
@@ -195,12 +289,24 @@ async fn sequences_continue_after_all_events_are_deleted() {
 async fn partitions_are_created_for_a_log_that_is_ahead_of_the_clock() {
     let db = TestDb::create().await;
     run(&open(&db).await).await;
-    db.execute("update source_heads set last_received_at = now() + interval '1 day'", &[]).await;
+    db.execute(
+        "update source_heads set last_received_at = now() + interval '1 day'",
+        &[],
+    )
+    .await;
     let report = run(&open(&db).await).await;
     assert_eq!(report.partitions_created.len(), 1, "{report:?}");
-    db.execute("update source_heads set last_received_at = now() + interval '3000 days'", &[]).await;
+    db.execute(
+        "update source_heads set last_received_at = now() + interval '3000 days'",
+        &[],
+    )
+    .await;
     let report = run(&open(&db).await).await;
-    assert_eq!(report.partitions_created.len(), 9, "the days around it, not the years between: {report:?}");
+    assert_eq!(
+        report.partitions_created.len(),
+        9,
+        "the days around it, not the years between: {report:?}"
+    );
 }
 
 #[tokio::test]
@@ -209,16 +315,24 @@ async fn only_one_process_runs_maintenance_at_a_time() {
     let (first, second) = (open(&db).await, open(&db).await);
     store(&db, "short", "20 days", 1).await;
     let settings = settings();
-    let (a, b) =
-        tokio::join!(maintenance::run_once(&first, &settings), maintenance::run_once(&second, &settings));
+    let (a, b) = tokio::join!(
+        maintenance::run_once(&first, &settings),
+        maintenance::run_once(&second, &settings)
+    );
     let dropped = [a, b].map(|outcome| match outcome.expect("no error") {
         RunResult::Done(report) => report.partitions_dropped.len(),
         RunResult::Busy => 0,
     });
     assert_eq!(dropped.iter().sum::<usize>(), 1);
     let holder = db.client().await;
-    holder.execute("select pg_advisory_lock($1)", &[&0x686f_6f6b_735f_6d74_i64]).await.expect("lock");
-    assert!(matches!(maintenance::run_once(&first, &settings).await, Ok(RunResult::Busy)));
+    holder
+        .execute("select pg_advisory_lock($1)", &[&0x686f_6f6b_735f_6d74_i64])
+        .await
+        .expect("lock");
+    assert!(matches!(
+        maintenance::run_once(&first, &settings).await,
+        Ok(RunResult::Busy)
+    ));
 }
 
 #[tokio::test]
@@ -226,15 +340,26 @@ async fn partition_is_dropped_after_its_reader_has_finished() {
     let db = TestDb::create().await;
     store(&db, "short", "20 days", 2).await;
     let reader = db.client().await;
-    reader.batch_execute("begin; select count(*) from events").await.expect("a reader");
+    reader
+        .batch_execute("begin; select count(*) from events")
+        .await
+        .expect("a reader");
     let connection = open(&db).await;
     let report = run(&connection).await;
     assert_eq!(report.partitions_postponed.len(), 1, "{report:?}");
     let complete_runs = async || db.query("select from last_maintenance", &[]).await.len();
     assert_eq!(complete_runs().await, 0, "a blocked run is not complete");
-    reader.batch_execute("select count(*) from events; commit").await.expect("the reader goes on");
-    let pending: i64 =
-        db.query_one("select count(*) from pg_inherits where inhdetachpending", &[]).await.get(0);
+    reader
+        .batch_execute("select count(*) from events; commit")
+        .await
+        .expect("the reader goes on");
+    let pending: i64 = db
+        .query_one(
+            "select count(*) from pg_inherits where inhdetachpending",
+            &[],
+        )
+        .await
+        .get(0);
     assert_eq!(pending, 1, "the detach was interrupted half-way");
     let report = run(&connection).await;
     assert_eq!(report.partitions_dropped.len(), 1, "{report:?}");
@@ -252,7 +377,8 @@ async fn detached_partition_is_dropped_in_the_next_round() {
         )
         .await
         .get(0);
-    db.execute(&format!("alter table events detach partition {name}"), &[]).await;
+    db.execute(&format!("alter table events detach partition {name}"), &[])
+        .await;
     let report = run(&open(&db).await).await;
     assert_eq!(report.partitions_dropped.len(), 1);
 }
@@ -276,7 +402,12 @@ async fn expired_rows_are_deleted() {
         .await
         .expect("rows");
     let report = run(&open(&db).await).await;
-    let seen = (report.tokens, report.replay_requests, report.stale_instances, report.handshakes);
+    let seen = (
+        report.tokens,
+        report.replay_requests,
+        report.stale_instances,
+        report.handshakes,
+    );
     assert_eq!(seen, (1, 1, 2, 5));
 }
 
@@ -307,27 +438,57 @@ async fn sessions_and_audit_rows_are_deleted_after_their_retention() {
         )
         .await
         .expect("rows");
-    let kept = Settings { audit_retention: Retention::For(Duration::from_secs(90 * 86_400)), ..settings() };
-    let RunResult::Done(report) = maintenance::run_once(&open(&db).await, &kept).await.expect("a round")
+    let kept = Settings {
+        audit_retention: Retention::For(Duration::from_secs(90 * 86_400)),
+        ..settings()
+    };
+    let RunResult::Done(report) = maintenance::run_once(&open(&db).await, &kept)
+        .await
+        .expect("a round")
     else {
         panic!("no other process runs maintenance")
     };
     assert_eq!((report.sign_ins, report.audit), (3, 1));
-    for table in ["sessions", "invites", "pairings", "idempotency_keys", "samples", "audit"] {
-        let left: i64 = db.query_one(&format!("select count(*) from {table}"), &[]).await.get(0);
+    for table in [
+        "sessions",
+        "invites",
+        "pairings",
+        "idempotency_keys",
+        "samples",
+        "audit",
+    ] {
+        let left: i64 = db
+            .query_one(&format!("select count(*) from {table}"), &[])
+            .await
+            .get(0);
         assert_eq!(left, 1, "{table}");
     }
-    let forever = Settings { audit_retention: Retention::Forever, ..settings() };
-    maintenance::run_once(&open(&db).await, &forever).await.expect("a round");
-    assert_eq!(db.query_one("select count(*) from audit", &[]).await.get::<_, i64>(0), 1);
+    let forever = Settings {
+        audit_retention: Retention::Forever,
+        ..settings()
+    };
+    maintenance::run_once(&open(&db).await, &forever)
+        .await
+        .expect("a round");
+    assert_eq!(
+        db.query_one("select count(*) from audit", &[])
+            .await
+            .get::<_, i64>(0),
+        1
+    );
 }
 
 #[tokio::test]
 async fn role_that_does_not_own_the_tables_is_rejected() {
     let db = TestDb::create().await;
     let rejected = maintenance::open(&target(&db.url_for("push_worker"))).await;
-    let Err(error @ Error::NotOwner { .. }) = rejected else { panic!("{rejected:?}") };
-    assert!(error.to_string().contains("HOOKS_MAINTENANCE_DATABASE_URL"), "{error}");
+    let Err(error @ Error::NotOwner { .. }) = rejected else {
+        panic!("{rejected:?}")
+    };
+    assert!(
+        error.to_string().contains("HOOKS_MAINTENANCE_DATABASE_URL"),
+        "{error}"
+    );
 }
 
 #[tokio::test]
@@ -339,23 +500,32 @@ async fn worker_repeats_maintenance_at_the_configured_interval() {
     config.push.maintenance_every = Duration::from_millis(100);
     let dependencies = Dependencies::real().expect("valid variables for spans");
     let keyring = Keyring::parse(&Keyring::mint("k1")).expect("a key");
-    let running = app::build(config, keyring, &Addresses::free(), dependencies).await.expect("starts");
+    let running = app::build(config, keyring, &Addresses::free(), dependencies)
+        .await
+        .expect("starts");
     for _ in 0..2 {
         db.execute(
             "insert into audit (at, actor, action, subject) values ('2000-01-01', 'a', 'b', 'c')",
             &[],
         )
         .await;
-        until(TIMEOUT, "the next run", async || db.query("select from audit", &[]).await.is_empty()).await;
+        until(TIMEOUT, "the next run", async || {
+            db.query("select from audit", &[]).await.is_empty()
+        })
+        .await;
     }
     running.stop().await;
 }
 
 #[tokio::test]
 async fn worker_runs_maintenance_at_startup_or_reports_missing_privileges() {
-    for (role, note) in
-        [("maintenance", ""), ("push_worker", "maintenance: off: hooks_push_worker does not own")]
-    {
+    for (role, note) in [
+        ("maintenance", ""),
+        (
+            "push_worker",
+            "maintenance: off: hooks_push_worker does not own",
+        ),
+    ] {
         let db = TestDb::create().await;
         store(&db, "short", "20 days", 1).await;
         let mut config = config();
@@ -363,12 +533,22 @@ async fn worker_runs_maintenance_at_startup_or_reports_missing_privileges() {
         config.maintenance_url = Some(Secret::from(db.url_for(role)));
         let dependencies = Dependencies::real().expect("valid variables for spans");
         let keyring = Keyring::parse(&Keyring::mint("k1")).expect("a key");
-        let running = app::build(config, keyring, &Addresses::free(), dependencies).await.expect("starts");
+        let running = app::build(config, keyring, &Addresses::free(), dependencies)
+            .await
+            .expect("starts");
         until(Duration::from_secs(20), "the first round", async || {
             let gone = count(&db, "short").await == 0;
             let notes = running.skeleton.readiness.notes().join("; ");
-            let done = if note.is_empty() { gone } else { !gone && notes.contains(note) };
-            if done && running.skeleton.readiness.is_ready() { Ok(()) } else { Err(notes) }
+            let done = if note.is_empty() {
+                gone
+            } else {
+                !gone && notes.contains(note)
+            };
+            if done && running.skeleton.readiness.is_ready() {
+                Ok(())
+            } else {
+                Err(notes)
+            }
         })
         .await;
         running.stop().await;
@@ -389,10 +569,24 @@ async fn nothing_is_deleted_while_the_clocks_differ_by_an_hour() {
         || OffsetDateTime::now_utc() - time::Duration::HOUR,
     ];
     for clock in clocks {
-        let failed = maintenance::run_once(&connection, &Settings { clock, ..settings() }).await;
-        assert!(matches!(failed, Err(Error::Clock { minutes: 59..=60 })), "{failed:?}");
+        let failed = maintenance::run_once(
+            &connection,
+            &Settings {
+                clock,
+                ..settings()
+            },
+        )
+        .await;
+        assert!(
+            matches!(failed, Err(Error::Clock { minutes: 59..=60 })),
+            "{failed:?}"
+        );
     }
-    assert!(db.query("select from last_maintenance", &[]).await.is_empty());
+    assert!(
+        db.query("select from last_maintenance", &[])
+            .await
+            .is_empty()
+    );
     let report = run(&connection).await;
     assert_eq!((report.partitions_dropped.len(), report.audit), (1, 1));
 }
@@ -401,9 +595,12 @@ async fn nothing_is_deleted_while_the_clocks_differ_by_an_hour() {
 async fn failing_or_slow_step_does_not_stop_the_others() {
     for fault in ["raise 'broken'", "perform pg_sleep(600)"] {
         let db = TestDb::create().await;
-        for (source, age) in
-            [("short", "12 days"), ("render", "12 days"), ("kept", "12 days"), ("render", "10 days")]
-        {
+        for (source, age) in [
+            ("short", "12 days"),
+            ("render", "12 days"),
+            ("kept", "12 days"),
+            ("render", "10 days"),
+        ] {
             store(&db, source, age, 1).await;
         }
         let script = format!(
@@ -413,9 +610,18 @@ async fn failing_or_slow_step_does_not_stop_the_others() {
              alter table replay_requests rename to missing;
              {OLD_AUDIT_ROW}"
         );
-        db.client().await.batch_execute(&script).await.expect("faults");
-        let (connection, hurried) =
-            (open(&db).await, Settings { step_limit: Duration::from_secs(4), ..settings() });
+        db.client()
+            .await
+            .batch_execute(&script)
+            .await
+            .expect("faults");
+        let (connection, hurried) = (
+            open(&db).await,
+            Settings {
+                step_limit: Duration::from_secs(4),
+                ..settings()
+            },
+        );
         // On a busy machine, healthy steps can reach this limit too.
         until(TIMEOUT, "the other steps", async || {
             assert!(maintenance::run_once(&connection, &hurried).await.is_err());
@@ -423,7 +629,11 @@ async fn failing_or_slow_step_does_not_stop_the_others() {
         })
         .await;
         assert_eq!(count(&db, "short").await, 1);
-        assert!(db.query("select from last_maintenance", &[]).await.is_empty());
+        assert!(
+            db.query("select from last_maintenance", &[])
+                .await
+                .is_empty()
+        );
     }
 }
 
@@ -433,8 +643,14 @@ async fn step_that_is_out_of_time_is_continued_by_the_next_run() {
     store(&db, "short", "20 days", 1).await;
     db.execute(OLD_AUDIT_ROW, &[]).await;
     let connection = open(&db).await;
-    let failed =
-        maintenance::run_once(&connection, &Settings { step_limit: Duration::ZERO, ..settings() }).await;
+    let failed = maintenance::run_once(
+        &connection,
+        &Settings {
+            step_limit: Duration::ZERO,
+            ..settings()
+        },
+    )
+    .await;
     assert!(matches!(failed, Err(Error::OutOfTime)), "{failed:?}");
     let report = run(&connection).await;
     assert_eq!((report.partitions_dropped.len(), report.audit), (1, 0));
@@ -454,13 +670,33 @@ async fn last_day_of_a_quiet_source_is_forgotten_after_its_next_event() {
         db.client().await.batch_execute(rows).await.expect("rows");
         let connection = open(&db).await;
         let left = async |table: &str| {
-            db.query(&format!("select from {table} where source = 'short'"), &[]).await.len()
+            db.query(&format!("select from {table} where source = 'short'"), &[])
+                .await
+                .len()
         };
         run(&connection).await;
-        assert_eq!((left("events").await, left("duplicates").await, left("event_days").await), (0, 0, 1));
-        db.execute("update event_days set last_sequence = 2 where source = 'short'", &[]).await;
+        assert_eq!(
+            (
+                left("events").await,
+                left("duplicates").await,
+                left("event_days").await
+            ),
+            (0, 0, 1)
+        );
+        db.execute(
+            "update event_days set last_sequence = 2 where source = 'short'",
+            &[],
+        )
+        .await;
         store(&db, "short", "0 days", 1).await;
         run(&connection).await;
-        assert_eq!((left("events").await, left("search_terms").await, left("event_days").await), (1, 1, 1));
+        assert_eq!(
+            (
+                left("events").await,
+                left("search_terms").await,
+                left("event_days").await
+            ),
+            (1, 1, 1)
+        );
     }
 }

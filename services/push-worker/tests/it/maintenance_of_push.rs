@@ -2,7 +2,8 @@
 
 use crate::maintenance::{count, open, run, store, target};
 use crate::rig::{
-    Rig, claim, claim_request, claim_up_to, final_failure, only_claim, record, retryable, success, tester,
+    Rig, claim, claim_request, claim_up_to, final_failure, only_claim, record, retryable, success,
+    tester,
 };
 use hooks_api::events::{PushTargets, ReplayTargets};
 use hooks_api::push::settings::NewSubscription;
@@ -20,7 +21,9 @@ async fn backlog_of_a_paused_subscription_expires_after_the_limit_and_is_reporte
     store(&rig.db, "render", "9 days", 3).await;
     let id = rig.subscribe("one", "http://127.0.0.1:9/").await;
     let operator = rig.operator().await;
-    subscriptions::pause(&operator, &tester(), &id, None).await.expect("paused");
+    subscriptions::pause(&operator, &tester(), &id, None)
+        .await
+        .expect("paused");
     let report = run(&open(&rig.db).await).await;
     assert_eq!(
         count(&rig.db, "render").await,
@@ -28,21 +31,52 @@ async fn backlog_of_a_paused_subscription_expires_after_the_limit_and_is_reporte
         "9 days old is past retention, not past the limit: {report:?}"
     );
     assert_eq!(report.expired_backlog, 2);
-    assert_eq!(subscriptions::show(&operator, &id).await.expect("there").cursor, 2);
-    let event = rig.db.query_one("select event_type from events where source = 'hooks.system'", &[]).await;
+    assert_eq!(
+        subscriptions::show(&operator, &id)
+            .await
+            .expect("there")
+            .cursor,
+        2
+    );
+    let event = rig
+        .db
+        .query_one(
+            "select event_type from events where source = 'hooks.system'",
+            &[],
+        )
+        .await;
     assert_eq!(event.get::<_, String>(0), "backlog.expired");
-    subscriptions::resume(&operator, &tester(), &id).await.expect("resumed");
-    assert_eq!(claim_up_to(&rig.connection().await, 10).await.len(), 3, "the rest is delivered");
+    subscriptions::resume(&operator, &tester(), &id)
+        .await
+        .expect("resumed");
+    assert_eq!(
+        claim_up_to(&rig.connection().await, 10).await.len(),
+        3,
+        "the rest is delivered"
+    );
     let kept = run(&open(&rig.db).await).await;
-    assert_eq!((kept.events, count(&rig.db, "render").await), (0, 3), "open deliveries keep their events");
+    assert_eq!(
+        (kept.events, count(&rig.db, "render").await),
+        (0, 3),
+        "open deliveries keep their events"
+    );
 }
 
 #[tokio::test]
 async fn event_stays_until_its_replay_to_another_source_has_ended() {
     let rig = Rig::new().await;
     store(&rig.db, "render", "9 days", 2).await;
-    let id = rig.subscribe_with(NewSubscription::new("one", "hooks.system", "http://127.0.0.1:9/")).await;
-    let targets = ReplayTargets { push: PushTargets::Only(vec![id]), ..ReplayTargets::default() };
+    let id = rig
+        .subscribe_with(NewSubscription::new(
+            "one",
+            "hooks.system",
+            "http://127.0.0.1:9/",
+        ))
+        .await;
+    let targets = ReplayTargets {
+        push: PushTargets::Only(vec![id]),
+        ..ReplayTargets::default()
+    };
     event_replay::replay_event(&rig.operator().await, &tester(), "render", 1, &targets)
         .await
         .expect("replayed");
@@ -60,12 +94,22 @@ async fn open_delivery_expires_after_the_limit() {
     store(&rig.db, "render", "25 days", 1).await;
     let connection = rig.connection().await;
     rig.subscribe("one", "http://127.0.0.1:9/").await;
-    let claimed = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
+    let claimed = only_claim(
+        claim(&connection, &claim_request(1))
+            .await
+            .expect("a claim"),
+    );
     record(&connection, retryable(&claimed)).await;
     run(&open(&rig.db).await).await;
     let rows = rig.db.query("select failure from deliveries", &[]).await;
     assert!(rows.is_empty() || rows[0].get::<_, Option<String>>(0).as_deref() == Some("expired"));
-    assert_eq!((count(&rig.db, "render").await, claim_up_to(&connection, 1).await.len()), (0, 0));
+    assert_eq!(
+        (
+            count(&rig.db, "render").await,
+            claim_up_to(&connection, 1).await.len()
+        ),
+        (0, 0)
+    );
 }
 
 #[tokio::test]
@@ -74,20 +118,35 @@ async fn partition_is_kept_if_one_of_its_events_is_replayed_at_the_same_time() {
     store(&rig.db, "render", "9 days", 1).await;
     let connection = rig.connection().await;
     rig.subscribe("one", "http://127.0.0.1:9/").await;
-    let claimed = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
+    let claimed = only_claim(
+        claim(&connection, &claim_request(1))
+            .await
+            .expect("a claim"),
+    );
     record(&connection, final_failure(&claimed)).await;
     let url = rig.db.url_for("inspector");
     let proxy = Proxy::to_database(&url).await;
     let gate = Gate::closed();
     proxy.hold_when(At::commit(), gate.clone());
-    let operator =
-        connect(&target(&proxy.url(&url)), &ConnectionOptions::service("test")).await.expect("a session");
+    let operator = connect(
+        &target(&proxy.url(&url)),
+        &ConnectionOptions::service("test"),
+    )
+    .await
+    .expect("a session");
     let maintenance = async {
-        until(Duration::from_secs(20), "the replay to be about to commit", async || gate.waiting() == 1)
-            .await;
+        until(
+            Duration::from_secs(20),
+            "the replay to be about to commit",
+            async || gate.waiting() == 1,
+        )
+        .await;
         let report = run(&open(&rig.db).await).await;
         assert_eq!(
-            (report.partitions_dropped.len(), report.partitions_postponed.len()),
+            (
+                report.partitions_dropped.len(),
+                report.partitions_postponed.len()
+            ),
             (0, 1),
             "{report:?}"
         );
@@ -98,12 +157,23 @@ async fn partition_is_kept_if_one_of_its_events_is_replayed_at_the_same_time() {
     replayed.expect("the replay was first");
     let report = run(&open(&rig.db).await).await;
     assert_eq!(report.partitions_dropped, [], "{report:?}");
-    assert_eq!(count(&rig.db, "render").await, 1, "the event is back in the log");
-    let again = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
+    assert_eq!(
+        count(&rig.db, "render").await,
+        1,
+        "the event is back in the log"
+    );
+    let again = only_claim(
+        claim(&connection, &claim_request(1))
+            .await
+            .expect("a claim"),
+    );
     record(&connection, success(&again)).await;
     let report = run(&open(&rig.db).await).await;
     assert_eq!(
-        (report.partitions_dropped.len(), count(&rig.db, "render").await),
+        (
+            report.partitions_dropped.len(),
+            count(&rig.db, "render").await
+        ),
         (1, 0),
         "now the partition can be dropped"
     );
@@ -124,7 +194,11 @@ async fn finished_deliveries_are_deleted_with_their_attempts() {
         )
         .await;
     assert_eq!(run(&open(&rig.db).await).await.deliveries, 1);
-    let left: i64 = rig.db.query_one("select count(*) from attempts", &[]).await.get(0);
+    let left: i64 = rig
+        .db
+        .query_one("select count(*) from attempts", &[])
+        .await
+        .get(0);
     assert_eq!(left, 0);
 }
 
@@ -136,16 +210,21 @@ async fn attempt_that_is_recorded_during_a_delete_leaves_no_orphan() {
     connection.batch_execute("begin").await.expect("begin");
     record(&connection, success(&claimed)).await;
     let commit = async {
-        let waiting =
-            "select from pg_stat_activity where wait_event_type = 'Lock' and datname = current_database()";
+        let waiting = "select from pg_stat_activity where wait_event_type = 'Lock' and datname = current_database()";
         until(crate::rig::TIMEOUT, "the delete to wait", async || {
             !rig.db.query(waiting, &[]).await.is_empty()
         })
         .await;
         connection.batch_execute("commit").await.expect("commit");
     };
-    assert_eq!(tokio::join!(rig.db.execute("delete from deliveries", &[]), commit).0, 1);
-    assert_eq!(crate::rig::record_all(&connection, 1, &[success(&claimed)]).await, []);
+    assert_eq!(
+        tokio::join!(rig.db.execute("delete from deliveries", &[]), commit).0,
+        1
+    );
+    assert_eq!(
+        crate::rig::record_all(&connection, 1, &[success(&claimed)]).await,
+        []
+    );
     assert!(rig.db.query("select from attempts", &[]).await.is_empty());
 }
 
@@ -166,13 +245,31 @@ async fn retention_below_a_day_also_deletes_the_rows_that_refer_to_deleted_event
         select source, sequence, received_at, 1, '{}' from events where sequence in (2, 2000, 3600);
         insert into search_terms (source, slice, last_sequence, terms, format)
         select 'brief', 0, unnest('{1023, 1500, 2047, 3071, 4000}'::bigint[]), '', 3";
-    rig.db.client().await.batch_execute(rows).await.expect("rows");
+    rig.db
+        .client()
+        .await
+        .batch_execute(rows)
+        .await
+        .expect("rows");
     let report = run(&open(&rig.db).await).await;
     assert_eq!((report.events, report.deliveries), (3_499, 3_499));
-    let left = async |sql| rig.db.query(sql, &[]).await.iter().map(|row| row.get(0)).collect::<Vec<i64>>();
+    let left = async |sql| {
+        rig.db
+            .query(sql, &[])
+            .await
+            .iter()
+            .map(|row| row.get(0))
+            .collect::<Vec<i64>>()
+    };
     assert_eq!(left("select sequence from deliveries").await, [2000]);
-    assert_eq!(left("select sequence from duplicates order by 1").await, [2000, 3600]);
-    assert_eq!(left("select last_sequence from search_terms order by 1").await, [1023, 2047, 4000]);
+    assert_eq!(
+        left("select sequence from duplicates order by 1").await,
+        [2000, 3600]
+    );
+    assert_eq!(
+        left("select last_sequence from search_terms order by 1").await,
+        [1023, 2047, 4000]
+    );
 }
 
 #[tokio::test]
@@ -185,13 +282,18 @@ async fn erased_event_loses_its_duplicate_key_when_no_window_reaches_it() {
             where dedupe_key = ''";
         rig.db.query_one(sql, &[]).await.get::<_, String>(0)
     };
-    rig.db.execute("select erase_events('{render,other}', '{1,1}')", &[]).await;
+    rig.db
+        .execute("select erase_events('{render,other}', '{1,1}')", &[])
+        .await;
     assert_eq!(with_key().await, "other/1 render/2");
     run(&open(&rig.db).await).await;
     assert_eq!(with_key().await, "other/1 render/2");
 
     rig.db
-        .execute("update erased_events set key_needed_until = key_needed_until - interval '72 hours'", &[])
+        .execute(
+            "update erased_events set key_needed_until = key_needed_until - interval '72 hours'",
+            &[],
+        )
         .await;
     run(&open(&rig.db).await).await;
     assert_eq!(with_key().await, "render/2");
@@ -204,24 +306,43 @@ async fn event_that_is_replayed_just_before_its_batch_is_deleted_stays() {
     store(&rig.db, "kept", "9 days", 1).await;
     rig.subscribe("one", "http://127.0.0.1:9/").await;
     let connection = rig.connection().await;
-    let claimed = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
+    let claimed = only_claim(
+        claim(&connection, &claim_request(1))
+            .await
+            .expect("a claim"),
+    );
     record(&connection, final_failure(&claimed)).await;
-    rig.db.execute("update subscription_cursors set cursor = 2", &[]).await;
+    rig.db
+        .execute("update subscription_cursors set cursor = 2", &[])
+        .await;
     let url = rig.db.url_for("maintenance");
     let (proxy, gate) = (Proxy::to_database(&url).await, Gate::closed());
     proxy.hold_when(At::sql_with("for no key update"), gate.clone());
-    let held = hooks_push_worker::maintenance::open(&target(&proxy.url(&url))).await.expect("a session");
+    let held = hooks_push_worker::maintenance::open(&target(&proxy.url(&url)))
+        .await
+        .expect("a session");
     let replay = async {
-        until(crate::rig::TIMEOUT, "the batch to be chosen", async || gate.waiting() == 1).await;
-        deliveries::retry(&rig.operator().await, &tester(), &claimed.id).await.expect("replayed");
+        until(crate::rig::TIMEOUT, "the batch to be chosen", async || {
+            gate.waiting() == 1
+        })
+        .await;
+        deliveries::retry(&rig.operator().await, &tester(), &claimed.id)
+            .await
+            .expect("replayed");
         gate.open();
     };
     assert_eq!(tokio::join!(run(&held), replay).0.events, 1);
-    let left = rig.db.query_one("select sequence from events where source = 'render'", &[]).await;
+    let left = rig
+        .db
+        .query_one("select sequence from events where source = 'render'", &[])
+        .await;
     assert_eq!(left.get::<_, i64>(0), 1);
 
     // With nothing to delete, maintenance needs no lock.
     let holder = rig.db.client().await;
-    holder.batch_execute("begin; select from subscription_cursors for update").await.expect("locked");
+    holder
+        .batch_execute("begin; select from subscription_cursors for update")
+        .await
+        .expect("locked");
     assert_eq!(run(&held).await.blocked, 0);
 }

@@ -52,13 +52,24 @@ async fn wk2_timeouts_and_network_errors_are_retried() {
     let plain = Receiver::start().await;
     let tls = Receiver::start_tls(Certificate::self_signed(&["localhost"])).await;
     plain.respond("/hang", Script::hang());
-    plain.respond("/drip", Script::status(200).drip(Duration::from_millis(500)));
+    plain.respond(
+        "/drip",
+        Script::status(200).drip(Duration::from_millis(500)),
+    );
     let cases = [
         ("hang", plain.url("/hang"), "timeout"),
         ("drip", plain.url("/drip"), "timeout"),
-        ("refused", format!("http://127.0.0.1:{}/", port::free()), "network_error"),
+        (
+            "refused",
+            format!("http://127.0.0.1:{}/", port::free()),
+            "network_error",
+        ),
         ("certificate", tls.url("/"), "network_error"),
-        ("name", "http://no-such-name.invalid/".to_owned(), "network_error"),
+        (
+            "name",
+            "http://no-such-name.invalid/".to_owned(),
+            "network_error",
+        ),
     ];
     let mut all = Vec::new();
     for (name, url, outcome) in &cases {
@@ -70,12 +81,25 @@ async fn wk2_timeouts_and_network_errors_are_retried() {
     for (name, subscription, outcome) in all {
         let (id, row) = rig.settled(&subscription, "pending", 1).await;
         assert_eq!(row.counts(), ("pending", 1, 1), "{name}");
-        assert_eq!(rig.history(&id).await, [(1, (*outcome).into(), false)], "{name}");
-        let text: String =
-            rig.db.query_one("select error from attempts where delivery_id = $1", &[&id]).await.get(0);
+        assert_eq!(
+            rig.history(&id).await,
+            [(1, (*outcome).into(), false)],
+            "{name}"
+        );
+        let text: String = rig
+            .db
+            .query_one("select error from attempts where delivery_id = $1", &[&id])
+            .await
+            .get(0);
         assert!(!text.is_empty() && !text.contains("http"), "{name}: {text}");
-        let kind: Option<ErrorKind> =
-            rig.db.query_one("select error_kind from attempts where delivery_id = $1", &[&id]).await.get(0);
+        let kind: Option<ErrorKind> = rig
+            .db
+            .query_one(
+                "select error_kind from attempts where delivery_id = $1",
+                &[&id],
+            )
+            .await
+            .get(0);
         let expected = match *name {
             "refused" => Some(ErrorKind::ConnectionRefused),
             "certificate" => Some(ErrorKind::Tls),
@@ -84,7 +108,8 @@ async fn wk2_timeouts_and_network_errors_are_retried() {
         };
         assert_eq!(kind, expected, "{name}");
         assert!(
-            *name != "certificate" || text.contains("trusted authority") && text.contains("SSL_CERT_FILE"),
+            *name != "certificate"
+                || text.contains("trusted authority") && text.contains("SSL_CERT_FILE"),
             "{text}"
         );
     }
@@ -96,8 +121,16 @@ async fn wk3_body_does_not_matter_after_a_2xx() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond("/truncated", Script::status(200).body("x").truncated(100));
-    receiver.respond("/undecodable", Script::status(200).header("Content-Encoding", "gzip").body("not gzip"));
-    receiver.respond("/endless", Script::endless(vec![b'x'; 1024], Duration::from_millis(1)));
+    receiver.respond(
+        "/undecodable",
+        Script::status(200)
+            .header("Content-Encoding", "gzip")
+            .body("not gzip"),
+    );
+    receiver.respond(
+        "/endless",
+        Script::endless(vec![b'x'; 1024], Duration::from_millis(1)),
+    );
     let mut subscriptions = Vec::new();
     for path in ["/truncated", "/undecodable", "/endless"] {
         subscriptions.push((path, rig.subscribe(path, &receiver.url(path)).await));
@@ -124,8 +157,11 @@ async fn wk4_status_410_disables_the_subscription_and_is_reported() {
     assert_eq!(row.failure.as_deref(), Some("gone"));
     let operator = rig.operator().await;
     until(TIMEOUT, "the subscription to be disabled", async || {
-        let seen = subscriptions::show(&operator, &subscription).await.expect("there");
-        let done = seen.state == SubscriptionState::Disabled && seen.state_reason.as_deref() == Some("gone");
+        let seen = subscriptions::show(&operator, &subscription)
+            .await
+            .expect("there");
+        let done = seen.state == SubscriptionState::Disabled
+            && seen.state_reason.as_deref() == Some("gone");
         if done { Ok(()) } else { Err(seen) }
     })
     .await;
@@ -142,13 +178,20 @@ async fn wk4_status_410_disables_the_subscription_and_is_reported() {
         if reports.len() == 2 { Ok(reports) } else { Err(reports) }
     })
     .await;
-    assert_eq!([reports[0].0.as_str(), reports[1].0.as_str()], ["delivery.failed", "subscription.disabled"]);
+    assert_eq!(
+        [reports[0].0.as_str(), reports[1].0.as_str()],
+        ["delivery.failed", "subscription.disabled"]
+    );
     assert!(
-        reports.iter().all(|(_, body)| body.contains(subscription.as_str()) && !body.contains("whsec_")),
+        reports
+            .iter()
+            .all(|(_, body)| body.contains(subscription.as_str()) && !body.contains("whsec_")),
         "{reports:?}"
     );
     rig.events(1).await;
-    subscriptions::resume(&operator, &tester(), &subscription).await.expect("it can be enabled again");
+    subscriptions::resume(&operator, &tester(), &subscription)
+        .await
+        .expect("it can be enabled again");
     receiver.respond("/", Script::status(200));
     receiver.wait_for(2, TIMEOUT).await;
     worker.stop().await;
@@ -159,11 +202,19 @@ async fn wk5_retry_after_is_honoured_up_to_a_day() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let date = OffsetDateTime::now_utc() + Duration::from_secs(600);
-    let date = date.format(&Rfc2822).expect("a date").replace("+0000", "GMT");
+    let date = date
+        .format(&Rfc2822)
+        .expect("a date")
+        .replace("+0000", "GMT");
     let cases = [
         ("seconds", "120".to_owned(), 115.0..121.0, "retry_after"),
         ("date", date, 570.0..601.0, "retry_after"),
-        ("absurd", "99999999".to_owned(), 86_390.0..86_401.0, "retry_after"),
+        (
+            "absurd",
+            "99999999".to_owned(),
+            86_390.0..86_401.0,
+            "retry_after",
+        ),
         ("garbage", "soon".to_owned(), 0.5..5.6, "schedule"),
         ("decimal", "60.5".to_owned(), 30.0..61.0, "retry_after"),
     ];
@@ -171,22 +222,36 @@ async fn wk5_retry_after_is_honoured_up_to_a_day() {
     for (name, value, expected, reason) in cases {
         let path = format!("/{name}");
         receiver.respond(&path, Script::status(503).header("Retry-After", value));
-        all.push((rig.subscribe(name, &receiver.url(&path)).await, expected, reason));
+        all.push((
+            rig.subscribe(name, &receiver.url(&path)).await,
+            expected,
+            reason,
+        ));
     }
     for (name, status, reset_after, expected) in [
         ("discord", 429, "187.6", 150.0..188.0),
         ("unreadable", 429, "soon", 1_840.0..1_877.0),
         ("not-limited", 503, "187.6", 1_840.0..1_877.0),
     ] {
-        let (path, script) = (format!("/{name}"), Script::status(status).header("Retry-After", "1876"));
+        let (path, script) = (
+            format!("/{name}"),
+            Script::status(status).header("Retry-After", "1876"),
+        );
         receiver.respond(&path, script.header("X-RateLimit-Reset-After", reset_after));
-        all.push((rig.subscribe(name, &receiver.url(&path)).await, expected, "retry_after"));
+        all.push((
+            rig.subscribe(name, &receiver.url(&path)).await,
+            expected,
+            "retry_after",
+        ));
     }
     rig.events(1).await;
     let worker = rig.worker("").await;
     for (subscription, expected, reason) in all {
         let (_, row) = rig.settled(&subscription, "pending", 1).await;
-        assert!(expected.contains(&row.due_in) && row.due_reason == reason, "{expected:?}: {row:?}");
+        assert!(
+            expected.contains(&row.due_in) && row.due_reason == reason,
+            "{expected:?}: {row:?}"
+        );
     }
     worker.stop().await;
 }
@@ -197,13 +262,19 @@ async fn wk6_redirects_are_not_followed() {
     let receiver = Receiver::start().await;
     for status in [301, 302, 303, 307, 308] {
         let path = format!("/{status}");
-        receiver.respond(&path, Script::status(status).header("Location", receiver.url("/good")));
+        receiver.respond(
+            &path,
+            Script::status(status).header("Location", receiver.url("/good")),
+        );
         rig.subscribe(&path, &receiver.url(&path)).await;
     }
     rig.events(1).await;
     let worker = rig.worker(LONG_WAIT).await;
     receiver.wait_for(5, TIMEOUT).await;
-    until(TIMEOUT, "five rescheduled", async || rig.count("pending").await == 5).await;
+    until(TIMEOUT, "five rescheduled", async || {
+        rig.count("pending").await == 5
+    })
+    .await;
     worker.stop().await;
     assert!(receiver.requests_to("/good").is_empty());
 }
@@ -213,15 +284,27 @@ async fn success_statuses_neither_disable_nor_pause_the_subscription() {
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
     let target = "https://example.com/echo?key=s3cret";
     let limited = Script::status(429).header("Retry-After", "300");
-    receiver.respond_in_turn("/", [Script::status(410), limited, Script::redirect(target).body(target)]);
-    let settings =
-        serde_json::json!({"success_statuses": [302, 410, 429], "ordered": true, "record_response": 99});
+    receiver.respond_in_turn(
+        "/",
+        [
+            Script::status(410),
+            limited,
+            Script::redirect(target).body(target),
+        ],
+    );
+    let settings = serde_json::json!({"success_statuses": [302, 410, 429], "ordered": true, "record_response": 99});
     crate::credentials::subscribe(&rig, "one", &receiver.url("/"), settings).await;
     rig.events(3).await;
     let _worker = rig.worker(LONG_WAIT).await;
     crate::credentials::delivered(&rig, 3).await;
     let clean = "select from attempts where status > 299 and error is null and response is null";
-    assert_eq!((rig.db.query(clean, &[]).await.len(), receiver.requests().len()), (3, 3));
+    assert_eq!(
+        (
+            rig.db.query(clean, &[]).await.len(),
+            receiver.requests().len()
+        ),
+        (3, 3)
+    );
 }
 
 /// A sender that panics for one path.
@@ -246,7 +329,10 @@ async fn wk7_panic_of_the_sender_affects_only_one_delivery() {
     let receiver = Receiver::start().await;
     let mut subscriptions = Vec::new();
     for n in 0..10 {
-        subscriptions.push(rig.subscribe(&n.to_string(), &receiver.url(&format!("/{n}"))).await);
+        subscriptions.push(
+            rig.subscribe(&n.to_string(), &receiver.url(&format!("/{n}")))
+                .await,
+        );
     }
     rig.events(1).await;
     let change = |dependencies: Dependencies| Dependencies {
@@ -275,10 +361,19 @@ async fn wk7b_header_that_cannot_be_encoded_affects_only_one_delivery() {
         rig.event(b"{}", &[("X-Odd", value)]).await;
     }
     let worker = rig.worker(LONG_WAIT).await;
-    until(TIMEOUT, "nine delivered", async || rig.count("delivered").await == 9).await;
-    let left = rig.db.query("select id from deliveries where state <> 'delivered'", &[]).await;
+    until(TIMEOUT, "nine delivered", async || {
+        rig.count("delivered").await == 9
+    })
+    .await;
+    let left = rig
+        .db
+        .query("select id from deliveries where state <> 'delivered'", &[])
+        .await;
     let id: String = left[0].get(0);
-    until(TIMEOUT, "the tenth to wait again", async || rig.delivery(&id).await.unsent == 1).await;
+    until(TIMEOUT, "the tenth to wait again", async || {
+        rig.delivery(&id).await.unsent == 1
+    })
+    .await;
     assert_eq!(rig.delivery(&id).await.counts(), ("pending", 0, 0));
     let shown = hooks_inspector::push::deliveries::show(
         &rig.operator().await,
@@ -289,6 +384,9 @@ async fn wk7b_header_that_cannot_be_encoded_affects_only_one_delivery() {
     .await
     .expect("there");
     let reason = shown.queue.unsent_reason.unwrap_or_default();
-    assert!(shown.attempt_history.is_empty() && reason.contains("X-Odd"), "{reason}");
+    assert!(
+        shown.attempt_history.is_empty() && reason.contains("X-Odd"),
+        "{reason}"
+    );
     worker.stop().await;
 }

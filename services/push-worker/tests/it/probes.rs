@@ -7,17 +7,28 @@ use hooks_testkit::receiver::{Receiver, Script};
 use std::time::Duration;
 
 async fn set(rig: &Rig, change: &str) {
-    rig.db.execute(&format!("update subscription_cursors set {change}"), &[]).await;
+    rig.db
+        .execute(&format!("update subscription_cursors set {change}"), &[])
+        .await;
 }
 
 /// Lets a worker probe now, and waits for the result. In so old an outage, the next probe is later than any lease.
 async fn probe(rig: &Rig) {
-    set(rig, "probe_at = now(), failing_since = now() - interval '1 day'").await;
+    set(
+        rig,
+        "probe_at = now(), failing_since = now() - interval '1 day'",
+    )
+    .await;
     wait_for(rig, "probe_at > now() + interval '5 minutes'").await;
 }
 
 fn methods(receiver: &Receiver) -> String {
-    receiver.requests().iter().map(|request| request.method()).collect::<Vec<_>>().join(" ")
+    receiver
+        .requests()
+        .iter()
+        .map(|request| request.method())
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 /// A failing subscription with two deliveries that are due in a day.
@@ -36,7 +47,10 @@ async fn outage() -> Rig {
 
 async fn start(rig: &Rig, paused_sources: &[String]) -> Option<Probe> {
     set(rig, "probe_at = now()").await;
-    store::start_probes(&rig.connection().await, 10, LEASE, paused_sources).await.expect("probes").pop()
+    store::start_probes(&rig.connection().await, 10, LEASE, paused_sources)
+        .await
+        .expect("probes")
+        .pop()
 }
 
 #[tokio::test]
@@ -50,12 +64,26 @@ async fn pr1_one_of_three_workers_probes_and_notices_the_repair() {
     receiver.respond_in_turn("/in", [502, 405, 200].map(Script::status));
     probe(&rig).await;
     set(&rig, "probe_at = now()").await;
-    assert_eq!(rig.settled(&id, "delivered", 2).await.1.counts(), ("delivered", 2, 1));
-    wait_for(&rig, "probe_at is null and not probe_failed and failing_since is null").await;
+    assert_eq!(
+        rig.settled(&id, "delivered", 2).await.1.counts(),
+        ("delivered", 2, 1)
+    );
+    wait_for(
+        &rig,
+        "probe_at is null and not probe_failed and failing_since is null",
+    )
+    .await;
     futures_util::future::join_all(workers.into_iter().map(Worker::stop)).await;
     assert_eq!(methods(&receiver), "POST OPTIONS OPTIONS POST");
     let sent = &receiver.requests()[1];
-    assert_eq!((sent.target(), sent.body.len(), sent.header("x-hooks-signature")), ("/in?a=1", 0, None));
+    assert_eq!(
+        (
+            sent.target(),
+            sent.body.len(),
+            sent.header("x-hooks-signature")
+        ),
+        ("/in?a=1", 0, None)
+    );
 }
 
 #[tokio::test]
@@ -64,34 +92,64 @@ async fn pr2_only_a_response_after_a_failed_probe_makes_the_oldest_delivery_due(
     let connection = rig.connection().await;
     let due_after = async |has_failed, retry_after| {
         let probe = start(&rig, &[]).await.expect("a probe");
-        store::finish_probe(&connection, &probe, has_failed, retry_after).await.expect("stored");
+        store::finish_probe(&connection, &probe, has_failed, retry_after)
+            .await
+            .expect("stored");
         let due = "update deliveries set next_attempt_at = now() + interval '1 day'
             where next_attempt_at <= now() returning sequence";
-        rig.db.query(due, &[]).await.iter().map(|row| row.get(0)).collect::<Vec<i64>>()
+        rig.db
+            .query(due, &[])
+            .await
+            .iter()
+            .map(|row| row.get(0))
+            .collect::<Vec<i64>>()
     };
-    for (has_failed, due) in
-        [(false, vec![]), (true, vec![]), (false, vec![1]), (false, vec![]), (true, vec![])]
-    {
+    for (has_failed, due) in [
+        (false, vec![]),
+        (true, vec![]),
+        (false, vec![1]),
+        (false, vec![]),
+        (true, vec![]),
+    ] {
         assert_eq!(due_after(has_failed, None).await, due);
     }
-    assert!(due_after(false, Some(Duration::from_secs(3_600))).await.is_empty(), "the probe's Retry-After");
-    rig.db.execute("update deliveries set due_reason = 'retry_after'", &[]).await;
+    assert!(
+        due_after(false, Some(Duration::from_secs(3_600)))
+            .await
+            .is_empty(),
+        "the probe's Retry-After"
+    );
+    rig.db
+        .execute("update deliveries set due_reason = 'retry_after'", &[])
+        .await;
     due_after(true, None).await;
-    assert!(due_after(false, None).await.is_empty(), "the delivery's Retry-After");
+    assert!(
+        due_after(false, None).await.is_empty(),
+        "the delivery's Retry-After"
+    );
 }
 
 #[tokio::test]
 async fn pr3_wait_is_a_tenth_of_the_outage_within_limits() {
     let rig = outage().await;
     for (age, wait) in [(1, 30), (2_000, 200), (86_400, 600)] {
-        set(&rig, &format!("failing_since = now() - interval '{age} s', last_failure_at = now()")).await;
+        set(
+            &rig,
+            &format!("failing_since = now() - interval '{age} s', last_failure_at = now()"),
+        )
+        .await;
         let probe = start(&rig, &[]).await.expect("a probe");
-        store::finish_probe(&rig.connection().await, &probe, true, None).await.expect("stored");
+        store::finish_probe(&rig.connection().await, &probe, true, None)
+            .await
+            .expect("stored");
         let expected = format!(
             "select probe_at - interval '{wait} s' between last_failure_at and now() + (now() - last_failure_at)
              from subscription_cursors"
         );
-        assert!(rig.db.query_one(&expected, &[]).await.get::<_, bool>(0), "after {age} s");
+        assert!(
+            rig.db.query_one(&expected, &[]).await.get::<_, bool>(0),
+            "after {age} s"
+        );
     }
 }
 
@@ -101,20 +159,34 @@ async fn pr4_no_probe_during_a_pause_or_without_an_open_delivery() {
     assert!(start(&rig, &[SOURCE.to_owned()]).await.is_none());
     for (change, is_probed) in [
         ("state = 'paused'", false),
-        ("state = 'active', backoff_until = now() + interval '1 hour'", false),
+        (
+            "state = 'active', backoff_until = now() + interval '1 hour'",
+            false,
+        ),
         ("backoff_until = now()", true),
     ] {
         set(&rig, change).await;
         assert_eq!(start(&rig, &[]).await.is_some(), is_probed, "{change}");
     }
-    rig.db.execute("update deliveries set state = 'cancelled', completed_at = now()", &[]).await;
+    rig.db
+        .execute(
+            "update deliveries set state = 'cancelled', completed_at = now()",
+            &[],
+        )
+        .await;
     assert!(start(&rig, &[]).await.is_none());
 }
 
 #[tokio::test]
 async fn pr5_probes_follow_the_status_retry_after_and_the_destination_policy() {
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
-    receiver.respond_in_turn("/", [Script::status(500), Script::status(503).header("Retry-After", "7200")]);
+    receiver.respond_in_turn(
+        "/",
+        [
+            Script::status(500),
+            Script::status(503).header("Retry-After", "7200"),
+        ],
+    );
     rig.subscribe("one", &receiver.url("/")).await;
     let worker = rig.worker(LONG_WAIT).await;
     let postponed = "probe_at > now() + interval '1 hour'";

@@ -20,7 +20,10 @@ use time::OffsetDateTime;
 
 /// Prepares a worker process.
 fn launch(file: &ConfigFile, binary: &str, error: &str) -> Launch {
-    Launch::service(binary).config(file.path()).env("HOOKS_SECRET_KEYS", KEYS).env("FAULT", error)
+    Launch::service(binary)
+        .config(file.path())
+        .env("HOOKS_SECRET_KEYS", KEYS)
+        .env("FAULT", error)
 }
 
 fn real(file: &ConfigFile) -> Launch {
@@ -36,12 +39,18 @@ async fn wk8_event_is_sent_again_if_the_worker_dies_before_recording() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let gate = Gate::closed();
-    receiver.respond_in_turn("/", [Script::status(200).after(gate.clone()), Script::status(200)]);
+    receiver.respond_in_turn(
+        "/",
+        [Script::status(200).after(gate.clone()), Script::status(200)],
+    );
     let subscription = rig.subscribe("one", &receiver.url("/")).await;
     rig.events(1).await;
     let file = ConfigFile::write(&rig.yaml(""));
     let first = real(&file).start_ready(TIMEOUT).await;
-    until(TIMEOUT, "the request to be open", async || gate.waiting() == 1).await;
+    until(TIMEOUT, "the request to be open", async || {
+        gate.waiting() == 1
+    })
+    .await;
     first.signal(Signal::Kill);
     first.wait_exit(TIMEOUT).await;
     let id = rig.delivery_for(&subscription).await.expect("a delivery");
@@ -49,9 +58,15 @@ async fn wk8_event_is_sent_again_if_the_worker_dies_before_recording() {
     rig.advance(61.0).await;
     let second = real(&file).start_ready(TIMEOUT).await;
     let (_, row) = rig.settled(&subscription, "delivered", 1).await;
-    assert_eq!((row.counts(), rig.numbers(&id).await), (("delivered", 1, 1), vec![1]));
-    let ids: Vec<_> =
-        receiver.requests().iter().map(|r| r.header("X-Hooks-Event-Id").map(str::to_owned)).collect();
+    assert_eq!(
+        (row.counts(), rig.numbers(&id).await),
+        (("delivered", 1, 1), vec![1])
+    );
+    let ids: Vec<_> = receiver
+        .requests()
+        .iter()
+        .map(|r| r.header("X-Hooks-Event-Id").map(str::to_owned))
+        .collect();
     assert_eq!(ids.len(), 2);
     assert!(ids[0].is_some() && ids[0] == ids[1], "{ids:?}");
     second.signal(Signal::Term);
@@ -72,18 +87,35 @@ async fn wk17_response_that_arrived_while_the_worker_was_frozen_counts() {
         &rig.yaml("lease: 8s, attempt_timeout: 3s, connect_timeout: 1s, drain: 3s, margin: 1s"),
     );
     let worker = real(&file).start_ready(TIMEOUT).await;
-    until(TIMEOUT, "the request to be open", async || gate.waiting() == 1).await;
+    until(TIMEOUT, "the request to be open", async || {
+        gate.waiting() == 1
+    })
+    .await;
     worker.signal(Signal::Stop);
     let frozen = std::time::Instant::now();
     gate.open();
-    until(TIMEOUT, "the attempt's time to be over", async || frozen.elapsed() > ATTEMPT).await;
+    until(TIMEOUT, "the attempt's time to be over", async || {
+        frozen.elapsed() > ATTEMPT
+    })
+    .await;
     worker.signal(Signal::Cont);
-    until(TIMEOUT, "the attempt to be recorded", async || rig.count("processing").await == 0).await;
-    let outcomes = rig.db.query("select outcome, error from attempts", &[]).await;
-    let outcomes: Vec<(String, Option<String>)> =
-        outcomes.iter().map(|row| (row.get(0), row.get(1))).collect();
+    until(TIMEOUT, "the attempt to be recorded", async || {
+        rig.count("processing").await == 0
+    })
+    .await;
+    let outcomes = rig
+        .db
+        .query("select outcome, error from attempts", &[])
+        .await;
+    let outcomes: Vec<(String, Option<String>)> = outcomes
+        .iter()
+        .map(|row| (row.get(0), row.get(1)))
+        .collect();
     assert_eq!(outcomes, [("succeeded".to_owned(), None)]);
-    assert_eq!((rig.count("delivered").await, receiver.requests().len()), (1, 1));
+    assert_eq!(
+        (rig.count("delivered").await, receiver.requests().len()),
+        (1, 1)
+    );
 }
 
 #[tokio::test]
@@ -93,10 +125,12 @@ async fn wk9_sigterm_finishes_open_requests_and_returns_unsent_claims() {
     let gate = Gate::closed();
     receiver.respond("/", Script::status(200).after(gate.clone()));
     for n in 0..5 {
-        rig.subscribe(&format!("fast {n}"), &receiver.url("/")).await;
+        rig.subscribe(&format!("fast {n}"), &receiver.url("/"))
+            .await;
     }
     for n in 0..20 {
-        rig.subscribe(&format!("slow {n}"), &format!("http://{n}.slow/")).await;
+        rig.subscribe(&format!("slow {n}"), &format!("http://{n}.slow/"))
+            .await;
     }
     rig.events(1).await;
     let file = ConfigFile::write(&rig.yaml("concurrency: 100"));
@@ -106,12 +140,22 @@ async fn wk9_sigterm_finishes_open_requests_and_returns_unsent_claims() {
     })
     .await;
     worker.signal(Signal::Term);
-    until(TIMEOUT, "20 claims to be returned", async || rig.count("pending").await == 20).await;
+    until(TIMEOUT, "20 claims to be returned", async || {
+        rig.count("pending").await == 20
+    })
+    .await;
     assert_eq!(rig.count("processing").await, 5);
     gate.open();
     assert!(worker.wait_exit(Duration::from_secs(30)).await.success());
-    assert_eq!((rig.count("delivered").await, rig.count("pending").await), (5, 20));
-    let attempts: i64 = rig.db.query_one("select count(*) from attempts", &[]).await.get(0);
+    assert_eq!(
+        (rig.count("delivered").await, rig.count("pending").await),
+        (5, 20)
+    );
+    let attempts: i64 = rig
+        .db
+        .query_one("select count(*) from attempts", &[])
+        .await
+        .get(0);
     assert_eq!((attempts, receiver.requests().len()), (5, 5));
 }
 
@@ -126,7 +170,10 @@ async fn wk9b_hanging_request_is_cut_off_at_the_drain_deadline_and_recorded() {
     receiver.wait_for(1, TIMEOUT).await;
     worker.stop().await;
     let (id, row) = rig.settled(&subscription, "pending", 1).await;
-    assert_eq!((row.counts(), rig.history(&id).await.len()), (("pending", 1, 1), 1));
+    assert_eq!(
+        (row.counts(), rig.history(&id).await.len()),
+        (("pending", 1, 1), 1)
+    );
 }
 
 #[tokio::test]
@@ -136,18 +183,31 @@ async fn wk10_wrong_clock_of_a_worker_does_not_affect_leases() {
         let receiver = Receiver::start().await;
         let held = rig.one_claimed(&rig.connection().await).await;
         let (wrong, _) = Clock::fixed(OffsetDateTime::now_utc() + time::Duration::minutes(minutes));
-        let worker = rig.worker_with("", |dependencies| Dependencies { clock: wrong, ..dependencies }).await;
+        let worker = rig
+            .worker_with("", |dependencies| Dependencies {
+                clock: wrong,
+                ..dependencies
+            })
+            .await;
         let other = rig.subscribe("other", &receiver.url("/")).await;
         for n in 1..=3 {
             rig.events(1).await;
             receiver.wait_for(n, TIMEOUT).await;
         }
         let row = rig.delivery(&held.id).await;
-        assert_eq!((row.counts(), row.token), (("processing", 0, 0), Some(held.token)), "not early");
+        assert_eq!(
+            (row.counts(), row.token),
+            (("processing", 0, 0), Some(held.token)),
+            "not early"
+        );
         rig.advance(61.0).await;
         until(TIMEOUT, "the ended lease to be taken over", async || {
             let row = rig.delivery(&held.id).await;
-            if row.token != Some(held.token) { Ok(()) } else { Err(row) }
+            if row.token != Some(held.token) {
+                Ok(())
+            } else {
+                Err(row)
+            }
         })
         .await;
         worker.stop().await;
@@ -163,7 +223,8 @@ async fn wk11_database_restarts_lose_no_deliveries() {
     receiver.respond("/", Script::status(200).delay(Duration::from_millis(20)));
     rig.subscribe("one", &receiver.url("/")).await;
     rig.many_events(400).await;
-    let mut config = rig.config("lease: 4s, attempt_timeout: 1s, connect_timeout: 1s, margin: 1s, drain: 2s");
+    let mut config =
+        rig.config("lease: 4s, attempt_timeout: 1s, connect_timeout: 1s, margin: 1s, drain: 2s");
     config.listen = hooks_core::config::Listen::Off;
     let first = rig.start(config.clone(), |dependencies| dependencies).await;
     let second = rig.start(config, |dependencies| dependencies).await;
@@ -174,7 +235,11 @@ async fn wk11_database_restarts_lose_no_deliveries() {
     }
     until(TIMEOUT, "all delivered", async || {
         let delivered = rig.count("delivered").await;
-        if delivered == 400 { Ok(()) } else { Err(delivered) }
+        if delivered == 400 {
+            Ok(())
+        } else {
+            Err(delivered)
+        }
     })
     .await;
     let odd = rig
@@ -202,8 +267,15 @@ async fn wk13_max_in_flight_holds_across_workers() {
     rig.many_events(100).await;
     let push = "lease: 12s, attempt_timeout: 8s, connect_timeout: 5s, margin: 1s, drain: 8s";
     let (first, second) = (rig.worker(push).await, rig.worker(push).await);
-    until(TIMEOUT, "all delivered", async || rig.count("delivered").await == 100).await;
-    assert!(receiver.peak_in_flight() <= 10, "{}", receiver.peak_in_flight());
+    until(TIMEOUT, "all delivered", async || {
+        rig.count("delivered").await == 100
+    })
+    .await;
+    assert!(
+        receiver.peak_in_flight() <= 10,
+        "{}",
+        receiver.peak_in_flight()
+    );
     assert_eq!(receiver.requests().len(), 100, "no duplicate");
     first.stop().await;
     second.stop().await;
@@ -217,7 +289,11 @@ async fn wk14_event_that_kills_its_worker_affects_no_other_event() {
     new.settings.max_in_flight = 1000;
     rig.subscribe_with(new).await;
     for n in 0..100 {
-        let body = if n == 40 { "poison".to_owned() } else { format!("{n}") };
+        let body = if n == 40 {
+            "poison".to_owned()
+        } else {
+            format!("{n}")
+        };
         rig.event(body.as_bytes(), &[]).await;
     }
     let file = ConfigFile::write(&rig.yaml(""));
@@ -232,17 +308,32 @@ async fn wk14_event_that_kills_its_worker_affects_no_other_event() {
             worker.replace(launch.start());
         }
         let seen = (rig.count("delivered").await, rig.count("failed").await);
-        if seen == (99, 1) { Ok(()) } else { Err((seen, deaths.get())) }
+        if seen == (99, 1) {
+            Ok(())
+        } else {
+            Err((seen, deaths.get()))
+        }
     })
     .await;
-    let row =
-        rig.db.query_one("select id, failure, lost_claims from deliveries where state = 'failed'", &[]).await;
+    let row = rig
+        .db
+        .query_one(
+            "select id, failure, lost_claims from deliveries where state = 'failed'",
+            &[],
+        )
+        .await;
     assert_eq!(
-        (row.get::<_, String>("failure").as_str(), row.get::<_, i32>("lost_claims")),
+        (
+            row.get::<_, String>("failure").as_str(),
+            row.get::<_, i32>("lost_claims")
+        ),
         ("lost_claims", 12)
     );
     let deaths = deaths.get();
-    assert!((12..=14).contains(&deaths), "two deaths with its batch and ten alone: {deaths}");
+    assert!(
+        (12..=14).contains(&deaths),
+        "two deaths with its batch and ten alone: {deaths}"
+    );
     let id: String = row.get("id");
     assert_eq!(rig.history(&id).await, [], "no attempt was recorded");
 }
@@ -252,8 +343,14 @@ async fn wk15_ordered_subscription_receives_events_in_order_from_four_workers() 
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond_with("/", |request| {
-        let sequence: u64 = request.header("X-Hooks-Sequence").and_then(|s| s.parse().ok()).unwrap_or(0);
-        let attempt: u64 = request.header("X-Hooks-Attempt").and_then(|a| a.parse().ok()).unwrap_or(0);
+        let sequence: u64 = request
+            .header("X-Hooks-Sequence")
+            .and_then(|s| s.parse().ok())
+            .unwrap_or(0);
+        let attempt: u64 = request
+            .header("X-Hooks-Attempt")
+            .and_then(|a| a.parse().ok())
+            .unwrap_or(0);
         // Every third event fails once, and event 20 fails for good.
         let fails = (sequence.is_multiple_of(3) && attempt == 1) || sequence == 20;
         Script::status(if fails { 500 } else { 200 })
@@ -279,11 +376,19 @@ async fn wk15_ordered_subscription_receives_events_in_order_from_four_workers() 
     let sequences: Vec<u64> = receiver
         .requests()
         .iter()
-        .map(|r| r.header("X-Hooks-Sequence").and_then(|s| s.parse().ok()).expect("a sequence"))
+        .map(|r| {
+            r.header("X-Hooks-Sequence")
+                .and_then(|s| s.parse().ok())
+                .expect("a sequence")
+        })
         .collect();
     assert!(sequences.is_sorted(), "{sequences:?}");
     assert_eq!(sequences.iter().collect::<BTreeSet<_>>().len(), 40);
-    assert_eq!(sequences.iter().filter(|s| **s == 20).count(), 3, "all attempts before the next event");
+    assert_eq!(
+        sequences.iter().filter(|s| **s == 20).count(),
+        3,
+        "all attempts before the next event"
+    );
 }
 
 #[tokio::test]
@@ -305,13 +410,31 @@ async fn wk16_nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
             limit: 1,
             only_proven: false,
         };
-        let picked = store::pick(&connection, &pick).await.expect("picked").0.remove(0);
-        let (lease, quotas) =
-            (claim_request(3).lease, [Quota { is_limited_by_script: false, picked, limit: 3, window: 3 }]);
-        let take = Take { lease: &lease, quotas: &quotas, to_load: &[], inline: 0 };
+        let picked = store::pick(&connection, &pick)
+            .await
+            .expect("picked")
+            .0
+            .remove(0);
+        let (lease, quotas) = (
+            claim_request(3).lease,
+            [Quota {
+                is_limited_by_script: false,
+                picked,
+                limit: 3,
+                window: 3,
+            }],
+        );
+        let take = Take {
+            lease: &lease,
+            quotas: &quotas,
+            to_load: &[],
+            inline: 0,
+        };
         let act = async {
             match deletes {
-                true => subscriptions::delete(&operator, &tester(), &subscription).await.map(|_| ()),
+                true => subscriptions::delete(&operator, &tester(), &subscription)
+                    .await
+                    .map(|_| ()),
                 false => subscriptions::pause(&operator, &tester(), &subscription, None).await,
             }
         };
@@ -322,19 +445,26 @@ async fn wk16_nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
                 !rig.db.query(waiting, &[]).await.is_empty()
             })
             .await;
-            let taken =
-                store::take(&connection, transaction, &take, &mut Vec::new()).await.expect("committed");
+            let taken = store::take(&connection, transaction, &take, &mut Vec::new())
+                .await
+                .expect("committed");
             assert_eq!(taken.claims.len(), 3);
         };
         let (acted, ()) = tokio::join!(act, commit);
         acted.expect("the operator's action");
-        let sendable = store::confirm(&connection, &[&subscription]).await.expect("asked");
+        let sendable = store::confirm(&connection, &[&subscription])
+            .await
+            .expect("asked");
         assert!(sendable.is_empty(), "none may be sent");
         let expected = if deletes { "cancelled" } else { "processing" };
         assert_eq!(rig.count(expected).await, 3);
         assert_eq!(claim_up_to(&connection, 10).await, []);
         rig.advance(61.0).await;
-        assert_eq!(claim_up_to(&connection, 10).await, [], "not even after the lease");
+        assert_eq!(
+            claim_up_to(&connection, 10).await,
+            [],
+            "not even after the lease"
+        );
     }
 }
 
@@ -348,11 +478,18 @@ async fn older_worker_claims_nothing_while_the_database_needs_a_newer_protocol()
     let admin = old.admin().await;
     let ready = hooks_testkit::http::request("GET", "/readyz", &[("Connection", "close")], b"");
     let response = hooks_testkit::http::exchange(admin, &ready).await;
-    assert!(response.status == 503 && response.text().contains("protocol"), "{}", response.text());
+    assert!(
+        response.status == 503 && response.text().contains("protocol"),
+        "{}",
+        response.text()
+    );
     rig.subscribe("one", &receiver.url("/")).await;
     rig.events(20).await;
     let new = rig.worker("").await;
-    until(TIMEOUT, "all delivered", async || rig.count("delivered").await == 20).await;
+    until(TIMEOUT, "all delivered", async || {
+        rig.count("delivered").await == 20
+    })
+    .await;
     new.stop().await;
     rig.events(1).await;
     let workers: BTreeMap<String, i64> = rig
@@ -368,8 +505,13 @@ async fn older_worker_claims_nothing_while_the_database_needs_a_newer_protocol()
         0,
         "the older worker claims nothing"
     );
-    rig.db.execute("update claim_protocol set version = 0", &[]).await;
-    until(TIMEOUT, "the older worker to take over", async || rig.count("delivered").await == 21).await;
+    rig.db
+        .execute("update claim_protocol set version = 0", &[])
+        .await;
+    until(TIMEOUT, "the older worker to take over", async || {
+        rig.count("delivered").await == 21
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -379,7 +521,10 @@ async fn worker_does_not_start_with_invalid_settings() {
         ("lease: 40s", "push.attempt_timeout"),
         ("drain: 61s", "push.lease"),
         ("concurrency: 0", "push.concurrency"),
-        ("subscriptions: {x: {source: render, url: 'https://example.com', signing: morse}}", "morse"),
+        (
+            "subscriptions: {x: {source: render, url: 'https://example.com', signing: morse}}",
+            "morse",
+        ),
     ];
     for (push, named) in cases {
         let file = ConfigFile::write(&rig.yaml(push));
@@ -388,8 +533,13 @@ async fn worker_does_not_start_with_invalid_settings() {
         assert!(worker.logs().contains(named), "{push}: {}", worker.logs());
     }
     let file = ConfigFile::write(&rig.yaml(""));
-    let worker = Launch::service("hooks-push-worker").config(file.path()).start();
+    let worker = Launch::service("hooks-push-worker")
+        .config(file.path())
+        .start();
     assert!(!worker.wait_exit(TIMEOUT).await.success());
     let logs = worker.logs();
-    assert!(logs.contains("HOOKS_SECRET_KEYS") && logs.contains("HOOKS_SECRET_KEYS_FILE"), "{logs}");
+    assert!(
+        logs.contains("HOOKS_SECRET_KEYS") && logs.contains("HOOKS_SECRET_KEYS_FILE"),
+        "{logs}"
+    );
 }

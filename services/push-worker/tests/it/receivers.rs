@@ -21,10 +21,17 @@ async fn fn15_late_attempts_do_not_change_the_health_of_the_receiver() {
     let subscription = rig.subscribe("one", &receiver.url("/")).await;
     rig.many_events(8).await;
     let worker = rig.worker("").await;
-    until(TIMEOUT, "eight requests to be under way", async || gate.waiting() == 8).await;
-    rig.db.execute("update deliveries set claim_token = gen_random_uuid()", &[]).await;
+    until(TIMEOUT, "eight requests to be under way", async || {
+        gate.waiting() == 8
+    })
+    .await;
+    rig.db
+        .execute("update deliveries set claim_token = gen_random_uuid()", &[])
+        .await;
     let operator = rig.operator().await;
-    let before = subscriptions::show(&operator, &subscription).await.expect("there");
+    let before = subscriptions::show(&operator, &subscription)
+        .await
+        .expect("there");
     gate.open();
     until(TIMEOUT, "eight late attempts", async || {
         let late = "select count(*) from attempts where late and outcome = 'network_error'";
@@ -33,7 +40,9 @@ async fn fn15_late_attempts_do_not_change_the_health_of_the_receiver() {
     .await;
     // A stopping worker first writes all changes to the health of receivers.
     worker.stop().await;
-    let mut after = subscriptions::show(&operator, &subscription).await.expect("there");
+    let mut after = subscriptions::show(&operator, &subscription)
+        .await
+        .expect("there");
     after.lag.oldest_seconds = before.lag.oldest_seconds;
     assert_eq!(after, before);
 }
@@ -44,15 +53,33 @@ async fn subscription_that_fails_for_days_is_disabled_and_keeps_its_deliveries()
     let connection = rig.connection().await;
     let claimed = rig.one_claimed(&connection).await;
     record(&connection, retryable(&claimed)).await;
-    rig.db.execute("update subscription_cursors set failing_since = now() - interval '6 days'", &[]).await;
-    let said = [(claimed.subscription.clone(), Health { failures: 1, ..Health::default() })];
-    store::update_health(&connection, Duration::from_secs(5 * 86_400), &said).await.expect("updated");
-    let cursor = rig.db.query_one("select state, state_reason from subscription_cursors", &[]).await;
+    rig.db
+        .execute(
+            "update subscription_cursors set failing_since = now() - interval '6 days'",
+            &[],
+        )
+        .await;
+    let said = [(
+        claimed.subscription.clone(),
+        Health {
+            failures: 1,
+            ..Health::default()
+        },
+    )];
+    store::update_health(&connection, Duration::from_secs(5 * 86_400), &said)
+        .await
+        .expect("updated");
+    let cursor = rig
+        .db
+        .query_one("select state, state_reason from subscription_cursors", &[])
+        .await;
     assert_eq!((cursor.get(0), cursor.get(1)), ("disabled", "failing"));
     rig.advance(100.0).await;
     assert_eq!(claim_up_to(&connection, 1).await, []);
     assert_eq!(rig.delivery(&claimed.id).await.state, "pending");
-    subscriptions::resume(&rig.operator().await, &tester(), &claimed.subscription).await.expect("resumed");
+    subscriptions::resume(&rig.operator().await, &tester(), &claimed.subscription)
+        .await
+        .expect("resumed");
     assert_eq!(claim_up_to(&connection, 1).await.len(), 1);
 }
 
@@ -71,7 +98,10 @@ async fn rate_limit_holds_across_workers() {
         rig.db.execute(set, &[&idle]).await;
         let claimed = claim_up_to(&first, 50).await.len() + claim_up_to(&second, 50).await.len();
         let allowed = saved.floor()..=saved + 4.0 * began.elapsed().as_secs_f64();
-        assert!(allowed.contains(&(claimed as f64)), "after {idle} s: {claimed}, not in {allowed:?}");
+        assert!(
+            allowed.contains(&(claimed as f64)),
+            "after {idle} s: {claimed}, not in {allowed:?}"
+        );
     }
 }
 
@@ -97,7 +127,10 @@ async fn large_body_is_sent_completely_and_response_is_recorded() {
     .await
     .expect("there");
     assert_eq!(
-        shown.attempt_history[0].response.as_ref().map(|text| text.0.as_str()),
+        shown.attempt_history[0]
+            .response
+            .as_ref()
+            .map(|text| text.0.as_str()),
         Some("y".repeat(1024).as_str())
     );
     worker.stop().await;
@@ -112,10 +145,15 @@ async fn delivery_of_a_deleted_event_fails_without_a_request() {
     let connection = rig.connection().await;
     let claims = claim_up_to(&connection, 1).await;
     give_back(&connection, &claims).await;
-    rig.db.execute("delete from events where source = $1", &[&SOURCE]).await;
+    rig.db
+        .execute("delete from events where source = $1", &[&SOURCE])
+        .await;
     let worker = rig.worker("").await;
     let (id, row) = rig.settled(&subscription, "failed", 0).await;
-    assert_eq!((row.failure.as_deref(), rig.history(&id).await.len()), (Some("expired"), 0));
+    assert_eq!(
+        (row.failure.as_deref(), rig.history(&id).await.len()),
+        (Some("expired"), 0)
+    );
     worker.stop().await;
     assert!(receiver.requests().is_empty());
 }
@@ -133,16 +171,29 @@ async fn failures_are_reported_once_per_minute_with_a_count() {
     rig.subscribe_with(own).await;
     rig.many_events(30).await;
     let worker = rig.worker("").await;
-    until(TIMEOUT, "30 deliveries and the report about them to fail", async || {
-        let failed = rig.count("failed").await;
-        if failed == 31 { Ok(()) } else { Err(failed) }
-    })
+    until(
+        TIMEOUT,
+        "30 deliveries and the report about them to fail",
+        async || {
+            let failed = rig.count("failed").await;
+            if failed == 31 { Ok(()) } else { Err(failed) }
+        },
+    )
     .await;
     worker.stop().await;
-    let told: i64 =
-        rig.db.query_one("select count(*) from events where source = 'hooks.system'", &[]).await.get(0);
-    let suppressed: i32 =
-        rig.db.query_one("select sum(suppressed)::int from system_notices", &[]).await.get(0);
+    let told: i64 = rig
+        .db
+        .query_one(
+            "select count(*) from events where source = 'hooks.system'",
+            &[],
+        )
+        .await
+        .get(0);
+    let suppressed: i32 = rig
+        .db
+        .query_one("select sum(suppressed)::int from system_notices", &[])
+        .await
+        .get(0);
     let said: i64 = rig
         .db
         .query_one("select (convert_from(body, 'UTF8')::json->>'count')::bigint from events where source = 'hooks.system'", &[])
@@ -157,16 +208,26 @@ async fn delivery_is_counted_in_the_metrics() {
     let receiver = Receiver::start().await;
     let subscription = rig.subscribe("one", &receiver.url("/")).await;
     let worker = rig.worker("").await;
-    until(TIMEOUT, "the worker to be ready", async || worker.0.skeleton.readiness.is_ready()).await;
+    until(TIMEOUT, "the worker to be ready", async || {
+        worker.0.skeleton.readiness.is_ready()
+    })
+    .await;
     rig.events(1).await;
-    rig.db.execute("select pg_notify('hooks', $1)", &[&SOURCE]).await;
+    rig.db
+        .execute("select pg_notify('hooks', $1)", &[&SOURCE])
+        .await;
     rig.settled(&subscription, "delivered", 1).await;
     let get = hooks_testkit::http::request("GET", "/metrics", &[("Connection", "close")], b"");
     until(TIMEOUT, "the metrics to count the delivery", async || {
-        let page = hooks_testkit::http::exchange(worker.0.skeleton.admin_address, &get).await.text();
-        let wanted = ["hooks_push_claims_total 1", "hooks_push_attempts_total{outcome=\"succeeded\"} 1"];
-        let told =
-            wanted.iter().all(|line| page.contains(line)) && page.contains("\nhooks_push_pending_events ");
+        let page = hooks_testkit::http::exchange(worker.0.skeleton.admin_address, &get)
+            .await
+            .text();
+        let wanted = [
+            "hooks_push_claims_total 1",
+            "hooks_push_attempts_total{outcome=\"succeeded\"} 1",
+        ];
+        let told = wanted.iter().all(|line| page.contains(line))
+            && page.contains("\nhooks_push_pending_events ");
         if told { Ok(()) } else { Err(page) }
     })
     .await;

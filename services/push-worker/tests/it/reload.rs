@@ -19,12 +19,22 @@ struct Process {
 impl Process {
     async fn start(yaml: &str) -> Self {
         let file = ConfigFile::write(yaml);
-        let launch = Launch::service("hooks-push-worker").config(file.path()).env("HOOKS_SECRET_KEYS", KEYS);
-        Self { service: launch.start_ready(TIMEOUT).await, file }
+        let launch = Launch::service("hooks-push-worker")
+            .config(file.path())
+            .env("HOOKS_SECRET_KEYS", KEYS);
+        Self {
+            service: launch.start_ready(TIMEOUT).await,
+            file,
+        }
     }
 
     async fn reload(&self, yaml: &str) {
-        let reloads = || self.service.logs().matches("configuration read again").count();
+        let reloads = || {
+            self.service
+                .logs()
+                .matches("configuration read again")
+                .count()
+        };
         let before = reloads();
         self.file.rewrite(yaml);
         self.service.signal(Signal::Hup);
@@ -49,24 +59,45 @@ async fn events_are_delivered_after_sighup_while_a_request_hangs() {
 
     let changes = [
         yaml("").replace("sources:\n", "sources:\n  added: {verifier: gitlab}\n"),
-        format!("public_url: https://hooks.example.com\nretention: 9d\n{}", yaml(LONG_WAIT)),
+        format!(
+            "public_url: https://hooks.example.com\nretention: 9d\n{}",
+            yaml(LONG_WAIT)
+        ),
         yaml(&format!("connect_timeout: 1m, proxy: '{}'", proxy.url(""))),
         yaml("concurrency: 8, max_connections: 6"),
     ];
     for (changed, delivered) in changes.iter().zip(2..) {
         worker.reload(changed).await;
         rig.events(1).await;
-        until(TIMEOUT, "the next delivery", async || rig.count("delivered").await == delivered).await;
-        assert_eq!((receiver.requests_to("/hanging").len(), receiver.hang_ups()), (1, 0));
+        until(TIMEOUT, "the next delivery", async || {
+            rig.count("delivered").await == delivered
+        })
+        .await;
+        assert_eq!(
+            (receiver.requests_to("/hanging").len(), receiver.hang_ups()),
+            (1, 0)
+        );
     }
     let logs = worker.service.logs();
     assert_eq!(logs.matches("restart the push-worker").count(), 1, "{logs}");
-    assert!(logs.contains("to apply push.concurrency, push.max_connections;"), "{logs}");
+    assert!(
+        logs.contains("to apply push.concurrency, push.max_connections;"),
+        "{logs}"
+    );
 
     gate.open();
-    until(TIMEOUT, "all deliveries", async || rig.count("delivered").await == 10).await;
+    until(TIMEOUT, "all deliveries", async || {
+        rig.count("delivered").await == 10
+    })
+    .await;
     let attempts = "select sum(attempts + lost_claims) from deliveries where subscription_id = $1";
-    assert_eq!(rig.db.query_one(attempts, &[&hanging]).await.get::<_, i64>(0), 5);
+    assert_eq!(
+        rig.db
+            .query_one(attempts, &[&hanging])
+            .await
+            .get::<_, i64>(0),
+        5
+    );
 }
 
 #[tokio::test]
@@ -76,23 +107,40 @@ async fn sighup_applies_destinations_timeout_retry_schedule_and_proxy() {
     receiver.respond("/", Script::hang());
     let subscription = rig.subscribe("one", &receiver.url("/")).await;
     let worker = Process::start(&rig.yaml(PATIENT)).await;
-    worker.reload(&rig.yaml(LONG_WAIT).replace("[loopback]", "[]")).await;
+    worker
+        .reload(&rig.yaml(LONG_WAIT).replace("[loopback]", "[]"))
+        .await;
     rig.events(1).await;
     let (id, blocked) = rig.unsent(&subscription).await;
     assert_eq!((blocked.attempts, receiver.requests().len()), (0, 0));
 
     // The worker already has the subscription's definition, with the previous schedule.
-    worker.reload(&rig.yaml("attempt_timeout: 1s, connect_timeout: 1s, retry: {schedule: []}")).await;
+    worker
+        .reload(&rig.yaml("attempt_timeout: 1s, connect_timeout: 1s, retry: {schedule: []}"))
+        .await;
     rig.advance(3600.0).await;
     rig.settled(&subscription, "failed", 1).await;
-    assert_eq!(rig.history(&id).await.pop().expect("an attempt").1, "timeout");
+    assert_eq!(
+        rig.history(&id).await.pop().expect("an attempt").1,
+        "timeout"
+    );
 
     // Loopback never goes through the proxy, so the receiver needs another address.
-    rig.db.execute("update push_subscriptions set url = 'http://10.0.0.1/shop'", &[]).await;
-    let proxied = rig.yaml(&format!("proxy: '{}'", proxy.url(""))).replace("[loopback]", "[private]");
+    rig.db
+        .execute(
+            "update push_subscriptions set url = 'http://10.0.0.1/shop'",
+            &[],
+        )
+        .await;
+    let proxied = rig
+        .yaml(&format!("proxy: '{}'", proxy.url("")))
+        .replace("[loopback]", "[private]");
     worker.reload(&proxied).await;
     rig.events(1).await;
-    assert_eq!(proxy.wait_for(1, TIMEOUT).await[0].target(), "http://10.0.0.1/shop");
+    assert_eq!(
+        proxy.wait_for(1, TIMEOUT).await[0].target(),
+        "http://10.0.0.1/shop"
+    );
 }
 
 #[tokio::test]
@@ -101,8 +149,16 @@ async fn sighup_resumes_a_paused_source_and_applies_its_verifier() {
     rig.subscribe("one", &receiver.url("/")).await;
     rig.event(b"{}", &[("X-Door", "open sesame")]).await;
     let worker = Process::start(&rig.yaml("").replace("github", "github, paused: true")).await;
-    worker.reload(&rig.yaml("").replace("github", "{type: token, from: 'header:X-Door'}")).await;
-    assert_eq!(receiver.wait_for(1, TIMEOUT).await[0].header("X-Door"), None);
+    worker
+        .reload(
+            &rig.yaml("")
+                .replace("github", "{type: token, from: 'header:X-Door'}"),
+        )
+        .await;
+    assert_eq!(
+        receiver.wait_for(1, TIMEOUT).await[0].header("X-Door"),
+        None
+    );
 }
 
 /// The row's `credentials` stay empty, so only the verifier names the header.
@@ -116,9 +172,13 @@ async fn credential_of_a_new_or_changed_managed_source_is_never_forwarded() {
     for (index, header) in ["X-Door", "X-Gate", "X-Hatch"].into_iter().enumerate() {
         let verifier = format!(r#"{{"type": "token", "from": "header:{header}"}}"#);
         rig.db.execute(save, &[&SOURCE, &verifier]).await;
-        rig.event(b"{}", &[(header, "open sesame"), ("X-Plain", "kept")]).await;
+        rig.event(b"{}", &[(header, "open sesame"), ("X-Plain", "kept")])
+            .await;
         let request = &receiver.wait_for(index + 1, TIMEOUT).await[index];
-        assert_eq!((request.header(header), request.header("X-Plain")), (None, Some("kept")));
+        assert_eq!(
+            (request.header(header), request.header("X-Plain")),
+            (None, Some("kept"))
+        );
     }
 }
 
@@ -127,15 +187,32 @@ async fn check_config_accepts_a_subscription_to_a_source_outside_the_file() {
     for (top, source, error) in [
         ("", "billing", None),
         ("", "Billing", Some("`Billing`")),
-        ("managed_sources: false\n", "billing", Some("there is no source `billing`")),
+        (
+            "managed_sources: false\n",
+            "billing",
+            Some("there is no source `billing`"),
+        ),
     ] {
         let file = ConfigFile::write(&format!(
             "{top}database_url: postgres://nobody@localhost/none\nsources: {{a: {{verifier: github}}}}\n\
              push: {{subscriptions: {{shop: {{source: {source}, url: 'https://example.com'}}}}}}"
         ));
-        let args = ["--check-config", "--config", &file.path().display().to_string()];
+        let args = [
+            "--check-config",
+            "--config",
+            &file.path().display().to_string(),
+        ];
         let output = run("hooks-push-worker", &args, &[], b"").await;
-        assert_eq!(output.code(), i32::from(error.is_some()), "{}", output.stderr);
-        assert!(output.stderr.contains(error.unwrap_or_default()), "{}", output.stderr);
+        assert_eq!(
+            output.code(),
+            i32::from(error.is_some()),
+            "{}",
+            output.stderr
+        );
+        assert!(
+            output.stderr.contains(error.unwrap_or_default()),
+            "{}",
+            output.stderr
+        );
     }
 }

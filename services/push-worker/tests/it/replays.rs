@@ -19,7 +19,9 @@ use hooks_push_worker::store::Claimed;
 use serde_json::json;
 
 fn schedule(attempts: u32) -> RetrySchedule {
-    let waits: Vec<String> = (1..attempts).map(|attempt| format!("{}s", 5 << (attempt - 1))).collect();
+    let waits: Vec<String> = (1..attempts)
+        .map(|attempt| format!("{}s", 5 << (attempt - 1)))
+        .collect();
     RetrySchedule::from_value(&json!({"schedule": waits})).expect("a schedule")
 }
 
@@ -29,7 +31,12 @@ async fn exhaust(rig: &Rig, connection: &Connection, attempts: u32) -> Claimed {
     loop {
         rig.advance(100_000.0).await;
         let claimed = only_claim(claim(connection, &claim_request(1)).await.expect("a claim"));
-        let verdict = judge(Outcome::HttpError, &schedule, claimed.spent as u32 + 1, None);
+        let verdict = judge(
+            Outcome::HttpError,
+            &schedule,
+            claimed.spent as u32 + 1,
+            None,
+        );
         let is_last = verdict.is_failure();
         record(connection, result(&claimed, Outcome::HttpError, verdict)).await;
         if is_last {
@@ -52,10 +59,20 @@ async fn failed() -> (Rig, Connection, DeliveryId) {
 #[tokio::test]
 async fn rp1_replay_begins_a_new_cycle_and_keeps_the_history() {
     let (rig, _, id) = failed().await;
-    rig.db.execute("update deliveries set completed_at = completed_at - interval '1 hour'", &[]).await;
-    deliveries::retry(&rig.operator().await, &tester(), &id).await.expect("replayed");
+    rig.db
+        .execute(
+            "update deliveries set completed_at = completed_at - interval '1 hour'",
+            &[],
+        )
+        .await;
+    deliveries::retry(&rig.operator().await, &tester(), &id)
+        .await
+        .expect("replayed");
     let row = rig.delivery(&id).await;
-    assert_eq!((row.counts(), row.completed_at, row.failure.clone()), (("pending", 5, 0), None, None));
+    assert_eq!(
+        (row.counts(), row.completed_at, row.failure.clone()),
+        (("pending", 5, 0), None, None)
+    );
     assert!(row.due_in <= 0.0 && row.due_in > -10.0, "due now: {row:?}");
     assert_eq!(rig.numbers(&id).await, [1, 2, 3, 4, 5]);
 }
@@ -70,18 +87,36 @@ async fn rp2_concurrent_retries_begin_one_cycle() {
     let barrier = tokio::sync::Barrier::new(sessions.len());
     let all = sessions.iter().map(async |connection| {
         barrier.wait().await;
-        deliveries::retry(connection, &tester(), &id).await.expect("it is failed or due");
+        deliveries::retry(connection, &tester(), &id)
+            .await
+            .expect("it is failed or due");
     });
     futures_util::future::join_all(all).await;
-    assert_eq!((rig.numbers(&id).await.len(), rig.delivery(&id).await.counts()), (5, ("pending", 5, 0)));
-    assert_eq!(rig.audited(&id).await.len(), 1, "only the first changed anything");
+    assert_eq!(
+        (
+            rig.numbers(&id).await.len(),
+            rig.delivery(&id).await.counts()
+        ),
+        (5, ("pending", 5, 0))
+    );
+    assert_eq!(
+        rig.audited(&id).await.len(),
+        1,
+        "only the first changed anything"
+    );
 }
 
 #[tokio::test]
 async fn rp4_replayed_delivery_can_be_claimed_at_once() {
     let (rig, connection, id) = failed().await;
-    deliveries::retry(&rig.operator().await, &tester(), &id).await.expect("replayed");
-    let claimed = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
+    deliveries::retry(&rig.operator().await, &tester(), &id)
+        .await
+        .expect("replayed");
+    let claimed = only_claim(
+        claim(&connection, &claim_request(1))
+            .await
+            .expect("a claim"),
+    );
     assert!(claimed.id == id && claimed.replayed && claimed.spent == 0);
 }
 
@@ -90,24 +125,40 @@ async fn rp5_a_pending_delivery_is_sent_now_and_starts_a_new_cycle() {
     let rig = Rig::new().await;
     let (connection, operator) = (rig.connection().await, rig.operator().await);
     let claimed = rig.one_claimed(&connection).await;
-    let rejected = deliveries::retry(&operator, &tester(), &claimed.id).await.expect_err("it is being sent");
+    let rejected = deliveries::retry(&operator, &tester(), &claimed.id)
+        .await
+        .expect_err("it is being sent");
     assert!(
         matches!(&rejected, OperatorError::NotRetryable { state } if *state == DeliveryState::Processing),
         "{rejected}"
     );
     record(&connection, retryable(&claimed)).await;
     // The whole subscription pauses, too.
-    let open = "update subscription_cursors set backoff_until = clock_timestamp() + interval '1 hour'";
+    let open =
+        "update subscription_cursors set backoff_until = clock_timestamp() + interval '1 hour'";
     rig.db.execute(open, &[]).await;
     assert_eq!(claim_up_to(&connection, 1).await, []);
-    deliveries::retry(&operator, &tester(), &claimed.id).await.expect("retried");
+    deliveries::retry(&operator, &tester(), &claimed.id)
+        .await
+        .expect("retried");
     assert_eq!(rig.delivery(&claimed.id).await.counts(), ("pending", 1, 0));
-    let again = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
+    let again = only_claim(
+        claim(&connection, &claim_request(1))
+            .await
+            .expect("a claim"),
+    );
     assert!(again.id == claimed.id && !again.replayed && again.spent == 0);
     record(&connection, success(&again)).await;
-    let rejected = deliveries::retry(&operator, &tester(), &claimed.id).await.expect_err("delivered");
-    assert!(matches!(rejected, OperatorError::NotRetryable { .. }), "{rejected}");
-    let missing = deliveries::retry(&operator, &tester(), &"dlv_nothing".into()).await.expect_err("refused");
+    let rejected = deliveries::retry(&operator, &tester(), &claimed.id)
+        .await
+        .expect_err("delivered");
+    assert!(
+        matches!(rejected, OperatorError::NotRetryable { .. }),
+        "{rejected}"
+    );
+    let missing = deliveries::retry(&operator, &tester(), &"dlv_nothing".into())
+        .await
+        .expect_err("refused");
     assert!(matches!(missing, OperatorError::NoDelivery(_)), "{missing}");
 }
 
@@ -115,11 +166,21 @@ async fn rp5_a_pending_delivery_is_sent_now_and_starts_a_new_cycle() {
 async fn delivery_of_a_paused_subscription_is_not_retried() {
     let (rig, _, id) = failed().await;
     let operator = rig.operator().await;
-    let subscription =
-        rig.db.query_one("select subscription_id from deliveries", &[]).await.get::<_, SubscriptionId>(0);
-    subscriptions::pause(&operator, &tester(), &subscription, None).await.expect("paused");
-    let rejected = deliveries::retry(&operator, &tester(), &id).await.expect_err("paused");
-    assert_eq!(rejected.to_string(), "the subscription is paused; resume it first");
+    let subscription = rig
+        .db
+        .query_one("select subscription_id from deliveries", &[])
+        .await
+        .get::<_, SubscriptionId>(0);
+    subscriptions::pause(&operator, &tester(), &subscription, None)
+        .await
+        .expect("paused");
+    let rejected = deliveries::retry(&operator, &tester(), &id)
+        .await
+        .expect_err("paused");
+    assert_eq!(
+        rejected.to_string(),
+        "the subscription is paused; resume it first"
+    );
     assert_eq!(rig.delivery(&id).await.counts(), ("failed", 5, 5));
 }
 
@@ -130,7 +191,9 @@ async fn rp6_replayed_delivery_gets_the_whole_schedule_again() {
     rig.subscribe("one", "http://127.0.0.1:9/").await;
     rig.events(1).await;
     let id = exhaust(&rig, &connection, 3).await.id;
-    deliveries::retry(&rig.operator().await, &tester(), &id).await.expect("replayed");
+    deliveries::retry(&rig.operator().await, &tester(), &id)
+        .await
+        .expect("replayed");
     exhaust(&rig, &connection, 3).await;
     assert_eq!(rig.delivery(&id).await.counts(), ("failed", 6, 3));
     assert_eq!(rig.numbers(&id).await, (1..=6).collect::<Vec<_>>());
@@ -142,10 +205,20 @@ async fn rp7_claim_after_a_replay_supersedes_those_before_it() {
     let connection = rig.connection().await;
     let first = rig.one_claimed(&connection).await;
     rig.advance(61.0).await;
-    let second = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
+    let second = only_claim(
+        claim(&connection, &claim_request(1))
+            .await
+            .expect("a claim"),
+    );
     record(&connection, final_failure(&second)).await;
-    deliveries::retry(&rig.operator().await, &tester(), &first.id).await.expect("replayed");
-    let third = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
+    deliveries::retry(&rig.operator().await, &tester(), &first.id)
+        .await
+        .expect("replayed");
+    let third = only_claim(
+        claim(&connection, &claim_request(1))
+            .await
+            .expect("a claim"),
+    );
     assert!(!record(&connection, success(&first)).await.owner);
     assert_eq!(rig.delivery(&first.id).await.counts(), ("processing", 2, 0));
     assert!(record(&connection, success(&third)).await.owner);
@@ -157,8 +230,13 @@ async fn rp7_claim_after_a_replay_supersedes_those_before_it() {
 async fn delivery_of_a_deleted_event_cannot_be_replayed() {
     let (rig, _, id) = failed().await;
     rig.db.execute("delete from events", &[]).await;
-    let rejected = deliveries::retry(&rig.operator().await, &tester(), &id).await.expect_err("refused");
-    assert!(matches!(rejected, OperatorError::EventExpired), "{rejected}");
+    let rejected = deliveries::retry(&rig.operator().await, &tester(), &id)
+        .await
+        .expect_err("refused");
+    assert!(
+        matches!(rejected, OperatorError::EventExpired),
+        "{rejected}"
+    );
     assert_eq!(rig.delivery(&id).await.counts(), ("failed", 5, 5));
 }
 
@@ -171,15 +249,37 @@ async fn bulk_replay_does_what_its_plan_shows() {
     for claimed in claim_up_to(&connection, 10).await {
         record(&connection, final_failure(&claimed)).await;
     }
-    let filter = Filter { subscription: Some(subscription), ..Filter::default() };
-    let plan = deliveries::plan_retry(&operator, &filter).await.expect("a plan");
-    assert!(plan.count == 10 && plan.oldest.is_some() && plan.newest >= plan.oldest, "{plan:?}");
+    let filter = Filter {
+        subscription: Some(subscription),
+        ..Filter::default()
+    };
+    let plan = deliveries::plan_retry(&operator, &filter)
+        .await
+        .expect("a plan");
+    assert!(
+        plan.count == 10 && plan.oldest.is_some() && plan.newest >= plan.oldest,
+        "{plan:?}"
+    );
     assert_eq!(rig.count("failed").await, 10, "a plan changes nothing");
-    let other = Filter { status: Some(500), ..filter.clone() };
-    assert_eq!(deliveries::plan_retry(&operator, &other).await.expect("a plan").count, 0);
-    let done = deliveries::retry_where(&operator, &tester(), &filter).await.expect("done");
+    let other = Filter {
+        status: Some(500),
+        ..filter.clone()
+    };
+    assert_eq!(
+        deliveries::plan_retry(&operator, &other)
+            .await
+            .expect("a plan")
+            .count,
+        0
+    );
+    let done = deliveries::retry_where(&operator, &tester(), &filter)
+        .await
+        .expect("done");
     assert_eq!((done.count, rig.count("pending").await), (10, 10));
-    assert_eq!(rig.audited("deliveries").await, [("delivery.retry_many".to_owned(), 10)]);
+    assert_eq!(
+        rig.audited("deliveries").await,
+        [("delivery.retry_many".to_owned(), 10)]
+    );
 }
 
 #[tokio::test]
@@ -187,9 +287,13 @@ async fn only_pending_deliveries_can_be_cancelled() {
     let rig = Rig::new().await;
     let (connection, operator) = (rig.connection().await, rig.operator().await);
     let due = rig.due(1).await;
-    deliveries::cancel(&operator, &tester(), &due[0].id).await.expect("cancelled");
+    deliveries::cancel(&operator, &tester(), &due[0].id)
+        .await
+        .expect("cancelled");
     assert_eq!(claim_up_to(&connection, 1).await, []);
-    let rejected = deliveries::cancel(&operator, &tester(), &due[0].id).await.expect_err("refused");
+    let rejected = deliveries::cancel(&operator, &tester(), &due[0].id)
+        .await
+        .expect_err("refused");
     assert!(
         matches!(&rejected, OperatorError::NotCancellable { state } if *state == DeliveryState::Cancelled)
     );
@@ -200,23 +304,46 @@ async fn event_replay_handles_every_state_of_its_deliveries() {
     let rig = Rig::new().await;
     let (connection, operator) = (rig.connection().await, rig.operator().await);
     let claimed = rig.one_claimed(&connection).await;
-    let to = ReplayTargets { push: PushTargets::All, listeners: true, ..ReplayTargets::default() };
+    let to = ReplayTargets {
+        push: PushTargets::All,
+        listeners: true,
+        ..ReplayTargets::default()
+    };
     let replay = async || replay_event(&operator, &tester(), SOURCE, claimed.sequence, &to).await;
-    assert!(matches!(replay().await, Err(OperatorError::InFlight)), "under way");
+    assert!(
+        matches!(replay().await, Err(OperatorError::InFlight)),
+        "under way"
+    );
     record(&connection, retryable(&claimed)).await;
     replay().await.expect("hastened");
     let row = rig.delivery(&claimed.id).await;
-    assert!(row.due_in <= 0.0 && row.cycle == 0, "due now, in a new cycle: {row:?}");
-    let again = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
+    assert!(
+        row.due_in <= 0.0 && row.cycle == 0,
+        "due now, in a new cycle: {row:?}"
+    );
+    let again = only_claim(
+        claim(&connection, &claim_request(1))
+            .await
+            .expect("a claim"),
+    );
     record(&connection, success(&again)).await;
     replay().await.expect("a new cycle");
     assert_eq!(rig.delivery(&claimed.id).await.counts(), ("pending", 2, 0));
     let late = rig.subscribe("late", "http://127.0.0.1:9/late").await;
-    rig.db.execute("update subscription_cursors set cursor = 1 where subscription_id = $1", &[&late]).await;
+    rig.db
+        .execute(
+            "update subscription_cursors set cursor = 1 where subscription_id = $1",
+            &[&late],
+        )
+        .await;
     let replayed = replay().await.expect("made");
     assert_eq!(replayed.deliveries.len(), 2);
     assert!(rig.delivery_for(&late).await.is_some());
-    let requests: i64 = rig.db.query_one("select count(*) from replay_requests", &[]).await.get(0);
+    let requests: i64 = rig
+        .db
+        .query_one("select count(*) from replay_requests", &[])
+        .await
+        .get(0);
     assert_eq!(requests, 3, "one for each successful replay");
     let mut ordered = NewSubscription::new("ordered", SOURCE, "http://127.0.0.1:9/");
     ordered.settings.ordered = true;
@@ -226,7 +353,9 @@ async fn event_replay_handles_every_state_of_its_deliveries() {
         [ordered],
         "an ordered subscription gets the event in its turn"
     );
-    let none = replay_event(&operator, &tester(), SOURCE, 99, &to).await.expect_err("no such event");
+    let none = replay_event(&operator, &tester(), SOURCE, 99, &to)
+        .await
+        .expect_err("no such event");
     assert!(matches!(none, OperatorError::NoEvent { .. }), "{none}");
 }
 
@@ -238,19 +367,35 @@ async fn retry_now_keeps_the_order_of_an_ordered_subscription() {
     ordered.settings.ordered = true;
     rig.subscribe_with(ordered).await;
     rig.events(2).await;
-    let next = async || only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
+    let next = async || {
+        only_claim(
+            claim(&connection, &claim_request(1))
+                .await
+                .expect("a claim"),
+        )
+    };
     let first = next().await;
     record(&connection, final_failure(&first)).await;
     let second = next().await;
     record(&connection, retryable(&second)).await;
-    deliveries::retry(&operator, &tester(), &first.id).await.expect("retried");
+    deliveries::retry(&operator, &tester(), &first.id)
+        .await
+        .expect("retried");
     let again = next().await;
     assert_eq!(again.id, first.id);
     record(&connection, retryable(&again)).await;
     // Now both wait for their next attempt.
-    deliveries::retry(&operator, &tester(), &second.id).await.expect("retried");
-    assert_eq!(claim_up_to(&connection, 2).await, [], "the second event overtook the first");
-    deliveries::retry(&operator, &tester(), &first.id).await.expect("retried");
+    deliveries::retry(&operator, &tester(), &second.id)
+        .await
+        .expect("retried");
+    assert_eq!(
+        claim_up_to(&connection, 2).await,
+        [],
+        "the second event overtook the first"
+    );
+    deliveries::retry(&operator, &tester(), &first.id)
+        .await
+        .expect("retried");
     let again = next().await;
     assert_eq!(again.id, first.id);
     record(&connection, success(&again)).await;
@@ -263,40 +408,89 @@ async fn operators_can_manage_a_subscription() {
     let operator = rig.operator().await;
     let id = rig.subscribe("one", "http://127.0.0.1:9/").await;
     let taken = NewSubscription::new("one", SOURCE, "http://127.0.0.1:9/");
-    let rejected = subscriptions::create(&operator, &settings_context(), &taken).await.expect_err("taken");
+    let rejected = subscriptions::create(&operator, &settings_context(), &taken)
+        .await
+        .expect_err("taken");
     assert!(matches!(rejected, OperatorError::NameTaken), "{rejected}");
     let nowhere = NewSubscription::new("two", "nowhere", "http://127.0.0.1:9/");
     let created = subscriptions::create(&operator, &settings_context(), &nowhere).await;
-    assert!(matches!(created, Err(OperatorError::NoSource(_))), "{created:?}");
+    assert!(
+        matches!(created, Err(OperatorError::NoSource(_))),
+        "{created:?}"
+    );
     let patch = serde_json::from_value(json!({"max_in_flight": 3, "rate": 2.0})).expect("a patch");
     let changed = subscriptions::update(&operator, &settings_context(), &id, &patch)
         .await
         .expect("updated")
         .subscription;
-    assert_eq!((changed.settings.max_in_flight, changed.settings.rate), (3, Some(2.0)));
-    let old = subscriptions::show(&operator, &id).await.expect("there");
-    let new =
-        secrets::rotate_secret(&operator, &settings_context(), &id, None, std::time::Duration::from_secs(60))
-            .await;
-    assert!(
-        new.expect("rotated").expose_secret().starts_with("whsec_") && old.previous_secret_until.is_none()
+    assert_eq!(
+        (changed.settings.max_in_flight, changed.settings.rate),
+        (3, Some(2.0))
     );
-    assert!(subscriptions::show(&operator, &id).await.expect("there").previous_secret_until.is_some());
-    subscriptions::pause(&operator, &tester(), &id, Some("maintenance")).await.expect("paused");
+    let old = subscriptions::show(&operator, &id).await.expect("there");
+    let new = secrets::rotate_secret(
+        &operator,
+        &settings_context(),
+        &id,
+        None,
+        std::time::Duration::from_secs(60),
+    )
+    .await;
+    assert!(
+        new.expect("rotated").expose_secret().starts_with("whsec_")
+            && old.previous_secret_until.is_none()
+    );
+    assert!(
+        subscriptions::show(&operator, &id)
+            .await
+            .expect("there")
+            .previous_secret_until
+            .is_some()
+    );
+    subscriptions::pause(&operator, &tester(), &id, Some("maintenance"))
+        .await
+        .expect("paused");
     rig.events(1).await;
     assert_eq!(claim_up_to(&rig.connection().await, 1).await, []);
-    subscriptions::resume(&operator, &tester(), &id).await.expect("resumed");
+    subscriptions::resume(&operator, &tester(), &id)
+        .await
+        .expect("resumed");
     assert_eq!(claim_up_to(&rig.connection().await, 1).await.len(), 1);
-    assert_eq!(subscriptions::delete(&operator, &tester(), &id).await.expect("deleted"), 1);
-    assert_eq!(rig.count("cancelled").await, 1, "including claimed deliveries");
-    assert!(subscriptions::list(&operator, None).await.expect("list").is_empty());
+    assert_eq!(
+        subscriptions::delete(&operator, &tester(), &id)
+            .await
+            .expect("deleted"),
+        1
+    );
+    assert_eq!(
+        rig.count("cancelled").await,
+        1,
+        "including claimed deliveries"
+    );
+    assert!(
+        subscriptions::list(&operator, None)
+            .await
+            .expect("list")
+            .is_empty()
+    );
     assert!(matches!(
         subscriptions::delete(&operator, &tester(), &id).await,
         Err(OperatorError::NoSubscription(_))
     ));
-    let actions: Vec<String> = rig.audited(&id).await.into_iter().map(|(action, _)| action).collect();
-    let expected =
-        ["push.create", "push.update", "push.rotate_secret", "push.paused", "push.active", "push.delete"];
+    let actions: Vec<String> = rig
+        .audited(&id)
+        .await
+        .into_iter()
+        .map(|(action, _)| action)
+        .collect();
+    let expected = [
+        "push.create",
+        "push.update",
+        "push.rotate_secret",
+        "push.paused",
+        "push.active",
+        "push.delete",
+    ];
     assert_eq!(actions, expected);
     rig.subscribe("one", "http://127.0.0.1:9/").await;
 }
@@ -307,29 +501,59 @@ async fn delivery_explains_why_it_is_not_sent() {
     let (connection, operator) = (rig.connection().await, rig.operator().await);
     let claimed = rig.one_claimed(&connection).await;
     let reason = async || {
-        deliveries::show(&operator, &claimed.id, &RetrySchedule::default(), &Default::default())
-            .await
-            .expect("there")
-            .status_message
+        deliveries::show(
+            &operator,
+            &claimed.id,
+            &RetrySchedule::default(),
+            &Default::default(),
+        )
+        .await
+        .expect("there")
+        .status_message
     };
     assert!(reason().await.contains("Sending."), "{}", reason().await);
     record(&connection, retryable(&claimed)).await;
-    assert!(reason().await.contains("(attempt 2 of 10)"), "{}", reason().await);
-    subscriptions::pause(&operator, &Actor::named("anna"), &claimed.subscription, Some("moving house"))
-        .await
-        .expect("paused");
     assert!(
-        reason().await.contains("The subscription is paused by anna: moving house."),
+        reason().await.contains("(attempt 2 of 10)"),
         "{}",
         reason().await
     );
-    subscriptions::resume(&operator, &Actor::named("anna"), &claimed.subscription).await.expect("resumed");
-    rig.advance(100.0).await;
-    assert!(reason().await.contains("Sending next."), "{}", reason().await);
-    let shown = deliveries::show(&operator, &claimed.id, &RetrySchedule::default(), &Default::default())
+    subscriptions::pause(
+        &operator,
+        &Actor::named("anna"),
+        &claimed.subscription,
+        Some("moving house"),
+    )
+    .await
+    .expect("paused");
+    assert!(
+        reason()
+            .await
+            .contains("The subscription is paused by anna: moving house."),
+        "{}",
+        reason().await
+    );
+    subscriptions::resume(&operator, &Actor::named("anna"), &claimed.subscription)
         .await
-        .expect("there");
+        .expect("resumed");
+    rig.advance(100.0).await;
+    assert!(
+        reason().await.contains("Sending next."),
+        "{}",
+        reason().await
+    );
+    let shown = deliveries::show(
+        &operator,
+        &claimed.id,
+        &RetrySchedule::default(),
+        &Default::default(),
+    )
+    .await
+    .expect("there");
     assert_eq!(shown.attempt_history.len(), 1);
     let text = serde_json::to_string(&shown).expect("json");
-    assert!(!text.contains("whsec_") && !text.contains("secret"), "{text}");
+    assert!(
+        !text.contains("whsec_") && !text.contains("secret"),
+        "{text}"
+    );
 }

@@ -68,7 +68,11 @@ impl Rig {
     }
 
     pub async fn with(db: TestDb) -> Self {
-        db.execute("insert into source_heads (source) values ($1) on conflict do nothing", &[&SOURCE]).await;
+        db.execute(
+            "insert into source_heads (source) values ($1) on conflict do nothing",
+            &[&SOURCE],
+        )
+        .await;
         Self { db }
     }
 
@@ -80,7 +84,10 @@ impl Rig {
     /// The same with the settings of the claiming loop, which plans each statement once.
     pub async fn claiming_session(&self) -> Connection {
         let target = Target::parse(&Secret::from(self.db.url_for("push_worker"))).expect("a URL");
-        let options = ConnectionOptions { generic_plans: true, ..ConnectionOptions::service("test") };
+        let options = ConnectionOptions {
+            generic_plans: true,
+            ..ConnectionOptions::service("test")
+        };
         connect(&target, &options).await.expect("a connection")
     }
 
@@ -91,31 +98,47 @@ impl Rig {
 
     async fn session_as(&self, role: &str) -> Connection {
         let target = Target::parse(&Secret::from(self.db.url_for(role))).expect("a URL");
-        connect(&target, &ConnectionOptions::service("test")).await.expect("a connection")
+        connect(&target, &ConnectionOptions::service("test"))
+            .await
+            .expect("a connection")
     }
 
     /// Creates a subscription that begins with the oldest event. Returns its id.
     pub async fn subscribe(&self, name: &str, url: &str) -> SubscriptionId {
-        self.subscribe_with(NewSubscription::new(name, SOURCE, url)).await
+        self.subscribe_with(NewSubscription::new(name, SOURCE, url))
+            .await
     }
 
     pub async fn subscribe_with(&self, new: NewSubscription) -> SubscriptionId {
-        let new = NewSubscription { start: Start::After(0), ..new };
-        let created = subscriptions::create(&self.operator().await, &settings_context(), &new).await;
-        created.unwrap_or_else(|error| panic!("{}: {error}", new.settings.name)).subscription.id
+        let new = NewSubscription {
+            start: Start::After(0),
+            ..new
+        };
+        let created =
+            subscriptions::create(&self.operator().await, &settings_context(), &new).await;
+        created
+            .unwrap_or_else(|error| panic!("{}: {error}", new.settings.name))
+            .subscription
+            .id
     }
 
     /// The audited actions on a subject with the number of affected rows, oldest first.
     pub async fn audited(&self, subject: &str) -> Vec<(String, i64)> {
         let read = "select action, affected from audit where subject = $1 order by id";
         let rows = self.db.query(read, &[&subject]).await;
-        rows.iter().map(|row| (row.get("action"), row.get("affected"))).collect()
+        rows.iter()
+            .map(|row| (row.get("action"), row.get("affected")))
+            .collect()
     }
 
     /// Stores `count` events with a small body.
     pub async fn events(&self, count: i32) {
         for body in 0..count {
-            self.event(format!("{{\"n\":{body}}}").as_bytes(), &[("Content-Type", "application/json")]).await;
+            self.event(
+                format!("{{\"n\":{body}}}").as_bytes(),
+                &[("Content-Type", "application/json")],
+            )
+            .await;
         }
     }
 
@@ -161,11 +184,15 @@ impl Rig {
     /// Creates `count` subscriptions with one due delivery each.
     pub async fn due(&self, count: usize) -> Vec<Claimed> {
         for n in 0..count {
-            self.subscribe(&format!("due {n}"), "http://127.0.0.1:9/").await;
+            self.subscribe(&format!("due {n}"), "http://127.0.0.1:9/")
+                .await;
         }
         self.events(1).await;
         let connection = self.connection().await;
-        let claims = claim(&connection, &claim_request(count)).await.expect("a claim").claims;
+        let claims = claim(&connection, &claim_request(count))
+            .await
+            .expect("a claim")
+            .claims;
         assert_eq!(claims.len(), count);
         give_back(&connection, &claims).await;
         claims
@@ -227,44 +254,88 @@ impl Rig {
                 &[&id],
             )
             .await;
-        rows.iter().map(|row| (row.get(0), row.get(1), row.get(2))).collect()
+        rows.iter()
+            .map(|row| (row.get(0), row.get(1), row.get(2)))
+            .collect()
     }
 
     /// The numbers of the attempts.
     pub async fn numbers(&self, id: &str) -> Vec<i32> {
-        self.history(id).await.into_iter().map(|(number, ..)| number).collect()
+        self.history(id)
+            .await
+            .into_iter()
+            .map(|(number, ..)| number)
+            .collect()
     }
 
     /// The id of the only delivery of a subscription.
     pub async fn delivery_for(&self, subscription: &str) -> Option<String> {
-        let rows =
-            self.db.query("select id from deliveries where subscription_id = $1", &[&subscription]).await;
+        let rows = self
+            .db
+            .query(
+                "select id from deliveries where subscription_id = $1",
+                &[&subscription],
+            )
+            .await;
         rows.first().map(|row| row.get(0))
     }
 
     /// Waits until the only delivery of a subscription has this state and at least this number of attempts.
-    pub async fn settled(&self, subscription: &str, state: &str, attempts: i32) -> (String, Delivery) {
-        until(TIMEOUT, &format!("{subscription} to be {state}"), async || {
-            let id = self.delivery_for(subscription).await.ok_or("no delivery yet".to_owned())?;
-            let delivery = self.delivery(&id).await;
-            let there = delivery.state == state && delivery.attempts >= attempts;
-            if there { Ok((id, delivery)) } else { Err(format!("{delivery:?}")) }
-        })
+    pub async fn settled(
+        &self,
+        subscription: &str,
+        state: &str,
+        attempts: i32,
+    ) -> (String, Delivery) {
+        until(
+            TIMEOUT,
+            &format!("{subscription} to be {state}"),
+            async || {
+                let id = self
+                    .delivery_for(subscription)
+                    .await
+                    .ok_or("no delivery yet".to_owned())?;
+                let delivery = self.delivery(&id).await;
+                let there = delivery.state == state && delivery.attempts >= attempts;
+                if there {
+                    Ok((id, delivery))
+                } else {
+                    Err(format!("{delivery:?}"))
+                }
+            },
+        )
         .await
     }
 
     /// Waits until the worker has processed the only delivery of a subscription without sending a request.
     pub async fn unsent(&self, subscription: &str) -> (String, Delivery) {
-        until(TIMEOUT, &format!("{subscription} to be processed without a request"), async || {
-            let id = self.delivery_for(subscription).await.ok_or("no delivery yet".to_owned())?;
-            let delivery = self.delivery(&id).await;
-            if delivery.unsent > 0 { Ok((id, delivery)) } else { Err(format!("{delivery:?}")) }
-        })
+        until(
+            TIMEOUT,
+            &format!("{subscription} to be processed without a request"),
+            async || {
+                let id = self
+                    .delivery_for(subscription)
+                    .await
+                    .ok_or("no delivery yet".to_owned())?;
+                let delivery = self.delivery(&id).await;
+                if delivery.unsent > 0 {
+                    Ok((id, delivery))
+                } else {
+                    Err(format!("{delivery:?}"))
+                }
+            },
+        )
         .await
     }
 
     pub async fn count(&self, state: &str) -> i64 {
-        self.db.query_one("select count(*) from deliveries where state = $1", &[&state]).await.get(0)
+        self.db
+            .query_one(
+                "select count(*) from deliveries where state = $1",
+                &[&state],
+            )
+            .await
+            .get(0)
     }
 
     pub fn yaml(&self, push: &str) -> String {
@@ -275,7 +346,13 @@ impl Rig {
     }
 
     pub fn config(&self, push: &str) -> Config {
-        let read = parse("hooks.yaml", &self.yaml(push), Path::new("."), Service::PushWorker, &|_| None);
+        let read = parse(
+            "hooks.yaml",
+            &self.yaml(push),
+            Path::new("."),
+            Service::PushWorker,
+            &|_| None,
+        );
         read.unwrap_or_else(|error| panic!("{error}"))
     }
 
@@ -284,14 +361,24 @@ impl Rig {
         self.worker_with(push, |dependencies| dependencies).await
     }
 
-    pub async fn worker_with(&self, push: &str, change: impl FnOnce(Dependencies) -> Dependencies) -> Worker {
+    pub async fn worker_with(
+        &self,
+        push: &str,
+        change: impl FnOnce(Dependencies) -> Dependencies,
+    ) -> Worker {
         self.start(self.config(push), change).await
     }
 
-    pub async fn start(&self, config: Config, change: impl FnOnce(Dependencies) -> Dependencies) -> Worker {
+    pub async fn start(
+        &self,
+        config: Config,
+        change: impl FnOnce(Dependencies) -> Dependencies,
+    ) -> Worker {
         let dependencies = change(Dependencies::real().expect("valid variables for spans"));
         Worker(
-            app::build(config, keyring(), &Addresses::free(), dependencies).await.expect("the worker starts"),
+            app::build(config, keyring(), &Addresses::free(), dependencies)
+                .await
+                .expect("the worker starts"),
         )
     }
 }
@@ -337,7 +424,11 @@ impl Delivery {
 /// The request of a worker that holds no deliveries.
 pub fn claim_request(budget: usize) -> ClaimRequest {
     ClaimRequest {
-        lease: Lease { protocol: PROTOCOL_VERSION, worker: "test".into(), length: LEASE },
+        lease: Lease {
+            protocol: PROTOCOL_VERSION,
+            worker: "test".into(),
+            length: LEASE,
+        },
         sources: Vec::new(),
         subscriptions: Vec::new(),
         paused_sources: Vec::new(),
@@ -358,14 +449,23 @@ pub fn claim_request(budget: usize) -> ClaimRequest {
 
 /// Claims after a scan, as a worker does without notifications. If the first subscriptions yield nothing, it goes on to the others.
 pub async fn claim(connection: &Connection, request: &ClaimRequest) -> Result<Batch, ClaimError> {
-    let request = ClaimRequest { subscriptions: store::with_work(connection, &[]).await?, ..request.clone() };
+    let request = ClaimRequest {
+        subscriptions: store::with_work(connection, &[]).await?,
+        ..request.clone()
+    };
     let batch = hooks_push_worker::claim::batch::claim(connection, &request, |_| false).await?;
-    let at_once = batch.unfinished.iter().filter(|(_, again)| *again == Again::After(Duration::ZERO));
+    let at_once = batch
+        .unfinished
+        .iter()
+        .filter(|(_, again)| *again == Again::After(Duration::ZERO));
     let subscriptions: Vec<SubscriptionId> = at_once.map(|(id, _)| id.clone()).collect();
     if batch.claims.is_empty() && batch.failed.is_none() && !subscriptions.is_empty() {
         return hooks_push_worker::claim::batch::claim(
             connection,
-            &ClaimRequest { subscriptions, ..request },
+            &ClaimRequest {
+                subscriptions,
+                ..request
+            },
             |_| false,
         )
         .await;
@@ -374,17 +474,26 @@ pub async fn claim(connection: &Connection, request: &ClaimRequest) -> Result<Ba
 }
 
 pub async fn claim_up_to(connection: &Connection, budget: usize) -> Vec<Claimed> {
-    claim(connection, &claim_request(budget)).await.expect("a claim").claims
+    claim(connection, &claim_request(budget))
+        .await
+        .expect("a claim")
+        .claims
 }
 
 pub fn only_claim(batch: Batch) -> Claimed {
-    let [claimed] = <[Claimed; 1]>::try_from(batch.claims).unwrap_or_else(|all| panic!("not one: {all:?}"));
+    let [claimed] =
+        <[Claimed; 1]>::try_from(batch.claims).unwrap_or_else(|all| panic!("not one: {all:?}"));
     claimed
 }
 
 pub async fn give_back(connection: &Connection, claims: &[Claimed]) {
     let (ids, tokens): (Vec<_>, Vec<_>) = claims.iter().map(|c| (c.id.clone(), c.token)).unzip();
-    assert_eq!(store::give_back(connection, &ids, &tokens).await.expect("give back"), claims.len());
+    assert_eq!(
+        store::give_back(connection, &ids, &tokens)
+            .await
+            .expect("give back"),
+        claims.len()
+    );
 }
 
 pub fn result(claim: &Claimed, outcome: Outcome, verdict: Verdict) -> Row {
@@ -409,7 +518,11 @@ pub fn result(claim: &Claimed, outcome: Outcome, verdict: Verdict) -> Row {
 /// The policy blocked the destination, so no request was sent.
 pub fn blocked(claim: &Claimed, verdict: Verdict) -> Row {
     let error = Some("10.0.0.1 is a private address".to_owned());
-    Row { sent: false, error, ..result(claim, Outcome::Blocked, verdict) }
+    Row {
+        sent: false,
+        error,
+        ..result(claim, Outcome::Blocked, verdict)
+    }
 }
 
 pub fn success(claim: &Claimed) -> Row {
@@ -419,20 +532,33 @@ pub fn success(claim: &Claimed) -> Row {
 /// A failure that is retried after [`FIRST_WAIT`].
 pub fn retryable(claim: &Claimed) -> Row {
     let wait = Duration::from_secs_f64(FIRST_WAIT);
-    result(claim, Outcome::HttpError, Verdict::Retry(wait, DueReason::Schedule))
+    result(
+        claim,
+        Outcome::HttpError,
+        Verdict::Retry(wait, DueReason::Schedule),
+    )
 }
 
 pub fn final_failure(claim: &Claimed) -> Row {
-    result(claim, Outcome::HttpError, Verdict::Failed(hooks_api::FailureReason::Exhausted))
+    result(
+        claim,
+        Outcome::HttpError,
+        Verdict::Failed(hooks_api::FailureReason::Exhausted),
+    )
 }
 
 /// Records one result, as the recorder does.
 pub async fn record(connection: &Connection, row: Row) -> Recorded {
-    record_all(connection, PROTOCOL_VERSION, &[row]).await.pop().expect("one result")
+    record_all(connection, PROTOCOL_VERSION, &[row])
+        .await
+        .pop()
+        .expect("one result")
 }
 
 pub async fn record_all(connection: &Connection, protocol: i32, rows: &[Row]) -> Vec<Recorded> {
     let mut recorded = Vec::new();
-    store::record(connection, protocol, "test", rows, &mut recorded).await.expect("recorded");
+    store::record(connection, protocol, "test", rows, &mut recorded)
+        .await
+        .expect("recorded");
     recorded
 }

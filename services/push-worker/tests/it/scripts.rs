@@ -31,18 +31,28 @@ pub fn with_script(receiver: &Receiver, name: &str, statements: &str) -> NewSubs
 
 pub async fn start(rig: &Rig, push: &str) -> (Service, ConfigFile) {
     let file = ConfigFile::write(&rig.yaml(push));
-    let launch = Launch::service("hooks-push-worker").config(file.path()).env("HOOKS_SECRET_KEYS", KEYS);
+    let launch = Launch::service("hooks-push-worker")
+        .config(file.path())
+        .env("HOOKS_SECRET_KEYS", KEYS);
     (launch.start_ready(TIMEOUT).await, file)
 }
 
 /// Waits until at least `count` deliveries meet an SQL condition.
 async fn wait_for(rig: &Rig, count: i64, condition: &str) {
     let sql = format!("select count(*) from deliveries where {condition}");
-    until(TIMEOUT, &sql, async || rig.db.query_one(&sql, &[]).await.get::<_, i64>(0) >= count).await;
+    until(TIMEOUT, &sql, async || {
+        rig.db.query_one(&sql, &[]).await.get::<_, i64>(0) >= count
+    })
+    .await;
 }
 
 async fn unsent_reason(rig: &Rig, subscription: &SubscriptionId) -> String {
-    wait_for(rig, 1, &format!("subscription_id = '{subscription}' and unsent > 0")).await;
+    wait_for(
+        rig,
+        1,
+        &format!("subscription_id = '{subscription}' and unsent > 0"),
+    )
+    .await;
     let sql = "select max(unsent_reason) from deliveries where subscription_id = $1";
     rig.db.query_one(sql, &[subscription]).await.get(0)
 }
@@ -51,9 +61,14 @@ fn kill_children(worker: &Service) {
     let processes = std::fs::read_dir("/proc").expect("the processes").flatten();
     let parent = format!("\nPPid:\t{}\n", worker.pid());
     for process in processes {
-        if std::fs::read_to_string(process.path().join("status")).is_ok_and(|text| text.contains(&parent)) {
+        if std::fs::read_to_string(process.path().join("status"))
+            .is_ok_and(|text| text.contains(&parent))
+        {
             let kill = format!("kill -9 {}", process.file_name().display());
-            Command::new("sh").args(["-c", &kill]).output().expect("a shell");
+            Command::new("sh")
+                .args(["-c", &kill])
+                .output()
+                .expect("a shell");
         }
     }
 }
@@ -61,80 +76,165 @@ fn kill_children(worker: &Service) {
 #[tokio::test]
 async fn sc1_output_is_signed_by_the_relay_and_the_script_sees_no_credentials() {
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
-    let mut new =
-        with_script(&receiver, "all", "webhook.payload = JSON.stringify(webhook); webhook.method = 'PUT';");
+    let mut new = with_script(
+        &receiver,
+        "all",
+        "webhook.payload = JSON.stringify(webhook); webhook.method = 'PUT';",
+    );
     (new.settings.forward_credentials, new.settings.preserve_path) = (true, true);
     new.secret = Some("s3cret-example-of-16".into());
     rig.subscribe_with(new).await;
-    rig.subscribe_with(with_script(&receiver, "route", "webhook.url += '/eu'; webhook.headers.team = 'a';"))
-        .await;
-    let mut moved = with_script(&receiver, "old", "webhook.url = webhook.url.replace('/old', '/new');");
-    (moved.settings.forward_credentials, moved.settings.preserve_path) = (true, true);
+    rig.subscribe_with(with_script(
+        &receiver,
+        "route",
+        "webhook.url += '/eu'; webhook.headers.team = 'a';",
+    ))
+    .await;
+    let mut moved = with_script(
+        &receiver,
+        "old",
+        "webhook.url = webhook.url.replace('/old', '/new');",
+    );
+    (
+        moved.settings.forward_credentials,
+        moved.settings.preserve_path,
+    ) = (true, true);
     rig.subscribe_with(moved).await;
     let signature = ("X-Hub-Signature-256", "sha256=00");
-    let credentials = [("Authorization", "Bearer hunter2-a"), ("X-Api-Key", "hunter2-b")];
+    let credentials = [
+        ("Authorization", "Bearer hunter2-a"),
+        ("X-Api-Key", "hunter2-b"),
+    ];
     let copy = ("X-Link", "/ingest/render?token=hunter2-c");
-    rig.event(b"{ }", &[signature, credentials[0], credentials[1], copy, ("X-Team", "blue")]).await;
-    rig.db.execute("update events set target = '/ingest/render/x?token=hunter2-c&page=2'", &[]).await;
+    rig.event(
+        b"{ }",
+        &[
+            signature,
+            credentials[0],
+            credentials[1],
+            copy,
+            ("X-Team", "blue"),
+        ],
+    )
+    .await;
+    rig.db
+        .execute(
+            "update events set target = '/ingest/render/x?token=hunter2-c&page=2'",
+            &[],
+        )
+        .await;
     let _worker = start(&rig, "").await;
     receiver.wait_for(3, TIMEOUT).await;
 
     let got = &receiver.requests_to("/all/x")[0];
     let seen = String::from_utf8_lossy(&got.body);
-    assert!(seen.contains("blue") && seen.contains("page=2") && !seen.contains("hunter2"), "{seen}");
-    assert_eq!((got.method(), got.target()), ("PUT", "/all/x?token=hunter2-c&page=2"));
+    assert!(
+        seen.contains("blue") && seen.contains("page=2") && !seen.contains("hunter2"),
+        "{seen}"
+    );
+    assert_eq!(
+        (got.method(), got.target()),
+        ("PUT", "/all/x?token=hunter2-c&page=2")
+    );
     assert_eq!(got.header(signature.0), None);
     for (name, value) in credentials {
         assert_eq!(got.header(name), Some(value));
     }
     let own = got.header("X-Hooks-Signature").expect("signed");
-    let unix = own["t=".len()..].split(',').next().expect("a time").parse().expect("a number");
-    let (secrets, id) =
-        ([Secret::from("s3cret-example-of-16")], got.header("X-Hooks-Event-Id").expect("an id"));
+    let unix = own["t=".len()..]
+        .split(',')
+        .next()
+        .expect("a time")
+        .parse()
+        .expect("a number");
+    let (secrets, id) = (
+        [Secret::from("s3cret-example-of-16")],
+        got.header("X-Hooks-Event-Id").expect("an id"),
+    );
     assert_eq!(own, hooks_signature(&secrets, unix, id, &got.body));
 
     let routed = &receiver.requests_to("/route/eu")[0];
-    assert_eq!((routed.header("team"), routed.header(signature.0)), (Some("a"), Some(signature.1)));
+    assert_eq!(
+        (routed.header("team"), routed.header(signature.0)),
+        (Some("a"), Some(signature.1))
+    );
     assert_eq!(routed.body, b"{ }");
-    assert_eq!(receiver.requests_to("/new/x")[0].target(), "/new/x?page=2&token=hunter2-c");
+    assert_eq!(
+        receiver.requests_to("/new/x")[0].target(),
+        "/new/x?page=2&token=hunter2-c"
+    );
 }
 
 #[tokio::test]
 async fn sc2_failing_script_sends_nothing_and_the_retry_uses_the_current_script() {
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
-    let new = with_script(&receiver, "hunter2-path", "throw new Error(`no customer at ${webhook.url}`);");
+    let new = with_script(
+        &receiver,
+        "hunter2-path",
+        "throw new Error(`no customer at ${webhook.url}`);",
+    );
     let subscription = rig.subscribe_with(new).await;
     rig.events(1).await;
     let _worker = start(&rig, LONG_WAIT).await;
     let reason = unsent_reason(&rig, &subscription).await;
-    assert!(reason.contains("line 2") && reason.contains("no customer"), "{reason}");
-    assert!(!reason.contains("hunter2"), "members can read the reason: {reason}");
+    assert!(
+        reason.contains("line 2") && reason.contains("no customer"),
+        "{reason}"
+    );
+    assert!(
+        !reason.contains("hunter2"),
+        "members can read the reason: {reason}"
+    );
     let (_, row) = rig.unsent(&subscription).await;
-    assert_eq!((row.counts(), receiver.requests().len()), (("pending", 0, 0), 0));
+    assert_eq!(
+        (row.counts(), receiver.requests().len()),
+        (("pending", 0, 0), 0)
+    );
 
     let patch = serde_json::from_value(json!({"transform": handler(WRAP)})).expect("a patch");
-    subscriptions::update(&rig.operator().await, &settings_context(), &subscription, &patch)
-        .await
-        .expect("saved");
+    subscriptions::update(
+        &rig.operator().await,
+        &settings_context(),
+        &subscription,
+        &patch,
+    )
+    .await
+    .expect("saved");
     rig.advance(400.0).await;
     rig.settled(&subscription, "delivered", 1).await;
-    let bodies: Vec<_> = receiver.requests().iter().map(|request| request.json()).collect();
+    let bodies: Vec<_> = receiver
+        .requests()
+        .iter()
+        .map(|request| request.json())
+        .collect();
     assert_eq!(bodies, [json!({"wrapped": {"n": 0}})]);
 }
 
 #[tokio::test]
 async fn sc3_ordered_subscription_continues_after_a_cancelled_delivery() {
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
-    let mut new = with_script(&receiver, "even", "webhook.cancel = webhook.payload.n % 2 == 1;");
+    let mut new = with_script(
+        &receiver,
+        "even",
+        "webhook.cancel = webhook.payload.n % 2 == 1;",
+    );
     (new.settings.ordered, new.settings.on_failure) = (true, hooks_api::OnFailure::Stop);
     rig.subscribe_with(new).await;
     rig.events(5).await;
     let _worker = start(&rig, "").await;
-    let numbers: Vec<_> =
-        receiver.wait_for(3, TIMEOUT).await.iter().map(|got| got.json()["n"].clone()).collect();
+    let numbers: Vec<_> = receiver
+        .wait_for(3, TIMEOUT)
+        .await
+        .iter()
+        .map(|got| got.json()["n"].clone())
+        .collect();
     assert_eq!(numbers, [0, 2, 4]);
-    wait_for(&rig, 2, "state = 'cancelled' and script_cancelled_at = completed_at and attempts + unsent = 0")
-        .await;
+    wait_for(
+        &rig,
+        2,
+        "state = 'cancelled' and script_cancelled_at = completed_at and attempts + unsent = 0",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -145,9 +245,13 @@ async fn sc4_superseded_worker_cannot_cancel() {
     rig.advance(61.0).await;
     let second = claim_up_to(&connection, 1).await.remove(0);
     for (claim, count, state) in [(&first, 0, "processing"), (&second, 1, "cancelled")] {
-        let cancelled = store::cancel(&connection, std::slice::from_ref(&claim.id), &[claim.token]).await;
+        let cancelled =
+            store::cancel(&connection, std::slice::from_ref(&claim.id), &[claim.token]).await;
         assert_eq!(
-            (cancelled.expect("a count"), rig.delivery(&claim.id).await.state.as_str()),
+            (
+                cancelled.expect("a count"),
+                rig.delivery(&claim.id).await.state.as_str()
+            ),
             (count, state)
         );
     }
@@ -159,44 +263,88 @@ async fn sc5_loops_memory_exhaustion_and_killed_children_stop_no_other_subscript
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
     let hungry = "const all = []; for (;;) all.push(new ArrayBuffer(1 << 24));";
     let mut bad = Vec::new();
-    for (name, script) in [("loop", ENDLESS), ("native", "Array(2**32-1).join('');"), ("heap", hungry)] {
-        bad.push(rig.subscribe_with(with_script(&receiver, name, script)).await);
+    for (name, script) in [
+        ("loop", ENDLESS),
+        ("native", "Array(2**32-1).join('');"),
+        ("heap", hungry),
+    ] {
+        bad.push(
+            rig.subscribe_with(with_script(&receiver, name, script))
+                .await,
+        );
     }
     let plain = rig.subscribe("plain", &receiver.url("/plain")).await;
     rig.many_events(EVENTS).await;
     // The bad scripts have 600 deliveries, which would fill these slots for minutes.
     let (worker, _file) = start(&rig, &format!("concurrency: 16, {LONG_WAIT}")).await;
-    wait_for(&rig, EVENTS.into(), &format!("subscription_id = '{plain}' and state = 'delivered'")).await;
+    wait_for(
+        &rig,
+        EVENTS.into(),
+        &format!("subscription_id = '{plain}' and state = 'delivered'"),
+    )
+    .await;
     for (subscription, word) in bad.iter().zip(["second", "", "memory"]) {
         let reason = unsent_reason(&rig, subscription).await;
         assert!(reason.contains(word), "{reason}");
     }
     let crashed = "select exists (select from deliveries where unsent_reason like '%process%')";
-    until(TIMEOUT, "a child to be killed during a script", async || {
-        kill_children(&worker);
-        rig.db.query_one(crashed, &[]).await.get::<_, bool>(0)
-    })
+    until(
+        TIMEOUT,
+        "a child to be killed during a script",
+        async || {
+            kill_children(&worker);
+            rig.db.query_one(crashed, &[]).await.get::<_, bool>(0)
+        },
+    )
     .await;
 
-    let good = rig.subscribe_with(with_script(&receiver, "good", WRAP)).await;
-    wait_for(&rig, 5, &format!("subscription_id = '{good}' and state = 'delivered'")).await;
-    let paths: Vec<_> = receiver.requests().iter().map(|request| request.path().to_owned()).collect();
-    assert!(paths.iter().all(|path| path == "/plain" || path == "/good"), "{paths:?}");
-    let held = "select count(*) from deliveries where state = 'processing' and subscription_id = $1";
-    assert!(rig.db.query_one(held, &[&bad[0]]).await.get::<_, i64>(0) <= 2, "one waits, one is recorded");
+    let good = rig
+        .subscribe_with(with_script(&receiver, "good", WRAP))
+        .await;
+    wait_for(
+        &rig,
+        5,
+        &format!("subscription_id = '{good}' and state = 'delivered'"),
+    )
+    .await;
+    let paths: Vec<_> = receiver
+        .requests()
+        .iter()
+        .map(|request| request.path().to_owned())
+        .collect();
+    assert!(
+        paths.iter().all(|path| path == "/plain" || path == "/good"),
+        "{paths:?}"
+    );
+    let held =
+        "select count(*) from deliveries where state = 'processing' and subscription_id = $1";
+    assert!(
+        rig.db.query_one(held, &[&bad[0]]).await.get::<_, i64>(0) <= 2,
+        "one waits, one is recorded"
+    );
 }
 
 #[tokio::test]
 async fn sc6_delivery_without_a_turn_returns_to_the_queue_and_spends_nothing() {
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
     for n in 0..6 {
-        rig.subscribe_with(with_script(&receiver, &format!("loop-{n}"), ENDLESS)).await;
+        rig.subscribe_with(with_script(&receiver, &format!("loop-{n}"), ENDLESS))
+            .await;
     }
     rig.events(1).await;
     // Two children need three seconds for these scripts, but the lease allows a wait of one.
     let _worker = start(&rig, &format!("lease: 41s, {LONG_WAIT}")).await;
-    wait_for(&rig, 1, "due_reason = 'given_back' and attempts + unsent = 0").await;
-    wait_for(&rig, 6, "state = 'pending' and attempts = 0 and unsent = 1 and unsent_reason like '%second%'")
-        .await;
+    wait_for(
+        &rig,
+        1,
+        "due_reason = 'given_back' and attempts + unsent = 0",
+    )
+    .await;
+    wait_for(
+        &rig,
+        6,
+        "state = 'pending' and attempts = 0 and unsent = 1 and unsent_reason like '%second%'",
+    )
+    .await;
     assert!(receiver.requests().is_empty());
 }

@@ -19,7 +19,10 @@ async fn stopping() -> Rig {
 }
 
 async fn state(rig: &Rig) -> String {
-    rig.db.query_one("select state from subscription_cursors", &[]).await.get(0)
+    rig.db
+        .query_one("select state from subscription_cursors", &[])
+        .await
+        .get(0)
 }
 
 #[tokio::test]
@@ -30,17 +33,25 @@ async fn every_kind_of_failure_stops_an_ordered_subscription_at_once() {
         let claims = claim_up_to(&connection, 10).await;
         match kind {
             "exhausted" => drop(record(&connection, final_failure(&claims[0])).await),
-            "expired" => {
-                drop(store::fail_unsent(&connection, &claims, FailureReason::Expired).await.expect("failed"))
-            }
+            "expired" => drop(
+                store::fail_unsent(&connection, &claims, FailureReason::Expired)
+                    .await
+                    .expect("failed"),
+            ),
             _ => drop(
                 rig.db
-                    .execute("update deliveries set lost_claims = 100, claim_expires_at = now()", &[])
+                    .execute(
+                        "update deliveries set lost_claims = 100, claim_expires_at = now()",
+                        &[],
+                    )
                     .await,
             ),
         }
         assert_eq!(claim_up_to(&connection, 10).await, [], "{kind}");
-        assert_eq!(rig.delivery(&claims[0].id).await.failure.as_deref(), Some(kind));
+        assert_eq!(
+            rig.delivery(&claims[0].id).await.failure.as_deref(),
+            Some(kind)
+        );
         assert_eq!(state(&rig).await, "disabled", "{kind}");
         assert_eq!(
             store::suppressed(&connection).await.expect("reports").len(),
@@ -58,7 +69,11 @@ async fn gone_disables_any_subscription_unless_the_attempt_is_late() {
     rig.advance(1000.0).await;
     let current = claim_up_to(&connection, 1).await;
     for (claim, expected) in [(&superseded, "active"), (&current[0], "disabled")] {
-        record(&connection, result(claim, Outcome::Gone, Verdict::Failed(FailureReason::Gone))).await;
+        record(
+            &connection,
+            result(claim, Outcome::Gone, Verdict::Failed(FailureReason::Gone)),
+        )
+        .await;
         assert_eq!(state(&rig).await, expected);
     }
 }
@@ -74,8 +89,15 @@ async fn subscription_that_cannot_be_read_fails_alone() {
         format!("filter = {deep}"),
     ];
     for (number, change) in broken.iter().enumerate() {
-        let id = rig.subscribe(&format!("broken-{number}"), &receiver.url("/broken")).await;
-        rig.db.execute(&format!("update push_subscriptions set {change} where id = $1"), &[&id]).await;
+        let id = rig
+            .subscribe(&format!("broken-{number}"), &receiver.url("/broken"))
+            .await;
+        rig.db
+            .execute(
+                &format!("update push_subscriptions set {change} where id = $1"),
+                &[&id],
+            )
+            .await;
     }
     rig.subscribe("sound", &receiver.url("/sound")).await;
     rig.events(3).await;
@@ -88,8 +110,18 @@ async fn subscription_that_cannot_be_read_fails_alone() {
     .await;
     receiver.wait_for(3, TIMEOUT).await;
     worker.stop().await;
-    assert_eq!((receiver.requests_to("/sound").len(), receiver.requests_to("/broken").len()), (3, 0));
-    assert_eq!(rig.count("failed").await + rig.count("processing").await, 0, "their events wait");
+    assert_eq!(
+        (
+            receiver.requests_to("/sound").len(),
+            receiver.requests_to("/broken").len()
+        ),
+        (3, 0)
+    );
+    assert_eq!(
+        rig.count("failed").await + rig.count("processing").await,
+        0,
+        "their events wait"
+    );
     let listed = hooks_inspector::push::subscriptions::list(&rig.operator().await, None).await;
     assert_eq!(listed.expect("operators can still list them").len(), 5);
 }

@@ -12,7 +12,10 @@ use std::time::Duration;
 
 pub async fn wait_for(rig: &Rig, condition: &str) {
     let sql = format!("select exists (select from subscription_cursors where {condition})");
-    until(TIMEOUT, condition, async || rig.db.query_one(&sql, &[]).await.get::<_, bool>(0)).await;
+    until(TIMEOUT, condition, async || {
+        rig.db.query_one(&sql, &[]).await.get::<_, bool>(0)
+    })
+    .await;
 }
 
 /// Gives the only subscription `count` deliveries that have failed once and are due in `seconds`.
@@ -45,7 +48,11 @@ async fn wn1_four_workers_grow_one_window_up_to_the_ceiling() {
     .await;
     gate.open();
     futures_util::future::join_all(workers.into_iter().map(Worker::stop)).await;
-    assert!((11..=20).contains(&receiver.peak_in_flight()), "{}", receiver.peak_in_flight());
+    assert!(
+        (11..=20).contains(&receiver.peak_in_flight()),
+        "{}",
+        receiver.peak_in_flight()
+    );
 }
 
 #[tokio::test]
@@ -56,13 +63,32 @@ async fn wn2_retry_after_pauses_the_subscription_until_its_url_changes() {
     let id = rig.subscribe("one", &receiver.url("/")).await;
     rig.many_events(100).await;
     let worker = rig.worker("").await;
-    wait_for(&rig, "backoff_until > now() + interval '100 seconds' and window_reason = 'rate_limited'").await;
+    wait_for(
+        &rig,
+        "backoff_until > now() + interval '100 seconds' and window_reason = 'rate_limited'",
+    )
+    .await;
     assert_eq!(claim_up_to(&rig.connection().await, 100).await, []);
-    assert!(receiver.requests().len() <= 20, "{}", receiver.requests().len());
-    let moved = json!({"url": receiver.url("/moved")}).as_object().cloned().expect("an object");
-    until(TIMEOUT, "all results", async || rig.count("processing").await == 0).await;
-    subscriptions::update(&rig.operator().await, &settings_context(), &id, &moved).await.expect("changed");
-    until(TIMEOUT, "all events", async || rig.count("delivered").await == 100).await;
+    assert!(
+        receiver.requests().len() <= 20,
+        "{}",
+        receiver.requests().len()
+    );
+    let moved = json!({"url": receiver.url("/moved")})
+        .as_object()
+        .cloned()
+        .expect("an object");
+    until(TIMEOUT, "all results", async || {
+        rig.count("processing").await == 0
+    })
+    .await;
+    subscriptions::update(&rig.operator().await, &settings_context(), &id, &moved)
+        .await
+        .expect("changed");
+    until(TIMEOUT, "all events", async || {
+        rig.count("delivered").await == 100
+    })
+    .await;
     worker.stop().await;
 }
 
@@ -74,10 +100,20 @@ async fn wn3_receiver_that_is_away_gets_few_requests_and_then_everything() {
     rig.subscribe("one", &receiver.url("/")).await;
     rig.many_events(500).await;
     let worker = rig.worker("").await;
-    wait_for(&rig, "window_size = 1 and backoff_seconds > 0 and window_reason = 'no_response'").await;
-    assert!(rig.count("pending").await < 100, "the backlog stays in the log");
+    wait_for(
+        &rig,
+        "window_size = 1 and backoff_seconds > 0 and window_reason = 'no_response'",
+    )
+    .await;
+    assert!(
+        rig.count("pending").await < 100,
+        "the backlog stays in the log"
+    );
     receiver.respond("/", Script::status(200));
-    until(TIMEOUT, "all events", async || rig.count("delivered").await == 500).await;
+    until(TIMEOUT, "all events", async || {
+        rig.count("delivered").await == 500
+    })
+    .await;
     worker.stop().await;
 }
 
@@ -102,12 +138,21 @@ async fn wn5_retries_get_half_of_the_window_while_new_events_wait() {
     for (window, new, expected) in [(10, 20, (5, 5)), (1, 20, (0, 1)), (10, 0, (10, 0))] {
         let rig = Rig::new().await;
         rig.subscribe("one", "http://127.0.0.1:9/").await;
-        rig.db.execute("update subscription_cursors set window_size = $1", &[&window]).await;
+        rig.db
+            .execute(
+                "update subscription_cursors set window_size = $1",
+                &[&window],
+            )
+            .await;
         waiting(&rig, 30, -1.0).await;
         rig.many_events(new).await;
         let claims = claim_up_to(&rig.claiming_session().await, 100).await;
         let retries = claims.iter().filter(|claim| claim.spent > 0).count();
-        assert_eq!((retries, claims.len() - retries), expected, "a window of {window}, {new} new events");
+        assert_eq!(
+            (retries, claims.len() - retries),
+            expected,
+            "a window of {window}, {new} new events"
+        );
     }
 }
 
@@ -119,13 +164,22 @@ async fn wn6_broken_receiver_gets_ten_new_events_per_second() {
     rig.many_events(50).await;
     let connection = rig.claiming_session().await;
     for (change, expected) in [
-        ("failing_since = now() - interval '2 minutes', recovered_at = now() - interval '3 minutes'", 1),
+        (
+            "failing_since = now() - interval '2 minutes', recovered_at = now() - interval '3 minutes'",
+            1,
+        ),
         ("last_new_at = now() + interval '1 minute'", 0),
         ("last_new_at = now() + interval '1 hour'", 1),
         ("failing_since = now()", 8),
     ] {
-        rig.db.execute(&format!("update subscription_cursors set {change}"), &[]).await;
-        assert_eq!(claim_up_to(&connection, 100).await.len(), expected, "{change}");
+        rig.db
+            .execute(&format!("update subscription_cursors set {change}"), &[])
+            .await;
+        assert_eq!(
+            claim_up_to(&connection, 100).await.len(),
+            expected,
+            "{change}"
+        );
     }
 }
 
@@ -142,7 +196,10 @@ async fn wn7_events_that_crash_the_handler_do_not_block_a_good_one() {
         rig.subscribe_with(new).await;
         rig.many_events(101).await;
         let workers = [rig.worker("").await, rig.worker("").await];
-        until(TIMEOUT, "the good event", async || rig.count("delivered").await == 1).await;
+        until(TIMEOUT, "the good event", async || {
+            rig.count("delivered").await == 1
+        })
+        .await;
         futures_util::future::join_all(workers.map(Worker::stop)).await;
     };
     tokio::join!(scenario(None), scenario(Some(json!("n>=0"))));
@@ -154,7 +211,11 @@ async fn claim_after_pause(rig: &Rig, reason: &str) -> Claimed {
         set window_size = 1, window_reason = $1, backoff_seconds = 60, window_version = window_version + 1, failing_since = now()";
     rig.db.execute(pause, &[&reason]).await;
     let connection = rig.claiming_session().await;
-    let claimed = only_claim(claim(&connection, &claim_request(10)).await.expect("a claim"));
+    let claimed = only_claim(
+        claim(&connection, &claim_request(10))
+            .await
+            .expect("a claim"),
+    );
     assert_eq!(claim_up_to(&connection, 10).await, [], "the window is full");
     claimed
 }
@@ -175,7 +236,15 @@ async fn wn8_only_pauses_for_no_response_alternate_between_oldest_and_newest() {
         for sequence in expected {
             let claimed = claim_after_pause(&rig, reason).await;
             assert_eq!(claimed.sequence, sequence, "{reason}, ordered: {ordered}");
-            record(&connection, if ordered { success(&claimed) } else { retryable(&claimed) }).await;
+            record(
+                &connection,
+                if ordered {
+                    success(&claimed)
+                } else {
+                    retryable(&claimed)
+                },
+            )
+            .await;
         }
     }
 }
@@ -185,15 +254,26 @@ async fn wn9_event_that_was_tried_first_is_counted_and_sent_once() {
     let rig = Rig::new().await;
     rig.subscribe("one", "http://127.0.0.1:9/").await;
     rig.many_events(2).await;
-    rig.db.execute("update subscription_cursors set window_version = 1", &[]).await;
+    rig.db
+        .execute("update subscription_cursors set window_version = 1", &[])
+        .await;
     let connection = rig.claiming_session().await;
     for (sequence, pending) in [(2, 2_i64), (1, 1)] {
         let claimed = claim_after_pause(&rig, "no_response").await;
-        let counted = rig.db.query_one("select events from subscription_lag()", &[]).await;
+        let counted = rig
+            .db
+            .query_one("select events from subscription_lag()", &[])
+            .await;
         assert_eq!((claimed.sequence, counted.get(0)), (sequence, pending));
         record(&connection, success(&claimed)).await;
     }
     rig.many_events(1).await;
-    let passed = claim(&connection, &claim_request(10)).await.expect("a claim");
-    assert_eq!(only_claim(passed).sequence, 3, "the claim that only passes event 2 is repeated at once");
+    let passed = claim(&connection, &claim_request(10))
+        .await
+        .expect("a claim");
+    assert_eq!(
+        only_claim(passed).sequence,
+        3,
+        "the claim that only passes event 2 is repeated at once"
+    );
 }

@@ -30,14 +30,21 @@ impl ErasureCheck {
 impl Hub {
     /// Whether events in memory may be sent now. If not, a wake-up follows when they may.
     pub fn may_send(&self) -> bool {
-        self.erasure_check.read().is_some_and(ErasureCheck::is_valid)
+        self.erasure_check
+            .read()
+            .is_some_and(ErasureCheck::is_valid)
     }
 
     /// Checks for erasures now, so that a new listener gets no event that was erased before it connected.
     pub async fn check_erasures(&self) -> Result<(), StoreError> {
         let began = Instant::now();
-        let read = self.database.run(async move |connection| store::erasure_revision(&connection).await);
-        self.apply_check(ErasureCheck { revision: read.await?, began });
+        let read = self
+            .database
+            .run(async move |connection| store::erasure_revision(&connection).await);
+        self.apply_check(ErasureCheck {
+            revision: read.await?,
+            began,
+        });
         Ok(())
     }
 
@@ -50,7 +57,11 @@ impl Hub {
             }
             let connection = self.link.connection().await;
             let began = Instant::now();
-            if let Some(revision) = self.link.run(&connection, store::erasure_revision(&connection)).await {
+            if let Some(revision) = self
+                .link
+                .run(&connection, store::erasure_revision(&connection))
+                .await
+            {
                 self.apply_check(ErasureCheck { revision, began });
             }
         }
@@ -64,9 +75,15 @@ impl Hub {
             self.feeds.read().values().for_each(|feed| feed.reload());
         }
         let were_paused = !last.is_some_and(ErasureCheck::is_valid);
-        *last = Some(same.filter(|last| last.began > check.began).unwrap_or(check));
+        *last = Some(
+            same.filter(|last| last.began > check.began)
+                .unwrap_or(check),
+        );
         if were_paused {
-            self.feeds.read().values().for_each(|feed| feed.wake_listeners());
+            self.feeds
+                .read()
+                .values()
+                .for_each(|feed| feed.wake_listeners());
         }
     }
 }

@@ -45,7 +45,11 @@ struct Replays {
 impl Replays {
     /// The entries stay, because their positions are the numbers of the replays.
     fn erase(&mut self, sequences: &[i64]) {
-        for entry in self.entries.iter_mut().filter(|entry| sequences.contains(&entry.sequence)) {
+        for entry in self
+            .entries
+            .iter_mut()
+            .filter(|entry| sequences.contains(&entry.sequence))
+        {
             self.bytes -= entry.message_bytes();
             *entry = entry.erased();
         }
@@ -72,7 +76,12 @@ pub enum Next {
 pub struct Attached(Arc<Feed>);
 
 impl Feed {
-    pub fn new(source: &str, rules: SourceRules, ring_limit: usize, metrics: SourceMetrics) -> Self {
+    pub fn new(
+        source: &str,
+        rules: SourceRules,
+        ring_limit: usize,
+        metrics: SourceMetrics,
+    ) -> Self {
         Self {
             source: source.into(),
             metrics,
@@ -85,7 +94,11 @@ impl Feed {
             resets: AtomicU64::new(0),
             credential_locations: Mutex::new(0),
             wake: watch::Sender::new(()),
-            usage: Mutex::new(Usage { listeners: 0, active: false, idle_since: Instant::now() }),
+            usage: Mutex::new(Usage {
+                listeners: 0,
+                active: false,
+                idle_since: Instant::now(),
+            }),
         }
     }
 
@@ -135,8 +148,8 @@ impl Feed {
             return self.reset(head);
         }
         self.head.send_if_modified(|known| {
-            let newer =
-                head.sequence > known.sequence || head.sequence == known.sequence && known.log_version == 0;
+            let newer = head.sequence > known.sequence
+                || head.sequence == known.sequence && known.log_version == 0;
             if newer {
                 *known = head;
             }
@@ -157,7 +170,10 @@ impl Feed {
     /// Drops all events in memory, because a failover or a restore may have lost them. The feeder loads the ring again.
     pub fn reset(&self, head: Head) {
         self.drop_ring(|replays| {
-            *replays = Replays { first: replays.first + replays.entries.len() as u64, ..Replays::default() };
+            *replays = Replays {
+                first: replays.first + replays.entries.len() as u64,
+                ..Replays::default()
+            };
         });
         self.head.send_replace(head);
     }
@@ -200,7 +216,12 @@ impl Feed {
 
     /// The events of the replays in memory.
     pub(super) fn replayed_sequences(&self) -> Vec<i64> {
-        self.replays.lock().entries.iter().map(|entry| entry.sequence).collect()
+        self.replays
+            .lock()
+            .entries
+            .iter()
+            .map(|entry| entry.sequence)
+            .collect()
     }
 
     /// Creates the ring, and empties the replays of the `erased` events. Returns false if [`Feed::resets`] has changed
@@ -232,7 +253,11 @@ impl Feed {
 
     /// When the newest event in the ring arrived.
     pub(super) fn newest_at(&self) -> Option<time::OffsetDateTime> {
-        self.ring.read().as_ref()?.newest().map(|entry| entry.received_at)
+        self.ring
+            .read()
+            .as_ref()?
+            .newest()
+            .map(|entry| entry.received_at)
     }
 
     pub fn next_after(&self, cursor: i64) -> Next {
@@ -260,7 +285,9 @@ impl Feed {
         replays.bytes += entry.message_bytes();
         replays.entries.push_back(entry);
         while replays.entries.len() > MAX_REPLAYS || replays.bytes > MAX_REPLAY_BYTES {
-            let Some(oldest) = replays.entries.pop_front() else { break };
+            let Some(oldest) = replays.entries.pop_front() else {
+                break;
+            };
             replays.bytes -= oldest.message_bytes();
             replays.first += 1;
         }

@@ -47,7 +47,9 @@ impl Feeder {
     }
 
     fn is_behind(&self) -> bool {
-        self.feed.tail().is_some_and(|tail| tail < self.feed.head().sequence)
+        self.feed
+            .tail()
+            .is_some_and(|tail| tail < self.feed.head().sequence)
     }
 
     async fn load(&self) {
@@ -55,10 +57,16 @@ impl Feeder {
             let connection = self.link.connection().await;
             let (resets, request) = (self.feed.resets(), self.request(0));
             let read = async {
-                let erased =
-                    store::erased_among(&connection, &request.source, &self.feed.replayed_sequences())
-                        .await?;
-                Ok((reader::newest(&connection, &request, self.first_bytes).await?, erased))
+                let erased = store::erased_among(
+                    &connection,
+                    &request.source,
+                    &self.feed.replayed_sequences(),
+                )
+                .await?;
+                Ok((
+                    reader::newest(&connection, &request, self.first_bytes).await?,
+                    erased,
+                ))
             };
             if let Some(((base, page), erased)) = self.link.run(&connection, read).await
                 && self.feed.load(resets, base, page, &erased)
@@ -72,7 +80,11 @@ impl Feeder {
         let connection = self.link.connection().await;
         let request = self.request(self.feed.tail().unwrap_or(0));
         let newest_at = self.feed.newest_at();
-        if let Some(page) = self.link.run(&connection, reader::tail(&connection, &request, newest_at)).await {
+        if let Some(page) = self
+            .link
+            .run(&connection, reader::tail(&connection, &request, newest_at))
+            .await
+        {
             self.feed.extend(page);
         }
     }

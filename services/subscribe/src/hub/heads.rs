@@ -80,7 +80,10 @@ impl HeadWatcher {
     /// Only a read of all heads postpones the next poll. Otherwise a busy source would hide a lost notification of
     /// another.
     async fn next(&mut self, connection: &Arc<Connection>, polled: Instant) -> Woken {
-        self.hub.metrics.listen_healthy.set(self.listen.is_healthy().into());
+        self.hub
+            .metrics
+            .listen_healthy
+            .set(self.listen.is_healthy().into());
         let poll = polled + self.listen.poll_interval();
         loop {
             if Instant::now() >= poll {
@@ -110,7 +113,12 @@ impl HeadWatcher {
             return !connection.is_broken();
         }
         self.hub.metrics.head_reads.inc();
-        let Some(rows) = self.hub.link.run(connection, store::heads(connection, &names)).await else {
+        let Some(rows) = self
+            .hub
+            .link
+            .run(connection, store::heads(connection, &names))
+            .await
+        else {
             return false;
         };
         if rows.iter().any(|(_, _, standby)| *standby) {
@@ -124,14 +132,21 @@ impl HeadWatcher {
     }
 
     fn update(&mut self, source: String, head: Head) {
-        let Some(feed) = self.hub.feed(&source) else { return };
-        let before = self.known.insert(source.clone(), head).map(|before| before.sequence);
+        let Some(feed) = self.hub.feed(&source) else {
+            return;
+        };
+        let before = self
+            .known
+            .insert(source.clone(), head)
+            .map(|before| before.sequence);
         let newest_known = feed.head().sequence;
         let unreached_before = match newest_known > head.sequence {
             true => self.unconfirmed.insert(source.clone(), newest_known),
             false => self.unconfirmed.remove(&source),
         };
-        let lost = before.max(unreached_before).filter(|before| *before > head.sequence);
+        let lost = before
+            .max(unreached_before)
+            .filter(|before| *before > head.sequence);
         match lost {
             Some(before) => {
                 log::warn!(source, before, now = head.sequence; "the log became shorter: commits were lost in a failover");

@@ -20,7 +20,11 @@ pub struct Link {
 
 impl Link {
     pub fn new(target: Target) -> Self {
-        Self { target, connection: watch::Sender::new(None), last_error: Arc::default() }
+        Self {
+            target,
+            connection: watch::Sender::new(None),
+            last_error: Arc::default(),
+        }
     }
 
     /// Opens the connection and retries until that succeeds. Only for the head watcher.
@@ -42,7 +46,10 @@ impl Link {
     pub async fn connection(&self) -> Arc<Connection> {
         let mut watched = self.connection.subscribe();
         loop {
-            let usable = watched.borrow_and_update().clone().filter(|connection| !connection.is_broken());
+            let usable = watched
+                .borrow_and_update()
+                .clone()
+                .filter(|connection| !connection.is_broken());
             match usable {
                 Some(connection) => return connection,
                 // `changed` cannot fail: `self` owns the sender.
@@ -61,9 +68,10 @@ impl Link {
     ) -> Option<T> {
         match work.await {
             Ok(value) => return Some(value),
-            Err(error) => {
-                self.warn_once(format!("reading the log failed, reconnecting: {}", describe(&error)))
-            }
+            Err(error) => self.warn_once(format!(
+                "reading the log failed, reconnecting: {}",
+                describe(&error)
+            )),
         }
         self.discard(connection);
         None
@@ -87,7 +95,9 @@ impl Link {
     pub fn discard(&self, connection: &Arc<Connection>) {
         connection.mark_broken();
         self.connection.send_if_modified(|current| {
-            let same = current.as_ref().is_some_and(|current| Arc::ptr_eq(current, connection));
+            let same = current
+                .as_ref()
+                .is_some_and(|current| Arc::ptr_eq(current, connection));
             if same {
                 *current = None;
             }
@@ -98,8 +108,9 @@ impl Link {
     /// Waits until the connection is discarded or replaced.
     pub async fn lost(&self, connection: &Arc<Connection>) {
         let mut watched = self.connection.subscribe();
-        let gone =
-            |current: &Option<Arc<Connection>>| !current.as_ref().is_some_and(|s| Arc::ptr_eq(s, connection));
+        let gone = |current: &Option<Arc<Connection>>| {
+            !current.as_ref().is_some_and(|s| Arc::ptr_eq(s, connection))
+        };
         let _ = watched.wait_for(gone).await;
     }
 }

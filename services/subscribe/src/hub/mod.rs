@@ -113,7 +113,11 @@ impl Hub {
             known: HashMap::new(),
             unconfirmed: HashMap::new(),
         };
-        let replays = ReplayWatcher { hub: Arc::clone(&hub), listen: state, last: None };
+        let replays = ReplayWatcher {
+            hub: Arc::clone(&hub),
+            listen: state,
+            last: None,
+        };
         tokio::spawn(heads.run(shutdown.clone()));
         tokio::spawn(replays.run(shutdown.clone()));
         tokio::spawn(shutdown.run_until_cancelled_owned(Arc::clone(&hub).watch_erasures()));
@@ -138,7 +142,10 @@ impl Hub {
             }
         }
         self.is_loaded.send_replace(snapshot.is_loaded());
-        feeds.extract_if(|source, _| !all.contains(source)).map(|(_, feed)| feed).collect()
+        feeds
+            .extract_if(|source, _| !all.contains(source))
+            .map(|(_, feed)| feed)
+            .collect()
     }
 
     /// Waits briefly until the managed sources are known.
@@ -147,7 +154,8 @@ impl Hub {
     /// They were never loaded, so a name without a feed may still exist.
     pub async fn sources_loaded(&self) -> Result<(), StoreError> {
         let mut is_loaded = self.is_loaded.subscribe();
-        let waited = tokio::time::timeout(LOAD_WAIT, is_loaded.wait_for(|is_loaded| *is_loaded)).await;
+        let waited =
+            tokio::time::timeout(LOAD_WAIT, is_loaded.wait_for(|is_loaded| *is_loaded)).await;
         waited
             .map(drop)
             .map_err(|_| StoreError::Unusable("the managed sources are not loaded yet".to_owned()))
@@ -179,7 +187,11 @@ impl Hub {
 
     fn active_sources(&self) -> Vec<String> {
         let feeds = self.feeds.read();
-        feeds.values().filter(|feed| feed.is_active()).map(|feed| feed.source.to_string()).collect()
+        feeds
+            .values()
+            .filter(|feed| feed.is_active())
+            .map(|feed| feed.source.to_string())
+            .collect()
     }
 
     fn active_among(&self, names: &[String]) -> Vec<String> {
@@ -190,14 +202,23 @@ impl Hub {
     /// Reads the newest sequence of a source from the database.
     pub async fn read_head(&self, source: &str) -> Result<Head, StoreError> {
         let names = vec![source.to_owned()];
-        let rows = self.database.run(async move |connection| store::heads(&connection, &names).await).await?;
-        Ok(rows.into_iter().next().map_or(Head::NONE, |(_, head, _)| head))
+        let rows = self
+            .database
+            .run(async move |connection| store::heads(&connection, &names).await)
+            .await?;
+        Ok(rows
+            .into_iter()
+            .next()
+            .map_or(Head::NONE, |(_, head, _)| head))
     }
 
     /// The newest replay request when this process first looked. Only later ones are sent, so every listener looks
     /// before it connects.
     pub async fn replay_start(&self) -> Result<i64, StoreError> {
-        let read = || self.database.run(async move |connection| store::replay_head(&connection).await);
+        let read = || {
+            self.database
+                .run(async move |connection| store::replay_head(&connection).await)
+        };
         self.replay_start.get_or_try_init(read).await.copied()
     }
 
@@ -216,7 +237,9 @@ impl Hub {
                 ring_idle: self.settings.ring_idle,
                 first_bytes: i64::try_from(self.settings.ring_bytes / 2).unwrap_or(i64::MAX),
             };
-            self.database.spawn(feeder.run(self.shutdown.clone())).detach();
+            self.database
+                .spawn(feeder.run(self.shutdown.clone()))
+                .detach();
         }
         attached
     }

@@ -37,16 +37,21 @@ pub struct PageRequest {
 /// Reads the next page after a cursor of any age.
 pub async fn page(connection: &Connection, request: &PageRequest) -> Result<EntryPage, Error> {
     let mut page = match store::day_after(connection, &request.source, request.after).await? {
-        None => {
-            EntryPage { entries: Vec::new(), through: request.head.sequence.max(request.after), gone: None }
-        }
+        None => EntryPage {
+            entries: Vec::new(),
+            through: request.head.sequence.max(request.after),
+            gone: None,
+        },
         Some(span) => {
             let through = span.last_sequence.unwrap_or(request.head.sequence);
             read_day(connection, request, span.day, through, PAGE_BYTES).await?
         }
     };
     if request.resumes {
-        let next = page.entries.first().map_or(page.through + 1, |entry| entry.sequence);
+        let next = page
+            .entries
+            .first()
+            .map_or(page.through + 1, |entry| entry.sequence);
         if next > request.after + 1 {
             page.gone = store::between(connection, &request.source, request.after, next).await?;
         }
@@ -76,11 +81,25 @@ pub async fn newest(
 ) -> Result<(i64, EntryPage), Error> {
     let head = request.head;
     let day = Day::containing(head.received_at);
-    let query = DayQuery { after: head.sequence, rows: FIRST_ROWS, bytes, ..day_query(request, day) };
+    let query = DayQuery {
+        after: head.sequence,
+        rows: FIRST_ROWS,
+        bytes,
+        ..day_query(request, day)
+    };
     let rows = store::newest(connection, &query).await?;
     let entries: Vec<_> = rows.iter().map(Entry::from_row).collect();
-    let base = entries.first().map_or(head.sequence, |first| first.sequence - 1);
-    Ok((base, EntryPage { entries, through: head.sequence, gone: None }))
+    let base = entries
+        .first()
+        .map_or(head.sequence, |first| first.sequence - 1);
+    Ok((
+        base,
+        EntryPage {
+            entries,
+            through: head.sequence,
+            gone: None,
+        },
+    ))
 }
 
 /// Reads an event to replay. None if it is no longer stored, or was erased.
@@ -102,12 +121,30 @@ async fn read_day(
     end: i64,
     bytes: i64,
 ) -> Result<EntryPage, Error> {
-    let rows = if request.fresh_from.is_some() { PAGE_ROWS } else { bytes / TYPICAL_EVENT_BYTES };
-    let query = DayQuery { rows, bytes, ..day_query(request, day) };
-    let entries: Vec<_> = store::page(connection, &query).await?.iter().map(Entry::from_row).collect();
+    let rows = if request.fresh_from.is_some() {
+        PAGE_ROWS
+    } else {
+        bytes / TYPICAL_EVENT_BYTES
+    };
+    let query = DayQuery {
+        rows,
+        bytes,
+        ..day_query(request, day)
+    };
+    let entries: Vec<_> = store::page(connection, &query)
+        .await?
+        .iter()
+        .map(Entry::from_row)
+        .collect();
     // A page with events may have hit a limit; an empty page proves that the day has no more events.
-    let through = entries.last().map_or(end.max(request.after), |last| last.sequence);
-    Ok(EntryPage { entries, through, gone: None })
+    let through = entries
+        .last()
+        .map_or(end.max(request.after), |last| last.sequence);
+    Ok(EntryPage {
+        entries,
+        through,
+        gone: None,
+    })
 }
 
 fn day_query(request: &PageRequest, day: Day) -> DayQuery<'_> {

@@ -41,7 +41,9 @@ impl ReplayWatcher {
             self.last = Some(self.hub.replay_start().await.ok()?);
             return Some(false);
         };
-        let rows = link.run(connection, store::replays(connection, last)).await?;
+        let rows = link
+            .run(connection, store::replays(connection, last))
+            .await?;
         for row in &rows {
             self.publish(connection, row).await?;
             self.last = Some(row.number);

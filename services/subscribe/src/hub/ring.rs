@@ -39,7 +39,13 @@ impl Found {
 impl Ring {
     /// Creates a ring with the events of `page`, which start after `base`.
     pub fn new(limit: usize, base: i64, page: EntryPage) -> Self {
-        let mut ring = Self { entries: VecDeque::new(), base, tail: base, weight: 0, limit };
+        let mut ring = Self {
+            entries: VecDeque::new(),
+            base,
+            tail: base,
+            weight: 0,
+            limit,
+        };
         ring.extend(page);
         ring
     }
@@ -60,7 +66,9 @@ impl Ring {
         if cursor < self.base {
             return Found::BeforeRing;
         }
-        let at = self.entries.partition_point(|entry| entry.sequence <= cursor);
+        let at = self
+            .entries
+            .partition_point(|entry| entry.sequence <= cursor);
         match self.entries.get(at) {
             Some(entry) => Found::Next(Arc::clone(entry)),
             None => Found::NothingUpTo(self.tail),
@@ -70,7 +78,11 @@ impl Ring {
     /// Appends the next events and evicts the oldest ones above the limit. The newest event always stays.
     pub fn extend(&mut self, page: EntryPage) {
         let known = self.tail;
-        for entry in page.entries.into_iter().filter(|entry| entry.sequence > known) {
+        for entry in page
+            .entries
+            .into_iter()
+            .filter(|entry| entry.sequence > known)
+        {
             self.tail = entry.sequence;
             self.weight += entry.weight();
             self.entries.push_back(entry);
@@ -106,7 +118,11 @@ mod tests {
                 verdicts: Verdicts::default(),
             })
         };
-        EntryPage { entries: sequences.iter().map(entry).collect(), through, gone: None }
+        EntryPage {
+            entries: sequences.iter().map(entry).collect(),
+            through,
+            gone: None,
+        }
     }
 
     fn next(ring: &Ring, cursor: i64) -> Result<i64, String> {
@@ -122,8 +138,14 @@ mod tests {
         assert_eq!(next(&ring, 3), Ok(4));
         assert_eq!(next(&ring, 5), Ok(1_000_009));
         assert_eq!(next(&ring, 500), Ok(1_000_009));
-        assert_eq!(next(&ring, 1_000_009), Err("NothingUpTo(1000020)".to_owned()));
-        assert_eq!(next(&ring, i64::MAX), Err("NothingUpTo(1000020)".to_owned()));
+        assert_eq!(
+            next(&ring, 1_000_009),
+            Err("NothingUpTo(1000020)".to_owned())
+        );
+        assert_eq!(
+            next(&ring, i64::MAX),
+            Err("NothingUpTo(1000020)".to_owned())
+        );
         assert_eq!(next(&ring, 2), Err("BeforeRing".to_owned()));
     }
 

@@ -38,8 +38,13 @@ impl Selectors {
         if let Some(selector) = in_use.by_filter.get(&filter).and_then(Weak::upgrade) {
             return selector;
         }
-        in_use.by_filter.retain(|_, selector| selector.strong_count() > 0);
-        let selector = Arc::new(Selector { number: in_use.next, filter: filter.clone() });
+        in_use
+            .by_filter
+            .retain(|_, selector| selector.strong_count() > 0);
+        let selector = Arc::new(Selector {
+            number: in_use.next,
+            filter: filter.clone(),
+        });
         in_use.next += 1;
         in_use.by_filter.insert(filter, Arc::downgrade(&selector));
         selector
@@ -47,14 +52,24 @@ impl Selectors {
 
     pub fn all(&self) -> Selection {
         let in_use = self.0.lock();
-        let selectors = in_use.by_filter.values().filter_map(Weak::upgrade).collect();
-        Selection { selectors, below: in_use.next }
+        let selectors = in_use
+            .by_filter
+            .values()
+            .filter_map(Weak::upgrade)
+            .collect();
+        Selection {
+            selectors,
+            below: in_use.next,
+        }
     }
 }
 
 impl Selection {
     pub fn only(selector: &Arc<Selector>) -> Self {
-        Self { selectors: vec![Arc::clone(selector)], below: selector.number + 1 }
+        Self {
+            selectors: vec![Arc::clone(selector)],
+            below: selector.number + 1,
+        }
     }
 }
 
@@ -92,13 +107,20 @@ impl Verdicts {
         if !new.is_empty() {
             let document = document();
             metrics.filter_checks.inc_by(new.len() as u64);
-            let matching = new.iter().filter(|selector| selector.filter.matches(&document));
+            let matching = new
+                .iter()
+                .filter(|selector| selector.filter.matches(&document));
             let matching: Vec<u64> = matching.map(|selector| selector.number).collect();
-            metrics.broken_bodies.inc_by(document.has_broken_body().into());
+            metrics
+                .broken_bodies
+                .inc_by(document.has_broken_body().into());
             // Without this, the numbers of filters that are no longer in use would add up.
-            checked
-                .matching
-                .retain(|number| selection.selectors.iter().any(|selector| selector.number == *number));
+            checked.matching.retain(|number| {
+                selection
+                    .selectors
+                    .iter()
+                    .any(|selector| selector.number == *number)
+            });
             checked.matching.extend(matching);
             checked.below = selection.below;
         }

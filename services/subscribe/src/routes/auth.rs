@@ -10,7 +10,10 @@ use hooks_core::token;
 ///
 /// # Errors
 /// 401 without a valid token, 403 if it lacks a source, 503 if the database is unavailable.
-pub(super) async fn authorize(context: &RequestContext, sources: &[String]) -> Result<Token, RequestError> {
+pub(super) async fn authorize(
+    context: &RequestContext,
+    sources: &[String],
+) -> Result<Token, RequestError> {
     let token = valid_token(context).await?;
     if let Some(missing) = sources.iter().find(|source| !token.may_read(source)) {
         return Err(match sources {
@@ -27,10 +30,16 @@ pub(super) async fn authorize(context: &RequestContext, sources: &[String]) -> R
 /// Returns the token of the request.
 pub(super) async fn valid_token(context: &RequestContext) -> Result<Token, RequestError> {
     let RequestContext { request, service } = context;
-    let given =
-        request.headers().get(AUTHORIZATION).and_then(|value| token::from_authorization(value.as_bytes()));
+    let given = request
+        .headers()
+        .get(AUTHORIZATION)
+        .and_then(|value| token::from_authorization(value.as_bytes()));
     let hash = token::hash(given.ok_or(RequestError::Unauthorized)?);
-    let found =
-        service.database.run(async move |connection| store::find_token(&connection, &hash).await).await?;
-    found.inspect(|_| hooks_core::server::trust(request)).ok_or(RequestError::Unauthorized)
+    let found = service
+        .database
+        .run(async move |connection| store::find_token(&connection, &hash).await)
+        .await?;
+    found
+        .inspect(|_| hooks_core::server::trust(request))
+        .ok_or(RequestError::Unauthorized)
 }

@@ -13,6 +13,8 @@ pub fn cors(origins: &[String]) -> Condition<Cors> {
         .allowed_headers([header::AUTHORIZATION, LAST_EVENT_ID, WHERE])
         .expose_headers([KEEPALIVE])
         .max_age(3600);
-    let rules = origins.iter().fold(rules, |rules, origin| rules.allowed_origin(origin));
+    let rules = origins
+        .iter()
+        .fold(rules, |rules, origin| rules.allowed_origin(origin));
     Condition::new(!origins.is_empty(), rules)
 }

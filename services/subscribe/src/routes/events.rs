@@ -41,12 +41,24 @@ pub(super) async fn list(
     let (conditions, scanned) = (conditions(&query, &filter)?, query.clone());
     let read = async move |connection: Arc<PooledConnection>| {
         let locations = Arc::new(store::locations(&connection, &source).await?);
-        let scan = Scan { connection: &connection, source: &source, query: &scanned, conditions, locations };
+        let scan = Scan {
+            connection: &connection,
+            source: &source,
+            query: &scanned,
+            conditions,
+            locations,
+        };
         Ok((scan.list().await?, scan.locations))
     };
     let (page, locations) = context.service.database.read(read).await?;
-    let next = page.next_cursor.map(|sequence| next_link(&path.source, "events", &query, sequence));
-    let items = page.events.into_iter().map(|listed| summary(listed, &locations)).collect();
+    let next = page
+        .next_cursor
+        .map(|sequence| next_link(&path.source, "events", &query, sequence));
+    let items = page
+        .events
+        .into_iter()
+        .map(|listed| summary(listed, &locations))
+        .collect();
     Ok(Json(Page { items, next }))
 }
 
@@ -64,7 +76,13 @@ pub(super) async fn export(
     let permit = download_permit(&context).await?;
     let read = async move |connection: Arc<PooledConnection>| {
         let locations = Arc::new(store::locations(&connection, &source).await?);
-        let scan = Scan { connection: &connection, source: &source, query: &scanned, conditions, locations };
+        let scan = Scan {
+            connection: &connection,
+            source: &source,
+            query: &scanned,
+            conditions,
+            locations,
+        };
         scan.export().await
     };
     let page = context.service.database.read(read).await?;
@@ -75,17 +93,25 @@ pub(super) async fn export(
     }
     lines.extend(endings.finish());
     let mut response = HttpResponse::Ok();
-    response.content_type(export::MEDIA_TYPE).insert_header((header::X_CONTENT_TYPE_OPTIONS, "nosniff"));
+    response
+        .content_type(export::MEDIA_TYPE)
+        .insert_header((header::X_CONTENT_TYPE_OPTIONS, "nosniff"));
     if let Some(sequence) = page.next_cursor {
         let next = next_link(&path.source, "export", &query, sequence);
         response.insert_header((header::LINK, format!("<{next}>; rel=\"next\"")));
     }
-    Ok(JsonLines(response.body(SizedStream::new(lines.len() as u64, chunks(lines.into(), permit)))))
+    Ok(JsonLines(response.body(SizedStream::new(
+        lines.len() as u64,
+        chunks(lines.into(), permit),
+    ))))
 }
 
 fn conditions(query: &EventQuery, header: &FilterHeader) -> Result<Arc<Conditions>, RequestError> {
     let search = EventSearch::parse(query.q.as_deref().unwrap_or_default())?;
-    Ok(Arc::new(Conditions { filter: header.compile(query.filter.as_deref())?, search }))
+    Ok(Arc::new(Conditions {
+        filter: header.compile(query.filter.as_deref())?,
+        search,
+    }))
 }
 
 fn next_link(source: &str, route: &str, query: &EventQuery, sequence: i64) -> String {
@@ -95,13 +121,22 @@ fn next_link(source: &str, route: &str, query: &EventQuery, sequence: i64) -> St
 }
 
 async fn download_permit(context: &RequestContext) -> Result<OwnedSemaphorePermit, RequestError> {
-    let permit = timeout(DOWNLOAD_WAIT, Arc::clone(&context.service.downloads).acquire_owned()).await;
-    permit.ok().and_then(Result::ok).ok_or(RequestError::Exhausted)
+    let permit = timeout(
+        DOWNLOAD_WAIT,
+        Arc::clone(&context.service.downloads).acquire_owned(),
+    )
+    .await;
+    permit
+        .ok()
+        .and_then(Result::ok)
+        .ok_or(RequestError::Exhausted)
 }
 
 fn summary(listed: Listed, locations: &Locations) -> EventSummary {
     EventSummary {
-        delivery_id: listed.provider_id.unwrap_or_else(|| listed.event_id.clone()),
+        delivery_id: listed
+            .provider_id
+            .unwrap_or_else(|| listed.event_id.clone()),
         provider_timestamp: listed.provider_timestamp.map(Timestamp),
         received_at: listed.received_at.into(),
         event_id: listed.event_id,
@@ -123,8 +158,9 @@ pub(super) async fn count(
     let source = authorize_source(&context, &path.source).await?;
     let after = query?.since.unwrap_or(0);
     let database = &context.service.database;
-    let count =
-        database.run(async move |connection| store::count_after(&connection, &source, after).await).await?;
+    let count = database
+        .run(async move |connection| store::count_after(&connection, &source, after).await)
+        .await?;
     Ok(Json(EventCount { count }))
 }
 
@@ -141,18 +177,31 @@ pub(super) async fn show(
             let Some(day) = store::day_containing(&connection, &source, sequence).await? else {
                 return Ok(None);
             };
-            let stored = store::event(&connection, &source, sequence, day, MAX_INLINE_BODY_BYTES).await?;
+            let stored =
+                store::event(&connection, &source, sequence, day, MAX_INLINE_BODY_BYTES).await?;
             let push = store::deliveries(&connection, &source, sequence).await?;
             let duplicates = duplicates::for_event(&connection, &source, sequence).await?;
             Ok(stored.map(|stored| (stored, push, duplicates)))
         })
         .await?;
-    let Some((stored, push, duplicates)) = found else { return Err(missing(&context, &path).await?) };
-    let stored = stored.with_credentials().filter(|_| token.reads_credentials).unwrap_or(stored);
-    Ok(Json(EventDetail { event: frame::fetched(&stored), push, duplicates }))
+    let Some((stored, push, duplicates)) = found else {
+        return Err(missing(&context, &path).await?);
+    };
+    let stored = stored
+        .with_credentials()
+        .filter(|_| token.reads_credentials)
+        .unwrap_or(stored);
+    Ok(Json(EventDetail {
+        event: frame::fetched(&stored),
+        push,
+        duplicates,
+    }))
 }
 
-pub(super) async fn body(context: RequestContext, path: Path<EventPath>) -> Result<Download, RequestError> {
+pub(super) async fn body(
+    context: RequestContext,
+    path: Path<EventPath>,
+) -> Result<Download, RequestError> {
     let source = authorize_source(&context, &path.source).await?;
     let (service, sequence) = (&context.service, path.sequence()?);
     let permit = download_permit(&context).await?;
@@ -166,7 +215,9 @@ pub(super) async fn body(context: RequestContext, path: Path<EventPath>) -> Resu
             store::body(&connection, &source, sequence, day).await
         })
         .await?;
-    let Some(body) = body else { return Err(missing(&context, &path).await?) };
+    let Some(body) = body else {
+        return Err(missing(&context, &path).await?);
+    };
     let length = body.len() as u64;
     let response = HttpResponse::Ok()
         .content_type(OCTET_STREAM)
@@ -183,7 +234,11 @@ async fn missing(context: &RequestContext, path: &EventPath) -> Result<RequestEr
         store::erased_among(&connection, &source, &[sequence]).await
     };
     let is_erased = !context.service.database.run(read).await?.is_empty();
-    Ok(if is_erased { RequestError::ErasedEvent } else { RequestError::UnknownEvent })
+    Ok(if is_erased {
+        RequestError::ErasedEvent
+    } else {
+        RequestError::UnknownEvent
+    })
 }
 
 /// Splits a body into chunks. Releases the permit after the last one was read.
@@ -202,7 +257,9 @@ fn chunks(
 
 /// Returns the source if it is configured or has had events, and the token may read it.
 async fn authorize_source(context: &RequestContext, source: &str) -> Result<String, RequestError> {
-    authorized_token(context, source).await.map(|_| source.to_owned())
+    authorized_token(context, source)
+        .await
+        .map(|_| source.to_owned())
 }
 
 /// As [`authorize_source`], but returns the token.
@@ -210,13 +267,26 @@ async fn authorized_token(context: &RequestContext, source: &str) -> Result<Toke
     let is_configured = context.service.hub.find(source).await?.is_some();
     match auth::authorize(context, &[source.to_owned()]).await {
         result if is_configured => result,
-        Ok(token) if used_sources(context).await?.iter().any(|used| used == source) => Ok(token),
+        Ok(token)
+            if used_sources(context)
+                .await?
+                .iter()
+                .any(|used| used == source) =>
+        {
+            Ok(token)
+        }
         // Only its readers learn that a removed source has existed.
-        Ok(_) | Err(RequestError::Unauthorized | RequestError::Forbidden) => Err(RequestError::UnknownSource),
+        Ok(_) | Err(RequestError::Unauthorized | RequestError::Forbidden) => {
+            Err(RequestError::UnknownSource)
+        }
         Err(error) => Err(error),
     }
 }
 
 pub(super) async fn used_sources(context: &RequestContext) -> Result<Vec<String>, RequestError> {
-    Ok(context.service.database.run(async move |connection| store::used_sources(&connection).await).await?)
+    Ok(context
+        .service
+        .database
+        .run(async move |connection| store::used_sources(&connection).await)
+        .await?)
 }

@@ -53,7 +53,10 @@ impl FromRequest for RequestContext {
 
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
         let service = web::Data::extract(request).into_inner();
-        ready(service.map(|service| Self { request: request.clone(), service }))
+        ready(service.map(|service| Self {
+            request: request.clone(),
+            service,
+        }))
     }
 }
 
@@ -80,7 +83,11 @@ impl EventPath {
     /// # Errors
     /// No event can have this sequence.
     pub fn sequence(&self) -> Result<i64, RequestError> {
-        self.sequence.parse().ok().filter(|sequence| *sequence > 0).ok_or(RequestError::UnknownEvent)
+        self.sequence
+            .parse()
+            .ok()
+            .filter(|sequence| *sequence > 0)
+            .ok_or(RequestError::UnknownEvent)
     }
 }
 
@@ -95,12 +102,16 @@ pub struct Query<T>(pub Result<T, FieldError>);
 
 impl<T: DeserializeOwned> Query<T> {
     fn parse(text: &str) -> Self {
-        let parsed =
-            serde_path_to_error::deserialize(serde_html_form::Deserializer::from_bytes(text.as_bytes()));
+        let parsed = serde_path_to_error::deserialize(serde_html_form::Deserializer::from_bytes(
+            text.as_bytes(),
+        ));
         // The error can quote the name of an unknown parameter, and must stay on one line.
         let printable = |text: String| text.replace(char::is_control, "");
         Self(parsed.map_err(|error| {
-            FieldError::new(printable(error.path().to_string()), printable(error.inner().to_string()))
+            FieldError::new(
+                printable(error.path().to_string()),
+                printable(error.inner().to_string()),
+            )
         }))
     }
 }
@@ -137,16 +148,30 @@ macro_rules! header {
 
         impl Input for $name {
             fn parameters() -> Vec<Parameter> {
-                let header = ParameterBuilder::new().name($spelling).parameter_in(ParameterIn::Header);
-                let header = header.required(Required::False).description(Some($description));
+                let header = ParameterBuilder::new()
+                    .name($spelling)
+                    .parameter_in(ParameterIn::Header);
+                let header = header
+                    .required(Required::False)
+                    .description(Some($description));
                 vec![header.schema(Some(String::schema())).build()]
             }
         }
     };
 }
 
-header!(LastEventId, LAST_EVENT_ID, "Last-Event-ID", "The `id` of the last message that arrived");
-header!(FilterHeader, WHERE, "X-Hooks-Where", "`where`, if it is too long for the URL");
+header!(
+    LastEventId,
+    LAST_EVENT_ID,
+    "Last-Event-ID",
+    "The `id` of the last message that arrived"
+);
+header!(
+    FilterHeader,
+    WHERE,
+    "X-Hooks-Where",
+    "`where`, if it is too long for the URL"
+);
 
 impl LastEventId {
     /// # Errors
@@ -166,7 +191,10 @@ impl FilterHeader {
         let text = match (in_query, &self.0) {
             (Some(text), _) => text,
             (None, Some(header)) => std::str::from_utf8(header.as_bytes()).map_err(|_| {
-                FieldError::new("X-Hooks-Where", "is not UTF-8: write other characters than ASCII as \\u00e4")
+                FieldError::new(
+                    "X-Hooks-Where",
+                    "is not UTF-8: write other characters than ASCII as \\u00e4",
+                )
             })?,
             (None, None) => return Ok(None),
         };
@@ -206,15 +234,27 @@ mod tests {
 
     #[test]
     fn errors_name_the_parameter() {
-        assert_eq!(parse("limit=0"), Err("limit: must be a number from 1 to 500".to_owned()));
+        assert_eq!(
+            parse("limit=0"),
+            Err("limit: must be a number from 1 to 500".to_owned())
+        );
         let unknown = parse("delivery%0A-id=x").expect_err("an unknown parameter");
-        assert!(unknown.starts_with("delivery-id: unknown field") && !unknown.contains('\n'), "{unknown}");
+        assert!(
+            unknown.starts_with("delivery-id: unknown field") && !unknown.contains('\n'),
+            "{unknown}"
+        );
         assert!(parse("after=-1").is_err() && parse("until=yesterday").is_err());
     }
 
     #[test]
     fn empty_values_are_ignored_and_the_last_value_counts() {
-        assert_eq!(parse("after=&from=&limit=&order=&where="), Ok(EventQuery::default()));
-        assert_eq!(parse("after=1&after=2&after=").map(|query| query.after), Ok(Some(2)));
+        assert_eq!(
+            parse("after=&from=&limit=&order=&where="),
+            Ok(EventQuery::default())
+        );
+        assert_eq!(
+            parse("after=1&after=2&after=").map(|query| query.after),
+            Ok(Some(2))
+        );
     }
 }

@@ -109,7 +109,12 @@ impl Route {
             .parameters(Some(I::parameters()))
             .response("200", success)
             .response("default", error);
-        Self { path, operation: operation.build(), schemas, handler: web::get().to(handler) }
+        Self {
+            path,
+            operation: operation.build(),
+            schemas,
+            handler: web::get().to(handler),
+        }
     }
 
     fn about(mut self, summary: &str, description: &str) -> Self {
@@ -121,7 +126,10 @@ impl Route {
 
 /// Adds the routes. All of them accept only GET.
 pub fn routes(config: &mut web::ServiceConfig) {
-    config.service(only_get("/healthz", web::get().to(hooks_core::admin::healthz)));
+    config.service(only_get(
+        "/healthz",
+        web::get().to(hooks_core::admin::healthz),
+    ));
     for route in table() {
         config.service(only_get(route.path, route.handler));
     }
@@ -133,7 +141,9 @@ pub async fn not_found() -> Result<HttpResponse, RequestError> {
 }
 
 pub fn only_get(path: &str, route: actix_web::Route) -> actix_web::Resource {
-    web::resource(path).route(route).default_service(web::to(method_not_allowed))
+    web::resource(path)
+        .route(route)
+        .default_service(web::to(method_not_allowed))
 }
 
 async fn method_not_allowed() -> Result<HttpResponse, RequestError> {

@@ -28,7 +28,10 @@ fn add_schema<T: ToSchema>(schemas: &mut Schemas) -> Ref {
 
 impl<T: Serialize + ToSchema> Output for web::Json<T> {
     fn describe(response: ResponseBuilder, schemas: &mut Schemas) -> ResponseBuilder {
-        response.content("application/json", Content::new(Some(add_schema::<T>(schemas))))
+        response.content(
+            "application/json",
+            Content::new(Some(add_schema::<T>(schemas))),
+        )
     }
 }
 
@@ -70,7 +73,10 @@ impl Responder for JsonLines {
 
 impl Output for JsonLines {
     fn describe(response: ResponseBuilder, _: &mut Schemas) -> ResponseBuilder {
-        response.content(hooks_core::export::MEDIA_TYPE, Content::new(Some(String::schema())))
+        response.content(
+            hooks_core::export::MEDIA_TYPE,
+            Content::new(Some(String::schema())),
+        )
     }
 }
 
@@ -88,7 +94,9 @@ impl Responder for Download {
 impl Output for Download {
     fn describe(response: ResponseBuilder, _: &mut Schemas) -> ResponseBuilder {
         let format = SchemaFormat::KnownFormat(KnownFormat::Binary);
-        let binary = ObjectBuilder::new().schema_type(Type::String).format(Some(format));
+        let binary = ObjectBuilder::new()
+            .schema_type(Type::String)
+            .format(Some(format));
         response.content(OCTET_STREAM, Content::new(Some(binary)))
     }
 }

@@ -19,7 +19,10 @@ pub async fn request_id(
     let given = request.headers().get(&NAME).map(HeaderValue::as_bytes);
     let id = ids::request_id_or_new(given, OffsetDateTime::now_utc());
     let mut response = next.call(request).await?;
-    let rejection = response.response().error().and_then(|error| error.as_error::<RequestError>());
+    let rejection = response
+        .response()
+        .error()
+        .and_then(|error| error.as_error::<RequestError>());
     if let Some(RequestError::Unavailable(error)) = rejection {
         log::warn!(request_id = id.as_str(); "request failed with 503: {error}");
     }

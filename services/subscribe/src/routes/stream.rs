@@ -47,7 +47,17 @@ pub(super) async fn subscribe(
     filter: FilterHeader,
 ) -> Result<EventStream, RequestError> {
     let sources = vec![path.into_inner().source];
-    respond(&context, &StreamRequest { sources, is_merged: false, query, last_event_id, filter }).await
+    respond(
+        &context,
+        &StreamRequest {
+            sources,
+            is_merged: false,
+            query,
+            last_event_id,
+            filter,
+        },
+    )
+    .await
 }
 
 pub(super) async fn subscribe_several(
@@ -58,7 +68,13 @@ pub(super) async fn subscribe_several(
 ) -> Result<Either<EventStream, Json<SourceList>>, RequestError> {
     // Only clients with a token learn which sources exist.
     let token = auth::valid_token(&context).await?;
-    let MultiStreamQuery { sources, since, filter: filter_text, notices, removed } = query?;
+    let MultiStreamQuery {
+        sources,
+        since,
+        filter: filter_text,
+        notices,
+        removed,
+    } = query?;
     if sources.is_empty() {
         context.service.hub.sources_loaded().await?;
         let mut sources = context.service.hub.sources();
@@ -73,8 +89,18 @@ pub(super) async fn subscribe_several(
     if removed {
         return Err(FieldError::new("removed", "cannot be combined with `source`").into());
     }
-    let query = Ok(StreamQuery { since, filter: filter_text, notices });
-    let request = StreamRequest { sources, is_merged: true, query, last_event_id, filter };
+    let query = Ok(StreamQuery {
+        since,
+        filter: filter_text,
+        notices,
+    });
+    let request = StreamRequest {
+        sources,
+        is_merged: true,
+        query,
+        last_event_id,
+        filter,
+    };
     respond(&context, &request).await.map(Either::Left)
 }
 
@@ -91,7 +117,10 @@ struct StreamRequest {
 // An `EventSource` never reconnects after a 503. While the database is unreachable, requests that accept an event
 // stream therefore wait. If that takes too long, the service starts a stream and cuts it, so that the client
 // reconnects.
-async fn respond(context: &RequestContext, request: &StreamRequest) -> Result<EventStream, RequestError> {
+async fn respond(
+    context: &RequestContext,
+    request: &StreamRequest,
+) -> Result<EventStream, RequestError> {
     let service = &context.service;
     let deadline = Instant::now() + service.held_streams.max_wait;
     let mut opened = open(context, request).await;
@@ -113,20 +142,29 @@ async fn respond(context: &RequestContext, request: &StreamRequest) -> Result<Ev
         (Err(error @ (RequestError::Unavailable(_) | RequestError::Stopping)), Some(socket)) => {
             let sources = request.sources.join(",");
             log::warn!(source:% = sources; "cannot start a stream, the client will reconnect: {error}");
-            Ok(response(service, cut_after(format!(": {error}\n"), Arc::clone(socket))))
+            Ok(response(
+                service,
+                cut_after(format!(": {error}\n"), Arc::clone(socket)),
+            ))
         }
         (Err(error), _) => Err(error),
     }
 }
 
 fn accepts_stream(request: &HttpRequest) -> bool {
-    let accepted = request.headers().get_all(header::ACCEPT).filter_map(|value| value.to_str().ok());
+    let accepted = request
+        .headers()
+        .get_all(header::ACCEPT)
+        .filter_map(|value| value.to_str().ok());
     accepted
         .flat_map(|value| value.split([',', ';']))
         .any(|kind| kind.trim().eq_ignore_ascii_case(EVENT_STREAM))
 }
 
-async fn open_later(context: &RequestContext, request: &StreamRequest) -> Result<EventStream, RequestError> {
+async fn open_later(
+    context: &RequestContext,
+    request: &StreamRequest,
+) -> Result<EventStream, RequestError> {
     let service = &context.service;
     let mut pause = Reconnect::default();
     loop {
@@ -140,7 +178,10 @@ async fn open_later(context: &RequestContext, request: &StreamRequest) -> Result
 }
 
 /// Checks the request and starts its stream. The order of the checks is part of the contract (stream.md, "Access").
-async fn open(context: &RequestContext, request: &StreamRequest) -> Result<EventStream, RequestError> {
+async fn open(
+    context: &RequestContext,
+    request: &StreamRequest,
+) -> Result<EventStream, RequestError> {
     let service = &context.service;
     let mut feeds = Vec::with_capacity(request.sources.len());
     for source in &request.sources {
@@ -158,35 +199,60 @@ async fn open(context: &RequestContext, request: &StreamRequest) -> Result<Event
     let notices = query.notices || filter.is_some();
     service.hub.replay_start().await?;
     service.hub.check_erasures().await?;
-    let socket = context.request.conn_data::<Arc<StreamSocket>>().ok_or(RequestError::Exhausted)?;
+    let socket = context
+        .request
+        .conn_data::<Arc<StreamSocket>>()
+        .ok_or(RequestError::Exhausted)?;
     let mut listeners = Vec::with_capacity(feeds.len());
     for (feed, start) in feeds.into_iter().zip(starts) {
         let head = service.hub.read_head(&feed.source).await?;
         let cursor = start.cursor(head.sequence);
         let stream = OpenStream::new(&token, Arc::clone(&feed.source), cursor, Arc::clone(socket));
-        let registration = service.registry.register(stream).ok_or(RequestError::Stopping)?;
+        let registration = service
+            .registry
+            .register(stream)
+            .ok_or(RequestError::Stopping)?;
         let options = StreamOptions {
             cursor,
             head,
-            window: feed.rules().skew.map(|skew| Window::open(service.clock.now(), skew)),
+            window: feed
+                .rules()
+                .skew
+                .map(|skew| Window::open(service.clock.now(), skew)),
             filter: filter.clone(),
             notices,
             is_one_of_several: request.is_merged,
             keepalive: service.settings.keepalive,
         };
-        listeners.push(Listener::new(Arc::clone(&service.hub), feed, registration, options));
+        listeners.push(Listener::new(
+            Arc::clone(&service.hub),
+            feed,
+            registration,
+            options,
+        ));
     }
     Ok(match request.is_merged {
-        false => response(service, stream::iter(listeners).flat_map(Listener::into_stream)),
+        false => response(
+            service,
+            stream::iter(listeners).flat_map(Listener::into_stream),
+        ),
         true => response(service, merge(listeners)),
     })
 }
 
-async fn feed(service: &Service, source: &str, request: &StreamRequest) -> Result<Arc<Feed>, RequestError> {
-    service.hub.find(source).await?.ok_or_else(|| match request.sources[..] {
-        [_] => RequestError::UnknownSource,
-        _ => RequestError::UnknownAmong(shown(source)),
-    })
+async fn feed(
+    service: &Service,
+    source: &str,
+    request: &StreamRequest,
+) -> Result<Arc<Feed>, RequestError> {
+    service
+        .hub
+        .find(source)
+        .await?
+        .ok_or_else(|| match request.sources[..] {
+            [_] => RequestError::UnknownSource,
+            _ => RequestError::UnknownAmong(shown(source)),
+        })
 }
 
 fn response(
@@ -203,7 +269,10 @@ fn response(
 }
 
 /// Sends `comment` and cuts the connection.
-fn cut_after(comment: String, socket: Arc<StreamSocket>) -> impl Stream<Item = Result<Bytes, Infallible>> {
+fn cut_after(
+    comment: String,
+    socket: Arc<StreamSocket>,
+) -> impl Stream<Item = Result<Bytes, Infallible>> {
     let cut = async move {
         // Yield once: the server writes the comment before it polls again.
         tokio::task::yield_now().await;

@@ -54,7 +54,11 @@ pub struct ListPage {
 }
 
 /// Reads the page of events that match the query, without applying its filter.
-pub async fn list(connection: &Connection, source: &str, query: &EventQuery) -> Result<ListPage, Error> {
+pub async fn list(
+    connection: &Connection,
+    source: &str,
+    query: &EventQuery,
+) -> Result<ListPage, Error> {
     let mut days = days(connection, source, query).await?;
     let more_days = days.len() > MAX_DAYS;
     days.truncate(MAX_DAYS);
@@ -66,26 +70,50 @@ pub async fn list(connection: &Connection, source: &str, query: &EventQuery) -> 
         if events.len() as i64 > query.limit() {
             events.truncate(query.limit() as usize);
             let next_cursor = events.last().map(|event| event.sequence);
-            return Ok(ListPage { events, next_cursor });
+            return Ok(ListPage {
+                events,
+                next_cursor,
+            });
         }
     }
-    let next_cursor = days.last().filter(|_| more_days).map(|span| match query.order() {
-        Order::NewestFirst => span.first_sequence,
-        Order::OldestFirst => span.last_sequence.unwrap_or(span.first_sequence),
-    });
-    Ok(ListPage { events, next_cursor })
+    let next_cursor = days
+        .last()
+        .filter(|_| more_days)
+        .map(|span| match query.order() {
+            Order::NewestFirst => span.first_sequence,
+            Order::OldestFirst => span.last_sequence.unwrap_or(span.first_sequence),
+        });
+    Ok(ListPage {
+        events,
+        next_cursor,
+    })
 }
 
-async fn days(connection: &Connection, source: &str, query: &EventQuery) -> Result<Vec<DaySpan>, Error> {
-    let first_day = query.from.map_or(OffsetDateTime::UNIX_EPOCH.date(), |from| Day::containing(from.0).0);
-    let last_day = query.until.map_or(time::Date::MAX, |until| Day::containing(until.0).0);
+async fn days(
+    connection: &Connection,
+    source: &str,
+    query: &EventQuery,
+) -> Result<Vec<DaySpan>, Error> {
+    let first_day = query
+        .from
+        .map_or(OffsetDateTime::UNIX_EPOCH.date(), |from| {
+            Day::containing(from.0).0
+        });
+    let last_day = query
+        .until
+        .map_or(time::Date::MAX, |until| Day::containing(until.0).0);
     let (after, before) = bounds(query);
     let statement = match query.order() {
         Order::NewestFirst => DAYS_NEWEST,
         Order::OldestFirst => DAYS_OLDEST,
     };
     let max_rows = MAX_DAYS as i64 + 1;
-    connection.list(statement, &[&source, &after, &before, &first_day, &last_day, &max_rows]).await
+    connection
+        .list(
+            statement,
+            &[&source, &after, &before, &first_day, &last_day, &max_rows],
+        )
+        .await
 }
 
 async fn on_day(
@@ -95,8 +123,12 @@ async fn on_day(
     day: Day,
     wanted: i64,
 ) -> Result<Vec<Listed>, Error> {
-    let from = query.from.map_or(day.start(), |from| from.0.max(day.start()));
-    let until = query.until.map_or(day.end(), |until| until.0.min(day.end()));
+    let from = query
+        .from
+        .map_or(day.start(), |from| from.0.max(day.start()));
+    let until = query
+        .until
+        .map_or(day.end(), |until| until.0.min(day.end()));
     let (after, before) = bounds(query);
     let statement = match query.order() {
         Order::NewestFirst => LIST_NEWEST,
@@ -130,5 +162,7 @@ fn bounds(query: &EventQuery) -> (i64, i64) {
 fn is_event_id(id: &str) -> bool {
     id.len() == 30
         && id.starts_with("evt_")
-        && id[4..].bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
+        && id[4..]
+            .bytes()
+            .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
 }

@@ -42,7 +42,10 @@ pub async fn upsert_listeners(
     let since: Vec<OffsetDateTime> = rows.iter().map(|row| row.since).collect();
     let cursors: Vec<i64> = rows.iter().map(|row| row.cursor).collect();
     connection
-        .run(UPSERT_LISTENERS, &[&instance, &ids, &tokens, &sources, &since, &cursors])
+        .run(
+            UPSERT_LISTENERS,
+            &[&instance, &ids, &tokens, &sources, &since, &cursors],
+        )
         .await
         .map(|_| ())
 }
@@ -53,5 +56,8 @@ pub async fn delete_listeners(
     instance: Uuid,
     staying: &[Uuid],
 ) -> Result<(), Error> {
-    connection.run(DELETE_LISTENERS, &[&instance, &staying]).await.map(|_| ())
+    connection
+        .run(DELETE_LISTENERS, &[&instance, &staying])
+        .await
+        .map(|_| ())
 }

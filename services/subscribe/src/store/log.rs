@@ -78,7 +78,10 @@ impl Head {
 }
 
 /// The heads of those sources that have events, each with whether the server is a standby.
-pub async fn heads(connection: &Connection, sources: &[String]) -> Result<Vec<(String, Head, bool)>, Error> {
+pub async fn heads(
+    connection: &Connection,
+    sources: &[String],
+) -> Result<Vec<(String, Head, bool)>, Error> {
     let rows = connection.rows(HEADS, &[&sources]).await?;
     let read = |row: &Row| {
         let head = Head {
@@ -99,26 +102,46 @@ pub async fn between(
     after: i64,
     before: i64,
 ) -> Result<Option<Missed>, Error> {
-    let Some(row) = connection.row(USED, &[&source, &after, &before]).await? else { return Ok(None) };
+    let Some(row) = connection.row(USED, &[&source, &after, &before]).await? else {
+        return Ok(None);
+    };
     let count = row.try_get::<_, i64>("count")?.unsigned_abs();
-    Ok(Some(Missed { count, first: row.try_get("first")?, last: row.try_get("last")? }))
+    Ok(Some(Missed {
+        count,
+        first: row.try_get("first")?,
+        last: row.try_get("last")?,
+    }))
 }
 
 /// How many events are stored after a sequence. It counts numbers from the first stored event on, so the result is too
 /// high while retention keeps an expired event for a delivery and has deleted later ones.
 pub async fn count_after(connection: &Connection, source: &str, after: i64) -> Result<i64, Error> {
-    let Some(first) = first_after(connection, source, after).await? else { return Ok(0) };
-    connection.row(COUNT_AFTER, &[&source, &(first - 1)]).await?.map_or(Ok(0), |row| row.try_get("count"))
+    let Some(first) = first_after(connection, source, after).await? else {
+        return Ok(0);
+    };
+    connection
+        .row(COUNT_AFTER, &[&source, &(first - 1)])
+        .await?
+        .map_or(Ok(0), |row| row.try_get("count"))
 }
 
 /// The first stored event after a sequence. The bounds of a day still include the events that retention has deleted.
-async fn first_after(connection: &Connection, source: &str, mut after: i64) -> Result<Option<i64>, Error> {
+async fn first_after(
+    connection: &Connection,
+    source: &str,
+    mut after: i64,
+) -> Result<Option<i64>, Error> {
     while let Some(span) = day_after(connection, source, after).await? {
         let (start, end) = (span.day.start(), span.day.end());
-        if let Some(row) = connection.row(FIRST_AFTER, &[&source, &after, &start, &end]).await? {
+        if let Some(row) = connection
+            .row(FIRST_AFTER, &[&source, &after, &start, &end])
+            .await?
+        {
             return row.try_get("sequence").map(Some);
         }
-        let Some(last) = span.last_sequence else { break };
+        let Some(last) = span.last_sequence else {
+            break;
+        };
         after = last;
     }
     Ok(None)
@@ -126,7 +149,10 @@ async fn first_after(connection: &Connection, source: &str, mut after: i64) -> R
 
 /// A value that changes with every erasure.
 pub async fn erasure_revision(connection: &Connection) -> Result<Uuid, Error> {
-    connection.row(ERASURE_REVISION, &[]).await?.map_or(Ok(Uuid::nil()), |row| row.try_get("change_id"))
+    connection
+        .row(ERASURE_REVISION, &[])
+        .await?
+        .map_or(Ok(Uuid::nil()), |row| row.try_get("change_id"))
 }
 
 /// Those of the events that were erased.
@@ -138,19 +164,31 @@ pub async fn erased_among(
     if sequences.is_empty() {
         return Ok(Vec::new());
     }
-    let rows = connection.rows(ERASED_AMONG, &[&source, &sequences]).await?;
+    let rows = connection
+        .rows(ERASED_AMONG, &[&source, &sequences])
+        .await?;
     rows.iter().map(|row| row.try_get("sequence")).collect()
 }
 
 /// Where a source has or had its credentials.
 pub async fn locations(connection: &Connection, source: &str) -> Result<Locations, Error> {
-    let Some(row) = connection.row(LOCATIONS, &[&source]).await? else { return Ok(Locations::default()) };
-    Ok(Locations { credentials: row.try_get("credentials")?, scheme_headers: row.try_get("scheme_headers")? })
+    let Some(row) = connection.row(LOCATIONS, &[&source]).await? else {
+        return Ok(Locations::default());
+    };
+    Ok(Locations {
+        credentials: row.try_get("credentials")?,
+        scheme_headers: row.try_get("scheme_headers")?,
+    })
 }
 
 /// The sources that have had events, whether or not they are still configured.
 pub async fn used_sources(connection: &Connection) -> Result<Vec<String>, Error> {
-    connection.rows(USED_SOURCES, &[]).await?.iter().map(|row| row.try_get("source")).collect()
+    connection
+        .rows(USED_SOURCES, &[])
+        .await?
+        .iter()
+        .map(|row| row.try_get("source"))
+        .collect()
 }
 
 /// Which events of one day to read.
@@ -186,7 +224,13 @@ impl Stored {
     /// The event for tokens with the scope `credentials`. None if it is the same for all tokens.
     pub fn with_credentials(&self) -> Option<Self> {
         let headers = self.unmasked_headers.clone()?;
-        Some(Self { event: Event { headers, ..self.event.clone() }, ..self.clone() })
+        Some(Self {
+            event: Event {
+                headers,
+                ..self.event.clone()
+            },
+            ..self.clone()
+        })
     }
 }
 
@@ -246,7 +290,18 @@ pub async fn event(
     day: Day,
     max_body_bytes: i64,
 ) -> Result<Option<Stored>, Error> {
-    let row = connection.row(EVENT, &[&source, &sequence, &day.start(), &day.end(), &max_body_bytes]).await?;
+    let row = connection
+        .row(
+            EVENT,
+            &[
+                &source,
+                &sequence,
+                &day.start(),
+                &day.end(),
+                &max_body_bytes,
+            ],
+        )
+        .await?;
     row.as_ref().map(stored).transpose()
 }
 
@@ -262,8 +317,14 @@ pub async fn body(
 }
 
 fn stored(row: &Row) -> Result<Stored, Error> {
-    let list = |name| row.try_get::<_, Option<Vec<String>>>(name).map(Option::unwrap_or_default);
-    let locations = Locations { credentials: list("credentials")?, scheme_headers: list("scheme_headers")? };
+    let list = |name| {
+        row.try_get::<_, Option<Vec<String>>>(name)
+            .map(Option::unwrap_or_default)
+    };
+    let locations = Locations {
+        credentials: list("credentials")?,
+        scheme_headers: list("scheme_headers")?,
+    };
     let mut event = Event::try_from_row(row)?;
     if let Cow::Owned(masked) = locations.without_proxy_secrets(&event.target, &event.headers) {
         event.headers = masked;
@@ -283,5 +344,9 @@ fn stored(row: &Row) -> Result<Stored, Error> {
 }
 
 fn page_row(row: &Row) -> Result<PageRow, Error> {
-    Ok(PageRow { stored: stored(row)?, stale: row.try_get("stale")?, is_erased: row.try_get("is_erased")? })
+    Ok(PageRow {
+        stored: stored(row)?,
+        stale: row.try_get("stale")?,
+        is_erased: row.try_get("is_erased")?,
+    })
 }

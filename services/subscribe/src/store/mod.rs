@@ -11,8 +11,8 @@ pub use hooks_core::event_days::{day_after, day_containing};
 pub use list::{ListPage, Listed, list};
 pub use listeners::{ListenerRow, delete_listeners, upsert_listeners};
 pub use log::{
-    DayQuery, Head, PageRow, Stored, between, body, count_after, erased_among, erasure_revision, event,
-    heads, locations, newest, page, used_sources,
+    DayQuery, Head, PageRow, Stored, between, body, count_after, erased_among, erasure_revision,
+    event, heads, locations, newest, page, used_sources,
 };
 pub use push::deliveries;
 pub use replays::{ReplayRow, replay_head, replays};
@@ -52,7 +52,11 @@ pub struct Database {
 impl Database {
     /// Call this on the runtime that shall own the connections.
     pub fn new(pool: Pool, standby: Option<Standby>) -> Self {
-        Self { pool, standby, runtime: Handle::current() }
+        Self {
+            pool,
+            standby,
+            runtime: Handle::current(),
+        }
     }
 
     /// Spawns work on the owning runtime. Dropping the handle aborts it.
@@ -75,7 +79,8 @@ impl Database {
     {
         let pool = self.pool.clone();
         let task = self.spawn(async move { Ok(work(Arc::new(pool.writable().await?)).await?) });
-        task.await.map_err(|_| StoreError::Unusable("the work was interrupted".to_owned()))?
+        task.await
+            .map_err(|_| StoreError::Unusable("the work was interrupted".to_owned()))?
     }
 
     /// Like [`Self::run`], for statements that only read events. They run on the standby if there is one and it has
@@ -88,7 +93,8 @@ impl Database {
     {
         if let Some(standby) = self.standby.clone() {
             let work = work.clone();
-            let task = self.spawn(async move { Some(work(Arc::new(standby.connection().await?)).await) });
+            let task =
+                self.spawn(async move { Some(work(Arc::new(standby.connection().await?)).await) });
             match task.await {
                 Ok(Some(Ok(done))) => return Ok(done),
                 Ok(Some(Err(error))) => {

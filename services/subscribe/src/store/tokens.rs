@@ -31,7 +31,9 @@ pub struct Token {
 
 impl Token {
     pub fn may_read(&self, source: &str) -> bool {
-        self.reads.as_ref().is_none_or(|sources| sources.iter().any(|known| known == source))
+        self.reads
+            .as_ref()
+            .is_none_or(|sources| sources.iter().any(|known| known == source))
     }
 }
 

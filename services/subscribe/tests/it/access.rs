@@ -7,7 +7,12 @@ use hooks_testkit::until;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_tokens_that_may_read_the_source_are_accepted() {
-    let relay = Setup { sources: &["render", "github"], ..Setup::default() }.start().await;
+    let relay = Setup {
+        sources: &["render", "github"],
+        ..Setup::default()
+    }
+    .start()
+    .await;
     let db = &relay.db;
     let both = mint(db, "listener", &["render", "github"]).await;
     let other = mint(db, "listener", &["github"]).await;
@@ -16,9 +21,13 @@ async fn only_tokens_that_may_read_the_source_are_accepted() {
     let publish = mint(db, "publish", &["render"]).await;
     let revoked = mint(db, "listener", &["render"]).await;
     let expired = mint(db, "listener", &["render"]).await;
-    for (token, change) in [(&revoked, "revoked_at = now()"), (&expired, "expires_at = now()")] {
+    for (token, change) in [
+        (&revoked, "revoked_at = now()"),
+        (&expired, "expires_at = now()"),
+    ] {
         let update = format!("update tokens set {change} where secret_hash = $1");
-        db.execute(&update, &[&hooks_core::token::hash(token)]).await;
+        db.execute(&update, &[&hooks_core::token::hash(token)])
+            .await;
     }
     let cases = [
         (Some(both.as_str()), None),
@@ -34,27 +43,43 @@ async fn only_tokens_that_may_read_the_source_are_accepted() {
     ];
     relay.writer.append_quietly(&NewEvent::fresh()).await;
     for (token, rejected) in cases {
-        for path in
-            ["/subscribe/render/events", "/subscribe/render/events/1", "/subscribe/render/events/1/body"]
-        {
+        for path in [
+            "/subscribe/render/events",
+            "/subscribe/render/events/1",
+            "/subscribe/render/events/1/body",
+        ] {
             let response = relay.get_as(path, token).await;
             match rejected {
                 Some(rejected) => {
-                    assert_eq!((response.status, response.text().as_str()), rejected, "{path} {token:?}")
+                    assert_eq!(
+                        (response.status, response.text().as_str()),
+                        rejected,
+                        "{path} {token:?}"
+                    )
                 }
                 None => assert_eq!(response.status, 200, "{path}: {}", response.text()),
             }
         }
         let bearer = format!("Bearer {}", token.unwrap_or_default());
-        let headers: &[_] = if token.is_some() { &[("Authorization", &*bearer)] } else { &[] };
-        let stream =
-            hooks_testkit::sse::Stream::connect(relay.running.skeleton.address, "/subscribe/render", headers)
-                .await;
+        let headers: &[_] = if token.is_some() {
+            &[("Authorization", &*bearer)]
+        } else {
+            &[]
+        };
+        let stream = hooks_testkit::sse::Stream::connect(
+            relay.running.skeleton.address,
+            "/subscribe/render",
+            headers,
+        )
+        .await;
         match (stream, rejected) {
             (Ok(_), None) => {}
             (Err(response), Some(rejected)) => {
                 assert_eq!((response.status, response.text().as_str()), rejected);
-                assert_eq!(response.header("content-type"), Some("text/plain; charset=utf-8"));
+                assert_eq!(
+                    response.header("content-type"),
+                    Some("text/plain; charset=utf-8")
+                );
                 assert_eq!(response.header("x-content-type-options"), Some("nosniff"));
             }
             (stream, rejected) => panic!("{token:?}: {rejected:?}, got {stream:?}"),
@@ -78,7 +103,9 @@ async fn larger_cursor_wins_and_invalid_ones_are_rejected_after_the_token_check(
         ("/subscribe/render?other=x&since=1", "", 2),
     ];
     for (path, last, first) in good {
-        let mut stream = listen_with(&relay, path, &[("Last-Event-ID", last)]).await.expect("a stream");
+        let mut stream = listen_with(&relay, path, &[("Last-Event-ID", last)])
+            .await
+            .expect("a stream");
         assert_eq!(sequences(&mut stream, 1).await, [first], "{path} {last}");
     }
     let bad = [
@@ -92,10 +119,16 @@ async fn larger_cursor_wins_and_invalid_ones_are_rejected_after_the_token_check(
             "",
             "invalid cursor: since: `-1` is neither a sequence number nor `latest`\n",
         ),
-        ("/subscribe/render?since=1", "x", "invalid cursor: Last-Event-ID: `x` is not a sequence number\n"),
+        (
+            "/subscribe/render?since=1",
+            "x",
+            "invalid cursor: Last-Event-ID: `x` is not a sequence number\n",
+        ),
     ];
     for (path, last, text) in bad {
-        let response = listen_with(&relay, path, &[("Last-Event-ID", last)]).await.expect_err("rejected");
+        let response = listen_with(&relay, path, &[("Last-Event-ID", last)])
+            .await
+            .expect_err("rejected");
         assert_eq!((response.status, response.text().as_str()), (400, text));
         assert_eq!(relay.get_as(path, None).await.status, 401);
     }
@@ -114,7 +147,9 @@ async fn a_reconnect_with_since_latest_misses_nothing() {
     for _ in 0..3 {
         relay.writer.append(&NewEvent::fresh()).await;
     }
-    let mut stream = listen_with(&relay, path, &[("Last-Event-ID", "2")]).await.expect("a stream");
+    let mut stream = listen_with(&relay, path, &[("Last-Event-ID", "2")])
+        .await
+        .expect("a stream");
     assert_eq!(sequences(&mut stream, 3).await, [3, 4, 5]);
 }
 
@@ -122,8 +157,16 @@ async fn a_reconnect_with_since_latest_misses_nothing() {
 async fn other_methods_get_405_even_without_a_token() {
     let relay = TestApp::start().await;
     for method in ["POST", "PUT", "DELETE", "OPTIONS", "PATCH"] {
-        for path in ["/subscribe/render", "/subscribe/nowhere", "/subscribe/render/events/1/body"] {
-            let response = exchange(relay.running.skeleton.address, &request(method, path, &[], b"")).await;
+        for path in [
+            "/subscribe/render",
+            "/subscribe/nowhere",
+            "/subscribe/render/events/1/body",
+        ] {
+            let response = exchange(
+                relay.running.skeleton.address,
+                &request(method, path, &[], b""),
+            )
+            .await;
             assert_eq!(
                 (response.status, response.text().as_str()),
                 (405, "method not allowed\n"),
@@ -133,31 +176,67 @@ async fn other_methods_get_405_even_without_a_token() {
         }
     }
     let mut connection = RawConnection::connect(relay.running.skeleton.address).await;
-    connection.send(&request("HEAD", "/subscribe/render", &[], b"")).await.expect("send");
-    let response = connection.recv_within(TIMEOUT, Body::None).await.expect("a response");
-    assert_eq!((response.status, response.header("allow")), (405, Some("GET")));
+    connection
+        .send(&request("HEAD", "/subscribe/render", &[], b""))
+        .await
+        .expect("send");
+    let response = connection
+        .recv_within(TIMEOUT, Body::None)
+        .await
+        .expect("a response");
+    assert_eq!(
+        (response.status, response.header("allow")),
+        (405, Some("GET"))
+    );
     let response = relay.get("/nowhere").await;
-    assert_eq!((response.status, response.text().as_str()), (404, "not found\n"));
+    assert_eq!(
+        (response.status, response.text().as_str()),
+        (404, "not found\n")
+    );
     assert_eq!(relay.get("/healthz").await.text(), "ok\n");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn request_id_is_echoed_or_generated() {
     let relay = TestApp::start().await;
-    let get = request("GET", "/subscribe/nowhere", &[("X-Request-Id", "mine-1")], b"");
-    assert_eq!(exchange(relay.running.skeleton.address, &get).await.header("x-request-id"), Some("mine-1"));
+    let get = request(
+        "GET",
+        "/subscribe/nowhere",
+        &[("X-Request-Id", "mine-1")],
+        b"",
+    );
+    assert_eq!(
+        exchange(relay.running.skeleton.address, &get)
+            .await
+            .header("x-request-id"),
+        Some("mine-1")
+    );
     let generated = relay.get("/healthz").await;
-    assert!(generated.header("x-request-id").is_some_and(|id| id.starts_with("req_") && id.len() == 30));
+    assert!(
+        generated
+            .header("x-request-id")
+            .is_some_and(|id| id.starts_with("req_") && id.len() == 30)
+    );
     let get = request("GET", "/healthz", &[("X-Request-Id", "two words")], b"");
     let generated = exchange(relay.running.skeleton.address, &get).await;
-    assert!(generated.header("x-request-id").is_some_and(|id| id.starts_with("req_")), "{generated:?}");
+    assert!(
+        generated
+            .header("x-request-id")
+            .is_some_and(|id| id.starts_with("req_")),
+        "{generated:?}"
+    );
     let stream = relay.listen("/subscribe/render").await;
     assert!(stream.head().header("x-request-id").is_some());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn system_source_can_be_streamed() {
-    let relay = Setup { sources: &["render"], ..Setup::default() }.start().await;
+    let relay = Setup {
+        sources: &["render"],
+        ..Setup::default()
+    }
+    .start()
+    .await;
     let token = mint(&relay.db, "listener", &["hooks.system"]).await;
     let bearer = format!("Bearer {token}");
     let headers = [("Authorization", &*bearer)];
@@ -168,7 +247,10 @@ async fn system_source_can_be_streamed() {
     )
     .await;
     let mut stream = stream.expect("a stream");
-    let event = NewEvent { source: "hooks.system", ..NewEvent::fresh() };
+    let event = NewEvent {
+        source: "hooks.system",
+        ..NewEvent::fresh()
+    };
     relay.writer.append(&event).await;
     assert_eq!(sequences(&mut stream, 1).await, [1]);
 }
@@ -190,8 +272,14 @@ async fn listeners_and_token_use_are_written_to_the_database() {
     .await;
     let TestApp { db, running, .. } = relay;
     running.stop().await;
-    let left: i64 = db.query_one("select count(*) from listeners", &[]).await.get(0);
+    let left: i64 = db
+        .query_one("select count(*) from listeners", &[])
+        .await
+        .get(0);
     assert_eq!(left, 0);
-    let alive: i64 = db.query_one("select count(*) from service_instances", &[]).await.get(0);
+    let alive: i64 = db
+        .query_one("select count(*) from service_instances", &[])
+        .await
+        .get(0);
     assert_eq!(alive, 0);
 }

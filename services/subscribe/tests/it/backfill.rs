@@ -10,11 +10,20 @@ use time::{Duration, OffsetDateTime};
 const NOON: OffsetDateTime = datetime!(2026-05-09 12:00 UTC);
 
 fn at_noon() -> Dependencies {
-    Dependencies { clock: Clock::fixed(NOON).0, ..Dependencies::default() }
+    Dependencies {
+        clock: Clock::fixed(NOON).0,
+        ..Dependencies::default()
+    }
 }
 
 async fn relay_at_noon(sources: &'static [&'static str]) -> TestApp {
-    Setup { sources, dependencies: at_noon(), ..Setup::default() }.start().await
+    Setup {
+        sources,
+        dependencies: at_noon(),
+        ..Setup::default()
+    }
+    .start()
+    .await
 }
 
 /// An event signed this many seconds before noon.
@@ -75,12 +84,18 @@ async fn backfill_case_03_only_fresh_events_of_a_mixed_batch_are_sent() {
 async fn backfill_case_04_skipped_events_move_the_cursor() {
     let relay = relay_with(&[STALE, STALE]).await;
     let mut stream = relay.listen("/subscribe/render?since=0").await;
-    assert_eq!(sequences_until(&mut stream, "skipped 2 stale events 1..2").await, Vec::<i64>::new());
+    assert_eq!(
+        sequences_until(&mut stream, "skipped 2 stale events 1..2").await,
+        Vec::<i64>::new()
+    );
     let live = relay.writer.append(&signed(0)).await;
     // The stream reads again after a keepalive, so events that the drain left unread would arrive now.
     let first = stream.next_message(TIMEOUT).await.sequence();
     assert_eq!((first, live), (3, 3));
-    assert_eq!(sequences_until(&mut stream, "keepalive").await, Vec::<i64>::new());
+    assert_eq!(
+        sequences_until(&mut stream, "keepalive").await,
+        Vec::<i64>::new()
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -126,7 +141,9 @@ async fn backfill_case_09_a_skip_is_logged_without_body_or_signature() {
     sequences_until(&mut stream, "skipped").await;
 
     let lines = lines_about("delivery_id", "msg_logged");
-    let [line] = &lines[..] else { panic!("one line: {lines:?}") };
+    let [line] = &lines[..] else {
+        panic!("one line: {lines:?}")
+    };
     assert_eq!(line.level, log::Level::Debug);
     let expected = [
         ("age", "600s"),
@@ -136,7 +153,11 @@ async fn backfill_case_09_a_skip_is_logged_without_body_or_signature() {
         ("skew_window", "300s"),
         ("source", "case-nine"),
     ];
-    let fields: Vec<_> = line.fields.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
+    let fields: Vec<_> = line
+        .fields
+        .iter()
+        .map(|(key, value)| (key.as_str(), value.as_str()))
+        .collect();
     assert_eq!(fields, expected);
     let said = format!("{line:?}");
     for secret in ["never logged", "c2VjcmV0", &relay.token] {
@@ -148,7 +169,10 @@ async fn backfill_case_09_a_skip_is_logged_without_body_or_signature() {
 async fn backfill_case_10_an_unknown_source_gets_404() {
     let relay = relay_at_noon(&["render"]).await;
     let response = relay.get("/subscribe/stripe").await;
-    assert_eq!((response.status, response.text().as_str()), (404, "unknown source\n"));
+    assert_eq!(
+        (response.status, response.text().as_str()),
+        (404, "unknown source\n")
+    );
     // The same without a token, because the source is checked first.
     assert_eq!(relay.get_as("/subscribe/stripe", None).await.status, 404);
 }
@@ -157,7 +181,10 @@ async fn backfill_case_10_an_unknown_source_gets_404() {
 async fn event_one_microsecond_over_the_window_is_skipped() {
     let relay = relay_at_noon(&["render"]).await;
     let over = NOON - Duration::minutes(5) - Duration::microseconds(1);
-    relay.writer.append_quietly(&NewEvent::signed(Some(over))).await;
+    relay
+        .writer
+        .append_quietly(&NewEvent::signed(Some(over)))
+        .await;
     assert_eq!(backfilled(&relay).await, Vec::<i64>::new());
 }
 
@@ -165,7 +192,10 @@ async fn event_one_microsecond_over_the_window_is_skipped() {
 async fn since_latest_sends_and_skips_no_stored_events() {
     let relay = relay_with(&[STALE, FRESH]).await;
     let mut stream = relay.listen("/subscribe/render?since=latest").await;
-    assert_eq!(stream.next(TIMEOUT).await, Item::Comment("keepalive".to_owned()));
+    assert_eq!(
+        stream.next(TIMEOUT).await,
+        Item::Comment("keepalive".to_owned())
+    );
     relay.writer.append(&signed(STALE)).await;
     assert_eq!(sequences(&mut stream, 1).await, [3]);
 }
@@ -174,7 +204,13 @@ async fn since_latest_sends_and_skips_no_stored_events() {
 #[tokio::test(flavor = "multi_thread")]
 async fn events_of_sources_without_an_age_limit_are_never_stale() {
     let verifier = "verifier: discord";
-    let relay = Setup { verifier, dependencies: at_noon(), ..Setup::default() }.start().await;
+    let relay = Setup {
+        verifier,
+        dependencies: at_noon(),
+        ..Setup::default()
+    }
+    .start()
+    .await;
     relay.writer.append_quietly(&signed(STALE)).await;
     relay.writer.append_quietly(&signed(30 * 86_400)).await;
     assert_eq!(backfilled(&relay).await, [1, 2]);
@@ -183,7 +219,13 @@ async fn events_of_sources_without_an_age_limit_are_never_stale() {
 #[tokio::test(flavor = "multi_thread")]
 async fn late_linear_event_is_skipped_although_ingest_accepts_it() {
     let verifier = "verifier: linear";
-    let relay = Setup { verifier, dependencies: at_noon(), ..Setup::default() }.start().await;
+    let relay = Setup {
+        verifier,
+        dependencies: at_noon(),
+        ..Setup::default()
+    }
+    .start()
+    .await;
     relay.writer.append_quietly(&signed(STALE)).await;
     relay.writer.append_quietly(&signed(FRESH)).await;
     assert_eq!(backfilled(&relay).await, [2]);
@@ -215,12 +257,21 @@ async fn skipping_events_writes_no_rows() {
     // The first use of the token writes a row too, so wait for it before comparing.
     drop(relay.listen("/subscribe/render?since=latest").await);
     hooks_testkit::until(TIMEOUT, "the token's last use", async || {
-        let row = relay.db.query_one("select count(*) from tokens where last_used_at is not null", &[]).await;
+        let row = relay
+            .db
+            .query_one(
+                "select count(*) from tokens where last_used_at is not null",
+                &[],
+            )
+            .await;
         row.get::<_, i64>(0) == 1
     })
     .await;
     let before = rows_everywhere(&relay).await;
     let mut stream = relay.listen("/subscribe/render?since=0").await;
-    assert_eq!(sequences_until(&mut stream, "skipped 2 stale events 1..2").await, [3]);
+    assert_eq!(
+        sequences_until(&mut stream, "skipped 2 stale events 1..2").await,
+        [3]
+    );
     assert_eq!(rows_everywhere(&relay).await, before);
 }

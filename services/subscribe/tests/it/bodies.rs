@@ -10,7 +10,10 @@ fn noise(length: usize) -> Vec<u8> {
 #[tokio::test(flavor = "multi_thread")]
 async fn large_body_is_sent_by_reference_live_and_from_the_log() {
     let relay = TestApp::start().await;
-    let big = NewEvent { body: noise(3_000_000), ..NewEvent::fresh() };
+    let big = NewEvent {
+        body: noise(3_000_000),
+        ..NewEvent::fresh()
+    };
     relay.writer.append_quietly(&big).await;
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     relay.writer.append(&big).await;
@@ -20,11 +23,17 @@ async fn large_body_is_sent_by_reference_live_and_from_the_log() {
         let json = message.json();
         assert_eq!(json["body"], "@ref");
         assert_eq!(json["body_bytes"], 3_000_000);
-        assert_eq!(json["body_ref"], format!("/subscribe/render/events/{expected}/body"));
+        assert_eq!(
+            json["body_ref"],
+            format!("/subscribe/render/events/{expected}/body")
+        );
         let response = relay.get(json["body_ref"].as_str().expect("a path")).await;
         assert_eq!((response.status, response.complete), (200, true));
         assert!(response.body == big.body, "the body differs");
-        assert_eq!(response.header("content-type"), Some("application/octet-stream"));
+        assert_eq!(
+            response.header("content-type"),
+            Some("application/octet-stream")
+        );
         assert_eq!(response.header("x-content-type-options"), Some("nosniff"));
         let name = format!("attachment; filename=\"render-{expected}\"");
         assert_eq!(response.header("content-disposition"), Some(&*name));
@@ -36,29 +45,58 @@ async fn large_body_is_sent_by_reference_live_and_from_the_log() {
 async fn no_message_exceeds_the_limit_of_older_clients() {
     let relay = TestApp::start().await;
     for length in [749_000, 749_500, 749_700, 749_999, 750_000, 750_001] {
-        relay.writer.append_quietly(&NewEvent { body: noise(length), ..NewEvent::fresh() }).await;
+        relay
+            .writer
+            .append_quietly(&NewEvent {
+                body: noise(length),
+                ..NewEvent::fresh()
+            })
+            .await;
     }
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     let messages = stream.collect_until(6, TIMEOUT).await;
-    let inline: Vec<bool> = messages.iter().map(|message| message.json()["body"] != "@ref").collect();
+    let inline: Vec<bool> = messages
+        .iter()
+        .map(|message| message.json()["body"] != "@ref")
+        .collect();
     assert_eq!(inline, [true, true, false, false, false, false]);
-    assert!(messages.iter().all(|message| message.raw.len() <= 1_000_000 && message.alone_in_chunk));
+    assert!(
+        messages
+            .iter()
+            .all(|message| message.raw.len() <= 1_000_000 && message.alone_in_chunk)
+    );
     assert!(messages[1].raw.len() > 999_000);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn empty_body_is_served_and_missing_events_get_404() {
     let relay = TestApp::start().await;
-    relay.writer.append_quietly(&NewEvent { body: Vec::new(), ..NewEvent::fresh() }).await;
+    relay
+        .writer
+        .append_quietly(&NewEvent {
+            body: Vec::new(),
+            ..NewEvent::fresh()
+        })
+        .await;
     let response = relay.get("/subscribe/render/events/1/body").await;
     assert_eq!(
-        (response.status, response.body.len(), response.header("content-length")),
+        (
+            response.status,
+            response.body.len(),
+            response.header("content-length")
+        ),
         (200, 0, Some("0"))
     );
     for missing in ["2", "0", "-1", "x", "99999999999999999999"] {
         for route in ["", "/body"] {
-            let response = relay.get(&format!("/subscribe/render/events/{missing}{route}")).await;
-            assert_eq!((response.status, response.text().as_str()), (404, "unknown event\n"), "{missing}");
+            let response = relay
+                .get(&format!("/subscribe/render/events/{missing}{route}"))
+                .await;
+            assert_eq!(
+                (response.status, response.text().as_str()),
+                (404, "unknown event\n"),
+                "{missing}"
+            );
         }
     }
 }
@@ -87,9 +125,15 @@ async fn fetched_event_includes_push_deliveries_and_duplicates() {
         .await
         .expect("a delivery");
     let response = relay.get("/subscribe/render/events/1").await;
-    assert_eq!((response.status, response.header("content-type")), (200, Some("application/json")));
+    assert_eq!(
+        (response.status, response.header("content-type")),
+        (200, Some("application/json"))
+    );
     let mut fetched = response.json();
-    let push = fetched.as_object_mut().and_then(|members| members.shift_remove("push")).expect("push");
+    let push = fetched
+        .as_object_mut()
+        .and_then(|members| members.shift_remove("push"))
+        .expect("push");
     assert_eq!(
         push,
         serde_json::json!([{
@@ -97,15 +141,31 @@ async fn fetched_event_includes_push_deliveries_and_duplicates() {
             "attempts": 2, "next_attempt_at": "2026-05-09T12:00:00Z", "completed_at": null, "failure": null
         }])
     );
-    let duplicates = fetched.as_object_mut().and_then(|members| members.shift_remove("duplicates"));
+    let duplicates = fetched
+        .as_object_mut()
+        .and_then(|members| members.shift_remove("duplicates"));
     let duplicates = duplicates.expect("duplicates");
-    assert_eq!((&duplicates["count"], &duplicates["redelivered_at"]), (&1.into(), &serde_json::json!([])));
-    assert!(duplicates["latest"][0].as_str().is_some_and(|at| at.ends_with('Z')), "{duplicates}");
+    assert_eq!(
+        (&duplicates["count"], &duplicates["redelivered_at"]),
+        (&1.into(), &serde_json::json!([]))
+    );
+    assert!(
+        duplicates["latest"][0]
+            .as_str()
+            .is_some_and(|at| at.ends_with('Z')),
+        "{duplicates}"
+    );
     // The first drain skips the event as stale, so compare with the message of a fresh one.
     relay.writer.append_quietly(&NewEvent::fresh()).await;
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     let streamed = stream.next_message(TIMEOUT).await.json();
-    let keys = |json: &serde_json::Value| json.as_object().map(|map| map.keys().cloned().collect::<Vec<_>>());
+    let keys = |json: &serde_json::Value| {
+        json.as_object()
+            .map(|map| map.keys().cloned().collect::<Vec<_>>())
+    };
     assert_eq!(keys(&fetched), keys(&streamed));
-    assert_eq!((&fetched["delivery_id"], &fetched["sequence"]), (&"msg_1".into(), &1.into()));
+    assert_eq!(
+        (&fetched["delivery_id"], &fetched["sequence"]),
+        (&"msg_1".into(), &1.into())
+    );
 }

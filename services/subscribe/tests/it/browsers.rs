@@ -35,20 +35,45 @@ async fn preflight(relay: &TestApp, origin: &str, headers: &str) -> RawResponse 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn page_of_an_allowed_origin_can_read_streams_and_errors() {
-    let relay = Setup { settings: SETTINGS, ..Setup::default() }.start().await;
+    let relay = Setup {
+        settings: SETTINGS,
+        ..Setup::default()
+    }
+    .start()
+    .await;
     for origin in [PAGE, "http://localhost:5173"] {
         let response = preflight(&relay, origin, "authorization,last-event-id,x-hooks-where").await;
         assert_eq!(response.status, 200, "{}", response.text());
         assert_eq!(response.header("access-control-allow-origin"), Some(origin));
         assert_eq!(response.header("access-control-allow-methods"), Some("GET"));
-        assert!(response.header("vary").is_some_and(|vary| vary.contains("Origin")));
+        assert!(
+            response
+                .header("vary")
+                .is_some_and(|vary| vary.contains("Origin"))
+        );
         assert_eq!(response.header("access-control-allow-credentials"), None);
     }
-    let mut stream = listen_with(&relay, "/subscribe/render", &[("Origin", PAGE)]).await.expect("a stream");
-    assert_eq!(stream.head().header("access-control-allow-origin"), Some(PAGE));
-    assert_eq!(stream.head().header("access-control-expose-headers"), Some("x-hooks-keepalive"));
-    assert!(stream.head().header("vary").is_some_and(|vary| vary.contains("Origin")));
-    assert_eq!(stream.next(TIMEOUT).await, Item::Comment("keepalive".to_owned()));
+    let mut stream = listen_with(&relay, "/subscribe/render", &[("Origin", PAGE)])
+        .await
+        .expect("a stream");
+    assert_eq!(
+        stream.head().header("access-control-allow-origin"),
+        Some(PAGE)
+    );
+    assert_eq!(
+        stream.head().header("access-control-expose-headers"),
+        Some("x-hooks-keepalive")
+    );
+    assert!(
+        stream
+            .head()
+            .header("vary")
+            .is_some_and(|vary| vary.contains("Origin"))
+    );
+    assert_eq!(
+        stream.next(TIMEOUT).await,
+        Item::Comment("keepalive".to_owned())
+    );
     // Without these headers a page cannot distinguish an invalid token from a network failure.
     for (path, status) in [
         ("/subscribe/render", 401),
@@ -59,7 +84,10 @@ async fn page_of_an_allowed_origin_can_read_streams_and_errors() {
         let get = request("GET", path, &[("Origin", PAGE)], b"");
         let response = exchange(relay.running.skeleton.address, &get).await;
         assert_eq!(
-            (response.status, response.header("access-control-allow-origin")),
+            (
+                response.status,
+                response.header("access-control-allow-origin")
+            ),
             (status, Some(PAGE)),
             "{path}"
         );
@@ -68,18 +96,37 @@ async fn page_of_an_allowed_origin_can_read_streams_and_errors() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn page_of_another_origin_can_read_nothing() {
-    let relay = Setup { settings: SETTINGS, ..Setup::default() }.start().await;
+    let relay = Setup {
+        settings: SETTINGS,
+        ..Setup::default()
+    }
+    .start()
+    .await;
     for origin in OTHER_PAGES {
         let response = preflight(&relay, origin, "authorization").await;
         assert_eq!(
-            (response.status, response.header("access-control-allow-origin")),
+            (
+                response.status,
+                response.header("access-control-allow-origin")
+            ),
             (400, None),
             "{origin}"
         );
-        let stream = listen_with(&relay, "/subscribe/render", &[("Origin", origin)]).await.expect("a stream");
-        assert_eq!(stream.head().header("access-control-allow-origin"), None, "{origin}");
+        let stream = listen_with(&relay, "/subscribe/render", &[("Origin", origin)])
+            .await
+            .expect("a stream");
+        assert_eq!(
+            stream.head().header("access-control-allow-origin"),
+            None,
+            "{origin}"
+        );
         // A cache must not return this response to a page of an allowed origin.
-        assert!(stream.head().header("vary").is_some_and(|vary| vary.contains("Origin")));
+        assert!(
+            stream
+                .head()
+                .header("vary")
+                .is_some_and(|vary| vary.contains("Origin"))
+        );
     }
     assert_eq!(preflight(&relay, PAGE, "x-other").await.status, 400);
 }
@@ -88,7 +135,9 @@ async fn page_of_another_origin_can_read_nothing() {
 async fn responses_have_no_cors_headers_without_allowed_origins() {
     let relay = TestApp::start().await;
     assert_eq!(preflight(&relay, PAGE, "authorization").await.status, 405);
-    let stream = listen_with(&relay, "/subscribe/render", &[("Origin", PAGE)]).await.expect("a stream");
+    let stream = listen_with(&relay, "/subscribe/render", &[("Origin", PAGE)])
+        .await
+        .expect("a stream");
     assert_eq!(stream.head().header("access-control-allow-origin"), None);
     assert_eq!(stream.head().header("vary"), None);
 }

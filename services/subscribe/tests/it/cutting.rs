@@ -1,6 +1,8 @@
 //! Reasons for which the service cuts streams, and how the other streams continue.
 
-use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, lines_about, listen_with, mint, sequences};
+use crate::support::{
+    NewEvent, Setup, TIMEOUT, TestApp, lines_about, listen_with, mint, sequences,
+};
 use hooks_core::service::Running as _;
 use hooks_core::token;
 use hooks_testkit::http::RawConnection;
@@ -10,8 +12,19 @@ use std::time::{Duration, Instant};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shutdown_cuts_every_stream_without_waiting_for_it() {
-    let relay = Setup { sources: &["stopping"], ..Setup::default() }.start().await;
-    relay.writer.append_quietly(&NewEvent { source: "stopping", ..NewEvent::fresh() }).await;
+    let relay = Setup {
+        sources: &["stopping"],
+        ..Setup::default()
+    }
+    .start()
+    .await;
+    relay
+        .writer
+        .append_quietly(&NewEvent {
+            source: "stopping",
+            ..NewEvent::fresh()
+        })
+        .await;
     let mut streams = Vec::new();
     for _ in 0..20 {
         let mut stream = relay.listen("/subscribe/stopping?since=0").await;
@@ -27,9 +40,17 @@ async fn shutdown_cuts_every_stream_without_waiting_for_it() {
     stopping.await.expect("stop");
     // The server's shutdown timeout would also end the streams, but later, and without these lines.
     let mut cuts = lines_about("reason", "shutdown");
-    cuts.retain(|line| line.fields.get("source").is_some_and(|source| source == "stopping"));
+    cuts.retain(|line| {
+        line.fields
+            .get("source")
+            .is_some_and(|source| source == "stopping")
+    });
     assert_eq!(cuts.len(), streams.len());
-    assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
+    assert!(
+        began.elapsed() < Duration::from_secs(5),
+        "{:?}",
+        began.elapsed()
+    );
     assert!(RawConnection::try_connect(address).await.is_err());
 }
 
@@ -44,7 +65,8 @@ async fn revoked_or_expired_token_cuts_its_streams() {
     let mut other = relay.listen("/subscribe/render").await;
     for change in ["revoked_at = now()", "expires_at = now()"] {
         let token = mint(&relay.db, "listener", &["render"]).await;
-        let mut stream = Stream::open(relay.running.skeleton.address, "/subscribe/render", &token).await;
+        let mut stream =
+            Stream::open(relay.running.skeleton.address, "/subscribe/render", &token).await;
         change_token(&relay, &token, change).await;
         let began = Instant::now();
         // An expiry sends no notification.
@@ -52,9 +74,18 @@ async fn revoked_or_expired_token_cuts_its_streams() {
             relay.writer.notify("!tokens").await;
         }
         assert_eq!(stream.to_end(TIMEOUT).await.1, End::Cut);
-        assert!(began.elapsed() < Duration::from_secs(10), "{:?}", began.elapsed());
+        assert!(
+            began.elapsed() < Duration::from_secs(10),
+            "{:?}",
+            began.elapsed()
+        );
     }
-    assert_eq!(relay.metric("hooks_subscribe_cuts_total{reason=\"token\"}").await, 2.0);
+    assert_eq!(
+        relay
+            .metric("hooks_subscribe_cuts_total{reason=\"token\"}")
+            .await,
+        2.0
+    );
     relay.writer.append(&NewEvent::fresh()).await;
     assert_eq!(sequences(&mut other, 1).await, [1]);
 }
@@ -64,7 +95,10 @@ async fn stalled_reader_is_cut_and_does_not_slow_others() {
     let relay = TestApp::start().await;
     let mut stuck = relay.listen("/subscribe/render").await;
     let mut quick = relay.listen("/subscribe/render").await;
-    let event = NewEvent { body: vec![b'x'; 200_000], ..NewEvent::fresh() };
+    let event = NewEvent {
+        body: vec![b'x'; 200_000],
+        ..NewEvent::fresh()
+    };
     let began = Instant::now();
     let mut slowest = Duration::ZERO;
     // Far more than fits into the buffers of the stuck reader: its kernel's, the server's, and one message.
@@ -76,7 +110,11 @@ async fn stalled_reader_is_cut_and_does_not_slow_others() {
     }
     println!("slowest message beside a stuck reader: {slowest:?}");
     assert!(slowest < Duration::from_secs(2), "{slowest:?}");
-    relay.wait_metric("hooks_subscribe_cuts_total{reason=\"stalled\"}", |cuts| cuts == 1.0).await;
+    relay
+        .wait_metric("hooks_subscribe_cuts_total{reason=\"stalled\"}", |cuts| {
+            cuts == 1.0
+        })
+        .await;
     assert!(began.elapsed() >= Duration::from_secs(2));
     assert_eq!(stuck.to_end(TIMEOUT).await.1, End::Cut);
     relay.writer.append(&event).await;
@@ -86,9 +124,17 @@ async fn stalled_reader_is_cut_and_does_not_slow_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_reader_gets_every_event() {
     let settings = "subscribe: {keepalive: 300ms, stall_timeout: 60s, ring_bytes: 1MiB}\n";
-    let relay = Setup { settings, ..Setup::default() }.start().await;
+    let relay = Setup {
+        settings,
+        ..Setup::default()
+    }
+    .start()
+    .await;
     let mut slow = relay.listen("/subscribe/render").await;
-    let event = NewEvent { body: vec![b'x'; 100_000], ..NewEvent::fresh() };
+    let event = NewEvent {
+        body: vec![b'x'; 100_000],
+        ..NewEvent::fresh()
+    };
     for _ in 0..100 {
         relay.writer.append(&event).await;
     }
@@ -96,20 +142,36 @@ async fn slow_reader_gets_every_event() {
     let all: Vec<i64> = (1..=100).collect();
     assert_eq!(sequences(&mut slow, 100).await, all);
     assert!(relay.metric("hooks_subscribe_catch_up_reads_total").await > 0.0);
-    assert_eq!(relay.metric("hooks_subscribe_cuts_total{reason=\"stalled\"}").await, 0.0);
+    assert_eq!(
+        relay
+            .metric("hooks_subscribe_cuts_total{reason=\"stalled\"}")
+            .await,
+        0.0
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_live_reader_gets_stale_events() {
     let settings = "subscribe: {keepalive: 300ms, stall_timeout: 30s, ring_bytes: 1MiB}\n";
-    let relay = Setup { settings, ..Setup::default() }.start().await;
+    let relay = Setup {
+        settings,
+        ..Setup::default()
+    }
+    .start()
+    .await;
     let mut slow = relay.listen("/subscribe/render").await;
     let old = crate::support::now() - time::Duration::hours(2);
-    let stale = NewEvent { body: vec![b'x'; 100_000], ..NewEvent::signed(Some(old)) };
+    let stale = NewEvent {
+        body: vec![b'x'; 100_000],
+        ..NewEvent::signed(Some(old))
+    };
     for _ in 0..40 {
         relay.writer.append(&stale).await;
     }
-    assert_eq!(sequences(&mut slow, 40).await, (1..=40).collect::<Vec<i64>>());
+    assert_eq!(
+        sequences(&mut slow, 40).await,
+        (1..=40).collect::<Vec<i64>>()
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -117,7 +179,10 @@ async fn idle_reader_is_never_cut() {
     let relay = TestApp::start().await;
     let mut stream = relay.listen("/subscribe/render").await;
     until(TIMEOUT, "the listener", async || {
-        relay.metric("hooks_subscribe_listeners{source=\"render\"}").await == 1.0
+        relay
+            .metric("hooks_subscribe_listeners{source=\"render\"}")
+            .await
+            == 1.0
     })
     .await;
     stream.collect_until_comment("keepalive", TIMEOUT).await;
@@ -126,7 +191,12 @@ async fn idle_reader_is_never_cut() {
     while began.elapsed() < Duration::from_secs(3) {
         stream.collect_until_comment("keepalive", TIMEOUT).await;
     }
-    assert_eq!(relay.metric("hooks_subscribe_cuts_total{reason=\"stalled\"}").await, 0.0);
+    assert_eq!(
+        relay
+            .metric("hooks_subscribe_cuts_total{reason=\"stalled\"}")
+            .await,
+        0.0
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -138,7 +208,11 @@ async fn reconnect_resumes_after_the_last_event() {
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     let seen = sequences(&mut stream, 4).await;
     drop(stream);
-    let mut stream =
-        listen_with(&relay, "/subscribe/render", &[("Last-Event-ID", "4")]).await.expect("a stream");
-    assert_eq!((seen, sequences(&mut stream, 6).await), (vec![1, 2, 3, 4], vec![5, 6, 7, 8, 9, 10]));
+    let mut stream = listen_with(&relay, "/subscribe/render", &[("Last-Event-ID", "4")])
+        .await
+        .expect("a stream");
+    assert_eq!(
+        (seen, sequences(&mut stream, 6).await),
+        (vec![1, 2, 3, 4], vec![5, 6, 7, 8, 9, 10])
+    );
 }

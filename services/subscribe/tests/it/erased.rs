@@ -9,19 +9,29 @@ use std::time::Duration;
 
 const RING_BYTES: &str = "hooks_subscribe_ring_bytes{source=\"render\"}";
 const POLLING: &str = "listen_database_url: \"off\"\nsubscribe: {keepalive: 300ms}\n";
-const LARGE_RING: &str = "listen_database_url: \"off\"\nsubscribe: {ring_bytes: 32MiB, stall_timeout: 5m}\n";
+const LARGE_RING: &str =
+    "listen_database_url: \"off\"\nsubscribe: {ring_bytes: 32MiB, stall_timeout: 5m}\n";
 
 pub async fn erase(relay: &TestApp, sequences: RangeInclusive<i64>) {
     let sql = "select erase_events(array_agg('render'::text), array_agg(n))
         from generate_series($1::bigint, $2::bigint) n";
-    relay.db.execute(sql, &[sequences.start(), sequences.end()]).await;
+    relay
+        .db
+        .execute(sql, &[sequences.start(), sequences.end()])
+        .await;
 }
 
 /// A listener that reads nothing while 60 events arrive. Its socket buffers hold far fewer than 30 of them.
 async fn slow_listener(relay: &TestApp) -> Stream {
     let stream = relay.listen("/subscribe/render").await;
     for _ in 0..60 {
-        relay.writer.append_quietly(&NewEvent { body: vec![b'x'; 100_000], ..NewEvent::signed(None) }).await;
+        relay
+            .writer
+            .append_quietly(&NewEvent {
+                body: vec![b'x'; 100_000],
+                ..NewEvent::signed(None)
+            })
+            .await;
     }
     relay.wait_metric(RING_BYTES, |bytes| bytes > 8e6).await;
     stream
@@ -29,11 +39,19 @@ async fn slow_listener(relay: &TestApp) -> Stream {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_listener_gets_no_erased_event_from_the_ring() {
-    let relay = Setup { settings: LARGE_RING, ..Setup::default() }.start().await;
+    let relay = Setup {
+        settings: LARGE_RING,
+        ..Setup::default()
+    }
+    .start()
+    .await;
     let mut stream = slow_listener(&relay).await;
     erase(&relay, 31..=59).await;
     relay.wait_metric(RING_BYTES, |bytes| bytes < 5e6).await;
-    assert_eq!(sequences(&mut stream, 31).await, (1..=30).chain([60]).collect::<Vec<_>>());
+    assert_eq!(
+        sequences(&mut stream, 31).await,
+        (1..=30).chain([60]).collect::<Vec<_>>()
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -41,7 +59,12 @@ async fn nothing_is_sent_from_memory_while_erasures_cannot_be_checked() {
     let db = TestDb::create().await;
     let proxy = Proxy::to_database(&db.url_for("subscribe")).await;
     let url = proxy.url(&db.url_for("subscribe"));
-    let relay = Setup { settings: LARGE_RING, ..Setup::default() }.start_via(db, &url).await;
+    let relay = Setup {
+        settings: LARGE_RING,
+        ..Setup::default()
+    }
+    .start_via(db, &url)
+    .await;
     let mut stream = slow_listener(&relay).await;
     proxy.refuse().await;
     proxy.cut().await;
@@ -62,13 +85,24 @@ async fn nothing_is_sent_from_memory_while_erasures_cannot_be_checked() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn erased_events_are_neither_gone_nor_skipped_nor_listed() {
-    let relay = Setup { settings: POLLING, ..Setup::default() }.start().await;
-    let (fresh, stale) = (NewEvent::fresh(), NewEvent::signed(Some(now() - time::Duration::HOUR)));
+    let relay = Setup {
+        settings: POLLING,
+        ..Setup::default()
+    }
+    .start()
+    .await;
+    let (fresh, stale) = (
+        NewEvent::fresh(),
+        NewEvent::signed(Some(now() - time::Duration::HOUR)),
+    );
     for event in [&fresh, &fresh, &stale, &fresh] {
         relay.writer.append_quietly(event).await;
     }
     let mut earlier = relay.listen("/subscribe/render").await;
-    assert_eq!(sequences_until(&mut earlier, "skipped 1 stale").await, [1, 2, 4]);
+    assert_eq!(
+        sequences_until(&mut earlier, "skipped 1 stale").await,
+        [1, 2, 4]
+    );
     erase(&relay, 2..=3).await;
 
     let mut stream = relay.listen("/subscribe/render?since=1&notices=1").await;
@@ -78,20 +112,48 @@ async fn erased_events_are_neither_gone_nor_skipped_nor_listed() {
     assert_eq!(stream.next_message(TIMEOUT).await.json()["sequence"], 5);
 
     for query in ["", "&where=method%3DPOST"] {
-        let listed = relay.get(&format!("/subscribe/render/events?order=asc{query}")).await.json();
-        let listed: Vec<_> =
-            listed["items"].as_array().expect("items").iter().map(|e| &e["sequence"]).collect();
+        let listed = relay
+            .get(&format!("/subscribe/render/events?order=asc{query}"))
+            .await
+            .json();
+        let listed: Vec<_> = listed["items"]
+            .as_array()
+            .expect("items")
+            .iter()
+            .map(|e| &e["sequence"])
+            .collect();
         assert_eq!(listed, [1, 4, 5]);
     }
-    assert_eq!(relay.get("/subscribe/render/count?since=1").await.json()["count"], 2);
-    for (path, status) in [("2", 410), ("2/body", 410), ("9", 404), ("9/body", 404), ("4/body", 200)] {
-        assert_eq!(relay.get(&format!("/subscribe/render/events/{path}")).await.status, status, "{path}");
+    assert_eq!(
+        relay.get("/subscribe/render/count?since=1").await.json()["count"],
+        2
+    );
+    for (path, status) in [
+        ("2", 410),
+        ("2/body", 410),
+        ("9", 404),
+        ("9/body", 404),
+        ("4/body", 200),
+    ] {
+        assert_eq!(
+            relay
+                .get(&format!("/subscribe/render/events/{path}"))
+                .await
+                .status,
+            status,
+            "{path}"
+        );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replay_of_an_erased_event_is_not_sent() {
-    let relay = Setup { settings: POLLING, ..Setup::default() }.start().await;
+    let relay = Setup {
+        settings: POLLING,
+        ..Setup::default()
+    }
+    .start()
+    .await;
     for _ in 0..2 {
         relay.writer.append_quietly(&NewEvent::fresh()).await;
     }
@@ -105,15 +167,33 @@ async fn replay_of_an_erased_event_is_not_sent() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn erasure_removes_only_its_own_events_from_the_waiting_replays() {
-    let relay = Setup { settings: LARGE_RING, ..Setup::default() }.start().await;
+    let relay = Setup {
+        settings: LARGE_RING,
+        ..Setup::default()
+    }
+    .start()
+    .await;
     let mut stream = slow_listener(&relay).await;
     for sequence in [31, 2] {
         crate::replays::request_replay(&relay, "render", sequence).await;
     }
-    relay.wait_metric("hooks_subscribe_replays_total{source=\"render\"}", |replays| replays == 2.0).await;
+    relay
+        .wait_metric(
+            "hooks_subscribe_replays_total{source=\"render\"}",
+            |replays| replays == 2.0,
+        )
+        .await;
     erase(&relay, 31..=59).await;
     relay.wait_metric(RING_BYTES, |bytes| bytes < 5e6).await;
     let messages = stream.collect_until(32, TIMEOUT).await;
-    let replays = messages.iter().map(|message| message.json()).filter(|json| json["replay"] == true);
-    assert_eq!(replays.map(|json| json["sequence"].clone()).collect::<Vec<_>>(), [2]);
+    let replays = messages
+        .iter()
+        .map(|message| message.json())
+        .filter(|json| json["replay"] == true);
+    assert_eq!(
+        replays
+            .map(|json| json["sequence"].clone())
+            .collect::<Vec<_>>(),
+        [2]
+    );
 }

@@ -10,11 +10,17 @@ const CHECKS: &str = "hooks_subscribe_filter_checks_total{source=\"render\"}";
 const FILTERED: &str = "hooks_subscribe_filtered_total{source=\"render\"}";
 
 fn with_type(event_type: &'static str) -> NewEvent {
-    NewEvent { event_type: Some(event_type), ..NewEvent::fresh() }
+    NewEvent {
+        event_type: Some(event_type),
+        ..NewEvent::fresh()
+    }
 }
 
 fn with_body(body: impl Into<Vec<u8>>) -> NewEvent {
-    NewEvent { body: body.into(), ..NewEvent::fresh() }
+    NewEvent {
+        body: body.into(),
+        ..NewEvent::fresh()
+    }
 }
 
 /// The next message that is not about the stream itself, and the notices before it.
@@ -42,7 +48,12 @@ async fn until_notice(stream: &mut Stream, cursor: i64) -> u64 {
     let mut count = 0;
     loop {
         let notice = stream.next_message(TIMEOUT).await;
-        assert_eq!(notice.event.as_deref(), Some("hooks.notice"), "an event came: {}", notice.data);
+        assert_eq!(
+            notice.event.as_deref(),
+            Some("hooks.notice"),
+            "an event came: {}",
+            notice.data
+        );
         count += notice.json()["count"].as_u64().expect("a count");
         if notice.sequence() == cursor {
             return count;
@@ -58,7 +69,10 @@ async fn client_that_reconnects_gets_each_matching_event_once_and_reads_no_other
     }
     let mut stream = relay.listen(PAID).await;
     let start = stream.next_message(TIMEOUT).await;
-    assert_eq!((start.sequence(), &start.json()["reason"]), (0, &json!("start")));
+    assert_eq!(
+        (start.sequence(), &start.json()["reason"]),
+        (0, &json!("start"))
+    );
     assert_eq!(next_events(&mut stream, 2).await, [1, 3]);
     assert_eq!(until_notice(&mut stream, 5).await, 2);
 
@@ -71,7 +85,9 @@ async fn client_that_reconnects_gets_each_matching_event_once_and_reads_no_other
 
     relay.writer.append_quietly(&with_type("other")).await;
     relay.writer.append_quietly(&with_type("paid")).await;
-    let mut stream = listen_with(&relay, PAID, &[("Last-Event-ID", "6")]).await.expect("a stream");
+    let mut stream = listen_with(&relay, PAID, &[("Last-Event-ID", "6")])
+        .await
+        .expect("a stream");
     assert_eq!(next_events(&mut stream, 1).await, [8]);
     assert_eq!(relay.metric(FILTERED).await, 5.0);
 }
@@ -88,7 +104,10 @@ async fn notices_are_fewer_than_the_events_that_they_cover() {
     while notices.last().is_none_or(|notice| notice.sequence() < 300) {
         notices.push(stream.next_message(TIMEOUT).await);
     }
-    let counts: u64 = notices.iter().filter_map(|notice| notice.json()["count"].as_u64()).sum();
+    let counts: u64 = notices
+        .iter()
+        .filter_map(|notice| notice.json()["count"].as_u64())
+        .sum();
     assert_eq!(counts, 300);
     assert!(notices.len() < 100, "{} notices", notices.len());
 }
@@ -98,11 +117,22 @@ async fn listeners_with_equal_filters_share_the_check_of_an_event() {
     let relay = TestApp::start().await;
     let json = "/subscribe/render?where=%7B%22type%22%3A%20%22paid%22%7D";
     let mut streams = Vec::new();
-    for path in [PAID, PAID, json, "/subscribe/render?where=type=other", "/subscribe/render"] {
+    for path in [
+        PAID,
+        PAID,
+        json,
+        "/subscribe/render?where=type=other",
+        "/subscribe/render",
+    ] {
         streams.push(relay.listen(path).await);
     }
     // The last listener has no notice that says when it is connected.
-    relay.wait_metric("hooks_subscribe_listeners{source=\"render\"}", |listeners| listeners == 5.0).await;
+    relay
+        .wait_metric(
+            "hooks_subscribe_listeners{source=\"render\"}",
+            |listeners| listeners == 5.0,
+        )
+        .await;
     for kind in ["paid", "other", "paid", "last"] {
         relay.writer.append(&with_type(kind)).await;
     }
@@ -120,13 +150,24 @@ async fn listeners_with_equal_filters_share_the_check_of_an_event() {
 #[tokio::test(flavor = "multi_thread")]
 async fn bodies_of_all_kinds_are_checked_live_and_from_the_log() {
     let settings = "subscribe: {keepalive: 300ms, ring_bytes: 1KiB}\n";
-    let relay = Setup { settings, ..Setup::default() }.start().await;
+    let relay = Setup {
+        settings,
+        ..Setup::default()
+    }
+    .start()
+    .await;
     let path = "/subscribe/render?where=body.last=1";
     let mut live = relay.listen(path).await;
     assert_eq!(live.next_message(TIMEOUT).await.sequence(), 0);
-    let padded = |bytes: usize, last: u8| format!("{{\"text\":\"{}\",\"last\":{last}}}", "x".repeat(bytes));
+    let padded =
+        |bytes: usize, last: u8| format!("{{\"text\":\"{}\",\"last\":{last}}}", "x".repeat(bytes));
     let deep = |last: u8| {
-        format!("{{\"deep\":{}{},\"last\":{last}}}", "[".repeat(100_000), "]".repeat(100_000)).into_bytes()
+        format!(
+            "{{\"deep\":{}{},\"last\":{last}}}",
+            "[".repeat(100_000),
+            "]".repeat(100_000)
+        )
+        .into_bytes()
     };
     let bodies: [Vec<u8>; 12] = [
         padded(10, 1).into(),
@@ -150,9 +191,22 @@ async fn bodies_of_all_kinds_are_checked_live_and_from_the_log() {
     for stream in [&mut live, &mut from_log] {
         assert_eq!(next_events(stream, 5).await, [1, 3, 5, 7, 12]);
     }
-    assert!(relay.metric("hooks_subscribe_broken_bodies_total{source=\"render\"}").await >= 1.0);
-    let listed = relay.get("/subscribe/render/events?where=body.last=1").await.json();
-    let listed: Vec<_> = listed["items"].as_array().expect("events").iter().map(|e| &e["sequence"]).collect();
+    assert!(
+        relay
+            .metric("hooks_subscribe_broken_bodies_total{source=\"render\"}")
+            .await
+            >= 1.0
+    );
+    let listed = relay
+        .get("/subscribe/render/events?where=body.last=1")
+        .await
+        .json();
+    let listed: Vec<_> = listed["items"]
+        .as_array()
+        .expect("events")
+        .iter()
+        .map(|e| &e["sequence"])
+        .collect();
     assert_eq!(listed, [12, 7, 5, 3, 1]);
 }
 
@@ -164,7 +218,9 @@ async fn replay_reaches_only_listeners_whose_filters_match() {
         relay.writer.append_quietly(&event).await;
     }
     let listen = async |filter: &str| {
-        let mut stream = relay.listen(&format!("/subscribe/render?since=latest&where={filter}")).await;
+        let mut stream = relay
+            .listen(&format!("/subscribe/render?since=latest&where={filter}"))
+            .await;
         assert_eq!(stream.next_message(TIMEOUT).await.sequence(), 3);
         stream
     };
@@ -174,7 +230,10 @@ async fn replay_reaches_only_listeners_whose_filters_match() {
     }
     for (stream, sequence) in [(&mut paid, 1), (&mut large, 3)] {
         let replay = stream.next_message(TIMEOUT).await;
-        assert_eq!((replay.id.as_deref(), &replay.json()["sequence"]), (None, &json!(sequence)));
+        assert_eq!(
+            (replay.id.as_deref(), &replay.json()["sequence"]),
+            (None, &json!(sequence))
+        );
     }
 }
 
@@ -183,10 +242,18 @@ async fn stale_events_are_skipped_whatever_the_filter() {
     let relay = TestApp::start().await;
     let old = Some(now() - time::Duration::HOUR);
     for kind in ["paid", "other"] {
-        relay.writer.append_quietly(&NewEvent { event_type: Some(kind), ..NewEvent::signed(old) }).await;
+        relay
+            .writer
+            .append_quietly(&NewEvent {
+                event_type: Some(kind),
+                ..NewEvent::signed(old)
+            })
+            .await;
     }
     let mut stream = relay.listen(PAID).await;
-    stream.collect_until_comment("skipped 2 stale events 1..2", TIMEOUT).await;
+    stream
+        .collect_until_comment("skipped 2 stale events 1..2", TIMEOUT)
+        .await;
     assert_eq!(relay.metric(CHECKS).await, 0.0);
 }
 
@@ -199,7 +266,9 @@ async fn long_filter_can_be_sent_in_a_header() {
     let others: Vec<String> = (0..500).map(|n| format!("\"type-{n}\"")).collect();
     let long = format!("{{\"type\": {{\"$in\": [{},\"paid\"]}}}}", others.join(","));
     let header = [("X-Hooks-Where", &*long)];
-    let mut stream = listen_with(&relay, "/subscribe/render", &header).await.expect("a stream");
+    let mut stream = listen_with(&relay, "/subscribe/render", &header)
+        .await
+        .expect("a stream");
     assert_eq!(next_events(&mut stream, 1).await, [2]);
 }
 
@@ -226,8 +295,13 @@ async fn errors_in_a_filter_are_reported_with_their_path() {
         }
     }
     let header = [("X-Hooks-Where", "{\"type\": {\"$gt\": null}}")];
-    let response = listen_with(&relay, "/subscribe/render", &header).await.expect_err("a rejection");
-    assert_eq!(response.text(), "invalid query: where.type.$gt: expected a number or a string\n");
+    let response = listen_with(&relay, "/subscribe/render", &header)
+        .await
+        .expect_err("a rejection");
+    assert_eq!(
+        response.text(),
+        "invalid query: where.type.$gt: expected a number or a string\n"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -237,12 +311,18 @@ async fn list_continues_after_the_events_that_one_request_checks() {
     for _ in 0..1_000 {
         relay.writer.append_quietly(&with_type("other")).await;
     }
-    let mut page = relay.get("/subscribe/render/events?where=type=paid").await.json();
+    let mut page = relay
+        .get("/subscribe/render/events?where=type=paid")
+        .await
+        .json();
     assert_eq!(page["items"], json!([]));
     while page["items"] == json!([]) {
         let next = page["next"].as_str().expect("another page");
         assert!(next.ends_with("&where=type%3Dpaid"), "{next}");
         page = relay.get(next).await.json();
     }
-    assert_eq!((&page["items"][0]["sequence"], &page["next"]), (&json!(1), &json!(null)));
+    assert_eq!(
+        (&page["items"][0]["sequence"], &page["next"]),
+        (&json!(1), &json!(null))
+    );
 }

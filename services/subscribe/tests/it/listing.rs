@@ -7,7 +7,10 @@ async fn page(relay: &TestApp, path: &str) -> (Vec<i64>, Option<String>) {
     assert_eq!(response.status, 200, "{path}: {}", response.text());
     let json = response.json();
     let events = json["items"].as_array().expect("a list");
-    let sequences = events.iter().filter_map(|event| event["sequence"].as_i64()).collect();
+    let sequences = events
+        .iter()
+        .filter_map(|event| event["sequence"].as_i64())
+        .collect();
     (sequences, json["next"].as_str().map(str::to_owned))
 }
 
@@ -26,8 +29,17 @@ async fn all(relay: &TestApp, path: &str) -> (Vec<i64>, usize) {
 
 async fn append_on_day(relay: &TestApp, days_ago: i64, event: &NewEvent) {
     let at = now() - time::Duration::days(days_ago);
-    relay.db.execute("select create_events_partition($1)", &[&at.date()]).await;
-    relay.writer.append_quietly(&NewEvent { arrived: Some(at), ..event.clone() }).await;
+    relay
+        .db
+        .execute("select create_events_partition($1)", &[&at.date()])
+        .await;
+    relay
+        .writer
+        .append_quietly(&NewEvent {
+            arrived: Some(at),
+            ..event.clone()
+        })
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -37,10 +49,19 @@ async fn next_links_cover_every_event_in_both_orders() {
         append_on_day(&relay, day, &NewEvent::signed(None)).await;
     }
     let newest: Vec<i64> = (1..=7).rev().collect();
-    assert_eq!(all(&relay, "/subscribe/render/events?limit=2").await, (newest.clone(), 4));
-    assert_eq!(all(&relay, "/subscribe/render/events?limit=7").await, (newest, 1));
+    assert_eq!(
+        all(&relay, "/subscribe/render/events?limit=2").await,
+        (newest.clone(), 4)
+    );
+    assert_eq!(
+        all(&relay, "/subscribe/render/events?limit=7").await,
+        (newest, 1)
+    );
     let oldest: Vec<i64> = (1..=7).collect();
-    assert_eq!(all(&relay, "/subscribe/render/events?limit=3&order=asc").await, (oldest, 3));
+    assert_eq!(
+        all(&relay, "/subscribe/render/events?limit=3&order=asc").await,
+        (oldest, 3)
+    );
     let (between, _) = all(&relay, "/subscribe/render/events?after=2&before=6&limit=1").await;
     assert_eq!(between, [5, 4, 3]);
 }
@@ -49,38 +70,92 @@ async fn next_links_cover_every_event_in_both_orders() {
 async fn page_searches_thirty_days_and_links_to_the_rest() {
     let relay = TestApp::start().await;
     for day in (1..=70).rev() {
-        let event_type = if day % 35 == 0 { Some("rare") } else { Some("usual") };
-        append_on_day(&relay, day, &NewEvent { event_type, ..NewEvent::signed(None) }).await;
+        let event_type = if day % 35 == 0 {
+            Some("rare")
+        } else {
+            Some("usual")
+        };
+        append_on_day(
+            &relay,
+            day,
+            &NewEvent {
+                event_type,
+                ..NewEvent::signed(None)
+            },
+        )
+        .await;
     }
     let (found, next) = page(&relay, "/subscribe/render/events?type=rare").await;
     assert!(found.is_empty() && next.is_some());
     // Sequence 1 arrived 70 days ago, sequence 36 35 days ago.
-    assert_eq!(all(&relay, "/subscribe/render/events?type=rare").await, (vec![36, 1], 3));
-    assert_eq!(all(&relay, "/subscribe/render/events?type=rare&order=asc").await, (vec![1, 36], 3));
+    assert_eq!(
+        all(&relay, "/subscribe/render/events?type=rare").await,
+        (vec![36, 1], 3)
+    );
+    assert_eq!(
+        all(&relay, "/subscribe/render/events?type=rare&order=asc").await,
+        (vec![1, 36], 3)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn filters_select_matching_events() {
     let relay = TestApp::start().await;
-    append_on_day(&relay, 2, &NewEvent { delivery_id: Some("msg_a"), ..NewEvent::signed(None) }).await;
-    append_on_day(&relay, 1, &NewEvent { event_type: Some("push"), ..NewEvent::signed(None) }).await;
+    append_on_day(
+        &relay,
+        2,
+        &NewEvent {
+            delivery_id: Some("msg_a"),
+            ..NewEvent::signed(None)
+        },
+    )
+    .await;
+    append_on_day(
+        &relay,
+        1,
+        &NewEvent {
+            event_type: Some("push"),
+            ..NewEvent::signed(None)
+        },
+    )
+    .await;
     append_on_day(
         &relay,
         0,
-        &NewEvent { delivery_id: Some("msg_a"), event_type: Some("push"), ..NewEvent::signed(None) },
+        &NewEvent {
+            delivery_id: Some("msg_a"),
+            event_type: Some("push"),
+            ..NewEvent::signed(None)
+        },
     )
     .await;
-    let list = async |query: &str| all(&relay, &format!("/subscribe/render/events?{query}")).await.0;
+    let list = async |query: &str| {
+        all(&relay, &format!("/subscribe/render/events?{query}"))
+            .await
+            .0
+    };
     assert_eq!(list("delivery_id=msg_a").await, [3, 1]);
     assert_eq!(list("delivery_id=msg_a&type=push").await, [3]);
     assert_eq!(list("delivery_id=nowhere").await, Vec::<i64>::new());
     let yesterday = (now() - time::Duration::days(1)).date();
     let today = now().date();
-    assert_eq!(list(&format!("from={yesterday}T00:00:00Z&until={today}T00:00:00Z")).await, [2]);
+    assert_eq!(
+        list(&format!(
+            "from={yesterday}T00:00:00Z&until={today}T00:00:00Z"
+        ))
+        .await,
+        [2]
+    );
     assert_eq!(list(&format!("until={yesterday}T00:00:00Z")).await, [1]);
     // Where the provider sent no id, clients see the event id as the delivery id.
     let own = format!("evt_{:0>26}", 7);
-    relay.db.execute("update events set event_id = $1 where sequence = 2", &[&own]).await;
+    relay
+        .db
+        .execute(
+            "update events set event_id = $1 where sequence = 2",
+            &[&own],
+        )
+        .await;
     assert_eq!(list(&format!("delivery_id={own}")).await, [2]);
 }
 
@@ -112,26 +187,43 @@ async fn list_item_omits_headers_and_body() {
         "remote_addr",
     ];
     assert_eq!(keys, expected);
-    assert_eq!((&item["path"], &item["body_bytes"]), (&"/ingest/render".into(), &5.into()));
+    assert_eq!(
+        (&item["path"], &item["body_bytes"]),
+        (&"/ingest/render".into(), &5.into())
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_parameters_are_rejected_by_name() {
     let relay = TestApp::start().await;
     let cases = [
-        ("limit=0", "invalid query: limit: must be a number from 1 to 500\n"),
-        ("after=x", "invalid query: after: must be a sequence number\n"),
+        (
+            "limit=0",
+            "invalid query: limit: must be a number from 1 to 500\n",
+        ),
+        (
+            "after=x",
+            "invalid query: after: must be a sequence number\n",
+        ),
         ("order=up", "invalid query: order: must be desc or asc\n"),
         (
             "deliveryid=x",
             "invalid query: deliveryid: unknown field `deliveryid`, expected one of `after`, `before`, `from`, \
              `until`, `delivery_id`, `type`, `where`, `q`, `limit`, `order`\n",
         ),
-        ("from=yesterday", "invalid query: from: must be a time such as 2026-05-09T14:00:00Z\n"),
-        ("type=a%00b", "invalid query: type: must not contain a NUL character\n"),
+        (
+            "from=yesterday",
+            "invalid query: from: must be a time such as 2026-05-09T14:00:00Z\n",
+        ),
+        (
+            "type=a%00b",
+            "invalid query: type: must not contain a NUL character\n",
+        ),
     ];
     for (query, text) in cases {
-        let response = relay.get(&format!("/subscribe/render/events?{query}")).await;
+        let response = relay
+            .get(&format!("/subscribe/render/events?{query}"))
+            .await;
         assert_eq!((response.status, response.text().as_str()), (400, text));
     }
 }
@@ -140,13 +232,31 @@ async fn invalid_parameters_are_rejected_by_name() {
 async fn count_leaves_out_events_that_retention_has_deleted() {
     let relay = TestApp::start().await;
     let yesterday = now() - time::Duration::days(1);
-    relay.db.execute("select create_events_partition($1)", &[&yesterday.date()]).await;
+    relay
+        .db
+        .execute("select create_events_partition($1)", &[&yesterday.date()])
+        .await;
     for arrived in [Some(yesterday), Some(yesterday), None, None, None] {
-        relay.writer.append_quietly(&NewEvent { arrived, ..NewEvent::signed(None) }).await;
+        relay
+            .writer
+            .append_quietly(&NewEvent {
+                arrived,
+                ..NewEvent::signed(None)
+            })
+            .await;
     }
     for (deleted, since, expected) in [(0_i64, 0, 5), (1, 0, 4), (3, 0, 2), (3, 4, 1), (5, 0, 0)] {
-        relay.db.execute("delete from events where sequence <= $1", &[&deleted]).await;
-        let counted = relay.get(&format!("/subscribe/render/count?since={since}")).await.json();
-        assert_eq!(counted["count"], expected, "{deleted} deleted, since {since}");
+        relay
+            .db
+            .execute("delete from events where sequence <= $1", &[&deleted])
+            .await;
+        let counted = relay
+            .get(&format!("/subscribe/render/count?since={since}"))
+            .await
+            .json();
+        assert_eq!(
+            counted["count"], expected,
+            "{deleted} deleted, since {since}"
+        );
     }
 }

@@ -14,14 +14,19 @@ const CREATE: &str = r#"insert into sources (name, verifier, credentials)
     values ('key', '{"type": "token", "from": "header:X-Pass"}', '{header:X-Pass}')"#;
 
 fn launch(config: &ConfigFile, url: &str) -> Launch {
-    Launch::service("hooks-subscribe").config(config.path()).env("HOOKS_SUBSCRIBE_DATABASE_URL", url)
+    Launch::service("hooks-subscribe")
+        .config(config.path())
+        .env("HOOKS_SUBSCRIBE_DATABASE_URL", url)
 }
 
 /// Runs a change and waits until the process reports its revision.
 async fn apply(db: &TestDb, change: &str) {
     db.execute(change, &[]).await;
     let applied = "select from service_instances join source_revision using (revision)";
-    until(TIMEOUT, "the revision", async || !db.query(applied, &[]).await.is_empty()).await;
+    until(TIMEOUT, "the revision", async || {
+        !db.query(applied, &[]).await.is_empty()
+    })
+    .await;
 }
 
 fn event() -> NewEvent {
@@ -35,9 +40,14 @@ fn event() -> NewEvent {
 #[tokio::test(flavor = "multi_thread")]
 async fn source_is_streamed_at_once_and_stays_readable_after_its_deletion() {
     let db = TestDb::create().await;
-    let (token, writer) = (mint(&db, "listener", &["render", "key"]).await, Writer::new(&db).await);
+    let (token, writer) = (
+        mint(&db, "listener", &["render", "key"]).await,
+        Writer::new(&db).await,
+    );
     let config = ConfigFile::write(YAML);
-    let service = launch(&config, &db.url_for("subscribe")).start_ready(TIMEOUT).await;
+    let service = launch(&config, &db.url_for("subscribe"))
+        .start_ready(TIMEOUT)
+        .await;
     let address = service.address().await;
     let mut unrelated = Stream::open(address, "/subscribe/render", &token).await;
     assert_eq!(http::get(address, "/subscribe/key", &[]).await.status, 404);
@@ -49,10 +59,18 @@ async fn source_is_streamed_at_once_and_stays_readable_after_its_deletion() {
     assert!(message.data.contains("copy of ***"), "{}", message.data);
 
     // Neither an invalid row nor SIGHUP nor the deletion ends a stream.
-    apply(&db, r#"update sources set settings = '{"retention": "soon"}' where name = 'key'"#).await;
+    apply(
+        &db,
+        r#"update sources set settings = '{"retention": "soon"}' where name = 'key'"#,
+    )
+    .await;
     service.signal(Signal::Hup);
     service.wait_log("configuration read again", TIMEOUT).await;
-    apply(&db, "update sources set settings = '{}', deleted_at = now() where name = 'key'").await;
+    apply(
+        &db,
+        "update sources set settings = '{}', deleted_at = now() where name = 'key'",
+    )
+    .await;
     writer.append(&event()).await;
     writer.append(&NewEvent::fresh()).await;
     assert_eq!(sequences(&mut stream, 1).await, [2]);
@@ -60,7 +78,11 @@ async fn source_is_streamed_at_once_and_stays_readable_after_its_deletion() {
 
     let mut later = Stream::open(address, "/subscribe/key?since=0", &token).await;
     let messages = later.collect_until(2, TIMEOUT).await;
-    assert!(messages.iter().all(|message| message.data.contains("copy of ***")));
+    assert!(
+        messages
+            .iter()
+            .all(|message| message.data.contains("copy of ***"))
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -75,24 +97,52 @@ async fn unknown_names_get_503_until_the_first_load() {
     let status = async |path: &str| http::get(address, path, &[]).await.status;
     assert_eq!(status("/subscribe/key/events").await, 503);
     proxy.pass().await;
-    until(TIMEOUT, "the source", async || status("/subscribe/key/events").await == 401).await;
+    until(TIMEOUT, "the source", async || {
+        status("/subscribe/key/events").await == 401
+    })
+    .await;
     assert_eq!(status("/subscribe/nobody/events").await, 404);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn variable_in_a_verifier_selects_the_same_time_limit_as_in_ingest() {
     let db = TestDb::create().await;
-    let (token, writer) = (mint(&db, "listener", &["render", "nested"]).await, Writer::new(&db).await);
+    let (token, writer) = (
+        mint(&db, "listener", &["render", "nested"]).await,
+        Writer::new(&db).await,
+    );
     let config = ConfigFile::write(
         "sources:
   render: {verifier: '${PRESET}'}
   nested: {verifier: {preset: '${PRESET}', secret: '${NOT_SET_HERE}'}}",
     );
-    let service = launch(&config, &db.url_for("subscribe")).env("PRESET", "slack").start_ready(TIMEOUT).await;
+    let service = launch(&config, &db.url_for("subscribe"))
+        .env("PRESET", "slack")
+        .start_ready(TIMEOUT)
+        .await;
     for source in ["render", "nested"] {
-        writer.append(&NewEvent { source, ..NewEvent::signed(Some(now() - time::Duration::hours(1))) }).await;
-        writer.append(&NewEvent { source, ..NewEvent::fresh() }).await;
-        let mut stream = Stream::open(service.address().await, &format!("/subscribe/{source}"), &token).await;
-        assert_eq!(sequences(&mut stream, 1).await, [2], "the stale event of {source} is skipped");
+        writer
+            .append(&NewEvent {
+                source,
+                ..NewEvent::signed(Some(now() - time::Duration::hours(1)))
+            })
+            .await;
+        writer
+            .append(&NewEvent {
+                source,
+                ..NewEvent::fresh()
+            })
+            .await;
+        let mut stream = Stream::open(
+            service.address().await,
+            &format!("/subscribe/{source}"),
+            &token,
+        )
+        .await;
+        assert_eq!(
+            sequences(&mut stream, 1).await,
+            [2],
+            "the stale event of {source} is skipped"
+        );
     }
 }

@@ -22,12 +22,21 @@ sources:
 
 async fn metric(admin: SocketAddr, name: &str) -> f64 {
     let text = http::get(admin, "/metrics", &[]).await.text();
-    let line = text.lines().find(|line| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(' ')));
-    line.and_then(|line| line.rsplit(' ').next()?.parse().ok()).unwrap_or(0.0)
+    let line = text.lines().find(|line| {
+        line.strip_prefix(name)
+            .is_some_and(|rest| rest.starts_with(' '))
+    });
+    line.and_then(|line| line.rsplit(' ').next()?.parse().ok())
+        .unwrap_or(0.0)
 }
 
 /// Opens many streams, fifty at a time.
-async fn open_many(address: SocketAddr, token: &str, path: &'static str, count: usize) -> Vec<Stream> {
+async fn open_many(
+    address: SocketAddr,
+    token: &str,
+    path: &'static str,
+    count: usize,
+) -> Vec<Stream> {
     let mut streams = Vec::with_capacity(count);
     while streams.len() < count {
         let openings: Vec<_> = (0..50.min(count - streams.len()))
@@ -48,7 +57,12 @@ async fn latencies(writer: &Writer, stream: &mut Stream) -> (Duration, Duration)
     let mut all = Vec::new();
     for _ in 0..100 {
         let began = Instant::now();
-        writer.append(&NewEvent { source: "busy", ..NewEvent::fresh() }).await;
+        writer
+            .append(&NewEvent {
+                source: "busy",
+                ..NewEvent::fresh()
+            })
+            .await;
         stream.next_message(TIMEOUT).await;
         all.push(began.elapsed());
     }
@@ -63,7 +77,9 @@ async fn two_thousand_idle_listeners_use_little_memory() {
     let writer = Writer::new(&db).await;
     let config = ConfigFile::write(YAML);
     let (variable, url) = db.env_for("subscribe");
-    let service = Launch::service("hooks-subscribe").config(config.path()).env(variable, url);
+    let service = Launch::service("hooks-subscribe")
+        .config(config.path())
+        .env(variable, url);
     let service = service.start_ready(TIMEOUT).await;
     let (address, admin) = (service.address().await, service.admin().await);
 
@@ -74,20 +90,30 @@ async fn two_thousand_idle_listeners_use_little_memory() {
     let before = service.rss_kib();
     let streams = open_many(address, &token, "/subscribe/idle", LISTENERS).await;
     until(TIMEOUT, "the listeners", async || {
-        metric(admin, "hooks_subscribe_listeners{source=\"idle\"}").await == (LISTENERS + warm.len()) as f64
+        metric(admin, "hooks_subscribe_listeners{source=\"idle\"}").await
+            == (LISTENERS + warm.len()) as f64
     })
     .await;
     let after = service.rss_kib();
     let each = (after.saturating_sub(before)) as f64 / LISTENERS as f64;
     let with_idle = latencies(&writer, &mut busy).await;
-    println!("{LISTENERS} idle listeners: {before} KiB before, {after} KiB after, {each:.1} KiB each");
-    println!("append to arrival, slowest and median: alone {alone:?}, with idle listeners {with_idle:?}");
+    println!(
+        "{LISTENERS} idle listeners: {before} KiB before, {after} KiB after, {each:.1} KiB each"
+    );
+    println!(
+        "append to arrival, slowest and median: alone {alone:?}, with idle listeners {with_idle:?}"
+    );
     assert!(each <= MAX_KIB_EACH, "{each:.1} KiB each");
 
     // Send one event to all of them.
     let cpu = service.cpu_seconds();
     let began = Instant::now();
-    writer.append(&NewEvent { source: "idle", ..NewEvent::fresh() }).await;
+    writer
+        .append(&NewEvent {
+            source: "idle",
+            ..NewEvent::fresh()
+        })
+        .await;
     for mut stream in streams {
         stream.next_message(TIMEOUT).await;
     }

@@ -8,7 +8,12 @@ const NOTICES: &str = "/subscribe/render?notices=1";
 
 /// The keepalive takes longer than a slow read, so that none comes before the expected items.
 async fn start() -> TestApp {
-    Setup { settings: "subscribe: {keepalive: 3s, stall_timeout: 60s}\n", ..Setup::default() }.start().await
+    Setup {
+        settings: "subscribe: {keepalive: 3s, stall_timeout: 60s}\n",
+        ..Setup::default()
+    }
+    .start()
+    .await
 }
 
 fn stale() -> NewEvent {
@@ -36,7 +41,10 @@ async fn next(stream: &mut Stream, n: usize) -> Vec<String> {
 
 fn notice(cursor: i64, reason: &str, count: u64, stretch: Option<(i64, i64)>) -> String {
     let shown = |end: Option<i64>| end.map_or("null".to_owned(), |end| end.to_string());
-    let (first, last) = (shown(stretch.map(|ends| ends.0)), shown(stretch.map(|ends| ends.1)));
+    let (first, last) = (
+        shown(stretch.map(|ends| ends.0)),
+        shown(stretch.map(|ends| ends.1)),
+    );
     format!(
         "id:{cursor}\nevent:hooks.notice\ndata:{{\"reason\":\"{reason}\",\"count\":{count},\"first\":{first},\"last\":{last},\"body\":\"@none\"}}\n\n"
     )
@@ -65,9 +73,16 @@ async fn notices_report_the_start_and_skipped_events() {
 async fn notices_are_sent_only_on_request() {
     let relay = start().await;
     relay.writer.append_quietly(&stale()).await;
-    for path in ["/subscribe/render", "/subscribe/render?notices=", "/subscribe/render?notices=0"] {
+    for path in [
+        "/subscribe/render",
+        "/subscribe/render?notices=",
+        "/subscribe/render?notices=0",
+    ] {
         let mut stream = relay.listen(path).await;
-        assert_eq!(next(&mut stream, 2).await, ["skipped 1 stale events 1..1", "keepalive"]);
+        assert_eq!(
+            next(&mut stream, 2).await,
+            ["skipped 1 stale events 1..1", "keepalive"]
+        );
     }
     let rejected = relay.get("/subscribe/render?notices=yes").await;
     assert_eq!(rejected.text(), "invalid query: notices: must be 1 or 0\n");
@@ -88,7 +103,9 @@ async fn client_cut_before_its_first_event_misses_nothing() {
             relay.writer.append(&NewEvent::fresh()).await;
         }
         let id = start.id.expect("an id");
-        let mut stream = listen_with(&relay, path, &[("Last-Event-ID", &id)]).await.expect("a stream");
+        let mut stream = listen_with(&relay, path, &[("Last-Event-ID", &id)])
+            .await
+            .expect("a stream");
         assert_eq!(sequences(&mut stream, 3).await[1..], missed);
     }
 }
@@ -98,10 +115,22 @@ async fn pruned(old: i64, new: i64) -> TestApp {
     let relay = start().await;
     let at = now() - time::Duration::days(10);
     // Maintenance can only drop partitions that its own role owns.
-    let partition = format!("set role hooks_owner; select create_events_partition('{}')", at.date());
-    relay.db.client().await.batch_execute(&partition).await.expect("a partition");
+    let partition = format!(
+        "set role hooks_owner; select create_events_partition('{}')",
+        at.date()
+    );
+    relay
+        .db
+        .client()
+        .await
+        .batch_execute(&partition)
+        .await
+        .expect("a partition");
     for _ in 0..old {
-        let event = NewEvent { arrived: Some(at), ..NewEvent::signed(None) };
+        let event = NewEvent {
+            arrived: Some(at),
+            ..NewEvent::signed(None)
+        };
         relay.writer.append_quietly(&event).await;
     }
     for _ in 0..new {
@@ -115,12 +144,21 @@ async fn prune(relay: &TestApp) {
     let url = relay.db.url_for("maintenance");
     let folder = tempfile::tempdir().expect("a folder");
     let config = folder.path().join("hooks.yaml");
-    let yaml = format!("database_url: {url}\nretention: 7d\nsources: {{render: {{verifier: github}}}}\n");
+    let yaml =
+        format!("database_url: {url}\nretention: 7d\nsources: {{render: {{verifier: github}}}}\n");
     std::fs::write(&config, yaml).expect("a file");
-    let args = ["--maintain-once", "--config", config.to_str().expect("a path")];
+    let args = [
+        "--maintain-once",
+        "--config",
+        config.to_str().expect("a path"),
+    ];
     until(TIMEOUT, "the old day to be dropped", async || {
         let output = process::run("hooks-push-worker", &args, &[], b"").await;
-        if output.status.success() && !output.stdout.contains("still in use") { Ok(()) } else { Err(output) }
+        if output.status.success() && !output.stdout.contains("still in use") {
+            Ok(())
+        } else {
+            Err(output)
+        }
     })
     .await;
 }
@@ -129,7 +167,10 @@ async fn prune(relay: &TestApp) {
 async fn removed_events_are_reported_before_the_first_event() {
     let relay = pruned(5, 2).await;
     let mut stream = relay.listen("/subscribe/render?since=2").await;
-    assert_eq!(next(&mut stream, 4).await, ["gone 3 events 3..5", "6", "7", "keepalive"]);
+    assert_eq!(
+        next(&mut stream, 4).await,
+        ["gone 3 events 3..5", "6", "7", "keepalive"]
+    );
     let mut stream = relay.listen(&format!("{NOTICES}&since=2")).await;
     let expected = [
         notice(2, "start", 0, None),
@@ -140,8 +181,14 @@ async fn removed_events_are_reported_before_the_first_event() {
     assert_eq!(next(&mut stream, 4).await, expected);
     // A client that has seen the last removed event misses nothing. One that starts at 0 gets no report.
     for since in [5, 0] {
-        let mut stream = relay.listen(&format!("/subscribe/render?since={since}")).await;
-        assert_eq!(next(&mut stream, 3).await, ["6", "7", "keepalive"], "{since}");
+        let mut stream = relay
+            .listen(&format!("/subscribe/render?since={since}"))
+            .await;
+        assert_eq!(
+            next(&mut stream, 3).await,
+            ["6", "7", "keepalive"],
+            "{since}"
+        );
     }
 }
 
@@ -149,7 +196,10 @@ async fn removed_events_are_reported_before_the_first_event() {
 async fn removed_events_are_reported_when_the_log_is_empty() {
     let relay = pruned(5, 0).await;
     let mut stream = relay.listen("/subscribe/render?since=2").await;
-    assert_eq!(next(&mut stream, 2).await, ["gone 3 events 3..5", "keepalive"]);
+    assert_eq!(
+        next(&mut stream, 2).await,
+        ["gone 3 events 3..5", "keepalive"]
+    );
     relay.writer.append(&NewEvent::fresh()).await;
     assert_eq!(sequences(&mut stream, 1).await, [6]);
 }
@@ -160,7 +210,10 @@ async fn event_retained_for_push_does_not_hide_removed_ones() {
     for _ in 0..6 {
         relay.writer.append_quietly(&NewEvent::fresh()).await;
     }
-    relay.db.execute("delete from events where sequence between 2 and 5", &[]).await;
+    relay
+        .db
+        .execute("delete from events where sequence between 2 and 5", &[])
+        .await;
     let mut stream = relay.listen("/subscribe/render?since=3").await;
     assert_eq!(next(&mut stream, 2).await, ["gone 2 events 4..5", "6"]);
 }
@@ -173,10 +226,20 @@ async fn failover_gap_is_not_reported_as_removed_events() {
         relay.writer.append_quietly(&NewEvent::fresh()).await;
     }
     relay.db.execute("select raise_heads(true)", &[]).await;
-    let raised = relay.writer.append_quietly(&NewEvent::fresh()).await.to_string();
+    let raised = relay
+        .writer
+        .append_quietly(&NewEvent::fresh())
+        .await
+        .to_string();
     // The second client has seen two events that the promoted standby never received.
     for since in [3, 5] {
-        let mut stream = relay.listen(&format!("/subscribe/render?since={since}")).await;
-        assert_eq!(next(&mut stream, 2).await, [&raised, "keepalive"], "{since}");
+        let mut stream = relay
+            .listen(&format!("/subscribe/render?since={since}"))
+            .await;
+        assert_eq!(
+            next(&mut stream, 2).await,
+            [&raised, "keepalive"],
+            "{since}"
+        );
     }
 }

@@ -8,14 +8,20 @@ use std::collections::BTreeSet;
 
 #[test]
 fn checked_in_openapi_document_is_current() {
-    generated::assert_current(concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json"), &text(DEFAULT_SERVER));
+    generated::assert_current(
+        concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json"),
+        &text(DEFAULT_SERVER),
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn openapi_document_is_served_without_a_token() {
     let relay = TestApp::start().await;
     let response = relay.get_as("/openapi.json", None).await;
-    assert_eq!((response.status, &response.json()["servers"][0]["url"]), (200, &Value::from("/")));
+    assert_eq!(
+        (response.status, &response.json()["servers"][0]["url"]),
+        (200, &Value::from("/"))
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -28,18 +34,42 @@ async fn responses_have_the_documented_members() {
     // `EventDetail` is an `Event` with further members.
     let further = &document["components"]["schemas"]["EventDetail"]["allOf"][1]["properties"];
     for name in further.as_object().expect("members").keys() {
-        event.as_object_mut().and_then(|members| members.shift_remove(name)).expect(name);
+        event
+            .as_object_mut()
+            .and_then(|members| members.shift_remove(name))
+            .expect(name);
     }
-    for (name, response) in
-        [("EventSummaryPage", &list), ("EventSummary", &list["items"][0]), ("Event", &event)]
-    {
+    for (name, response) in [
+        ("EventSummaryPage", &list),
+        ("EventSummary", &list["items"][0]),
+        ("Event", &event),
+    ] {
         let schema = &document["components"]["schemas"][name];
-        let names = |value: &Value| value.as_object().expect(name).keys().cloned().collect::<BTreeSet<_>>();
+        let names = |value: &Value| {
+            value
+                .as_object()
+                .expect(name)
+                .keys()
+                .cloned()
+                .collect::<BTreeSet<_>>()
+        };
         let (described, given) = (names(&schema["properties"]), names(response));
         let optional = BTreeSet::from(
-            ["body_ref", "body_bytes", "scheme_headers", "credential_headers", "next"].map(str::to_owned),
+            [
+                "body_ref",
+                "body_bytes",
+                "scheme_headers",
+                "credential_headers",
+                "next",
+            ]
+            .map(str::to_owned),
         );
         assert!(given.is_subset(&described), "{name}: {given:?}");
-        assert!(described.difference(&given).all(|left| optional.contains(left)), "{name}: {given:?}");
+        assert!(
+            described
+                .difference(&given)
+                .all(|left| optional.contains(left)),
+            "{name}: {given:?}"
+        );
     }
 }

@@ -1,7 +1,9 @@
 //! Outages of the database or the network while clients read. Every client must still get each event of the table
 //! exactly once and in order.
 
-use crate::support::{NewEvent, QUICK, Setup, TIMEOUT, TestApp, Writer, configured, mint, sequences};
+use crate::support::{
+    NewEvent, QUICK, Setup, TIMEOUT, TestApp, Writer, configured, mint, sequences,
+};
 use hooks_core::service::Addresses;
 use hooks_core::service::Running as _;
 use hooks_subscribe::app::{Dependencies, build};
@@ -35,7 +37,9 @@ impl Load {
         for source in SOURCES {
             for _ in 0..WRITERS {
                 let (db, stop) = (Arc::clone(db), Arc::clone(&stop));
-                writers.push(tokio::spawn(async move { keep_writing(&db, source, &stop).await }));
+                writers.push(tokio::spawn(async move {
+                    keep_writing(&db, source, &stop).await
+                }));
             }
         }
         Self { stop, writers }
@@ -50,10 +54,17 @@ impl Load {
 }
 
 async fn keep_writing(db: &TestDb, source: &'static str, stop: &AtomicBool) {
-    let reconnect = async || until(TIMEOUT, "a connection", async || Writer::try_new(db).await).await;
+    let reconnect =
+        async || until(TIMEOUT, "a connection", async || Writer::try_new(db).await).await;
     let mut writer = reconnect().await;
     while !stop.load(Ordering::Relaxed) {
-        match writer.try_append(&NewEvent { source, ..NewEvent::fresh() }).await {
+        match writer
+            .try_append(&NewEvent {
+                source,
+                ..NewEvent::fresh()
+            })
+            .await
+        {
             Ok(_) => writer.notify(source).await,
             Err(_) => writer = reconnect().await,
         }
@@ -77,8 +88,12 @@ async fn read_through(mut stream: Stream, last: i64) -> Vec<i64> {
 async fn compare(db: &TestDb, readers: Vec<(&'static str, Stream)>) -> i64 {
     let mut total = 0;
     for (source, stream) in readers {
-        let rows =
-            db.query("select sequence from events where source = $1 order by sequence", &[&source]).await;
+        let rows = db
+            .query(
+                "select sequence from events where source = $1 order by sequence",
+                &[&source],
+            )
+            .await;
         let table: Vec<i64> = rows.iter().map(|row| row.get(0)).collect();
         let last = *table.last().expect("events");
         assert_eq!(read_through(stream, last).await, table, "{source}");
@@ -109,7 +124,11 @@ async fn under_load(relay: TestApp, mut disturb: impl AsyncFnMut(u32)) {
         let wanted = stored(&db).await.unwrap_or(0) + EACH_ROUND;
         until(TIMEOUT, "more events", async || {
             let stored = stored(&db).await?;
-            if stored >= wanted { Ok(()) } else { Err(format!("{stored} of {wanted}")) }
+            if stored >= wanted {
+                Ok(())
+            } else {
+                Err(format!("{stored} of {wanted}"))
+            }
         })
         .await;
     }
@@ -121,22 +140,39 @@ async fn under_load(relay: TestApp, mut disturb: impl AsyncFnMut(u32)) {
 }
 
 async fn stored(db: &TestDb) -> Result<i64, String> {
-    let client = hooks_testkit::pg::connect(&db.url()).await.map_err(|error| error.to_string())?;
-    let row = client.query_one("select sum(last_sequence)::bigint from source_heads", &[]).await;
+    let client = hooks_testkit::pg::connect(&db.url())
+        .await
+        .map_err(|error| error.to_string())?;
+    let row = client
+        .query_one("select sum(last_sequence)::bigint from source_heads", &[])
+        .await;
     row.map(|row| row.get(0)).map_err(|error| error.to_string())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_event_is_lost_without_listen() {
-    let settings = "listen_database_url: \"off\"\nsubscribe: {keepalive: 300ms, stall_timeout: 30s}\n";
-    let relay = Setup { sources: &SOURCES, settings, ..Setup::default() }.start().await;
+    let settings =
+        "listen_database_url: \"off\"\nsubscribe: {keepalive: 300ms, stall_timeout: 30s}\n";
+    let relay = Setup {
+        sources: &SOURCES,
+        settings,
+        ..Setup::default()
+    }
+    .start()
+    .await;
     under_load(relay, async |_| {}).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_event_is_lost_when_listen_is_cut_repeatedly() {
     let settings = "subscribe: {keepalive: 300ms, stall_timeout: 30s}\n";
-    let relay = Setup { sources: &SOURCES, settings, ..Setup::default() }.start().await;
+    let relay = Setup {
+        sources: &SOURCES,
+        settings,
+        ..Setup::default()
+    }
+    .start()
+    .await;
     let admin = relay.db.client().await;
     under_load(relay, async |_| {
         let cut = "select pg_terminate_backend(pid) from pg_stat_activity
@@ -153,7 +189,13 @@ async fn no_event_is_lost_when_connections_are_slow_and_cut() {
     proxy.delay_between(Duration::ZERO, Duration::from_millis(20));
     let url = proxy.url(&db.url_for("subscribe"));
     let settings = "subscribe: {keepalive: 300ms, stall_timeout: 30s, ring_bytes: 64KiB}\n";
-    let relay = Setup { sources: &SOURCES, settings, ..Setup::default() }.start_via(db, &url).await;
+    let relay = Setup {
+        sources: &SOURCES,
+        settings,
+        ..Setup::default()
+    }
+    .start_via(db, &url)
+    .await;
     under_load(relay, async |_| proxy.cut().await).await;
 }
 
@@ -162,9 +204,19 @@ async fn no_event_is_lost_when_postgres_restarts() {
     let cluster = Cluster::start(Options::default()).await;
     let db = TestDb::on(&cluster).await;
     let settings = "subscribe: {keepalive: 300ms, stall_timeout: 30s}\n";
-    let relay = Setup { sources: &SOURCES, settings, ..Setup::default() }.start_on(db).await;
+    let relay = Setup {
+        sources: &SOURCES,
+        settings,
+        ..Setup::default()
+    }
+    .start_on(db)
+    .await;
     under_load(relay, async |round| {
-        let mode = if round % 2 == 0 { StopMode::Fast } else { StopMode::Immediate };
+        let mode = if round % 2 == 0 {
+            StopMode::Fast
+        } else {
+            StopMode::Immediate
+        };
         cluster.stop(mode).await;
         cluster.start_again().await;
     })
@@ -186,28 +238,46 @@ async fn service_starts_without_database_and_recovers() {
     let writer = Writer::new(&db).await;
     writer.append_quietly(&NewEvent::fresh()).await;
     let config = configured(&["render"], QUICK, &proxy.url(&url));
-    let running = build(config, &Addresses::free(), Dependencies::default()).await.expect("build");
-    let relay = TestApp { db, running, token, writer };
+    let running = build(config, &Addresses::free(), Dependencies::default())
+        .await
+        .expect("build");
+    let relay = TestApp {
+        db,
+        running,
+        token,
+        writer,
+    };
 
     let (status, text) = readyz(relay.running.skeleton.admin_address).await;
     assert_eq!(status, 503, "{text}");
     assert_eq!(relay.get("/healthz").await.status, 200);
     let response = relay.get("/subscribe/render").await;
     assert_eq!(response.status, 503);
-    assert_eq!(response.text(), "the database cannot be reached, try again\n");
+    assert_eq!(
+        response.text(),
+        "the database cannot be reached, try again\n"
+    );
     assert!(response.header("retry-after").is_some());
     // The name may be that of a managed source.
     assert_eq!(relay.get("/subscribe/nowhere").await.status, 503);
     until(TIMEOUT, "a reason in /readyz", async || {
         let (status, text) = readyz(relay.running.skeleton.admin_address).await;
-        if status == 503 && text.contains("database: cannot connect") { Ok(()) } else { Err(text) }
+        if status == 503 && text.contains("database: cannot connect") {
+            Ok(())
+        } else {
+            Err(text)
+        }
     })
     .await;
 
     proxy.pass().await;
     until(TIMEOUT, "readiness", async || {
         let seen = readyz(relay.running.skeleton.admin_address).await;
-        if seen == (200, "ready\n".to_owned()) { Ok(()) } else { Err(seen) }
+        if seen == (200, "ready\n".to_owned()) {
+            Ok(())
+        } else {
+            Err(seen)
+        }
     })
     .await;
     let mut stream = relay.listen("/subscribe/render?since=0").await;
@@ -226,25 +296,42 @@ async fn stream_requested_during_an_outage_starts_afterwards() {
     let db = TestDb::create().await;
     let url = db.url_for("subscribe");
     let proxy = Proxy::to_database(&url).await;
-    let dependencies = Dependencies { held_streams: 2, ..Dependencies::default() };
-    let relay = Setup { dependencies, ..Setup::default() }.start_via(db, &proxy.url(&url)).await;
+    let dependencies = Dependencies {
+        held_streams: 2,
+        ..Dependencies::default()
+    };
+    let relay = Setup {
+        dependencies,
+        ..Setup::default()
+    }
+    .start_via(db, &proxy.url(&url))
+    .await;
     relay.writer.append_quietly(&NewEvent::fresh()).await;
     proxy.refuse().await;
     proxy.cut().await;
     let (address, token) = (relay.running.skeleton.address, relay.token.clone());
     let good = tokio::spawn(async move { connect(address, &token).await });
     let unknown = tokio::spawn(async move { connect(address, "hk_stranger").await });
-    relay.wait_metric("hooks_subscribe_held_streams", |held| held == 2.0).await;
+    relay
+        .wait_metric("hooks_subscribe_held_streams", |held| held == 2.0)
+        .await;
     // Only two streams may wait. The third one is cut in a way that makes an EventSource reconnect.
-    let mut third = connect(address, &relay.token).await.expect("the head of a stream");
+    let mut third = connect(address, &relay.token)
+        .await
+        .expect("the head of a stream");
     let comment = Item::Comment("the database cannot be reached, try again".to_owned());
     assert_eq!(third.to_end(TIMEOUT).await, (vec![comment], End::Cut));
 
     proxy.pass().await;
     let mut stream = good.await.expect("a task").expect("a stream");
     assert_eq!(sequences(&mut stream, 1).await, [1]);
-    assert_eq!(unknown.await.expect("a task").expect_err("rejected").status, 401);
-    relay.wait_metric("hooks_subscribe_held_streams", |held| held == 0.0).await;
+    assert_eq!(
+        unknown.await.expect("a task").expect_err("rejected").status,
+        401
+    );
+    relay
+        .wait_metric("hooks_subscribe_held_streams", |held| held == 0.0)
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -252,16 +339,30 @@ async fn stream_held_too_long_is_cut_instead_of_getting_503() {
     let db = TestDb::create().await;
     let url = db.url_for("subscribe");
     let proxy = Proxy::to_database(&url).await;
-    let dependencies = Dependencies { max_hold: Duration::from_millis(100), ..Dependencies::default() };
-    let relay = Setup { dependencies, ..Setup::default() }.start_via(db, &proxy.url(&url)).await;
+    let dependencies = Dependencies {
+        max_hold: Duration::from_millis(100),
+        ..Dependencies::default()
+    };
+    let relay = Setup {
+        dependencies,
+        ..Setup::default()
+    }
+    .start_via(db, &proxy.url(&url))
+    .await;
     proxy.refuse().await;
     proxy.cut().await;
-    let mut stream =
-        connect(relay.running.skeleton.address, &relay.token).await.expect("the head of a stream");
+    let mut stream = connect(relay.running.skeleton.address, &relay.token)
+        .await
+        .expect("the head of a stream");
     assert_eq!(stream.to_end(TIMEOUT).await.1, End::Cut);
     // A request without a token is rejected without the database.
     let headers = [("Accept", "text/event-stream")];
-    let rejected = Stream::connect(relay.running.skeleton.address, "/subscribe/render", &headers).await;
+    let rejected = Stream::connect(
+        relay.running.skeleton.address,
+        "/subscribe/render",
+        &headers,
+    )
+    .await;
     assert_eq!(rejected.expect_err("rejected").status, 401);
 }
 
@@ -278,7 +379,10 @@ async fn open_stream_gets_keepalives_during_an_outage_and_continues() {
     proxy.cut().await;
     relay.writer.append(&NewEvent::fresh()).await;
     for _ in 0..4 {
-        assert_eq!(stream.next(TIMEOUT).await, Item::Comment("keepalive".to_owned()));
+        assert_eq!(
+            stream.next(TIMEOUT).await,
+            Item::Comment("keepalive".to_owned())
+        );
     }
     proxy.pass().await;
     assert_eq!(sequences(&mut stream, 1).await, [2]);
@@ -314,10 +418,16 @@ async fn readyz_reports_a_missing_schema() {
     let cluster = Cluster::shared().await;
     let db = TestDb::empty_on(&cluster).await;
     let config = configured(&["render"], QUICK, &db.url());
-    let running = build(config, &Addresses::free(), Dependencies::default()).await.expect("build");
+    let running = build(config, &Addresses::free(), Dependencies::default())
+        .await
+        .expect("build");
     until(TIMEOUT, "the missing schema in /readyz", async || {
         let (status, text) = readyz(running.skeleton.admin_address).await;
-        if status == 503 && text.contains("hooksctl migrate") { Ok(()) } else { Err(text) }
+        if status == 503 && text.contains("hooksctl migrate") {
+            Ok(())
+        } else {
+            Err(text)
+        }
     })
     .await;
     running.stop().await;
@@ -329,10 +439,15 @@ async fn event_without_a_notification_arrives_while_another_source_is_busy() {
     let mut stream = relay.listen("/subscribe/render").await;
     relay.writer.append(&NewEvent::fresh()).await;
     assert_eq!(sequences(&mut stream, 1).await, [1]);
-    relay.wait_metric("hooks_subscribe_listen_healthy", |value| value == 1.0).await;
+    relay
+        .wait_metric("hooks_subscribe_listen_healthy", |value| value == 1.0)
+        .await;
     let busy = async {
         loop {
-            relay.db.execute("select pg_notify('hooks', 'busy'), pg_sleep(0.02)", &[]).await;
+            relay
+                .db
+                .execute("select pg_notify('hooks', 'busy'), pg_sleep(0.02)", &[])
+                .await;
         }
     };
     let quiet = async {
@@ -354,7 +469,10 @@ async fn large_body_passes_a_slow_network() {
     let proxy = Proxy::to_database(&db.url_for("subscribe")).await;
     let url = proxy.url(&db.url_for("subscribe"));
     let relay = Setup::default().start_via(db, &url).await;
-    let event = NewEvent { body: vec![b'x'; 14 << 20], ..NewEvent::fresh() };
+    let event = NewEvent {
+        body: vec![b'x'; 14 << 20],
+        ..NewEvent::fresh()
+    };
     relay.writer.append_quietly(&event).await;
     proxy.throttle(Direction::ToClient);
     let response = relay.get("/subscribe/render/events/1/body").await;

@@ -10,7 +10,11 @@ fn paused(relay: &TestApp, paused: bool) -> Config {
         true => "verifier: standard_webhooks, skew_window: 5m, paused: true",
         false => Setup::default().verifier,
     };
-    Setup { verifier, ..Setup::default() }.config(&relay.db.url_for("subscribe"))
+    Setup {
+        verifier,
+        ..Setup::default()
+    }
+    .config(&relay.db.url_for("subscribe"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -19,24 +23,40 @@ async fn paused_source_sends_nothing_until_resumed() {
     let mut live = relay.listen("/subscribe/render").await;
     relay.writer.append(&NewEvent::fresh()).await;
     assert_eq!(sequences(&mut live, 1).await, [1]);
-    relay.running.reload(&paused(&relay, true)).await.expect("reload");
+    relay
+        .running
+        .reload(&paused(&relay, true))
+        .await
+        .expect("reload");
     let mut fresh = relay.listen("/subscribe/render?since=0").await;
     let stale = NewEvent::signed(Some(now() - time::Duration::hours(1)));
     relay.writer.append(&stale).await;
     // Only keepalives arrive while the source is paused.
     for stream in [&mut live, &mut fresh] {
         for _ in 0..3 {
-            assert_eq!(stream.next(TIMEOUT).await, Item::Comment("keepalive".to_owned()));
+            assert_eq!(
+                stream.next(TIMEOUT).await,
+                Item::Comment("keepalive".to_owned())
+            );
         }
     }
-    relay.running.reload(&paused(&relay, false)).await.expect("reload");
+    relay
+        .running
+        .reload(&paused(&relay, false))
+        .await
+        .expect("reload");
     assert_eq!(sequences(&mut live, 1).await, [2]);
     assert_eq!(sequences(&mut fresh, 1).await, [1]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reload_cuts_streams_of_removed_sources_and_adds_new_ones() {
-    let relay = Setup { sources: &["render", "github"], ..Setup::default() }.start().await;
+    let relay = Setup {
+        sources: &["render", "github"],
+        ..Setup::default()
+    }
+    .start()
+    .await;
     let mut github = relay.listen("/subscribe/github").await;
     let mut render = relay.listen("/subscribe/render").await;
     let changed = configured(&["render", "stripe"], QUICK, &relay.db.url_for("subscribe"));

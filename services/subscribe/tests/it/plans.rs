@@ -8,7 +8,9 @@ use hooks_testkit::db::TestDb;
 
 async fn connection(db: &TestDb) -> hooks_core::db::Connection {
     let target = Target::parse(&Secret::from(db.url_for("subscribe"))).expect("a URL");
-    connect(&target, &ConnectionOptions::service("plans")).await.expect("connect")
+    connect(&target, &ConnectionOptions::service("plans"))
+        .await
+        .expect("connect")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -17,29 +19,55 @@ async fn every_statement_can_be_prepared() {
     let connection = connection(&db).await;
     for statement in statements() {
         let prepared = connection.statement(statement).await;
-        assert!(prepared.is_ok(), "{}: {}", statement.name, prepared.expect_err("an error"));
+        assert!(
+            prepared.is_ok(),
+            "{}: {}",
+            statement.name,
+            prepared.expect_err("an error")
+        );
     }
-    db.assert_new_columns_are_ignored(statements().iter().map(|sql| sql.text)).await;
-    let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/store")).expect("the folder");
-    let sources = files.flatten().filter(|file| file.path().extension().is_some_and(|end| end == "rs"));
-    let text: String =
-        sources.map(|file| std::fs::read_to_string(file.path()).expect("a source file")).collect();
-    let mut modules: Vec<_> = statements().iter().map(|sql| sql.name.split("::").next()).collect();
+    db.assert_new_columns_are_ignored(statements().iter().map(|sql| sql.text))
+        .await;
+    let files =
+        std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/store")).expect("the folder");
+    let sources = files
+        .flatten()
+        .filter(|file| file.path().extension().is_some_and(|end| end == "rs"));
+    let text: String = sources
+        .map(|file| std::fs::read_to_string(file.path()).expect("a source file"))
+        .collect();
+    let mut modules: Vec<_> = statements()
+        .iter()
+        .map(|sql| sql.name.split("::").next())
+        .collect();
     modules.dedup();
     let shared = 3;
-    assert_eq!(text.matches("statements! {").count() + shared, modules.len(), "a module is not listed");
+    assert_eq!(
+        text.matches("statements! {").count() + shared,
+        modules.len(),
+        "a module is not listed"
+    );
 }
 
 /// The number of partitions in the plan of a statement.
 async fn partitions(connection: &hooks_core::db::Connection, name: &str, values: &str) -> usize {
-    let statement = statements().into_iter().find(|sql| sql.name == name).expect("a known statement");
+    let statement = statements()
+        .into_iter()
+        .find(|sql| sql.name == name)
+        .expect("a known statement");
     let prepare = format!("prepare looked_at as {}", statement.text);
     connection.batch_execute(&prepare).await.expect("prepare");
     let explain = format!("explain (costs off) execute looked_at({values})");
     let rows = connection.query(&explain, &[]).await.expect("explain");
-    connection.batch_execute("deallocate looked_at").await.expect("deallocate");
+    connection
+        .batch_execute("deallocate looked_at")
+        .await
+        .expect("deallocate");
     let lines: Vec<String> = rows.iter().map(|row| row.get(0)).collect();
-    let scans = lines.iter().filter(|line| line.contains("Scan") && line.contains("on events_2")).count();
+    let scans = lines
+        .iter()
+        .filter(|line| line.contains("Scan") && line.contains("on events_2"))
+        .count();
     assert!(scans >= 1, "{name}: {lines:#?}");
     scans
 }
@@ -52,20 +80,41 @@ async fn no_statement_plans_more_than_two_of_four_hundred_partitions() {
         &[],
     )
     .await;
-    let count: i64 = db.query_one("select count(*) from pg_inherits", &[]).await.get(0);
+    let count: i64 = db
+        .query_one("select count(*) from pg_inherits", &[])
+        .await
+        .get(0);
     assert!(count >= 400);
     let connection = connection(&db).await;
     let day = "timestamptz '2025-06-01 00:00Z', timestamptz '2025-06-02 00:00Z'";
     let cases = [
-        ("log::PAGE", format!("'render', 5, {day}, 1000, 749999, null, 100000")),
-        ("log::PAGE", format!("'render', 5, {day}, 1000, 749999, timestamptz '2025-06-01 12:00Z', 100000")),
-        ("log::NEWEST", format!("'render', 5, {day}, 1000, 749999, 100000")),
+        (
+            "log::PAGE",
+            format!("'render', 5, {day}, 1000, 749999, null, 100000"),
+        ),
+        (
+            "log::PAGE",
+            format!("'render', 5, {day}, 1000, 749999, timestamptz '2025-06-01 12:00Z', 100000"),
+        ),
+        (
+            "log::NEWEST",
+            format!("'render', 5, {day}, 1000, 749999, 100000"),
+        ),
         ("log::EVENT", format!("'render', 5, {day}, 749999")),
         ("event_body::BODY", format!("'render', 5, {day}, 1000")),
         ("log::FIRST_AFTER", format!("'render', 5, {day}")),
-        ("list::LIST_NEWEST", format!("'render', 0, 9, {day}, 50, null, null, null")),
-        ("list::LIST_NEWEST", format!("'render', 0, 9, {day}, 50, 'msg_1', null, null")),
-        ("list::LIST_OLDEST", format!("'render', 0, 9, {day}, 50, null, 'ping', null")),
+        (
+            "list::LIST_NEWEST",
+            format!("'render', 0, 9, {day}, 50, null, null, null"),
+        ),
+        (
+            "list::LIST_NEWEST",
+            format!("'render', 0, 9, {day}, 50, 'msg_1', null, null"),
+        ),
+        (
+            "list::LIST_OLDEST",
+            format!("'render', 0, 9, {day}, 50, null, 'ping', null"),
+        ),
     ];
     for (name, values) in cases {
         let scans = partitions(&connection, name, &values).await;
@@ -87,13 +136,19 @@ async fn delivery_id_filter_uses_the_index() {
     db.execute("analyze events", &[]).await;
     let connection = connection(&db).await;
     let look = include_str!("../../src/store/list_newest.sql");
-    connection.batch_execute(&format!("prepare look as {look}")).await.expect("prepare");
+    connection
+        .batch_execute(&format!("prepare look as {look}"))
+        .await
+        .expect("prepare");
     let today = time::OffsetDateTime::now_utc().date();
     let explain = format!(
         "explain (costs off) execute look('render', 0, 9000, '{today} 00:00Z', '{today} 23:59Z', 50, 'msg_1', null, null)"
     );
     let rows = connection.query(&explain, &[]).await.expect("explain");
     let plan: Vec<String> = rows.iter().map(|row| row.get(0)).collect();
-    let condition = plan.iter().find(|line| line.contains("Index Cond")).expect("an index");
+    let condition = plan
+        .iter()
+        .find(|line| line.contains("Index Cond"))
+        .expect("an index");
     assert!(condition.contains("provider_id"), "{plan:#?}");
 }

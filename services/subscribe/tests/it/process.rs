@@ -12,7 +12,9 @@ const YAML: &str = "sources:\n  render: {verifier: render, secret: \"${NOT_SET_H
 
 fn launch(db: &TestDb, config: &ConfigFile) -> Launch {
     let (variable, url) = db.env_for("subscribe");
-    Launch::service("hooks-subscribe").config(config.path()).env(variable, url)
+    Launch::service("hooks-subscribe")
+        .config(config.path())
+        .env(variable, url)
 }
 
 async fn start(db: &TestDb, config: &ConfigFile) -> Service {
@@ -27,7 +29,10 @@ async fn sigterm_cuts_streams_and_ends_the_process() {
     writer.append_quietly(&NewEvent::fresh()).await;
     // This service does not need the provider's secret, so the variable may be unset.
     let config = ConfigFile::write(YAML);
-    let service = launch(&db, &config).env("HOOKS_LOG_LEVEL", "debug").start_ready(TIMEOUT).await;
+    let service = launch(&db, &config)
+        .env("HOOKS_LOG_LEVEL", "debug")
+        .start_ready(TIMEOUT)
+        .await;
     let mut stream = Stream::open(service.address().await, "/subscribe/render", &token).await;
     assert_eq!(sequences(&mut stream, 1).await, [1]);
     service.signal(Signal::Term);
@@ -48,27 +53,48 @@ async fn sighup_applies_changed_sources_unless_they_are_invalid() {
     let address = service.address().await;
     config.rewrite("sources: {render: {verifier: nonsense}}\n");
     service.signal(Signal::Hup);
-    service.wait_log("the changed configuration is not used", TIMEOUT).await;
+    service
+        .wait_log("the changed configuration is not used", TIMEOUT)
+        .await;
     // `hooksctl doctor` compares this hash.
     let hash = "select coalesce(max(config_hash), '') from service_instances";
     let current_hash = async || db.query_one(hash, &[]).await.get::<_, String>(0);
-    until(
-        TIMEOUT,
-        "the instance",
-        async || if current_hash().await.is_empty() { Err("none") } else { Ok(()) },
-    )
+    until(TIMEOUT, "the instance", async || {
+        if current_hash().await.is_empty() {
+            Err("none")
+        } else {
+            Ok(())
+        }
+    })
     .await;
     let before = current_hash().await;
-    config.rewrite(&format!("{YAML}  github: {{verifier: github, secret: x}}\n"));
+    config.rewrite(&format!(
+        "{YAML}  github: {{verifier: github, secret: x}}\n"
+    ));
     service.signal(Signal::Hup);
     let bearer = format!("Bearer {token}");
     until(TIMEOUT, "the new source", async || {
-        let response = http::get(address, "/subscribe/github/events", &[("Authorization", &bearer)]).await;
-        if response.status == 200 { Ok(()) } else { Err(response.text()) }
+        let response = http::get(
+            address,
+            "/subscribe/github/events",
+            &[("Authorization", &bearer)],
+        )
+        .await;
+        if response.status == 200 {
+            Ok(())
+        } else {
+            Err(response.text())
+        }
     })
     .await;
-    until(TIMEOUT, "the new hash", async || if current_hash().await == before { Err(()) } else { Ok(()) })
-        .await;
+    until(TIMEOUT, "the new hash", async || {
+        if current_hash().await == before {
+            Err(())
+        } else {
+            Ok(())
+        }
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -84,16 +110,24 @@ async fn startup_errors_name_the_cause_and_the_setting() {
     };
     let (code, output) = run(&["--config", &path, "--listen", &address], &[url]).await;
     assert!(
-        code == 1 && output.contains("--listen") && output.contains("another process has this port"),
+        code == 1
+            && output.contains("--listen")
+            && output.contains("another process has this port"),
         "{output}"
     );
     let (code, output) = run(&["--config", &path], &[]).await;
-    assert!(code == 1 && output.contains("HOOKS_SUBSCRIBE_DATABASE_URL"), "{output}");
+    assert!(
+        code == 1 && output.contains("HOOKS_SUBSCRIBE_DATABASE_URL"),
+        "{output}"
+    );
     let bad = ("HOOKS_DATABASE_URL", "not a url");
     let (code, output) = run(&["--config", &path], &[bad]).await;
     assert!(code == 1 && output.contains("postgres://"), "{output}");
     let (code, output) = run(&["--config", &path, "--check-config"], &[url]).await;
-    assert!(code == 0 && output.contains("is valid (1 source)"), "{output}");
+    assert!(
+        code == 0 && output.contains("is valid (1 source)"),
+        "{output}"
+    );
     let unknown = ConfigFile::write("sources:\n  x: {verifier: no_such_preset, secret: y}\n");
     let (code, output) = run(&["--config", &unknown.path().display().to_string()], &[url]).await;
     assert!(
@@ -101,5 +135,8 @@ async fn startup_errors_name_the_cause_and_the_setting() {
         "{output}"
     );
     let (code, output) = run(&["--version"], &[]).await;
-    assert!(code == 0 && output.starts_with("hooks-subscribe "), "{output}");
+    assert!(
+        code == 0 && output.starts_with("hooks-subscribe "),
+        "{output}"
+    );
 }

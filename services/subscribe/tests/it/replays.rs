@@ -38,9 +38,15 @@ async fn replay_reaches_every_listener_and_moves_no_cursor() {
     request_replay(&relay, "render", 2).await;
     for stream in [&mut started, &mut latest] {
         let message = stream.next_message(TIMEOUT).await;
-        assert_eq!((&message.id, message.event.as_deref()), (&None, Some("render")));
+        assert_eq!(
+            (&message.id, message.event.as_deref()),
+            (&None, Some("render"))
+        );
         let json = message.json();
-        assert_eq!((&json["replay"], &json["sequence"]), (&true.into(), &2.into()));
+        assert_eq!(
+            (&json["replay"], &json["sequence"]),
+            (&true.into(), &2.into())
+        );
         assert!(message.alone_in_chunk);
     }
     relay.writer.append(&NewEvent::fresh()).await;
@@ -68,7 +74,10 @@ async fn replays_arrive_in_the_order_of_their_requests() {
     insert_request(&relay, "render", 999).await;
     insert_request(&relay, "render", 7).await;
     let messages = stream.collect_until(151, TIMEOUT).await;
-    let order: Vec<i64> = messages.iter().filter_map(|message| message.json()["sequence"].as_i64()).collect();
+    let order: Vec<i64> = messages
+        .iter()
+        .filter_map(|message| message.json()["sequence"].as_i64())
+        .collect();
     let expected: Vec<i64> = (1..=150).rev().chain([7]).collect();
     assert_eq!(order, expected);
 }
@@ -77,9 +86,15 @@ async fn replays_arrive_in_the_order_of_their_requests() {
 async fn replays_requested_before_startup_are_ignored() {
     let relay = TestApp::start().await;
     relay.writer.append_quietly(&NewEvent::fresh()).await;
-    let TestApp { db, running, writer, .. } = relay;
+    let TestApp {
+        db,
+        running,
+        writer,
+        ..
+    } = relay;
     running.stop().await;
-    db.execute("update replay_head set last_number = 1", &[]).await;
+    db.execute("update replay_head set last_number = 1", &[])
+        .await;
     db.execute(
         "insert into replay_requests (number, source, sequence, received_at, requested_by)
              select 1, source, sequence, received_at, 'test' from events",
@@ -93,7 +108,10 @@ async fn replays_requested_before_startup_are_ignored() {
     let message = stream.next_message(TIMEOUT).await;
     assert_eq!(message.json()["replay"], true);
     until(TIMEOUT, "one replay", async || {
-        relay.metric("hooks_subscribe_replays_total{source=\"render\"}").await == 1.0
+        relay
+            .metric("hooks_subscribe_replays_total{source=\"render\"}")
+            .await
+            == 1.0
     })
     .await;
 }
@@ -104,10 +122,18 @@ async fn replay_waits_for_the_end_of_a_first_drain() {
     let url = db.url_for("subscribe");
     let proxy = Proxy::to_database(&url).await;
     let settings = "subscribe: {keepalive: 300ms, stall_timeout: 2s, ring_bytes: 5KiB}\n";
-    let relay = Setup { settings, ..Setup::default() }.start_via(db, &proxy.url(&url)).await;
+    let relay = Setup {
+        settings,
+        ..Setup::default()
+    }
+    .start_via(db, &proxy.url(&url))
+    .await;
     for signed_hours_ago in [0, 0, 2, 0, 0] {
         let signed = crate::support::now() - time::Duration::hours(signed_hours_ago);
-        let event = NewEvent { body: vec![b'x'; 2_000], ..NewEvent::signed(Some(signed)) };
+        let event = NewEvent {
+            body: vec![b'x'; 2_000],
+            ..NewEvent::signed(Some(signed))
+        };
         relay.writer.append_quietly(&event).await;
     }
     let gate = Gate::closed();
@@ -116,10 +142,18 @@ async fn replay_waits_for_the_end_of_a_first_drain() {
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     held.wait(TIMEOUT).await;
     for _ in 0..2 {
-        assert_eq!(stream.next(TIMEOUT).await, Item::Comment("keepalive".to_owned()));
+        assert_eq!(
+            stream.next(TIMEOUT).await,
+            Item::Comment("keepalive".to_owned())
+        );
     }
     request_replay(&relay, "render", 3).await;
-    relay.wait_metric("hooks_subscribe_replays_total{source=\"render\"}", |replays| replays == 1.0).await;
+    relay
+        .wait_metric(
+            "hooks_subscribe_replays_total{source=\"render\"}",
+            |replays| replays == 1.0,
+        )
+        .await;
     gate.open();
     let mut order = Vec::new();
     while order.len() < 6 {
@@ -129,5 +163,8 @@ async fn replay_waits_for_the_end_of_a_first_drain() {
             Item::Comment(comment) => order.push(comment),
         }
     }
-    assert_eq!(order, ["1", "2", "4", "5", "skipped 1 stale events 3..3", "replay"]);
+    assert_eq!(
+        order,
+        ["1", "2", "4", "5", "skipped 1 stale events 3..3", "replay"]
+    );
 }

@@ -9,11 +9,20 @@ use std::collections::BTreeMap;
 const BOTH: &str = "/subscribe?source=render&source=github";
 
 async fn relay() -> TestApp {
-    Setup { sources: &["render", "github"], ..Setup::default() }.start().await
+    Setup {
+        sources: &["render", "github"],
+        ..Setup::default()
+    }
+    .start()
+    .await
 }
 
 fn from(source: &'static str, event_type: &'static str) -> NewEvent {
-    NewEvent { source, event_type: Some(event_type), ..NewEvent::fresh() }
+    NewEvent {
+        source,
+        event_type: Some(event_type),
+        ..NewEvent::fresh()
+    }
 }
 
 /// Reads `n` events. Returns the sequences by source, and the last id.
@@ -36,8 +45,12 @@ async fn read(stream: &mut Stream, n: usize) -> (BTreeMap<String, Vec<i64>>, Str
 
 fn both(render: &[i64], github: &[i64]) -> BTreeMap<String, Vec<i64>> {
     let sources = [("render", render), ("github", github)];
-    let sources = sources.into_iter().filter(|(_, sequences)| !sequences.is_empty());
-    sources.map(|(source, sequences)| (source.to_owned(), sequences.to_vec())).collect()
+    let sources = sources
+        .into_iter()
+        .filter(|(_, sequences)| !sequences.is_empty());
+    sources
+        .map(|(source, sequences)| (source.to_owned(), sequences.to_vec()))
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -48,7 +61,10 @@ async fn client_that_reconnects_resumes_every_source() {
     }
     let mut stream = relay.listen(BOTH).await;
     let (sequences, id) = read(&mut stream, 4).await;
-    assert_eq!((sequences, &*id), (both(&[1, 2, 3], &[1]), "render:3,github:1"));
+    assert_eq!(
+        (sequences, &*id),
+        (both(&[1, 2, 3], &[1]), "render:3,github:1")
+    );
     relay.writer.append(&from("github", "x")).await;
     let (sequences, id) = read(&mut stream, 1).await;
     assert_eq!((sequences, &*id), (both(&[], &[2]), "render:3,github:2"));
@@ -56,7 +72,9 @@ async fn client_that_reconnects_resumes_every_source() {
     for source in ["github", "render"] {
         relay.writer.append(&from(source, "x")).await;
     }
-    let mut stream = listen_with(&relay, BOTH, &[("Last-Event-ID", &id)]).await.expect("a stream");
+    let mut stream = listen_with(&relay, BOTH, &[("Last-Event-ID", &id)])
+        .await
+        .expect("a stream");
     assert_eq!(read(&mut stream, 2).await.0, both(&[4], &[3]));
 }
 
@@ -68,12 +86,17 @@ async fn client_cut_before_its_first_event_misses_nothing() {
     let path = format!("{BOTH}&since=latest&notices=1");
     let mut stream = relay.listen(&path).await;
     let start = stream.next_message(TIMEOUT).await;
-    assert_eq!((start.id.as_deref(), &start.json()["reason"]), (Some("render:0,github:1"), &json!("start")));
+    assert_eq!(
+        (start.id.as_deref(), &start.json()["reason"]),
+        (Some("render:0,github:1"), &json!("start"))
+    );
     drop(stream);
     for source in ["github", "render"] {
         relay.writer.append(&from(source, "x")).await;
     }
-    let mut stream = listen_with(&relay, &path, &[("Last-Event-ID", "render:0,github:1")]).await.expect("it");
+    let mut stream = listen_with(&relay, &path, &[("Last-Event-ID", "render:0,github:1")])
+        .await
+        .expect("it");
     assert_eq!(read(&mut stream, 2).await.0, both(&[1], &[2]));
 }
 
@@ -90,8 +113,7 @@ async fn filter_applies_to_every_source_and_notices_name_theirs() {
     relay.writer.append(&from("github", "other")).await;
     let notice = stream.next_message(TIMEOUT).await;
     assert_eq!(notice.id.as_deref(), Some("render:0,github:1"));
-    let expected =
-        json!({"reason": "filtered", "count": 1, "first": 1, "last": 1, "body": "@none", "source": "github"});
+    let expected = json!({"reason": "filtered", "count": 1, "first": 1, "last": 1, "body": "@none", "source": "github"});
     assert_eq!(notice.json(), expected);
     relay.writer.append(&from("render", "paid")).await;
     let (sequences, id) = read(&mut stream, 1).await;
@@ -102,7 +124,13 @@ async fn filter_applies_to_every_source_and_notices_name_theirs() {
 async fn replays_have_no_id_and_keepalives_are_the_only_comments() {
     let relay = relay().await;
     let old = Some(crate::support::now() - time::Duration::HOUR);
-    relay.writer.append_quietly(&NewEvent { source: "github", ..NewEvent::signed(old) }).await;
+    relay
+        .writer
+        .append_quietly(&NewEvent {
+            source: "github",
+            ..NewEvent::signed(old)
+        })
+        .await;
     let mut stream = relay.listen(BOTH).await;
     let listeners = "hooks_subscribe_initial_drains_total{source=\"github\"}";
     relay.wait_metric(listeners, |drains| drains == 1.0).await;
@@ -113,7 +141,10 @@ async fn replays_have_no_id_and_keepalives_are_the_only_comments() {
             Item::Message(message) => break message,
         }
     };
-    assert_eq!((&replay.id, &replay.json()["replay"]), (&None, &json!(true)));
+    assert_eq!(
+        (&replay.id, &replay.json()["replay"]),
+        (&None, &json!(true))
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -121,9 +152,21 @@ async fn rejection_names_the_source() {
     let relay = relay().await;
     let many: String = (0..33).map(|n| format!("source=s{n}&")).collect();
     for (path, status, text) in [
-        (format!("{BOTH}&source=nowhere"), 404, "unknown source `nowhere`"),
-        ("/subscribe?source=nowhere".to_owned(), 404, "unknown source"),
-        (format!("/subscribe?{many}"), 400, "invalid query: source: occurs more than 32 times"),
+        (
+            format!("{BOTH}&source=nowhere"),
+            404,
+            "unknown source `nowhere`",
+        ),
+        (
+            "/subscribe?source=nowhere".to_owned(),
+            404,
+            "unknown source",
+        ),
+        (
+            format!("/subscribe?{many}"),
+            400,
+            "invalid query: source: occurs more than 32 times",
+        ),
         (
             format!("{BOTH}&since=42"),
             400,
@@ -147,9 +190,17 @@ async fn rejection_names_the_source() {
 async fn sources_of_the_token_are_listed() {
     let relay = relay().await;
     let token = mint(&relay.db, "listener", &["render", "removed"]).await;
-    assert_eq!(relay.get_as("/subscribe", Some(&token)).await.json(), json!({"sources": ["render"]}));
+    assert_eq!(
+        relay.get_as("/subscribe", Some(&token)).await.json(),
+        json!({"sources": ["render"]})
+    );
     let admin = mint(&relay.db, "pat", &["admin"]).await;
     let all = relay.get_as("/subscribe", Some(&admin)).await.json();
-    assert!(all["sources"].as_array().is_some_and(|all| all.contains(&json!("hooks.system"))), "{all}");
+    assert!(
+        all["sources"]
+            .as_array()
+            .is_some_and(|all| all.contains(&json!("hooks.system"))),
+        "{all}"
+    );
     assert_eq!(relay.get_as("/subscribe", None).await.status, 401);
 }

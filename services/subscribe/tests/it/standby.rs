@@ -29,12 +29,21 @@ impl WithStandby {
         let standby = primary.standby().await;
         let link = Proxy::to(standby.address()).await;
         let pages = link.count(At::sql_with("The next events of source"));
-        let setup = Setup { settings: TINY_RING, ..Setup::default() };
+        let setup = Setup {
+            settings: TINY_RING,
+            ..Setup::default()
+        };
         let url = db.url_for("subscribe");
         let mut config = setup.config(&url);
         config.read_database_url = Some(link.url(&url).into());
         let relay = setup.start_configured(db, config).await;
-        Self { relay, primary, standby, link, pages }
+        Self {
+            relay,
+            primary,
+            standby,
+            link,
+            pages,
+        }
     }
 
     async fn append(&self, events: usize) {
@@ -46,7 +55,10 @@ impl WithStandby {
     /// Reads all of `events` with a new listener.
     async fn listen_from_start(&self, events: i64) {
         let mut stream = self.relay.listen("/subscribe/render?since=0").await;
-        assert_eq!(sequences(&mut stream, events as usize).await, (1..=events).collect::<Vec<_>>());
+        assert_eq!(
+            sequences(&mut stream, events as usize).await,
+            (1..=events).collect::<Vec<_>>()
+        );
     }
 
     /// Waits until a new listener reads from the standby.
@@ -55,14 +67,18 @@ impl WithStandby {
         self.standby.caught_up_with(&self.primary, TIMEOUT).await;
         let before = self.pages.fired();
         self.listen_from_start(events).await;
-        assert!(self.pages.fired() > before, "the events came from the primary");
+        assert!(
+            self.pages.fired() > before,
+            "the events came from the primary"
+        );
     }
 
     /// Waits until `/readyz` says why the standby is not used. The service stays ready.
     async fn until_unused(&self, reason: &str) {
         let reason = format!("read_database_url: not used: {reason}");
         until(TIMEOUT, &reason, async || {
-            let response = http::get(self.relay.running.skeleton.admin_address, "/readyz", &[]).await;
+            let response =
+                http::get(self.relay.running.skeleton.admin_address, "/readyz", &[]).await;
             if response.status == 200 && response.text().contains(&reason) {
                 Ok(())
             } else {
@@ -81,7 +97,10 @@ async fn first_drain_is_complete_while_the_standby_lags() {
     stage.until_used(20).await;
 
     let replay = stage.standby.superuser_client("postgres").await;
-    replay.batch_execute("select pg_wal_replay_pause()").await.expect("pause the replay");
+    replay
+        .batch_execute("select pg_wal_replay_pause()")
+        .await
+        .expect("pause the replay");
     // If the first drain ended where the standby ends, the stale events would follow as live ones.
     let stale = NewEvent::signed(Some(now() - time::Duration::HOUR));
     for _ in 0..10 {
@@ -91,15 +110,31 @@ async fn first_drain_is_complete_while_the_standby_lags() {
     let mut stream = stage.relay.listen("/subscribe/render?since=0").await;
     let seen = sequences_until(&mut stream, "skipped 10 stale events 21..30").await;
     assert_eq!(seen, (1..=20).chain(31..=35).collect::<Vec<_>>());
-    let listed = stage.relay.get("/subscribe/render/events?limit=1").await.text();
+    let listed = stage
+        .relay
+        .get("/subscribe/render/events?limit=1")
+        .await
+        .text();
     let listed: Value = serde_json::from_str(&listed).expect("a list");
-    assert_eq!(listed["items"][0]["sequence"], 35, "lists are complete, too");
-    stage.until_unused("the standby is behind the primary").await;
+    assert_eq!(
+        listed["items"][0]["sequence"], 35,
+        "lists are complete, too"
+    );
+    stage
+        .until_unused("the standby is behind the primary")
+        .await;
 
-    replay.batch_execute("select pg_wal_replay_resume()").await.expect("resume the replay");
+    replay
+        .batch_execute("select pg_wal_replay_resume()")
+        .await
+        .expect("resume the replay");
     stage.relay.wait_metric(IN_USE, |value| value == 1.0).await;
     stage.append(1).await;
-    assert_eq!(sequences(&mut stream, 1).await, [36], "the open stream repeats nothing");
+    assert_eq!(
+        sequences(&mut stream, 1).await,
+        [36],
+        "the open stream repeats nothing"
+    );
 }
 
 #[tokio::test]
@@ -131,36 +166,61 @@ async fn promoted_standby_is_not_used() {
     let promoted = stage.standby.superuser_client(stage.relay.db.name()).await;
     let append = "select test_append('render', now(), 'foreign', null, '', '', null)";
     for _ in 0..3 {
-        promoted.query_one(append, &[]).await.expect("the promoted server accepts events of its own");
+        promoted
+            .query_one(append, &[])
+            .await
+            .expect("the promoted server accepts events of its own");
     }
     stage.append(2).await;
     let mut stream = stage.relay.listen("/subscribe/render?since=0").await;
     let messages = stream.collect_until(7, TIMEOUT).await;
-    assert!(messages.iter().all(|message| !message.data.contains("foreign")), "{messages:?}");
+    assert!(
+        messages
+            .iter()
+            .all(|message| !message.data.contains("foreign")),
+        "{messages:?}"
+    );
     stage.until_unused("").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn standby_of_another_cluster_is_not_used() {
-    let (primary, other) =
-        tokio::join!(Cluster::start(Options::default()), Cluster::start(Options::default()));
+    let (primary, other) = tokio::join!(
+        Cluster::start(Options::default()),
+        Cluster::start(Options::default())
+    );
     let (db, other_db) = (TestDb::on(&primary).await, TestDb::on(&other).await);
     // Its position in the WAL is ahead, so it looks as if it had caught up.
-    let ahead =
-        "create table filler as select 1; select pg_switch_wal(); drop table filler; select pg_switch_wal()";
+    let ahead = "create table filler as select 1; select pg_switch_wal(); drop table filler; select pg_switch_wal()";
     for _ in 0..4 {
-        other_db.client().await.batch_execute(ahead).await.expect("written");
+        other_db
+            .client()
+            .await
+            .batch_execute(ahead)
+            .await
+            .expect("written");
     }
     let standby = other.standby().await;
-    let setup = Setup { settings: TINY_RING, ..Setup::default() };
+    let setup = Setup {
+        settings: TINY_RING,
+        ..Setup::default()
+    };
     let mut config = setup.config(&db.url_for("subscribe"));
-    config.read_database_url = Some(other_db.after_failover_to(&standby).url_for("subscribe").into());
+    config.read_database_url = Some(
+        other_db
+            .after_failover_to(&standby)
+            .url_for("subscribe")
+            .into(),
+    );
     let relay = setup.start_configured(db, config).await;
     for _ in 0..20 {
         relay.writer.append(&NewEvent::fresh()).await;
     }
     let mut stream = relay.listen("/subscribe/render?since=0").await;
-    assert_eq!(sequences(&mut stream, 20).await, (1..=20).collect::<Vec<_>>());
+    assert_eq!(
+        sequences(&mut stream, 20).await,
+        (1..=20).collect::<Vec<_>>()
+    );
     relay.wait_metric(IN_USE, |value| value == 0.0).await;
 }
 
@@ -170,9 +230,19 @@ async fn standby_that_lacks_an_erasure_is_not_read() {
     stage.append(20).await;
     stage.until_used(20).await;
     let replay = stage.standby.superuser_client("postgres").await;
-    replay.batch_execute("select pg_wal_replay_pause()").await.expect("pause the replay");
+    replay
+        .batch_execute("select pg_wal_replay_pause()")
+        .await
+        .expect("pause the replay");
     crate::erased::erase(&stage.relay, 2..=19).await;
-    assert_eq!(stage.relay.get("/subscribe/render/events/2/body").await.status, 410);
+    assert_eq!(
+        stage
+            .relay
+            .get("/subscribe/render/events/2/body")
+            .await
+            .status,
+        410
+    );
     let mut stream = stage.relay.listen("/subscribe/render?since=0").await;
     assert_eq!(sequences(&mut stream, 2).await, [1, 20]);
 }

@@ -1,6 +1,8 @@
 //! The content of streams: exact bytes, order, comments, and the transition from log to ring.
 
-use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, lines_about, now, sequences, sequences_until};
+use crate::support::{
+    NewEvent, Setup, TIMEOUT, TestApp, lines_about, now, sequences, sequences_until,
+};
 use hooks_subscribe::app::Dependencies;
 use hooks_testkit::http::{RawConnection, request};
 use hooks_testkit::sse::Item;
@@ -22,8 +24,13 @@ async fn message_has_the_exact_format_in_one_chunk() {
     relay.writer.append_quietly(&event).await;
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     let message = stream.next_message(TIMEOUT).await;
-    let row =
-        relay.db.query_one("select received_at, encode(body_sha256, 'hex') as sha from events", &[]).await;
+    let row = relay
+        .db
+        .query_one(
+            "select received_at, encode(body_sha256, 'hex') as sha from events",
+            &[],
+        )
+        .await;
     let expected = format!(
         concat!(
             "id:1\nevent:render\ndata:{{\"delivery_id\":\"evt-0001\",\"provider_timestamp\":\"{}\",",
@@ -35,7 +42,9 @@ async fn message_has_the_exact_format_in_one_chunk() {
             "\"event_type\":\"deploy_ended\",\"replay\":false}}\n\n"
         ),
         signed.format(&Rfc3339).expect("a time"),
-        row.get::<_, time::OffsetDateTime>("received_at").format(&Rfc3339).expect("a time"),
+        row.get::<_, time::OffsetDateTime>("received_at")
+            .format(&Rfc3339)
+            .expect("a time"),
         row.get::<_, String>("sha"),
     );
     assert_eq!(String::from_utf8_lossy(&message.raw), expected);
@@ -47,9 +56,12 @@ async fn message_has_the_exact_format_in_one_chunk() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn response_head_arrives_at_once_and_announces_the_keepalive() {
-    let relay = Setup { settings: "subscribe: {keepalive: 40s, stall_timeout: 60s}\n", ..Setup::default() }
-        .start()
-        .await;
+    let relay = Setup {
+        settings: "subscribe: {keepalive: 40s, stall_timeout: 60s}\n",
+        ..Setup::default()
+    }
+    .start()
+    .await;
     let started = Instant::now();
     let stream = relay.listen("/subscribe/render").await;
     assert!(started.elapsed() < Duration::from_secs(10));
@@ -68,8 +80,17 @@ async fn busy_stream_gets_keepalives() {
     assert_eq!(stream.head().header("x-hooks-keepalive"), Some("0.3"));
     let mut order = Vec::new();
     let is_comment = |item: &&Item| matches!(item, Item::Comment(_));
-    while order.iter().skip_while(is_comment).filter(is_comment).count() < 3 {
-        assert!(started.elapsed() < TIMEOUT, "no three keepalives after a message: {order:?}");
+    while order
+        .iter()
+        .skip_while(is_comment)
+        .filter(is_comment)
+        .count()
+        < 3
+    {
+        assert!(
+            started.elapsed() < TIMEOUT,
+            "no three keepalives after a message: {order:?}"
+        );
         // Append before each read, so that the stream is never idle.
         relay.writer.append(&NewEvent::fresh()).await;
         order.push(stream.next(TIMEOUT).await);
@@ -81,9 +102,20 @@ async fn busy_stream_gets_keepalives() {
 async fn comments_come_after_the_messages_of_the_first_drain() {
     // Longer than a slow read, which would cause a keepalive too.
     let settings = "subscribe: {keepalive: 5s, stall_timeout: 60s}\n";
-    let relay = Setup { settings, ..Setup::default() }.start().await;
+    let relay = Setup {
+        settings,
+        ..Setup::default()
+    }
+    .start()
+    .await;
     let stale = NewEvent::signed(Some(now() - time::Duration::hours(1)));
-    for event in [&stale, &NewEvent::fresh(), &stale, &NewEvent::fresh(), &stale] {
+    for event in [
+        &stale,
+        &NewEvent::fresh(),
+        &stale,
+        &NewEvent::fresh(),
+        &stale,
+    ] {
         relay.writer.append_quietly(event).await;
     }
     let mut stream = relay.listen("/subscribe/render?since=0").await;
@@ -95,7 +127,10 @@ async fn comments_come_after_the_messages_of_the_first_drain() {
             Item::Comment(text) => text.clone(),
         })
         .collect();
-    assert_eq!(shown, ["2", "4", "skipped 3 stale events 1..5", "keepalive"]);
+    assert_eq!(
+        shown,
+        ["2", "4", "skipped 3 stale events 1..5", "keepalive"]
+    );
 }
 
 /// With an empty line after a comment, `httpx-sse` passes an empty event to its users.
@@ -104,7 +139,12 @@ async fn comment_is_not_followed_by_an_empty_line() {
     let relay = TestApp::start().await;
     let bearer = format!("Bearer {}", relay.token);
     let mut connection = RawConnection::connect(relay.running.skeleton.address).await;
-    let get = request("GET", "/subscribe/render?since=9", &[("Authorization", &bearer)], b"");
+    let get = request(
+        "GET",
+        "/subscribe/render?since=9",
+        &[("Authorization", &bearer)],
+        b"",
+    );
     connection.send(&get).await.expect("send");
     connection.recv_head(TIMEOUT).await.expect("a head");
     for expected in [": ahead of log\n", ": keepalive\n", ": keepalive\n"] {
@@ -118,27 +158,43 @@ async fn listener_ahead_of_the_log_gets_a_comment_and_waits() {
     let relay = TestApp::start().await;
     relay.writer.append_quietly(&NewEvent::fresh()).await;
     let mut stream = relay.listen("/subscribe/render?since=3").await;
-    assert_eq!(stream.next(TIMEOUT).await, Item::Comment("ahead of log".to_owned()));
+    assert_eq!(
+        stream.next(TIMEOUT).await,
+        Item::Comment("ahead of log".to_owned())
+    );
     for _ in 0..3 {
         relay.writer.append(&NewEvent::fresh()).await;
     }
     assert_eq!(sequences(&mut stream, 1).await, [4]);
     // A cursor exactly at the newest event is not ahead.
     let mut stream = relay.listen("/subscribe/render?since=4").await;
-    assert_eq!(stream.next(TIMEOUT).await, Item::Comment("keepalive".to_owned()));
+    assert_eq!(
+        stream.next(TIMEOUT).await,
+        Item::Comment("keepalive".to_owned())
+    );
 }
 
 /// Appends one event for each of the last `days` days and 40 events today. Returns the last sequence.
 async fn long_log(relay: &TestApp, days: i64) -> i64 {
     for day in (1..=days).rev() {
         let at = now() - time::Duration::days(day);
-        relay.db.execute("select create_events_partition($1)", &[&at.date()]).await;
-        let old = NewEvent { arrived: Some(at), body: vec![b'o'; 2_000], ..NewEvent::signed(None) };
+        relay
+            .db
+            .execute("select create_events_partition($1)", &[&at.date()])
+            .await;
+        let old = NewEvent {
+            arrived: Some(at),
+            body: vec![b'o'; 2_000],
+            ..NewEvent::signed(None)
+        };
         relay.writer.append_quietly(&old).await;
     }
     let mut last = 0;
     for _ in 0..40 {
-        let event = NewEvent { body: vec![b'n'; 2_000], ..NewEvent::signed(None) };
+        let event = NewEvent {
+            body: vec![b'n'; 2_000],
+            ..NewEvent::signed(None)
+        };
         last = relay.writer.append_quietly(&event).await;
     }
     last
@@ -147,17 +203,37 @@ async fn long_log(relay: &TestApp, days: i64) -> i64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn reader_from_the_start_crosses_days_and_gaps_into_the_ring() {
     let settings = "subscribe: {keepalive: 300ms, stall_timeout: 2s, ring_bytes: 20KiB}\n";
-    let relay = Setup { settings, ..Setup::default() }.start().await;
+    let relay = Setup {
+        settings,
+        ..Setup::default()
+    }
+    .start()
+    .await;
     let last = long_log(&relay, 9).await;
     // Simulate two days removed by retention, and the gap after a failover.
-    relay.db.execute("delete from events where sequence in (4, 5)", &[]).await;
-    relay.db.execute("update source_heads set last_sequence = last_sequence + 1000000", &[]).await;
+    relay
+        .db
+        .execute("delete from events where sequence in (4, 5)", &[])
+        .await;
+    relay
+        .db
+        .execute(
+            "update source_heads set last_sequence = last_sequence + 1000000",
+            &[],
+        )
+        .await;
     let raised = relay.writer.append_quietly(&NewEvent::signed(None)).await;
-    let expected: Vec<i64> = (1..=last).filter(|n| ![4, 5].contains(n)).chain([raised]).collect();
+    let expected: Vec<i64> = (1..=last)
+        .filter(|n| ![4, 5].contains(n))
+        .chain([raised])
+        .collect();
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     assert_eq!(sequences(&mut stream, expected.len()).await, expected);
     let live = relay.writer.append(&NewEvent::fresh()).await;
-    assert_eq!((live, sequences(&mut stream, 1).await), (raised + 1, vec![raised + 1]));
+    assert_eq!(
+        (live, sequences(&mut stream, 1).await),
+        (raised + 1, vec![raised + 1])
+    );
     assert!(relay.metric("hooks_subscribe_catch_up_reads_total").await >= 8.0);
 }
 
@@ -166,25 +242,45 @@ async fn newest_events_are_served_from_the_ring_alone() {
     let relay = TestApp::start().await;
     let last = long_log(&relay, 1).await;
     let first = relay.listen("/subscribe/render?since=latest").await;
-    relay.wait_metric("hooks_subscribe_ring_bytes{source=\"render\"}", |bytes| bytes > 0.0).await;
+    relay
+        .wait_metric("hooks_subscribe_ring_bytes{source=\"render\"}", |bytes| {
+            bytes > 0.0
+        })
+        .await;
     for since in [last - 30, last - 3, last] {
-        let mut stream = relay.listen(&format!("/subscribe/render?since={since}")).await;
+        let mut stream = relay
+            .listen(&format!("/subscribe/render?since={since}"))
+            .await;
         let expected: Vec<i64> = (since + 1..=last).collect();
         assert_eq!(sequences(&mut stream, expected.len()).await, expected);
     }
-    assert_eq!(relay.metric("hooks_subscribe_catch_up_reads_total").await, 0.0);
+    assert_eq!(
+        relay.metric("hooks_subscribe_catch_up_reads_total").await,
+        0.0
+    );
     drop(first);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ring_is_dropped_after_the_last_listener_and_rebuilt() {
-    let dependencies = Dependencies { ring_idle: Duration::from_millis(200), ..Dependencies::default() };
-    let relay = Setup { dependencies, ..Setup::default() }.start().await;
+    let dependencies = Dependencies {
+        ring_idle: Duration::from_millis(200),
+        ..Dependencies::default()
+    };
+    let relay = Setup {
+        dependencies,
+        ..Setup::default()
+    }
+    .start()
+    .await;
     relay.writer.append_quietly(&NewEvent::fresh()).await;
     let ring = "hooks_subscribe_ring_bytes{source=\"render\"}";
     for expected in 1..=3 {
         let mut stream = relay.listen("/subscribe/render?since=0").await;
-        assert_eq!(sequences(&mut stream, expected).await, (1..=expected as i64).collect::<Vec<_>>());
+        assert_eq!(
+            sequences(&mut stream, expected).await,
+            (1..=expected as i64).collect::<Vec<_>>()
+        );
         relay.wait_metric(ring, |bytes| bytes > 0.0).await;
         drop(stream);
         relay.wait_metric(ring, |bytes| bytes == 0.0).await;
@@ -194,9 +290,12 @@ async fn ring_is_dropped_after_the_last_listener_and_rebuilt() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn disconnected_client_is_detected_at_once() {
-    let relay = Setup { settings: "subscribe: {keepalive: 40s, stall_timeout: 60s}\n", ..Setup::default() }
-        .start()
-        .await;
+    let relay = Setup {
+        settings: "subscribe: {keepalive: 40s, stall_timeout: 60s}\n",
+        ..Setup::default()
+    }
+    .start()
+    .await;
     let listeners = "hooks_subscribe_listeners{source=\"render\"}";
     let stream = relay.listen("/subscribe/render").await;
     relay.wait_metric(listeners, |n| n == 1.0).await;
@@ -223,8 +322,13 @@ async fn many_listeners_share_one_read() {
     let polls = started.elapsed().as_secs_f64() * 5.0 + 1.0;
     let reads = relay.metric("hooks_subscribe_head_reads_total").await - before;
     assert!(reads <= 20.0 + polls, "{reads} reads for 20 events");
-    assert_eq!(relay.metric("hooks_subscribe_catch_up_reads_total").await, 0.0);
-    let sent = relay.metric("hooks_subscribe_messages_total{source=\"render\"}").await;
+    assert_eq!(
+        relay.metric("hooks_subscribe_catch_up_reads_total").await,
+        0.0
+    );
+    let sent = relay
+        .metric("hooks_subscribe_messages_total{source=\"render\"}")
+        .await;
     assert_eq!(sent, 1000.0);
 }
 
@@ -245,7 +349,9 @@ async fn polling_delivers_events_without_listen() {
 #[tokio::test(flavor = "multi_thread")]
 async fn listen_delivers_events_faster_than_polling() {
     let relay = TestApp::start().await;
-    relay.wait_metric("hooks_subscribe_listen_healthy", |healthy| healthy == 1.0).await;
+    relay
+        .wait_metric("hooks_subscribe_listen_healthy", |healthy| healthy == 1.0)
+        .await;
     let mut stream = relay.listen("/subscribe/render").await;
     let mut fastest = Duration::MAX;
     for _ in 0..10 {
@@ -260,39 +366,76 @@ async fn listen_delivers_events_faster_than_polling() {
 #[tokio::test(flavor = "multi_thread")]
 async fn many_skipped_events_are_reported_in_one_comment() {
     let relay = TestApp::start().await;
-    let stale =
-        NewEvent { body: vec![b's'; 1_000], ..NewEvent::signed(Some(now() - time::Duration::hours(1))) };
+    let stale = NewEvent {
+        body: vec![b's'; 1_000],
+        ..NewEvent::signed(Some(now() - time::Duration::hours(1)))
+    };
     for _ in 0..1_500 {
         relay.writer.append_quietly(&stale).await;
     }
     relay.writer.append_quietly(&NewEvent::fresh()).await;
     let mut stream = relay.listen("/subscribe/render?since=10").await;
-    assert_eq!(sequences_until(&mut stream, "skipped 1490 stale events 11..1500").await, [1501]);
+    assert_eq!(
+        sequences_until(&mut stream, "skipped 1490 stale events 11..1500").await,
+        [1501]
+    );
     until(TIMEOUT, "the skips to be counted", async || {
-        relay.metric("hooks_subscribe_skipped_total{source=\"render\"}").await == 1490.0
+        relay
+            .metric("hooks_subscribe_skipped_total{source=\"render\"}")
+            .await
+            == 1490.0
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn streams_continue_after_a_failover_loses_events() {
-    let relay = Setup { sources: &["failover"], ..Setup::default() }.start().await;
-    let event = || NewEvent { source: "failover", ..NewEvent::fresh() };
+    let relay = Setup {
+        sources: &["failover"],
+        ..Setup::default()
+    }
+    .start()
+    .await;
+    let event = || NewEvent {
+        source: "failover",
+        ..NewEvent::fresh()
+    };
     let mut stream = relay.listen("/subscribe/failover").await;
     for expected in 1..=5 {
         relay.writer.append(&event()).await;
         assert_eq!(sequences(&mut stream, 1).await, [expected]);
     }
     // The promoted standby has only the first three events.
-    relay.db.execute("delete from events where sequence > 3", &[]).await;
-    relay.db.execute("update source_heads set last_sequence = 3 where source = 'failover'", &[]).await;
-    until(TIMEOUT, "the shorter log to be noticed", async || !lines_about("now", "3").is_empty()).await;
+    relay
+        .db
+        .execute("delete from events where sequence > 3", &[])
+        .await;
+    relay
+        .db
+        .execute(
+            "update source_heads set last_sequence = 3 where source = 'failover'",
+            &[],
+        )
+        .await;
+    until(TIMEOUT, "the shorter log to be noticed", async || {
+        !lines_about("now", "3").is_empty()
+    })
+    .await;
     let mut ahead = relay.listen("/subscribe/failover?since=5").await;
-    assert_eq!(ahead.next(TIMEOUT).await, Item::Comment("ahead of log".to_owned()));
+    assert_eq!(
+        ahead.next(TIMEOUT).await,
+        Item::Comment("ahead of log".to_owned())
+    );
     let mut fresh = relay.listen("/subscribe/failover?since=0").await;
     assert_eq!(sequences(&mut fresh, 3).await, [1, 2, 3]);
     // After a failover ingest raises the heads before it assigns the next sequence.
-    relay.db.execute("update source_heads set last_sequence = 1000003 where source = 'failover'", &[]).await;
+    relay
+        .db
+        .execute(
+            "update source_heads set last_sequence = 1000003 where source = 'failover'",
+            &[],
+        )
+        .await;
     relay.writer.append(&event()).await;
     for stream in [&mut stream, &mut ahead, &mut fresh] {
         assert_eq!(sequences(stream, 1).await, [1_000_004]);

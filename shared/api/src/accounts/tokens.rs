@@ -40,7 +40,11 @@ impl Token {
     /// The scopes in which a credential in the body gives the token more than it was meant to have. A publish token
     /// reads nothing, and an administrator's token may do everything.
     pub fn sources_to_warn_of(&self) -> &[String] {
-        if self.kind == TokenKind::Publish || self.has_scope("admin") { &[] } else { &self.scopes }
+        if self.kind == TokenKind::Publish || self.has_scope("admin") {
+            &[]
+        } else {
+            &self.scopes
+        }
     }
 
     pub fn has_scope(&self, scope: &str) -> bool {
@@ -106,7 +110,10 @@ impl FromStr for TokenOwner {
     fn from_str(text: &str) -> Result<Self, FieldError> {
         match text {
             "system" => Ok(Self::System),
-            id => id.parse().map(Self::User).map_err(|_| "must be `system` or a user's id".into()),
+            id => id
+                .parse()
+                .map(Self::User)
+                .map_err(|_| "must be `system` or a user's id".into()),
         }
     }
 }
@@ -119,7 +126,9 @@ impl Serialize for TokenOwner {
 
 impl<'de> Deserialize<'de> for TokenOwner {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
+        String::deserialize(deserializer)?
+            .parse()
+            .map_err(serde::de::Error::custom)
     }
 }
 
@@ -153,16 +162,27 @@ impl NewToken {
         let operates = scopes.iter().any(|scope| scope == "operator");
         let kind = self.kind.or(operates.then_some(TokenKind::Pat));
         if operates && kind != Some(TokenKind::Pat) {
-            return Err(FieldError::new("kind", "must be `pat`, a personal token, for the scope `operator`"));
+            return Err(FieldError::new(
+                "kind",
+                "must be `pat`, a personal token, for the scope `operator`",
+            ));
         }
         if operates && scopes.len() == 1 {
-            return Err(FieldError::new("scopes", "`operator` applies to sources: add at least one"));
+            return Err(FieldError::new(
+                "scopes",
+                "`operator` applies to sources: add at least one",
+            ));
         }
         if self.expires_in_seconds.is_some_and(|seconds| seconds < 1) {
             let message = "must be at least 1; omit it for a token that is valid until revoked";
             return Err(FieldError::new("expires_in_seconds", message));
         }
-        Ok(Self { name: self.name.trim().to_owned(), scopes, kind, ..self })
+        Ok(Self {
+            name: self.name.trim().to_owned(),
+            scopes,
+            kind,
+            ..self
+        })
     }
 }
 
@@ -172,11 +192,16 @@ impl NewToken {
 /// If a scope cannot be the name of a source, or there are more than 200. The caller adds the field.
 pub fn clean_scopes(given: &[String]) -> Result<Vec<String>, FieldError> {
     let mut scopes: Vec<String> = Vec::new();
-    for scope in
-        given.iter().flat_map(|text| text.split(',')).map(str::trim).filter(|scope| !scope.is_empty())
+    for scope in given
+        .iter()
+        .flat_map(|text| text.split(','))
+        .map(str::trim)
+        .filter(|scope| !scope.is_empty())
     {
         if scope.len() > MAX_SCOPE_BYTES
-            || !scope.bytes().all(|b| b.is_ascii_alphanumeric() || b"_-.".contains(&b))
+            || !scope
+                .bytes()
+                .all(|b| b.is_ascii_alphanumeric() || b"_-.".contains(&b))
         {
             return Err(
                 "each must be the name of a source, `account`, `operator`, `credentials` or `admin`".into()

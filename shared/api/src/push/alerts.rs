@@ -63,6 +63,8 @@ impl AlertFormat {
         let known = CHAT_URLS
             .iter()
             .find(|(domain, part, _)| host.ends_with(&format!(".{domain}")) && path.contains(part));
-        known.map(|(.., format)| *format).or(path.contains(ZULIP_PATH).then_some(Self::Slack))
+        known
+            .map(|(.., format)| *format)
+            .or(path.contains(ZULIP_PATH).then_some(Self::Slack))
     }
 }

@@ -100,8 +100,22 @@ pub struct CreateSubscriptionRequest {
 }
 
 impl From<NewSubscription> for CreateSubscriptionRequest {
-    fn from(NewSubscription { source, start, secret, declared, settings }: NewSubscription) -> Self {
-        Self { source, start, secret, declared, settings: settings.into() }
+    fn from(
+        NewSubscription {
+            source,
+            start,
+            secret,
+            declared,
+            settings,
+        }: NewSubscription,
+    ) -> Self {
+        Self {
+            source,
+            start,
+            secret,
+            declared,
+            settings: settings.into(),
+        }
     }
 }
 
@@ -112,8 +126,16 @@ mod tests {
 
     #[test]
     fn change_has_only_the_settings_that_differ() {
-        let old = Settings { rate: Some(0.1), r#where: Some("type=a".into()), ..Settings::default() };
-        let new = Settings { r#where: None, max_in_flight: 2, ..old.clone() };
+        let old = Settings {
+            rate: Some(0.1),
+            r#where: Some("type=a".into()),
+            ..Settings::default()
+        };
+        let new = Settings {
+            r#where: None,
+            max_in_flight: 2,
+            ..old.clone()
+        };
         let change = serde_json::to_value(SettingsChange::between(&old, &new)).expect("JSON");
         assert_eq!(change, json!({"where": null, "max_in_flight": 2}));
         assert!(SettingsChange::between(&old, &old).is_empty());
@@ -122,6 +144,9 @@ mod tests {
     #[test]
     fn members_are_spelled_as_in_the_settings() {
         let change = serde_json::to_value(SettingsChange::from(Settings::default())).expect("JSON");
-        assert_eq!(change, serde_json::to_value(Settings::default()).expect("JSON"));
+        assert_eq!(
+            change,
+            serde_json::to_value(Settings::default()).expect("JSON")
+        );
     }
 }

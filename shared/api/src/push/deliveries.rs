@@ -2,8 +2,8 @@
 
 use crate::text::text_enum;
 use crate::{
-    DeliveryId, DeliveryState, DueReason, ErrorKind, FailureReason, MAX_PAGE_SIZE, Outcome, SignatureRenewal,
-    SubscriptionId, SubscriptionState, Timestamp, query,
+    DeliveryId, DeliveryState, DueReason, ErrorKind, FailureReason, MAX_PAGE_SIZE, Outcome,
+    SignatureRenewal, SubscriptionId, SubscriptionState, Timestamp, query,
 };
 use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
@@ -173,8 +173,13 @@ impl DeliveryDetail {
         // Requests get the numbers that the other tries leave free.
         let skip = |number: i32, other: &UnsentTry| number + i32::from(other.number <= number);
         let number = |attempt: &Attempt| unsent.iter().fold(attempt.number + forgotten, skip);
-        let sent = self.attempt_history.iter().map(|attempt| (number(attempt), Try::Sent(attempt)));
-        let mut all: Vec<_> = sent.chain(unsent.iter().map(|one| (one.number, Try::Unsent(one)))).collect();
+        let sent = self
+            .attempt_history
+            .iter()
+            .map(|attempt| (number(attempt), Try::Sent(attempt)));
+        let mut all: Vec<_> = sent
+            .chain(unsent.iter().map(|one| (one.number, Try::Unsent(one))))
+            .collect();
         all.sort_by_key(|(number, _)| *number);
         all
     }
@@ -315,7 +320,9 @@ impl BulkRetryResult {
             (excluded, 0) => excluded.to_string(),
             (excluded, unchecked) => format!("between {excluded} and {}", excluded + unchecked),
         };
-        Some(format!("The subscription's current filter excludes {count} of them. A retry sends those too."))
+        Some(format!(
+            "The subscription's current filter excludes {count} of them. A retry sends those too."
+        ))
     }
 }
 

@@ -30,7 +30,11 @@ impl std::iter::Sum for Lag {
         all.fold(Self::default(), |sum, lag| Self {
             events: sum.events + lag.events,
             is_upper_bound: sum.is_upper_bound || lag.is_upper_bound,
-            oldest_seconds: sum.oldest_seconds.into_iter().chain(lag.oldest_seconds).reduce(f64::max),
+            oldest_seconds: sum
+                .oldest_seconds
+                .into_iter()
+                .chain(lag.oldest_seconds)
+                .reduce(f64::max),
             limited_by: None,
         })
     }
@@ -67,9 +71,13 @@ impl LagCause {
     /// What an operator can do, as a sentence.
     pub fn advice(self) -> &'static str {
         match self {
-            Self::Receiver => "Make the receiver faster, or raise `max_in_flight` if that limits it.",
+            Self::Receiver => {
+                "Make the receiver faster, or raise `max_in_flight` if that limits it."
+            }
             Self::Rate => "Raise `rate`, or add a filter.",
-            Self::Order => "Make the receiver faster, or order fewer events together with `ordering_key`.",
+            Self::Order => {
+                "Make the receiver faster, or order fewer events together with `ordering_key`."
+            }
             Self::Script => "Make the script faster, or start more push-workers.",
             Self::Workers => "Start more push-workers.",
         }

@@ -24,7 +24,10 @@ pub struct OrderingKey {
 }
 
 #[derive(Deserialize)]
-#[serde(untagged, expecting = "must be a field, such as data.object.id, or a list of fields")]
+#[serde(
+    untagged,
+    expecting = "must be a field, such as data.object.id, or a list of fields"
+)]
 enum Written {
     One(String),
     Several(Vec<String>),
@@ -41,7 +44,10 @@ impl From<Written> for OrderingKey {
 
 impl From<Vec<String>> for OrderingKey {
     fn from(names: Vec<String>) -> Self {
-        Self { fields: names.iter().filter_map(|name| field(name)).collect(), names }
+        Self {
+            fields: names.iter().filter_map(|name| field(name)).collect(),
+            names,
+        }
     }
 }
 
@@ -129,7 +135,9 @@ impl KeyPreview {
 
 impl std::fmt::Display for KeyPreview {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { checked, with_key, .. } = self;
+        let Self {
+            checked, with_key, ..
+        } = self;
         let different = match self.different {
             Some(1) if *with_key > 1 => " (all the same one)".to_owned(),
             Some(count @ 2..) => format!(" ({count} different ones)"),
@@ -140,7 +148,10 @@ impl std::fmt::Display for KeyPreview {
             (1, 0) => f.write_str("The last event has no key."),
             (1, _) => f.write_str("The last event has a key."),
             (_, 1) => write!(f, "1 of the last {checked} events has a key."),
-            _ => write!(f, "{with_key} of the last {checked} events have a key{different}."),
+            _ => write!(
+                f,
+                "{with_key} of the last {checked} events have a key{different}."
+            ),
         }
     }
 }

@@ -12,7 +12,11 @@ pub struct RetrySchedule(Vec<Duration>);
 impl Default for RetrySchedule {
     /// 5 s, 30 s, 2 min, 10 min, 30 min, 2 h, 6 h, 12 h, 24 h: ten attempts over about two days.
     fn default() -> Self {
-        Self([5, 30, 120, 600, 1800, 7200, 21_600, 43_200, 86_400].map(Duration::from_secs).to_vec())
+        Self(
+            [5, 30, 120, 600, 1800, 7200, 21_600, 43_200, 86_400]
+                .map(Duration::from_secs)
+                .to_vec(),
+        )
     }
 }
 
@@ -22,7 +26,10 @@ impl RetrySchedule {
 
     /// The wait after this number of attempts, or None if there are no attempts left.
     pub fn wait_after(&self, attempts: u32) -> Option<Duration> {
-        attempts.checked_sub(1).and_then(|index| self.0.get(index as usize)).copied()
+        attempts
+            .checked_sub(1)
+            .and_then(|index| self.0.get(index as usize))
+            .copied()
     }
 
     pub fn max_attempts(&self) -> u32 {
@@ -42,7 +49,8 @@ impl RetrySchedule {
             return Err(format!("must be a mapping, not {}", type_name(value)).into());
         };
         if let Some(other) = map.keys().find(|key| *key != "schedule") {
-            let message = "unknown key; list the waits between attempts, such as `schedule: [5s, 1m, 1h]`";
+            let message =
+                "unknown key; list the waits between attempts, such as `schedule: [5s, 1m, 1h]`";
             return Err(FieldError::new(other, message));
         }
         Self::from_list(map.get("schedule").unwrap_or(&Value::Null))
@@ -50,7 +58,11 @@ impl RetrySchedule {
 
     /// The setting for `5s, 1m` or `none`, as the form and `--retry` take it. [`Self::from_value`] checks it.
     pub fn setting(text: &str) -> Value {
-        let waits: Vec<&str> = text.split(',').map(str::trim).filter(|_| text.trim() != "none").collect();
+        let waits: Vec<&str> = text
+            .split(',')
+            .map(str::trim)
+            .filter(|_| text.trim() != "none")
+            .collect();
         serde_json::json!({ "schedule": waits })
     }
 
@@ -62,7 +74,10 @@ impl RetrySchedule {
             ));
         };
         if items.len() >= Self::MAX_ATTEMPTS {
-            return Err(FieldError::new("schedule", "must not have more than 99 waits"));
+            return Err(FieldError::new(
+                "schedule",
+                "must not have more than 99 waits",
+            ));
         }
         let waits = items.iter().enumerate().map(|(index, item)| {
             wait(item).map_err(|error| FieldError::new(format!("schedule[{index}]"), error))

@@ -13,7 +13,9 @@ use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use tokio_postgres::types::{FromSql, Json, Type as SqlType};
 use utoipa::openapi::RefOr;
-use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, OneOfBuilder, Schema, SchemaType, Type};
+use utoipa::openapi::schema::{
+    ArrayBuilder, ObjectBuilder, OneOfBuilder, Schema, SchemaType, Type,
+};
 use utoipa::{PartialSchema, ToSchema};
 
 /// The settings of a subscription. In a `PATCH` request, missing members stay as they are; null removes an
@@ -119,15 +121,30 @@ impl StoredSettings {
     fn read(text: &str) -> Self {
         let usable = |settings: &Settings| settings.rate.is_none_or(is_rate);
         if let Some(settings) = serde_json::from_str(text).ok().filter(usable) {
-            return Self { settings, unusable: None };
+            return Self {
+                settings,
+                unusable: None,
+            };
         }
         let columns: BTreeMap<String, &RawValue> = serde_json::from_str(text).unwrap_or_default();
-        let mut stored = Self { settings: Settings::default(), unusable: None };
-        let Ok(Value::Object(defaults)) = serde_json::to_value(&stored.settings) else { return stored };
-        for (name, column) in columns.into_iter().filter(|(name, _)| defaults.contains_key(name)) {
-            let change =
-                serde_json::from_str(column.get()).ok().map(|value| Map::from_iter([(name.clone(), value)]));
-            match change.and_then(|change| stored.settings.with(&change).ok()).filter(usable) {
+        let mut stored = Self {
+            settings: Settings::default(),
+            unusable: None,
+        };
+        let Ok(Value::Object(defaults)) = serde_json::to_value(&stored.settings) else {
+            return stored;
+        };
+        for (name, column) in columns
+            .into_iter()
+            .filter(|(name, _)| defaults.contains_key(name))
+        {
+            let change = serde_json::from_str(column.get())
+                .ok()
+                .map(|value| Map::from_iter([(name.clone(), value)]));
+            match change
+                .and_then(|change| stored.settings.with(&change).ok())
+                .filter(usable)
+            {
                 Some(settings) => stored.settings = settings,
                 None => stored.unusable = stored.unusable.or(Some(name)),
             }
@@ -137,8 +154,13 @@ impl StoredSettings {
 }
 
 impl<'a> FromSql<'a> for StoredSettings {
-    fn from_sql(kind: &SqlType, raw: &'a [u8]) -> Result<Self, Box<dyn std::error::Error + Sync + Send>> {
-        Ok(Self::read(Json::<Box<RawValue>>::from_sql(kind, raw)?.0.get()))
+    fn from_sql(
+        kind: &SqlType,
+        raw: &'a [u8],
+    ) -> Result<Self, Box<dyn std::error::Error + Sync + Send>> {
+        Ok(Self::read(
+            Json::<Box<RawValue>>::from_sql(kind, raw)?.0.get(),
+        ))
     }
 
     fn accepts(kind: &SqlType) -> bool {
@@ -166,13 +188,22 @@ impl Settings {
     }
 
     /// `others` are valid members that the caller has read already. Errors list them, too.
-    fn changed(&self, changes: &Map<String, Value>, others: &[&str]) -> Result<Self, Vec<FieldError>> {
+    fn changed(
+        &self,
+        changes: &Map<String, Value>,
+        others: &[&str],
+    ) -> Result<Self, Vec<FieldError>> {
         let (mut settings, mut errors) = (self.clone(), Vec::new());
         for (name, value) in changes {
-            let Ok(Value::Object(mut members)) = serde_json::to_value(&settings) else { continue };
+            let Ok(Value::Object(mut members)) = serde_json::to_value(&settings) else {
+                continue;
+            };
             let Some(member) = members.get_mut(name) else {
-                let known: Vec<&str> =
-                    others.iter().copied().chain(members.keys().map(String::as_str)).collect();
+                let known: Vec<&str> = others
+                    .iter()
+                    .copied()
+                    .chain(members.keys().map(String::as_str))
+                    .collect();
                 errors.push(body::unknown(name, &known));
                 continue;
             };
@@ -185,19 +216,49 @@ impl Settings {
                 }),
             }
         }
-        if errors.is_empty() { Ok(settings) } else { Err(errors) }
+        if errors.is_empty() {
+            Ok(settings)
+        } else {
+            Err(errors)
+        }
     }
 
     /// A copy of the settings that are stored encrypted.
     pub fn encrypted(&self) -> EncryptedSettings {
-        let Self { headers, basic_auth, oauth2, tls, transform, .. } = self.clone();
-        EncryptedSettings { headers, basic_auth, oauth2, tls, transform }
+        let Self {
+            headers,
+            basic_auth,
+            oauth2,
+            tls,
+            transform,
+            ..
+        } = self.clone();
+        EncryptedSettings {
+            headers,
+            basic_auth,
+            oauth2,
+            tls,
+            transform,
+        }
     }
 
     /// Replaces all settings that are stored encrypted.
     pub fn with_encrypted(self, encrypted: EncryptedSettings) -> Self {
-        let EncryptedSettings { headers, basic_auth, oauth2, tls, transform } = encrypted;
-        Self { headers, basic_auth, oauth2, tls, transform, ..self }
+        let EncryptedSettings {
+            headers,
+            basic_auth,
+            oauth2,
+            tls,
+            transform,
+        } = encrypted;
+        Self {
+            headers,
+            basic_auth,
+            oauth2,
+            tls,
+            transform,
+            ..self
+        }
     }
 
     /// The format that applies, which is never `auto`. None for another source, or if a script builds the request. Needs
@@ -266,27 +327,53 @@ impl Settings {
         let expect = |holds: bool, message: &str| if holds { Ok(()) } else { Err(message.into()) };
         check("name", crate::name::check(name));
         check("signing", check_signing(signing));
-        check("max_in_flight", expect((1..=1000).contains(max_in_flight), "must be from 1 to 1000"));
+        check(
+            "max_in_flight",
+            expect((1..=1000).contains(max_in_flight), "must be from 1 to 1000"),
+        );
         check(
             "rate",
-            expect(rate.is_none_or(is_rate), "must be above 0 and at most 100000 requests per second"),
+            expect(
+                rate.is_none_or(is_rate),
+                "must be above 0 and at most 100000 requests per second",
+            ),
         );
         if let Some(key) = ordering_key {
             check("ordering_key", key.check());
             check(
                 "ordering_key",
-                expect(!ordered, "cannot be combined with `ordered`: turn off one of them"),
+                expect(
+                    !ordered,
+                    "cannot be combined with `ordered`: turn off one of them",
+                ),
             );
         }
         let stored = (0..=1024).contains(record_response);
-        check("record_response", expect(stored, "must be from 0 to 1024 bytes"));
-        let are_statuses =
-            success_statuses.len() <= 32 && success_statuses.iter().all(|status| (200..600).contains(status));
-        check("success_statuses", expect(are_statuses, "must be at most 32 statuses from 200 to 599"));
+        check(
+            "record_response",
+            expect(stored, "must be from 0 to 1024 bytes"),
+        );
+        let are_statuses = success_statuses.len() <= 32
+            && success_statuses
+                .iter()
+                .all(|status| (200..600).contains(status));
+        check(
+            "success_statuses",
+            expect(are_statuses, "must be at most 32 statuses from 200 to 599"),
+        );
         if let Some(Err(error)) = retry.as_ref().map(RetrySchedule::from_value) {
-            check(format!("retry.{}", error.field).trim_end_matches('.'), Err(error.message.into()));
+            check(
+                format!("retry.{}", error.field).trim_end_matches('.'),
+                Err(error.message.into()),
+            );
         }
-        check("where", expect(!r#where.iter().any(has_nul), "must not contain the character U+0000"));
+        check(
+            "where",
+            expect(
+                !r#where.iter().any(has_nul),
+                "must not contain the character U+0000",
+            ),
+        );
         let filter = r#where.iter().flat_map(hooks_filter::check);
         errors.extend(filter.map(|(path, problem)| FieldError::new(&path, problem)));
         errors.extend(self.encrypted().errors(url, signing));
@@ -298,7 +385,10 @@ fn filter_schema() -> Schema {
     let types = SchemaType::from_iter([Type::Object, Type::String, Type::Null]);
     let about = "Only events that match this filter, such as `{\"type\": \"push\", \"body\": {\"amount\": {\"$gte\": 1000}}}` or, \
                  in the short form, `type=push amount>=1000`.";
-    ObjectBuilder::new().schema_type(types).description(Some(about)).into()
+    ObjectBuilder::new()
+        .schema_type(types)
+        .description(Some(about))
+        .into()
 }
 
 fn ordering_key_schema() -> Schema {
@@ -319,7 +409,9 @@ fn has_nul(value: &Value) -> bool {
     match value {
         Value::String(text) => text.contains('\0'),
         Value::Array(values) => values.iter().any(has_nul),
-        Value::Object(members) => members.iter().any(|(name, value)| name.contains('\0') || has_nul(value)),
+        Value::Object(members) => members
+            .iter()
+            .any(|(name, value)| name.contains('\0') || has_nul(value)),
         _ => false,
     }
 }
@@ -328,8 +420,10 @@ fn check_signing(name: &str) -> Result<(), FieldError> {
     if name == "hooks" || hooks_verify::preset(name).is_some() {
         return Ok(());
     }
-    Err(format!("`{name}` is not a signing scheme: use hooks, standard_webhooks or a preset that can sign")
-        .into())
+    Err(format!(
+        "`{name}` is not a signing scheme: use hooks, standard_webhooks or a preset that can sign"
+    )
+    .into())
 }
 
 /// A subscription to create.
@@ -358,8 +452,18 @@ fn is_secret(_: &Option<String>) -> bool {
 impl NewSubscription {
     /// Creates a subscription with default settings.
     pub fn new(name: &str, source: &str, url: &str) -> Self {
-        let settings = Settings { name: name.to_owned(), url: url.to_owned(), ..Settings::default() };
-        Self { source: source.to_owned(), start: Start::Latest, secret: None, declared: false, settings }
+        let settings = Settings {
+            name: name.to_owned(),
+            url: url.to_owned(),
+            ..Settings::default()
+        };
+        Self {
+            source: source.to_owned(),
+            start: Start::Latest,
+            secret: None,
+            declared: false,
+            settings,
+        }
     }
 
     /// Reads the members of a request or of `hooks.yaml`.
@@ -373,15 +477,26 @@ impl NewSubscription {
         let secret = take(&mut members, "secret", &mut errors);
         let declared = take(&mut members, "declared", &mut errors).unwrap_or(false);
         for required in ["source", "url"] {
-            let given = if required == "source" { source.is_some() } else { members.contains_key("url") };
+            let given = if required == "source" {
+                source.is_some()
+            } else {
+                members.contains_key("url")
+            };
             if !given && !errors.iter().any(|error| error.field == required) {
                 errors.push(body::missing(required));
             }
         }
-        match (Settings::default().changed(&members, &["source", "start", "secret", "declared"]), source) {
-            (Ok(settings), Some(source)) if errors.is_empty() => {
-                Ok(Self { source, start: start.unwrap_or_default(), secret, declared, settings })
-            }
+        match (
+            Settings::default().changed(&members, &["source", "start", "secret", "declared"]),
+            source,
+        ) {
+            (Ok(settings), Some(source)) if errors.is_empty() => Ok(Self {
+                source,
+                start: start.unwrap_or_default(),
+                secret,
+                declared,
+                settings,
+            }),
             (settings, _) => {
                 errors.extend(settings.err().unwrap_or_default());
                 Err(errors)
@@ -409,7 +524,10 @@ impl NewSubscription {
 /// Sets the signing scheme of a new subscription, if it has none. The events that your own applications publish are
 /// signed as in Standard Webhooks, because receivers can verify that with the official libraries.
 pub fn sign_by_default(members: &mut Map<String, Value>, is_published: bool) {
-    let given = members.get("signing").and_then(Value::as_str).is_some_and(|text| !text.is_empty());
+    let given = members
+        .get("signing")
+        .and_then(Value::as_str)
+        .is_some_and(|text| !text.is_empty());
     if is_published && !given {
         members.insert("signing".to_owned(), "standard_webhooks".into());
     }
@@ -421,7 +539,9 @@ fn take<T: serde::de::DeserializeOwned>(
     name: &str,
     errors: &mut Vec<FieldError>,
 ) -> Option<T> {
-    body::take::<Option<T>>(members, name).map_err(|error| errors.push(error)).ok()??
+    body::take::<Option<T>>(members, name)
+        .map_err(|error| errors.push(error))
+        .ok()??
 }
 
 /// Where a new subscription begins.
@@ -458,10 +578,18 @@ impl Serialize for Start {
 
 impl PartialSchema for Start {
     fn schema() -> RefOr<Schema> {
-        let latest = ObjectBuilder::new().schema_type(Type::String).enum_values(Some(["latest"]));
-        let after = ObjectBuilder::new().schema_type(Type::Integer).minimum(Some(0));
+        let latest = ObjectBuilder::new()
+            .schema_type(Type::String)
+            .enum_values(Some(["latest"]));
+        let after = ObjectBuilder::new()
+            .schema_type(Type::Integer)
+            .minimum(Some(0));
         let about = "`latest` (the default): only new events. A sequence: the events after it; 0 means all that are stored.";
-        OneOfBuilder::new().item(latest).item(after).description(Some(about)).into()
+        OneOfBuilder::new()
+            .item(latest)
+            .item(after)
+            .description(Some(about))
+            .into()
     }
 }
 

@@ -5,7 +5,9 @@ use super::encrypted::EncryptedSetting;
 use super::settings::{Settings, StoredSettings};
 use super::{BlockedKey, KeyPreview, Lag, ResponseText};
 use crate::text::text_enum;
-use crate::{DeliveryId, ErrorKind, Outcome, SubscriptionId, SubscriptionState, Timestamp, WindowReason};
+use crate::{
+    DeliveryId, ErrorKind, Outcome, SubscriptionId, SubscriptionState, Timestamp, WindowReason,
+};
 use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -101,7 +103,9 @@ impl Subscription {
     /// The format of its alerts. Unlike [`Settings::alert_format`], it does not need the script itself.
     pub fn alert_format(&self) -> Option<AlertFormat> {
         let has_script = self.encrypted_names.contains(&EncryptedSetting::Transform);
-        self.settings.alert_format(&self.source).filter(|_| !has_script)
+        self.settings
+            .alert_format(&self.source)
+            .filter(|_| !has_script)
     }
 
     /// Why alerts do not arrive here. No alert can report that, so the overview and `hooksctl doctor` do.
@@ -110,7 +114,9 @@ impl Subscription {
             _ if self.source != SYSTEM_SOURCE => None,
             SubscriptionState::Paused => Some("the subscription is paused"),
             SubscriptionState::Disabled => Some("the subscription is disabled"),
-            SubscriptionState::Active if self.failing_since.is_some() && self.open + self.failed > 0 => {
+            SubscriptionState::Active
+                if self.failing_since.is_some() && self.open + self.failed > 0 =>
+            {
                 Some(self.last_error.as_deref().unwrap_or("no request succeeds"))
             }
             SubscriptionState::Active | SubscriptionState::Deleted => None,
@@ -119,7 +125,9 @@ impl Subscription {
 
     /// Whether it is idle because its filter has excluded all recent events.
     pub fn matches_nothing(&self) -> bool {
-        self.state == SubscriptionState::Active && self.pending() == 0 && self.unmatched >= MIN_UNMATCHED
+        self.state == SubscriptionState::Active
+            && self.pending() == 0
+            && self.unmatched >= MIN_UNMATCHED
     }
 }
 
@@ -278,7 +286,10 @@ mod tests {
 
     #[test]
     fn operators_reason_is_not_taken_for_a_code() {
-        assert_eq!(describe_state_reason(Some("ada@example.com"), "gone"), "gone");
+        assert_eq!(
+            describe_state_reason(Some("ada@example.com"), "gone"),
+            "gone"
+        );
         assert!(describe_state_reason(Some(DISABLED_BY_WORKER), "gone").contains("410"));
     }
 }

@@ -125,7 +125,11 @@ impl NewSource {
     /// # Errors
     /// Names a member that is missing, unknown or has the wrong type, without its value.
     pub fn parse(mut members: Map<String, Value>) -> Result<Self, FieldError> {
-        check_names(&members, &["name", "secret", "generate_secret", "restore"], SourceSettings::NAMES)?;
+        check_names(
+            &members,
+            &["name", "secret", "generate_secret", "restore"],
+            SourceSettings::NAMES,
+        )?;
         Ok(Self {
             name: optional(&mut members, "name")?.ok_or_else(|| missing("name"))?,
             secret: optional(&mut members, "secret")?,
@@ -155,8 +159,15 @@ impl SourceChange {
     /// Names a member that is unknown or has the wrong type, without its value.
     pub fn parse(mut members: Map<String, Value>) -> Result<Self, FieldError> {
         check_names(&members, &["secret"], SourceSettings::NAMES)?;
-        let secret = if members.contains_key("recover") { optional(&mut members, "secret")? } else { None };
-        Ok(Self { secret, settings: SourceSettings::parse(members)? })
+        let secret = if members.contains_key("recover") {
+            optional(&mut members, "secret")?
+        } else {
+            None
+        };
+        Ok(Self {
+            secret,
+            settings: SourceSettings::parse(members)?,
+        })
     }
 }
 
@@ -181,7 +192,11 @@ impl NewSourceSecret {
     /// # Errors
     /// Names a member that is unknown or has the wrong type, without its value.
     pub fn parse(mut members: Map<String, Value>) -> Result<Self, FieldError> {
-        check_names(&members, &["secret", "generate_secret", "overlap_seconds"], &[])?;
+        check_names(
+            &members,
+            &["secret", "generate_secret", "overlap_seconds"],
+            &[],
+        )?;
         Ok(Self {
             secret: optional(&mut members, "secret")?,
             generate_secret: optional(&mut members, "generate_secret")?.unwrap_or(false),
@@ -206,7 +221,9 @@ pub struct ChangedSource {
 }
 
 /// Tells null from a missing member.
-fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(reader: D) -> Result<Option<Option<T>>, D::Error> {
+fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    reader: D,
+) -> Result<Option<Option<T>>, D::Error> {
     Option::deserialize(reader).map(Some)
 }
 
@@ -218,13 +235,21 @@ fn optional<T: DeserializeOwned>(
 }
 
 /// Rejects a member that is neither in `own` nor in `settings`.
-fn check_names(members: &Map<String, Value>, own: &[&str], settings: &[&str]) -> Result<(), FieldError> {
+fn check_names(
+    members: &Map<String, Value>,
+    own: &[&str],
+    settings: &[&str],
+) -> Result<(), FieldError> {
     let known = [own, settings].concat();
-    let Some(name) = members.keys().find(|name| !known.contains(&name.as_str())) else { return Ok(()) };
+    let Some(name) = members.keys().find(|name| !known.contains(&name.as_str())) else {
+        return Ok(());
+    };
     let message = match name.as_str() {
         "name" => "cannot be changed: create another source",
         "secret" | "generate_secret" => "is not a setting: use POST /api/sources/{name}/secret",
-        name if FILE_ONLY.contains(&name) => "is not available for a managed source: use hooks.yaml",
+        name if FILE_ONLY.contains(&name) => {
+            "is not available for a managed source: use hooks.yaml"
+        }
         _ => return Err(unknown(name, &known)),
     };
     Err(FieldError::new(name, message))

@@ -115,7 +115,9 @@ impl<'de> Deserialize<'de> for Body<'_> {
         if text == BY_REFERENCE {
             return Ok(Self::Reference);
         }
-        let bytes = STANDARD.decode(text).map_err(|_| de::Error::custom("its body is not base64"))?;
+        let bytes = STANDARD
+            .decode(text)
+            .map_err(|_| de::Error::custom("its body is not base64"))?;
         Ok(Self::Inline(bytes.into()))
     }
 }

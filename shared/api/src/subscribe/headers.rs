@@ -40,7 +40,11 @@ impl Serialize for JoinedHeaders<'_> {
 fn canonical(name: &[u8]) -> String {
     let mut start = true;
     let cased = name.iter().map(|byte| {
-        let cased = if start { byte.to_ascii_uppercase() } else { byte.to_ascii_lowercase() };
+        let cased = if start {
+            byte.to_ascii_uppercase()
+        } else {
+            byte.to_ascii_lowercase()
+        };
         start = *byte == b'-';
         cased
     });
@@ -51,7 +55,12 @@ fn canonical(name: &[u8]) -> String {
 impl<'de> Deserialize<'de> for JoinedHeaders<'_> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let members = BTreeMap::<String, String>::deserialize(deserializer)?;
-        Ok(Self(members.into_iter().map(|(name, value)| (name.into_bytes(), value.into_bytes())).collect()))
+        Ok(Self(
+            members
+                .into_iter()
+                .map(|(name, value)| (name.into_bytes(), value.into_bytes()))
+                .collect(),
+        ))
     }
 }
 
@@ -71,7 +80,9 @@ impl Serialize for HeaderList<'_> {
         serializer.collect_seq(self.0.iter().map(|(name, value)| {
             let value = match std::str::from_utf8(value) {
                 Ok(text) => HeaderValue::Text(text.into()),
-                Err(_) => HeaderValue::Bytes { base64: STANDARD.encode(value) },
+                Err(_) => HeaderValue::Bytes {
+                    base64: STANDARD.encode(value),
+                },
             };
             (String::from_utf8_lossy(name), value)
         }))
@@ -87,6 +98,10 @@ impl<'de> Deserialize<'de> for HeaderList<'_> {
                 Err(_) => Err(de::Error::custom("a header is not base64")),
             },
         };
-        Vec::deserialize(deserializer)?.into_iter().map(decode).collect::<Result<_, _>>().map(Self)
+        Vec::deserialize(deserializer)?
+            .into_iter()
+            .map(decode)
+            .collect::<Result<_, _>>()
+            .map(Self)
     }
 }

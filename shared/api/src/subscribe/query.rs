@@ -77,8 +77,14 @@ impl EventQuery {
     /// The query for the page that continues after `sequence`.
     pub fn continue_after(&self, sequence: i64) -> Self {
         match self.order() {
-            Order::NewestFirst => Self { before: Some(sequence), ..self.clone() },
-            Order::OldestFirst => Self { after: Some(sequence), ..self.clone() },
+            Order::NewestFirst => Self {
+                before: Some(sequence),
+                ..self.clone()
+            },
+            Order::OldestFirst => Self {
+                after: Some(sequence),
+                ..self.clone()
+            },
         }
     }
 }
@@ -149,12 +155,19 @@ fn parameter<'de, D: Deserializer<'de>, T>(
 ) -> Result<Option<T>, D::Error> {
     let values = Vec::<String>::deserialize(deserializer)?;
     let value = values.iter().rfind(|value| !value.is_empty());
-    value.map(|value| parse(value)).transpose().map_err(de::Error::custom)
+    value
+        .map(|value| parse(value))
+        .transpose()
+        .map_err(de::Error::custom)
 }
 
 fn sequence<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i64>, D::Error> {
     parameter(deserializer, |value| {
-        value.parse().ok().filter(|sequence| *sequence >= 0).ok_or_else(|| "must be a sequence number".into())
+        value
+            .parse()
+            .ok()
+            .filter(|sequence| *sequence >= 0)
+            .ok_or_else(|| "must be a sequence number".into())
     })
 }
 
@@ -172,7 +185,10 @@ fn text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D:
 
 fn limit<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i64>, D::Error> {
     parameter(deserializer, |value| {
-        let limit = value.parse().ok().filter(|limit| (1..=EventQuery::MAX_LIMIT).contains(limit));
+        let limit = value
+            .parse()
+            .ok()
+            .filter(|limit| (1..=EventQuery::MAX_LIMIT).contains(limit));
         limit.ok_or_else(|| format!("must be a number from 1 to {}", EventQuery::MAX_LIMIT).into())
     })
 }

@@ -49,7 +49,11 @@ impl Comment {
     pub fn parse(text: &str) -> Option<Self> {
         let missed = |count: &str, range: &str| {
             let (first, last) = range.split_once("..")?;
-            Some(Missed { count: count.parse().ok()?, first: first.parse().ok()?, last: last.parse().ok()? })
+            Some(Missed {
+                count: count.parse().ok()?,
+                first: first.parse().ok()?,
+                last: last.parse().ok()?,
+            })
         };
         match text.split_whitespace().collect::<Vec<_>>()[..] {
             ["keepalive"] => Some(Self::Keepalive),
@@ -110,14 +114,21 @@ mod tests {
 
     #[test]
     fn comments_parse_as_they_display() {
-        let missed = Missed { count: 3, first: 37, last: 41 };
+        let missed = Missed {
+            count: 3,
+            first: 37,
+            last: 41,
+        };
         for (comment, text) in [
             (Comment::Keepalive, "keepalive"),
             (Comment::Skipped(missed), "skipped 3 stale events 37..41"),
             (Comment::Gone(missed), "gone 3 events 37..41"),
             (Comment::AheadOfLog, "ahead of log"),
         ] {
-            assert_eq!((comment.to_string().as_str(), Comment::parse(text)), (text, Some(comment)));
+            assert_eq!(
+                (comment.to_string().as_str(), Comment::parse(text)),
+                (text, Some(comment))
+            );
         }
         assert_eq!(Comment::parse("skipped some events"), None);
     }

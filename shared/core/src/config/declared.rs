@@ -20,7 +20,9 @@ const TLS_FILES: [&str; 3] = ["ca", "cert", "key"];
 /// # Errors
 /// All invalid settings, each with its path below `push.subscriptions`.
 pub fn read(config: &Config, folder: &Path, env: Env<'_>) -> Checked<Vec<NewSubscription>> {
-    entries(config, |members| resolve(&members, folder, env).map_err(|error| vec![error]))
+    entries(config, |members| {
+        resolve(&members, folder, env).map_err(|error| vec![error])
+    })
 }
 
 /// Checks the settings that need neither a variable nor a file.
@@ -37,16 +39,23 @@ pub fn check(config: &Config) -> Checked<()> {
 }
 
 /// `prepare` turns the keys of an entry into the members that the API takes.
-fn entries(config: &Config, prepare: impl Fn(Members) -> Checked<Members>) -> Checked<Vec<NewSubscription>> {
-    let Some(value) = &config.push.subscriptions else { return Ok(Vec::new()) };
+fn entries(
+    config: &Config,
+    prepare: impl Fn(Members) -> Checked<Members>,
+) -> Checked<Vec<NewSubscription>> {
+    let Some(value) = &config.push.subscriptions else {
+        return Ok(Vec::new());
+    };
     let Value::Object(map) = value else {
-        let message =
-            "must be a mapping from names to settings, such as `shop: {source: demo, url: \"https://…\"}`";
+        let message = "must be a mapping from names to settings, such as `shop: {source: demo, url: \"https://…\"}`";
         return Err(vec![FieldError::new("push.subscriptions", message)]);
     };
     let (mut all, mut errors) = (Vec::new(), Vec::new());
     for (name, entry) in map {
-        match known_keys(entry).and_then(&prepare).and_then(|members| read_entry(config, name, members)) {
+        match known_keys(entry)
+            .and_then(&prepare)
+            .and_then(|members| read_entry(config, name, members))
+        {
             Ok(read) => all.push(read),
             Err(found) => errors.extend(found.into_iter().map(|error| {
                 let path = format!("push.subscriptions.{name}.{}", error.field);
@@ -54,14 +63,25 @@ fn entries(config: &Config, prepare: impl Fn(Members) -> Checked<Members>) -> Ch
             })),
         }
     }
-    if errors.is_empty() { Ok(all) } else { Err(errors) }
+    if errors.is_empty() {
+        Ok(all)
+    } else {
+        Err(errors)
+    }
 }
 
 /// The keys of an entry: the API's members, with `transform_file` in place of `transform`.
 fn keys() -> Vec<String> {
-    let Value::Object(members) = json!(NewSubscription::new("", "", "")) else { return Vec::new() };
-    let settings = members.into_iter().map(|(name, _)| name).filter(|name| name != "transform");
-    settings.chain(["secret", "transform_file"].map(str::to_owned)).collect()
+    let Value::Object(members) = json!(NewSubscription::new("", "", "")) else {
+        return Vec::new();
+    };
+    let settings = members
+        .into_iter()
+        .map(|(name, _)| name)
+        .filter(|name| name != "transform");
+    settings
+        .chain(["secret", "transform_file"].map(str::to_owned))
+        .collect()
 }
 
 fn known_keys(entry: &Value) -> Checked<Members> {
@@ -79,15 +99,25 @@ fn known_keys(entry: &Value) -> Checked<Members> {
         ),
         _ => hooks_api::body::unknown(name, &keys.iter().map(String::as_str).collect::<Vec<_>>()),
     };
-    let errors: Vec<_> = members.keys().filter(|name| !keys.contains(name)).map(unknown).collect();
-    if errors.is_empty() { Ok(members.clone()) } else { Err(errors) }
+    let errors: Vec<_> = members
+        .keys()
+        .filter(|name| !keys.contains(name))
+        .map(unknown)
+        .collect();
+    if errors.is_empty() {
+        Ok(members.clone())
+    } else {
+        Err(errors)
+    }
 }
 
 /// Leaves out a key that needs a variable or a file. A required one gets a valid placeholder.
 fn literal((name, value): (String, Value)) -> Option<(String, Value)> {
     let has_file = match name.as_str() {
         "transform_file" => true,
-        "tls" => TLS_FILES.iter().any(|member| value.get(format!("{member}_file")).is_some()),
+        "tls" => TLS_FILES
+            .iter()
+            .any(|member| value.get(format!("{member}_file")).is_some()),
         _ => false,
     };
     if !has_file && !value.to_string().contains("${") {
@@ -150,11 +180,14 @@ fn read_file(members: &mut Members, name: &str, folder: &Path) -> Result<(), Fie
             return Ok(());
         }
         // An error would repeat a private key that was pasted here.
-        Some(Value::String(path)) if !path.contains('\n') && !path.starts_with("-----") => folder.join(path),
+        Some(Value::String(path)) if !path.contains('\n') && !path.starts_with("-----") => {
+            folder.join(path)
+        }
         Some(_) => return Err(FieldError::new(key, "must be the path of a file")),
     };
-    let text = secret_file::read(&path)
-        .map_err(|error| FieldError::new(key, format!("{} cannot be read: {error}", path.display())))?;
+    let text = secret_file::read(&path).map_err(|error| {
+        FieldError::new(key, format!("{} cannot be read: {error}", path.display()))
+    })?;
     members.insert(name.to_owned(), text.expose_secret().into());
     Ok(())
 }
@@ -162,22 +195,36 @@ fn read_file(members: &mut Members, name: &str, folder: &Path) -> Result<(), Fie
 fn read_entry(config: &Config, name: &str, mut members: Members) -> Checked<NewSubscription> {
     let defaults = json!(NewSubscription::new("", "", ""));
     for (key, value) in &mut members {
-        let is_typed = matches!(defaults[key], Value::Number(_) | Value::Bool(_) | Value::Array(_));
+        let is_typed = matches!(
+            defaults[key],
+            Value::Number(_) | Value::Bool(_) | Value::Array(_)
+        );
         if is_typed || key == "rate" || key == "start" {
             parse_scalars(value);
         }
     }
     members.insert("name".to_owned(), name.into());
-    let source = members.get("source").and_then(Value::as_str).and_then(|name| config.sources.get(name));
+    let source = members
+        .get("source")
+        .and_then(Value::as_str)
+        .and_then(|name| config.sources.get(name));
     sign_by_default(&mut members, source.is_some_and(Source::is_published));
     let read = NewSubscription::read(members)?;
     let mut errors = read.errors();
     let may_be_managed = config.managed_sources && super::check_name(&read.source).is_ok();
-    if !config.sources.contains_key(&read.source) && read.source != SYSTEM_SOURCE && !may_be_managed {
+    if !config.sources.contains_key(&read.source) && read.source != SYSTEM_SOURCE && !may_be_managed
+    {
         errors.push(FieldError::new(
             "source",
-            format!("there is no source `{}`: use one that `sources` defines", read.source),
+            format!(
+                "there is no source `{}`: use one that `sources` defines",
+                read.source
+            ),
         ));
     }
-    if errors.is_empty() { Ok(read) } else { Err(errors) }
+    if errors.is_empty() {
+        Ok(read)
+    } else {
+        Err(errors)
+    }
 }

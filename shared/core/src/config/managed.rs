@@ -34,10 +34,18 @@ impl Config {
         let members = Value::Object(members);
         let size = members.to_string().len();
         if size > MAX_SETTINGS {
-            let largest = members.as_object().into_iter().flatten().max_by_key(|(_, v)| v.to_string().len());
-            let message =
-                format!("is too long: the settings have {size} bytes, and the limit is {MAX_SETTINGS}");
-            return Err(vec![FieldError::new(largest.map_or("", |(key, _)| key), message)]);
+            let largest = members
+                .as_object()
+                .into_iter()
+                .flatten()
+                .max_by_key(|(_, v)| v.to_string().len());
+            let message = format!(
+                "is too long: the settings have {size} bytes, and the limit is {MAX_SETTINGS}"
+            );
+            return Err(vec![FieldError::new(
+                largest.map_or("", |(key, _)| key),
+                message,
+            )]);
         }
         let errors = Errors::default();
         if let Err(error) = check_name(name) {
@@ -55,7 +63,10 @@ impl Config {
         let source = read.source(Table::literal(&members, &errors));
         let errors = errors.into_vec();
         if errors.is_empty() {
-            Ok(Source { managed: Some(Managed::default()), ..source })
+            Ok(Source {
+                managed: Some(Managed::default()),
+                ..source
+            })
         } else {
             Err(errors)
         }
@@ -67,11 +78,17 @@ fn reject_keys(settings: &Map<String, Value>, verifier: &Value, errors: &Errors)
         if FILE_KEYS.contains(&key) {
             errors.add(key, USE_THE_FILE);
         } else if SEPARATE_KEYS.contains(&key) {
-            errors.add(key, "is stored apart from the settings: remove it from them");
+            errors.add(
+                key,
+                "is stored apart from the settings: remove it from them",
+            );
         }
     }
     // It would let an administrator choose where ingest sends requests.
-    if settings.get("recover").is_some_and(|recover| recover.get("api_url").is_some()) {
+    if settings
+        .get("recover")
+        .is_some_and(|recover| recover.get("api_url").is_some())
+    {
         errors.add("recover.api_url", USE_THE_FILE);
     }
     visit("verifier", verifier, &mut |path, key, _| {
@@ -85,7 +102,10 @@ fn reject_keys(settings: &Map<String, Value>, verifier: &Value, errors: &Errors)
 fn reject_null_characters(members: &Value, errors: &Errors) {
     visit("", members, &mut |path, key, value| {
         if key.contains('\0') || value.as_str().is_some_and(|text| text.contains('\0')) {
-            errors.add(path.replace('\0', ""), "contains the character U+0000: remove it");
+            errors.add(
+                path.replace('\0', ""),
+                "contains the character U+0000: remove it",
+            );
         }
     });
 }
@@ -94,12 +114,15 @@ fn reject_null_characters(members: &Value, errors: &Errors) {
 fn visit(path: &str, value: &Value, found: &mut impl FnMut(&str, &str, &Value)) {
     let dot = if path.is_empty() { "" } else { "." };
     let inside: Vec<(String, &str, &Value)> = match value {
-        Value::Object(map) => {
-            map.iter().map(|(key, v)| (format!("{path}{dot}{key}"), key.as_str(), v)).collect()
-        }
-        Value::Array(items) => {
-            items.iter().enumerate().map(|(n, v)| (format!("{path}[{n}]"), "", v)).collect()
-        }
+        Value::Object(map) => map
+            .iter()
+            .map(|(key, v)| (format!("{path}{dot}{key}"), key.as_str(), v))
+            .collect(),
+        Value::Array(items) => items
+            .iter()
+            .enumerate()
+            .map(|(n, v)| (format!("{path}[{n}]"), "", v))
+            .collect(),
         _ => Vec::new(),
     };
     for (path, key, value) in inside {
@@ -116,15 +139,28 @@ mod tests {
 
     fn read(name: &str, verifier: &Value, settings: &Value) -> Result<Source, Vec<FieldError>> {
         let env = |_: &str| Some("from the environment".to_owned());
-        let config = parse("hooks.yaml", "retention: forever", Path::new(""), Service::Ingest, &env);
-        config.expect("valid").read_managed(name, verifier, settings.as_object().expect("a mapping"))
+        let config = parse(
+            "hooks.yaml",
+            "retention: forever",
+            Path::new(""),
+            Service::Ingest,
+            &env,
+        );
+        config.expect("valid").read_managed(
+            name,
+            verifier,
+            settings.as_object().expect("a mapping"),
+        )
     }
 
     #[test]
     fn variables_stay_as_they_are_and_defaults_come_from_the_file() {
         let ack = json!({"body": "${HOME} $${HOME} ${"});
         let source = read("a", &json!({"header": "${HOME}"}), &json!({"ack": ack})).expect("valid");
-        assert_eq!((source.ack, source.retention), (Some(ack), Retention::Forever));
+        assert_eq!(
+            (source.ack, source.retention),
+            (Some(ack), Retention::Forever)
+        );
         assert_eq!(source.verifier["header"], "${HOME}");
     }
 
@@ -132,10 +168,28 @@ mod tests {
     fn errors_name_the_field() {
         let github = || json!("github");
         for (name, verifier, settings, field, part) in [
-            ("hooks.system", github(), json!({}), "name", "belong to the relay"),
-            ("a", github(), json!({"retention": "1s"}), "retention", "too short"),
+            (
+                "hooks.system",
+                github(),
+                json!({}),
+                "name",
+                "belong to the relay",
+            ),
+            (
+                "a",
+                github(),
+                json!({"retention": "1s"}),
+                "retention",
+                "too short",
+            ),
             ("a", github(), json!({"colour": 1}), "colour", "unknown key"),
-            ("a", github(), json!({"secret_file": "/etc/passwd"}), "secret_file", "use hooks.yaml"),
+            (
+                "a",
+                github(),
+                json!({"secret_file": "/etc/passwd"}),
+                "secret_file",
+                "use hooks.yaml",
+            ),
             (
                 "a",
                 github(),
@@ -143,7 +197,13 @@ mod tests {
                 "recover.api_url",
                 "use hooks.yaml",
             ),
-            ("a", github(), json!({"verify_token": "x"}), "verify_token", "stored apart"),
+            (
+                "a",
+                github(),
+                json!({"verify_token": "x"}),
+                "verify_token",
+                "stored apart",
+            ),
             (
                 "a",
                 json!([{"all": [{"secret": "x"}]}]),
@@ -151,11 +211,26 @@ mod tests {
                 "verifier[0].all[0].secret",
                 "use hooks.yaml",
             ),
-            ("a", github(), json!({"ack": {"body": "\0"}}), "ack.body", "U+0000"),
-            ("a", github(), json!({"ack": {"body": "x".repeat(MAX_SETTINGS)}}), "ack", "too long"),
+            (
+                "a",
+                github(),
+                json!({"ack": {"body": "\0"}}),
+                "ack.body",
+                "U+0000",
+            ),
+            (
+                "a",
+                github(),
+                json!({"ack": {"body": "x".repeat(MAX_SETTINGS)}}),
+                "ack",
+                "too long",
+            ),
         ] {
             let errors = read(name, &verifier, &settings).expect_err(field);
-            assert!(matches!(&errors[..], [e] if e.field == field && e.message.contains(part)), "{errors:?}");
+            assert!(
+                matches!(&errors[..], [e] if e.field == field && e.message.contains(part)),
+                "{errors:?}"
+            );
         }
     }
 }

@@ -175,7 +175,11 @@ pub struct ConfigError {
 impl fmt::Display for ConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = self.errors.len();
-        write!(f, "the configuration has {count} error{}:", if count == 1 { "" } else { "s" })?;
+        write!(
+            f,
+            "the configuration has {count} error{}:",
+            if count == 1 { "" } else { "s" }
+        )?;
         for (line, error) in &self.errors {
             let line = line.map(|line| format!(":{line}")).unwrap_or_default();
             write!(f, "\n  {}{line}: {error}", self.file)?;
@@ -195,7 +199,10 @@ impl ConfigError {
 
     fn located(file: &str, text: &str, errors: Vec<FieldError>) -> Self {
         let with_line = |error: FieldError| (yaml::find_line(text, &error.field), error);
-        Self { file: file.to_owned(), errors: errors.into_iter().map(with_line).collect() }
+        Self {
+            file: file.to_owned(),
+            errors: errors.into_iter().map(with_line).collect(),
+        }
     }
 }
 
@@ -233,10 +240,17 @@ const MAX_SNIPPET: usize = 256 * 1024;
 /// If the text is too long or not valid YAML. The message has the line, if it is known.
 pub fn parse_yaml(text: &str) -> Result<serde_json::Value, FieldError> {
     if text.len() > MAX_SNIPPET {
-        return Err(format!("has {} bytes, but must not have more than {MAX_SNIPPET}", text.len()).into());
+        return Err(format!(
+            "has {} bytes, but must not have more than {MAX_SNIPPET}",
+            text.len()
+        )
+        .into());
     }
     yaml::parse(text).map_err(|found| {
-        let line = found.line.map(|line| format!("line {line}: ")).unwrap_or_default();
+        let line = found
+            .line
+            .map(|line| format!("line {line}: "))
+            .unwrap_or_default();
         format!("{line}{}", found.error).into()
     })
 }
@@ -252,17 +266,27 @@ pub fn parse(
     service: Service,
     env: Env<'_>,
 ) -> Result<Config, ConfigError> {
-    let tree = yaml::parse(text)
-        .map_err(|found| ConfigError { file: file.to_owned(), errors: vec![(found.line, found.error)] })?;
+    let tree = yaml::parse(text).map_err(|found| ConfigError {
+        file: file.to_owned(),
+        errors: vec![(found.line, found.error)],
+    })?;
     let errors = Errors::default();
     reject_unquoted_secrets("", &tree, &errors);
     let root = Table::new("", Some(&tree), env, &errors);
-    let reader = Reader { service, folder: folder.to_path_buf(), errors: &errors };
+    let reader = Reader {
+        service,
+        folder: folder.to_path_buf(),
+        errors: &errors,
+    };
     let mut config = reader.read(root);
     config.hash = hex::encode(&Sha256::digest(text.as_bytes())[..8]);
     config.restart_hash = restart_hash(tree.clone());
     let errors = errors.into_vec();
-    if errors.is_empty() { Ok(config) } else { Err(ConfigError::located(file, text, errors)) }
+    if errors.is_empty() {
+        Ok(config)
+    } else {
+        Err(ConfigError::located(file, text, errors))
+    }
 }
 
 /// The top-level keys that every service applies while it runs.
@@ -285,7 +309,8 @@ fn restart_hash(tree: serde_json::Value) -> Vec<u8> {
         push.shift_remove("subscriptions");
     }
     keys.retain(|key, value| {
-        !APPLIED_IN_PLACE.contains(&key.as_str()) && value.as_object().is_none_or(|map| !map.is_empty())
+        !APPLIED_IN_PLACE.contains(&key.as_str())
+            && value.as_object().is_none_or(|map| !map.is_empty())
     });
     Sha256::digest(serde_json::Value::Object(keys).to_string()).to_vec()
 }
@@ -295,17 +320,29 @@ const SECRETS: [&str; 3] = ["secret", "secrets", "verify_token"];
 
 /// YAML changes secrets that it reads as numbers: `0x12ab` becomes 4779, `123.10` becomes 123.1.
 fn reject_unquoted_secrets(path: &str, value: &serde_json::Value, errors: &Errors) {
-    let serde_json::Value::Object(map) = value else { return };
+    let serde_json::Value::Object(map) = value else {
+        return;
+    };
     for (key, value) in map {
-        let path = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
+        let path = if path.is_empty() {
+            key.clone()
+        } else {
+            format!("{path}.{key}")
+        };
         let texts = match value {
             serde_json::Value::Array(items) => items.as_slice(),
             single => std::slice::from_ref(single),
         };
-        if SECRETS.contains(&key.as_str()) && texts.iter().any(|text| text.is_number() || text.is_boolean()) {
+        if SECRETS.contains(&key.as_str())
+            && texts
+                .iter()
+                .any(|text| text.is_number() || text.is_boolean())
+        {
             errors.add(path, yaml::NOT_A_STRING);
             continue;
         }
-        texts.iter().for_each(|inner| reject_unquoted_secrets(&path, inner, errors));
+        texts
+            .iter()
+            .for_each(|inner| reject_unquoted_secrets(&path, inner, errors));
     }
 }

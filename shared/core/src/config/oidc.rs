@@ -32,18 +32,27 @@ impl OidcSettings {
     pub(super) fn read(table: Table<'_>, service: Service) -> Self {
         for key in ["issuer", "client_id", "client_secret", "redirect_url"] {
             if table.raw(key).is_none() {
-                table.reject(key, "is missing: copy it from the client that you registered at the provider");
+                table.reject(
+                    key,
+                    "is missing: copy it from the client that you registered at the provider",
+                );
             }
         }
-        if table.raw("client_secret").is_some_and(|secret| !secret.is_string()) {
+        if table
+            .raw("client_secret")
+            .is_some_and(|secret| !secret.is_string())
+        {
             table.reject("client_secret", super::yaml::NOT_A_STRING);
         }
-        let secret = (service == Service::Inspector).then(|| table.parsed("client_secret", not_empty));
+        let secret =
+            (service == Service::Inspector).then(|| table.parsed("client_secret", not_empty));
         let settings = Self {
             issuer: table.parsed("issuer", secure_url).unwrap_or_default(),
             client_id: table.parsed("client_id", not_empty).unwrap_or_default(),
             client_secret: Secret::from(secret.flatten().unwrap_or_default()),
-            redirect_url: table.parsed("redirect_url", redirect_url).unwrap_or_default(),
+            redirect_url: table
+                .parsed("redirect_url", redirect_url)
+                .unwrap_or_default(),
             required: table.flag("required").unwrap_or(false),
             recheck_after: table.duration("recheck_after").unwrap_or(7 * DAY),
         };
@@ -61,20 +70,31 @@ impl OidcSettings {
 
     /// What pages call the provider: its host name.
     pub fn provider_name(&self) -> String {
-        Url::parse(&self.issuer).ok().and_then(|url| url.host_str().map(str::to_owned)).unwrap_or_default()
+        Url::parse(&self.issuer)
+            .ok()
+            .and_then(|url| url.host_str().map(str::to_owned))
+            .unwrap_or_default()
     }
 }
 
 fn not_empty(text: &str) -> Result<String, FieldError> {
-    if text.is_empty() { Err("must not be empty".into()) } else { Ok(text.to_owned()) }
+    if text.is_empty() {
+        Err("must not be empty".into())
+    } else {
+        Ok(text.to_owned())
+    }
 }
 
 fn secure_url(text: &str) -> Result<String, FieldError> {
-    let is_secure = |url: Url| url.scheme() == "https" || url.scheme() == "http" && is_loopback(&url);
+    let is_secure =
+        |url: Url| url.scheme() == "https" || url.scheme() == "http" && is_loopback(&url);
     if Url::parse(text).is_ok_and(is_secure) && !text.contains(['?', '#', '@']) {
         return Ok(text.to_owned());
     }
-    Err("must be an https:// URL without a query or credentials; http:// works only on loopback".into())
+    Err(
+        "must be an https:// URL without a query or credentials; http:// works only on loopback"
+            .into(),
+    )
 }
 
 fn redirect_url(text: &str) -> Result<String, FieldError> {

@@ -35,7 +35,10 @@ pub(super) fn read(
         Some(other) => {
             root.reject(
                 "outboxes",
-                format!("must be a mapping from names to settings, not {}", type_name(other)),
+                format!(
+                    "must be a mapping from names to settings, not {}",
+                    type_name(other)
+                ),
             );
             BTreeMap::new()
         }
@@ -44,7 +47,11 @@ pub(super) fn read(
 
 fn outbox(table: Table<'_>, service: Service, sources: &BTreeMap<String, Source>) -> Outbox {
     table.skip(&["database"]);
-    let database = if service.needs_secrets() { table.text("database").map(Secret::from) } else { None };
+    let database = if service.needs_secrets() {
+        table.text("database").map(Secret::from)
+    } else {
+        None
+    };
     let mut publish = BTreeMap::new();
     match table.raw("publish") {
         Some(Value::Object(map)) if !map.is_empty() => {

@@ -60,7 +60,9 @@ impl PushSettings {
     pub fn policy(&self) -> Result<Policy, FieldError> {
         let policy = Policy::parse(&self.allow_destinations).map_err(|error| error.to_string())?;
         let container_host = crate::dev::in_compose().then_some(crate::dev::COMPOSE_HOST);
-        Ok(policy.with_proxy(self.proxied()?).in_container(container_host))
+        Ok(policy
+            .with_proxy(self.proxied()?)
+            .in_container(container_host))
     }
 
     /// The hosts that are reached through `proxy`.
@@ -68,7 +70,8 @@ impl PushSettings {
     /// # Errors
     /// If an entry of `no_proxy` is no name, address or range.
     pub fn proxied(&self) -> Result<Proxied, FieldError> {
-        Proxied::parse(self.proxy.is_some(), &self.no_proxy).map_err(|error| format!("push.{error}").into())
+        Proxied::parse(self.proxy.is_some(), &self.no_proxy)
+            .map_err(|error| format!("push.{error}").into())
     }
 
     pub(super) fn read(table: Table<'_>, retention: &Retention) -> Self {
@@ -119,7 +122,10 @@ impl PushSettings {
     /// lease.
     fn check(&self, table: &Table<'_>) {
         if self.attempt_timeout.is_zero() || self.connect_timeout.is_zero() {
-            table.reject("attempt_timeout", "must be longer than zero, and so must push.connect_timeout");
+            table.reject(
+                "attempt_timeout",
+                "must be longer than zero, and so must push.connect_timeout",
+            );
         }
         if self.lease <= self.attempt_timeout + self.margin {
             table.reject(
@@ -148,8 +154,8 @@ impl PushSettings {
             );
         }
         for (index, text) in self.allow_destinations.iter().enumerate() {
-            let known =
-                matches!(text.as_str(), "loopback" | "private") || text.parse::<ipnet::IpNet>().is_ok();
+            let known = matches!(text.as_str(), "loopback" | "private")
+                || text.parse::<ipnet::IpNet>().is_ok();
             if !known {
                 table.reject(
                     &format!("allow_destinations[{index}]"),

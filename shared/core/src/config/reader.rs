@@ -3,8 +3,8 @@
 use super::table::{Errors, Table};
 use super::values::absolute_url;
 use super::{
-    Config, DedupeWindow, Env, IngestSettings, InspectorSettings, Listen, PushSettings, Retention, Service,
-    Source, SubscribeSettings, outbox, source,
+    Config, DedupeWindow, Env, IngestSettings, InspectorSettings, Listen, PushSettings, Retention,
+    Service, Source, SubscribeSettings, outbox, source,
 };
 use crate::Secret;
 use ipnet::IpNet;
@@ -26,7 +26,9 @@ impl Reader<'_> {
             body_size_limit: root.size("body_size_limit"),
             dedupe_window: root.parsed("dedupe_window", DedupeWindow::parse),
             skew_window: root.duration("skew_window").filter(|skew| !skew.is_zero()),
-            retention: root.parsed("retention", Retention::parse).unwrap_or_default(),
+            retention: root
+                .parsed("retention", Retention::parse)
+                .unwrap_or_default(),
         };
         let public_url = root.parsed("public_url", absolute_url);
         let trusted_proxies = networks(&root, "trusted_proxies");
@@ -66,13 +68,19 @@ impl Reader<'_> {
     /// In order of precedence: the service's own variable, the key in the file, `HOOKS_DATABASE_URL`.
     fn database(&self, root: &Table<'_>) -> (Secret, Listen) {
         let env = root.env();
-        let own = self.service.database_variable().and_then(env).filter(|url| !url.is_empty());
+        let own = self
+            .service
+            .database_variable()
+            .and_then(env)
+            .filter(|url| !url.is_empty());
         let url = match own {
             Some(url) => {
                 root.skip(&["database_url"]);
                 Some(url)
             }
-            None if root.has("database_url") && self.service != Service::Reader => root.text("database_url"),
+            None if root.has("database_url") && self.service != Service::Reader => {
+                root.text("database_url")
+            }
             None => {
                 root.skip(&["database_url"]);
                 env("HOOKS_DATABASE_URL").filter(|url| !url.is_empty())
@@ -80,7 +88,10 @@ impl Reader<'_> {
         };
         let needed = !matches!(self.service, Service::Hooksctl | Service::Reader);
         if url.is_none() && !root.has("database_url") && needed {
-            let own = self.service.database_variable().unwrap_or("HOOKS_DATABASE_URL");
+            let own = self
+                .service
+                .database_variable()
+                .unwrap_or("HOOKS_DATABASE_URL");
             root.reject(
                 "database_url",
                 format!("is missing: set it, or set the environment variable {own} or HOOKS_DATABASE_URL"),
@@ -98,7 +109,9 @@ impl Reader<'_> {
     fn read_database(&self, root: &Table<'_>) -> Option<Secret> {
         root.skip(&["read_database_url"]);
         let own = root.env()(self.service.read_database_variable()?).filter(|url| !url.is_empty());
-        own.or_else(|| root.text("read_database_url")).filter(|url| !url.is_empty()).map(Secret::from)
+        own.or_else(|| root.text("read_database_url"))
+            .filter(|url| !url.is_empty())
+            .map(Secret::from)
     }
 
     fn maintenance_url(&self, env: Env<'_>) -> Option<Secret> {
@@ -119,7 +132,12 @@ impl Reader<'_> {
                         self.errors.add(format!("sources.{name}"), message);
                         continue;
                     }
-                    let table = Table::new(format!("sources.{name}"), Some(value), root.env(), self.errors);
+                    let table = Table::new(
+                        format!("sources.{name}"),
+                        Some(value),
+                        root.env(),
+                        self.errors,
+                    );
                     let read = source::Read {
                         name,
                         defaults,
@@ -158,7 +176,9 @@ fn warnings(sources: &BTreeMap<String, Source>) -> Vec<String> {
 fn networks(table: &Table<'_>, key: &'static str) -> Vec<IpNet> {
     let mut out = Vec::new();
     for (index, text) in table.texts(key).unwrap_or_default().into_iter().enumerate() {
-        let parsed = text.parse::<IpNet>().or_else(|_| text.parse::<std::net::IpAddr>().map(IpNet::from));
+        let parsed = text
+            .parse::<IpNet>()
+            .or_else(|_| text.parse::<std::net::IpAddr>().map(IpNet::from));
         match parsed {
             Ok(net) => out.push(net),
             Err(_) => table.reject(

@@ -26,7 +26,11 @@ pub enum Provider {
 impl Recover {
     /// Which member of the mapping `recover` has the credential.
     pub fn credential_name(recover: &serde_json::Value) -> &'static str {
-        if recover["with"] == "github" && recover["app"].is_null() { "token" } else { "key" }
+        if recover["with"] == "github" && recover["app"].is_null() {
+            "token"
+        } else {
+            "key"
+        }
     }
 
     /// Checks that events which arrive are recognised as those that the provider lists. `preset` is that of the source's
@@ -52,9 +56,13 @@ impl Recover {
                 let key = if table.has("app") { "key" } else { "token" };
                 (github(&table)?, "https://api.github.com", key)
             }
-            Some("stripe") => {
-                (Provider::Stripe { hook: table.text("hook") }, "https://api.stripe.com", "key")
-            }
+            Some("stripe") => (
+                Provider::Stripe {
+                    hook: table.text("hook"),
+                },
+                "https://api.stripe.com",
+                "key",
+            ),
             _ => {
                 table.reject("with", "must be github or stripe");
                 return None;
@@ -64,12 +72,15 @@ impl Recover {
         if !(Duration::from_secs(60)..=Duration::from_secs(86_400)).contains(&every) {
             table.reject("every", "must be from 1m to 1d");
         }
-        let api_url = table.parsed("api_url", api_address).unwrap_or_else(|| api_url.to_owned());
+        let api_url = table
+            .parsed("api_url", api_address)
+            .unwrap_or_else(|| api_url.to_owned());
         let credential = match with_secrets {
             true => table.text(key).map(Secret::from),
             false => table.raw(key).map(|_| Secret::default()),
         };
-        let is_token = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic());
+        let is_token =
+            |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic());
         let is_pem = matches!(with, Provider::GitHub { app: Some(_), .. });
         match &credential {
             None if table.has(key) => {}
@@ -80,7 +91,12 @@ impl Recover {
             Some(_) => {}
         }
         table.finish();
-        Some(Self { with, api_url, every, credential: credential? })
+        Some(Self {
+            with,
+            api_url,
+            every,
+            credential: credential?,
+        })
     }
 }
 
@@ -95,19 +111,31 @@ fn github(table: &Table<'_>) -> Option<Provider> {
     }
     if table.has("app") {
         let app = table.parsed("app", |text| name(text, 1))?;
-        return Some(Provider::GitHub { hook: "app/hook".to_owned(), app: Some(app) });
+        return Some(Provider::GitHub {
+            hook: "app/hook".to_owned(),
+            app: Some(app),
+        });
     }
     let place = match table.parsed("repository", |text| name(text, 2)) {
         Some(repository) => format!("repos/{repository}"),
-        None => format!("orgs/{}", table.parsed("organization", |text| name(text, 1))?),
+        None => format!(
+            "orgs/{}",
+            table.parsed("organization", |text| name(text, 1))?
+        ),
     };
     let Some(hook) = table.count("hook", 1, i64::MAX as u64) else {
         if !table.has("hook") {
-            table.reject("hook", "is missing: it is the number at the end of the webhook's page on GitHub");
+            table.reject(
+                "hook",
+                "is missing: it is the number at the end of the webhook's page on GitHub",
+            );
         }
         return None;
     };
-    Some(Provider::GitHub { hook: format!("{place}/hooks/{hook}"), app: None })
+    Some(Provider::GitHub {
+        hook: format!("{place}/hooks/{hook}"),
+        app: None,
+    })
 }
 
 /// Accepts names that need no escaping in a path.

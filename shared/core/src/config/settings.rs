@@ -9,7 +9,9 @@ use std::time::Duration;
 
 /// Reads `max_connections`: how many connections to its database one process opens at most.
 pub(super) fn max_connections(table: &Table<'_>, least: u64, default: usize) -> u32 {
-    table.count("max_connections", least, 10_000).unwrap_or(default as u64) as u32
+    table
+        .count("max_connections", least, 10_000)
+        .unwrap_or(default as u64) as u32
 }
 
 /// `ingest:`
@@ -34,14 +36,24 @@ impl IngestSettings {
             lanes,
             max_connections: max_connections(&table, 4, lanes + 9),
             byte_budget: table.size("byte_budget").unwrap_or(256 << 20),
-            commit_deadline: table.duration("commit_deadline").unwrap_or(Duration::from_secs(10)),
-            hold_for: table.parsed("hold_for", hold_for).unwrap_or(Some(Duration::from_secs(3600))),
+            commit_deadline: table
+                .duration("commit_deadline")
+                .unwrap_or(Duration::from_secs(10)),
+            hold_for: table
+                .parsed("hold_for", hold_for)
+                .unwrap_or(Some(Duration::from_secs(3600))),
         };
         if settings.byte_budget < 1 << 20 {
-            table.reject("byte_budget", "must be at least 1MiB, the default size limit of one event");
+            table.reject(
+                "byte_budget",
+                "must be at least 1MiB, the default size limit of one event",
+            );
         }
         if settings.commit_deadline < Duration::from_millis(100) {
-            table.reject("commit_deadline", "must be at least 100ms, so that commits have time to finish");
+            table.reject(
+                "commit_deadline",
+                "must be at least 100ms, so that commits have time to finish",
+            );
         }
         table.finish();
         settings
@@ -81,11 +93,15 @@ impl SubscribeSettings {
     pub(super) fn read(table: Table<'_>) -> Self {
         let catch_up_reads = table.count("catch_up_reads", 1, 1024).unwrap_or(16) as usize;
         let settings = Self {
-            keepalive: table.duration("keepalive").unwrap_or(Duration::from_secs(15)),
+            keepalive: table
+                .duration("keepalive")
+                .unwrap_or(Duration::from_secs(15)),
             ring_bytes: table.size("ring_bytes").unwrap_or(16 << 20),
             catch_up_reads,
             max_connections: max_connections(&table, 3, catch_up_reads + 6),
-            stall_timeout: table.duration("stall_timeout").unwrap_or(Duration::from_secs(60)),
+            stall_timeout: table
+                .duration("stall_timeout")
+                .unwrap_or(Duration::from_secs(60)),
             allow_origins: table.texts("allow_origins").unwrap_or_default(),
         };
         for (index, text) in settings.allow_origins.iter().enumerate() {
@@ -109,8 +125,13 @@ impl SubscribeSettings {
 
 /// Checks that an origin is written exactly as browsers send it, because the service compares the two texts.
 fn check_origin(text: &str) -> Result<(), FieldError> {
-    let url = url::Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
-    match url.filter(|_| !text.contains('*')).map(|url| url.origin().ascii_serialization()) {
+    let url = url::Url::parse(text)
+        .ok()
+        .filter(|url| matches!(url.scheme(), "http" | "https"));
+    match url
+        .filter(|_| !text.contains('*'))
+        .map(|url| url.origin().ascii_serialization())
+    {
         Some(origin) if origin == text => Ok(()),
         Some(origin) => Err(format!("`{text}` is not an origin: use `{origin}`").into()),
         None => Err(FieldError::from(format!(
@@ -147,11 +168,15 @@ impl InspectorSettings {
 
     pub(super) fn read(table: Table<'_>, service: Service) -> Self {
         let settings = Self {
-            oidc: table.raw("oidc").map(|_| OidcSettings::read(table.table("oidc"), service)),
+            oidc: table
+                .raw("oidc")
+                .map(|_| OidcSettings::read(table.table("oidc"), service)),
             max_connections: max_connections(&table, 3, 10),
             hosts: table.texts("hosts").unwrap_or_default(),
             subscribe_url: table.parsed("subscribe_url", absolute_url),
-            session_ttl: table.duration("session_ttl").unwrap_or(Duration::from_secs(30 * 86_400)),
+            session_ttl: table
+                .duration("session_ttl")
+                .unwrap_or(Duration::from_secs(30 * 86_400)),
             secure_cookies: table
                 .parsed("secure_cookies", |text| match text {
                     "auto" => Ok(None),

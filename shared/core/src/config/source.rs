@@ -125,7 +125,15 @@ pub struct Source {
 impl Source {
     /// The path to which the provider sends events.
     pub fn path(&self) -> String {
-        format!("/{}/{}", if self.is_published() { "publish" } else { "ingest" }, self.name)
+        format!(
+            "/{}/{}",
+            if self.is_published() {
+                "publish"
+            } else {
+                "ingest"
+            },
+            self.name
+        )
     }
 
     /// Whether your own applications publish the events (`verifier: publish`).
@@ -175,7 +183,9 @@ pub(super) struct Read<'a> {
 impl Read<'_> {
     pub fn source(&self, table: Table<'_>) -> Source {
         let verifier = match table.raw("verifier") {
-            Some(raw) if self.with_secrets => table.value("verifier").unwrap_or_else(|| raw.clone()),
+            Some(raw) if self.with_secrets => {
+                table.value("verifier").unwrap_or_else(|| raw.clone())
+            }
             Some(raw) => with_public_variables(raw, &table),
             None => {
                 table.reject(
@@ -185,9 +195,16 @@ impl Read<'_> {
                 Value::Null
             }
         };
-        let secrets = if self.with_secrets { self.secrets(&table) } else { Vec::new() };
-        let verify_token =
-            if self.with_secrets { table.text("verify_token").map(Secret::from) } else { None };
+        let secrets = if self.with_secrets {
+            self.secrets(&table)
+        } else {
+            Vec::new()
+        };
+        let verify_token = if self.with_secrets {
+            table.text("verify_token").map(Secret::from)
+        } else {
+            None
+        };
         let secret_names = secret_names(&table);
         table.skip(&["secret", "secrets", "secret_file", "verify_token"]);
         let recover = match (self.with_secrets || self.recovers) && table.has("recover") {
@@ -203,11 +220,18 @@ impl Read<'_> {
             secret_names,
             skew_window: written_skew.filter(|skew| !skew.is_zero()),
             default_skew: self.defaults.skew_window,
-            dedupe_window: table.parsed("dedupe_window", DedupeWindow::parse).unwrap_or(match recover {
-                Some(Recover { with: Provider::Stripe { .. }, .. }) => DedupeWindow::STRIPE_RETRIES,
-                _ => self.defaults.dedupe_window.unwrap_or(DedupeWindow::DEFAULT),
-            }),
-            retention: table.parsed("retention", Retention::parse).unwrap_or(self.defaults.retention),
+            dedupe_window: table
+                .parsed("dedupe_window", DedupeWindow::parse)
+                .unwrap_or(match recover {
+                    Some(Recover {
+                        with: Provider::Stripe { .. },
+                        ..
+                    }) => DedupeWindow::STRIPE_RETRIES,
+                    _ => self.defaults.dedupe_window.unwrap_or(DedupeWindow::DEFAULT),
+                }),
+            retention: table
+                .parsed("retention", Retention::parse)
+                .unwrap_or(self.defaults.retention),
             body_size_limit: table.size("body_size_limit"),
             default_body_limit: self.defaults.body_size_limit,
             methods: methods(&table, &verifier),
@@ -226,7 +250,10 @@ impl Read<'_> {
             has_recover: table.has("recover"),
             skew_window_is_zero: written_skew.is_some_and(|skew| skew.is_zero()),
         };
-        if source.expect_every.is_some_and(|every| every < Duration::from_secs(60)) {
+        if source
+            .expect_every
+            .is_some_and(|every| every < Duration::from_secs(60))
+        {
             table.reject("expect_every", "is too short: use at least 1m");
         }
         if source.envelope && !source.is_published() {
@@ -240,21 +267,35 @@ impl Read<'_> {
     }
 
     fn secrets(&self, table: &Table<'_>) -> Vec<Secret> {
-        let given = ["secret", "secrets", "secret_file"].iter().filter(|key| table.has(key)).count();
+        let given = ["secret", "secrets", "secret_file"]
+            .iter()
+            .filter(|key| table.has(key))
+            .count();
         if given > 1 {
-            table.reject("secret", "set only one of `secret`, `secrets` and `secret_file`");
+            table.reject(
+                "secret",
+                "set only one of `secret`, `secrets` and `secret_file`",
+            );
         }
         if table.has("secret") {
-            table.text("secret").map(|text| vec![self.checked(table, "secret", text)]).unwrap_or_default()
+            table
+                .text("secret")
+                .map(|text| vec![self.checked(table, "secret", text)])
+                .unwrap_or_default()
         } else if table.has("secrets") {
             let texts = table.texts("secrets").unwrap_or_default();
             if texts.is_empty() {
                 table.reject("secrets", "is empty: list at least one secret");
             }
             let named = texts.into_iter().enumerate();
-            named.map(|(index, text)| self.checked(table, &format!("secrets[{index}]"), text)).collect()
+            named
+                .map(|(index, text)| self.checked(table, &format!("secrets[{index}]"), text))
+                .collect()
         } else if table.has("secret_file") {
-            table.text("secret_file").map(|path| self.secret_file(table, &path)).unwrap_or_default()
+            table
+                .text("secret_file")
+                .map(|path| self.secret_file(table, &path))
+                .unwrap_or_default()
         } else {
             Vec::new()
         }
@@ -298,7 +339,10 @@ const PUBLIC_KEYS: [&str; 3] = ["preset", "type", "timestamp"];
 fn with_public_variables(verifier: &Value, table: &Table<'_>) -> Value {
     let resolved = |value: &Value| table.resolve(value).unwrap_or_else(|_| value.clone());
     match verifier {
-        Value::Array(items) => items.iter().map(|item| with_public_variables(item, table)).collect(),
+        Value::Array(items) => items
+            .iter()
+            .map(|item| with_public_variables(item, table))
+            .collect(),
         Value::Object(map) => {
             let entries = map.iter().map(|(key, value)| match key.as_str() {
                 "of" => (key.clone(), with_public_variables(value, table)),
@@ -322,13 +366,20 @@ fn secret_names(table: &Table<'_>) -> Vec<String> {
     };
     let variable = |text: &Value| {
         let inside = text.as_str()?.strip_prefix("${")?.strip_suffix('}')?;
-        Some(inside.split_once(":-").map_or(inside, |(name, _)| name).to_owned())
+        Some(
+            inside
+                .split_once(":-")
+                .map_or(inside, |(name, _)| name)
+                .to_owned(),
+        )
     };
     texts.into_iter().filter_map(variable).collect()
 }
 
 fn methods(table: &Table<'_>, verifier: &Value) -> Vec<String> {
-    let Some(methods) = table.texts("methods") else { return hooks_verify::default_methods(verifier) };
+    let Some(methods) = table.texts("methods") else {
+        return hooks_verify::default_methods(verifier);
+    };
     if methods.is_empty() {
         table.reject("methods", "is empty: list at least one HTTP method");
     }
@@ -351,7 +402,9 @@ fn methods(table: &Table<'_>, verifier: &Value) -> Vec<String> {
 pub fn check_name(name: &str) -> Result<(), FieldError> {
     // A token for such a source would have the rights of that scope.
     if crate::token::is_special(name) {
-        return Err(format!("`{name}` is reserved for a scope of tokens: choose another name").into());
+        return Err(
+            format!("`{name}` is reserved for a scope of tokens: choose another name").into(),
+        );
     }
     let good = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
     let fits = name.len() <= 63
@@ -361,7 +414,9 @@ pub fn check_name(name: &str) -> Result<(), FieldError> {
         return Ok(());
     }
     if name.starts_with("hooks.") {
-        return Err("names that begin with `hooks.` belong to the relay: choose another name".into());
+        return Err(
+            "names that begin with `hooks.` belong to the relay: choose another name".into(),
+        );
     }
     Err(FieldError::from(format!(
         "`{name}` is not a valid source name: use at most 63 lower-case letters, digits, _ and -, and begin with a letter or digit"

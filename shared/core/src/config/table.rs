@@ -37,26 +37,48 @@ static EMPTY: std::sync::LazyLock<Map<String, Value>> = std::sync::LazyLock::new
 
 impl<'a> Table<'a> {
     /// A missing value or null is an empty table.
-    pub fn new(path: impl Into<String>, value: Option<&'a Value>, env: Env<'a>, errors: &'a Errors) -> Self {
+    pub fn new(
+        path: impl Into<String>,
+        value: Option<&'a Value>,
+        env: Env<'a>,
+        errors: &'a Errors,
+    ) -> Self {
         let path = path.into();
         let map = match value {
             Some(Value::Object(map)) => map,
             None | Some(Value::Null) => &EMPTY,
             Some(other) => {
-                errors.add(path.as_str(), format!("must be a mapping, not {}", type_name(other)));
+                errors.add(
+                    path.as_str(),
+                    format!("must be a mapping, not {}", type_name(other)),
+                );
                 &EMPTY
             }
         };
-        Self { path, map, env, is_literal: false, errors, known: RefCell::default() }
+        Self {
+            path,
+            map,
+            env,
+            is_literal: false,
+            errors,
+            known: RefCell::default(),
+        }
     }
 
     /// A table without variables.
     pub fn literal(value: &'a Value, errors: &'a Errors) -> Self {
-        Self { is_literal: true, ..Self::new("", Some(value), &|_| None, errors) }
+        Self {
+            is_literal: true,
+            ..Self::new("", Some(value), &|_| None, errors)
+        }
     }
 
     pub fn key(&self, key: &str) -> String {
-        if self.path.is_empty() { key.to_owned() } else { format!("{}.{key}", self.path) }
+        if self.path.is_empty() {
+            key.to_owned()
+        } else {
+            format!("{}.{key}", self.path)
+        }
     }
 
     pub fn reject(&self, key: &str, message: impl ToString) {
@@ -76,12 +98,18 @@ impl<'a> Table<'a> {
     pub fn value(&self, key: &'static str) -> Option<Value> {
         self.known.borrow_mut().push(key);
         let value = self.map.get(key).filter(|value| !value.is_null())?;
-        self.resolve(value).map_err(|bad| self.reject(&format!("{key}{}", bad.field), bad.message)).ok()
+        self.resolve(value)
+            .map_err(|bad| self.reject(&format!("{key}{}", bad.field), bad.message))
+            .ok()
     }
 
     /// Replaces the variables in a value, unless the table is literal.
     pub fn resolve(&self, value: &Value) -> Result<Value, FieldError> {
-        if self.is_literal { Ok(value.clone()) } else { resolve(value, self.env) }
+        if self.is_literal {
+            Ok(value.clone())
+        } else {
+            resolve(value, self.env)
+        }
     }
 
     /// Returns the value with its variables unreplaced.
@@ -102,9 +130,15 @@ impl<'a> Table<'a> {
         }
     }
 
-    pub fn parsed<T>(&self, key: &'static str, parse: impl Fn(&str) -> Result<T, FieldError>) -> Option<T> {
+    pub fn parsed<T>(
+        &self,
+        key: &'static str,
+        parse: impl Fn(&str) -> Result<T, FieldError>,
+    ) -> Option<T> {
         let text = self.text(key)?;
-        parse(&text).map_err(|message| self.reject(key, message)).ok()
+        parse(&text)
+            .map_err(|message| self.reject(key, message))
+            .ok()
     }
 
     pub fn duration(&self, key: &'static str) -> Option<Duration> {
@@ -141,7 +175,10 @@ impl<'a> Table<'a> {
             Value::Array(items) => items,
             single @ (Value::String(_) | Value::Number(_)) => vec![single],
             other => {
-                self.reject(key, format!("must be a list of strings, not {}", type_name(&other)));
+                self.reject(
+                    key,
+                    format!("must be a list of strings, not {}", type_name(&other)),
+                );
                 return None;
             }
         };
@@ -176,7 +213,10 @@ impl<'a> Table<'a> {
     pub fn finish(self) {
         let known = self.known.borrow();
         for key in self.map.keys().filter(|key| !known.contains(&key.as_str())) {
-            self.errors.add(self.key(key), format!("unknown key; valid keys here: {}", sorted(&known)));
+            self.errors.add(
+                self.key(key),
+                format!("unknown key; valid keys here: {}", sorted(&known)),
+            );
         }
     }
 }
@@ -190,15 +230,18 @@ fn sorted(known: &[&'static str]) -> String {
 
 /// Replaces the variables in all strings of a value. The key of an error is the path below the value.
 pub fn resolve(value: &Value, env: Env<'_>) -> Result<Value, FieldError> {
-    let below = |step: String, problem: FieldError| FieldError::new(step + &problem.field, problem.message);
+    let below =
+        |step: String, problem: FieldError| FieldError::new(step + &problem.field, problem.message);
     Ok(match value {
-        Value::String(text) => {
-            Value::String(values::interpolate(text, env).map_err(|error| FieldError::new("", error))?)
-        }
+        Value::String(text) => Value::String(
+            values::interpolate(text, env).map_err(|error| FieldError::new("", error))?,
+        ),
         Value::Array(items) => {
             let mut out = Vec::with_capacity(items.len());
             for (index, item) in items.iter().enumerate() {
-                out.push(resolve(item, env).map_err(|problem| below(format!("[{index}]"), problem))?);
+                out.push(
+                    resolve(item, env).map_err(|problem| below(format!("[{index}]"), problem))?,
+                );
             }
             Value::Array(out)
         }

@@ -53,24 +53,64 @@ fn recovery_needs_its_own_settings_and_only_ingest_reads_the_token() {
         )
     };
     let good = with("with: github, repository: acme/shop, hook: 7, token: '${NEW}', every: 1h");
-    let recover = |service| read(&good, service).expect("good").sources["a"].recover.clone();
+    let recover = |service| {
+        read(&good, service).expect("good").sources["a"]
+            .recover
+            .clone()
+    };
     let read_by_ingest = recover(Service::Ingest).expect("recover");
-    assert_eq!(read_by_ingest.with, Provider::GitHub { hook: "repos/acme/shop/hooks/7".into(), app: None });
+    assert_eq!(
+        read_by_ingest.with,
+        Provider::GitHub {
+            hook: "repos/acme/shop/hooks/7".into(),
+            app: None
+        }
+    );
     assert_eq!(read_by_ingest.credential.expose_secret(), "new-secret");
     assert!(!format!("{read_by_ingest:?}").contains("new-secret"));
-    assert_eq!(recover(Service::Hooksctl).expect("recover").credential.expose_secret(), "");
+    assert_eq!(
+        recover(Service::Hooksctl)
+            .expect("recover")
+            .credential
+            .expose_secret(),
+        ""
+    );
     assert!(recover(Service::Inspector).is_none() && recover(Service::PushWorker).is_none());
     for (recover, error) in [
         ("with: gitlab", "recover.with: must be github or stripe"),
-        ("with: github, hook: 7, token: t", "set one of `repository`, `organization` and `app`"),
-        ("with: github, repository: acme, hook: 7, token: t", "use one such as acme/shop"),
-        ("with: github, repository: ../shop, hook: 7, token: t", "use one such as acme/shop"),
-        ("with: github, organization: acme, token: t", "recover.hook: is missing"),
-        ("with: github, organization: acme, hook: x, token: t", "recover.hook: must be a whole number"),
-        ("with: github, organization: acme, hook: 7", "recover.token: is missing"),
+        (
+            "with: github, hook: 7, token: t",
+            "set one of `repository`, `organization` and `app`",
+        ),
+        (
+            "with: github, repository: acme, hook: 7, token: t",
+            "use one such as acme/shop",
+        ),
+        (
+            "with: github, repository: ../shop, hook: 7, token: t",
+            "use one such as acme/shop",
+        ),
+        (
+            "with: github, organization: acme, token: t",
+            "recover.hook: is missing",
+        ),
+        (
+            "with: github, organization: acme, hook: x, token: t",
+            "recover.hook: must be a whole number",
+        ),
+        (
+            "with: github, organization: acme, hook: 7",
+            "recover.token: is missing",
+        ),
         ("with: github, app: 7, token: t", "recover.key: is missing"),
-        ("with: stripe, key: 'a b'", "recover.key: is empty, or contains a space"),
-        ("with: stripe, key: k, every: 10s", "recover.every: must be from 1m to 1d"),
+        (
+            "with: stripe, key: 'a b'",
+            "recover.key: is empty, or contains a space",
+        ),
+        (
+            "with: stripe, key: k, every: 10s",
+            "recover.every: must be from 1m to 1d",
+        ),
         (
             "with: stripe, key: k, api_url: 'http://stripe.example'",
             "recover.api_url: must begin with https://",
@@ -85,16 +125,26 @@ fn recovery_needs_its_own_settings_and_only_ingest_reads_the_token() {
 #[test]
 fn missing_keys_have_defaults() {
     let config = read(GOOD, Service::Ingest).expect("good");
-    assert_eq!(config.database_url.expose_secret(), "postgres://u:p@db/hooks");
+    assert_eq!(
+        config.database_url.expose_secret(),
+        "postgres://u:p@db/hooks"
+    );
     let render = &config.sources["render"];
     assert_eq!(texts(&render.secrets), ["new-secret", "old-secret"]);
     assert_eq!(render.retention, Retention::Forever);
-    assert_eq!(config.sources["own"].retention, Retention::For(Duration::from_secs(7 * 86_400)));
+    assert_eq!(
+        config.sources["own"].retention,
+        Retention::For(Duration::from_secs(7 * 86_400))
+    );
     assert_eq!(texts(&config.sources["own"].secrets), ["${not a variable}"]);
     assert_eq!(config.ingest.lanes, 4);
     assert_eq!(config.push.retry.max_attempts(), 10);
     assert_eq!(config.trusted_proxies.len(), 2);
-    assert_eq!(config.warnings.len(), 1, "a skew_window of zero causes a warning");
+    assert_eq!(
+        config.warnings.len(),
+        1,
+        "a skew_window of zero causes a warning"
+    );
 }
 
 /// Ingest rejects old requests, and subscribe skips stale events of a new listener. Both must use the same age.
@@ -109,14 +159,39 @@ fn ingest_and_subscribe_use_the_same_maximum_age() {
         ("", "", scheme(""), Some(300)),
         ("skew_window: 10m\n", "", scheme(""), Some(600)),
         ("skew_window: 10m\n", "", scheme(", max_age: 60"), Some(60)),
-        ("skew_window: 10m\n", ", skew_window: 2m", scheme(", max_age: 60"), Some(120)),
-        ("skew_window: 10m\n", ", skew_window: 0s", scheme(""), Some(600)),
+        (
+            "skew_window: 10m\n",
+            ", skew_window: 2m",
+            scheme(", max_age: 60"),
+            Some(120),
+        ),
+        (
+            "skew_window: 10m\n",
+            ", skew_window: 0s",
+            scheme(""),
+            Some(600),
+        ),
         ("skew_window: 10m\n", "", "slack".to_owned(), Some(300)),
         ("", ", skew_window: 1h", "linear".to_owned(), Some(3600)),
-        ("skew_window: 10m\n", "", "{preset: linear, timestamp: {max_age: 60}}".to_owned(), Some(60)),
+        (
+            "skew_window: 10m\n",
+            "",
+            "{preset: linear, timestamp: {max_age: 60}}".to_owned(),
+            Some(60),
+        ),
         ("skew_window: 10m\n", "", scheme(", max_age: null"), None),
-        ("skew_window: 10m\n", ", skew_window: 0s", scheme(", max_age: null"), None),
-        ("", ", skew_window: 2m", scheme(", max_age: null"), Some(120)),
+        (
+            "skew_window: 10m\n",
+            ", skew_window: 0s",
+            scheme(", max_age: null"),
+            None,
+        ),
+        (
+            "",
+            ", skew_window: 2m",
+            scheme(", max_age: null"),
+            Some(120),
+        ),
     ] {
         let text = format!(
             "database_url: postgres://h/d\n{top}sources:\n  a: {{verifier: {verifier}, secret: a-secret-of-some-length{own}}}\n"
@@ -124,11 +199,19 @@ fn ingest_and_subscribe_use_the_same_maximum_age() {
         let config = read(&text, Service::Ingest).expect("good");
         let source = &config.sources["a"];
         let compiled = Verifier::compile(&source.verification(&config)).expect("compiles");
-        assert_eq!(compiled.verifier.summary()[0].max_age, seconds, "enforced: {text}");
+        assert_eq!(
+            compiled.verifier.summary()[0].max_age,
+            seconds,
+            "enforced: {text}"
+        );
         let config = read(&text, Service::Subscribe).expect("good");
-        let filtered_by =
-            hooks_verify::stale_after(&config.sources["a"].verification(&config)).expect("a verifier");
-        assert_eq!(filtered_by.map(|age| age.as_secs() as i64), seconds, "filtered by: {text}");
+        let filtered_by = hooks_verify::stale_after(&config.sources["a"].verification(&config))
+            .expect("a verifier");
+        assert_eq!(
+            filtered_by.map(|age| age.as_secs() as i64),
+            seconds,
+            "filtered by: {text}"
+        );
     }
 }
 
@@ -149,7 +232,10 @@ fn secrets_that_yaml_changes_are_rejected_without_being_shown() {
         "${hunter 2}",
     ];
     let places = [
-        ("sources.a.secret", "sources:\n  a:\n    verifier: github\n    secret: VALUE\n"),
+        (
+            "sources.a.secret",
+            "sources:\n  a:\n    verifier: github\n    secret: VALUE\n",
+        ),
         (
             "sources.a.secrets",
             "sources:\n  a:\n    verifier: github\n    secrets:\n      - fine\n      - VALUE\n",
@@ -163,14 +249,22 @@ fn secrets_that_yaml_changes_are_rejected_without_being_shown() {
             "sources: {a: {verifier: github}}\npush:\n  subscriptions:\n    shop:\n      secret: VALUE\n",
         ),
     ];
-    for (value, (key, text)) in values.iter().flat_map(|value| places.map(|place| (value, place))) {
+    for (value, (key, text)) in values
+        .iter()
+        .flat_map(|value| places.map(|place| (value, place)))
+    {
         let said = match read(&text.replace("VALUE", value), Service::Hooksctl) {
             Ok(config) => format!("{:?}", super::declared::check(&config).expect_err(key)),
             Err(error) => error.to_string(),
         };
         assert!(said.contains(key), "{value}: {said}");
-        assert!(said.contains("put it in quotes") || value.starts_with('$'), "{value}: {said}");
-        let shown = ["123", "12ab", "987", "hunter"].iter().any(|part| said.contains(part));
+        assert!(
+            said.contains("put it in quotes") || value.starts_with('$'),
+            "{value}: {said}"
+        );
+        let shown = ["123", "12ab", "987", "hunter"]
+            .iter()
+            .any(|part| said.contains(part));
         assert!(!shown, "{value}: {said}");
     }
 }
@@ -188,11 +282,17 @@ fn top_level_skew_window_that_a_scheme_overrides_causes_a_warning() {
     let warnings = |text: &str| {
         let config = read(text, Service::Hooksctl).expect("good");
         let source = &config.sources["a"];
-        Verifier::compile(&source.verification(&config)).expect("compiles").warnings.join("\n")
+        Verifier::compile(&source.verification(&config))
+            .expect("compiles")
+            .warnings
+            .join("\n")
     };
     let stripe = "sources:\n  a: {verifier: stripe, secret: a-secret-of-some-length";
     let said = warnings(&format!("skew_window: 10m\n{stripe}}}\n"));
-    assert!(said.contains("skew_window (600 s)") && said.contains("300 s"), "{said}");
+    assert!(
+        said.contains("skew_window (600 s)") && said.contains("300 s"),
+        "{said}"
+    );
     for silent in [
         format!("{stripe}}}\n"),
         format!("skew_window: 5m\n{stripe}}}\n"),
@@ -206,7 +306,11 @@ fn top_level_skew_window_that_a_scheme_overrides_causes_a_warning() {
 fn services_that_do_not_verify_need_no_secrets() {
     let text = "database_url: postgres://h/d\nsources:\n  a: {verifier: github, secret: \"${GONE}\", verify_token: \"${GONE}\"}\n";
     for service in [Service::Subscribe, Service::PushWorker, Service::Inspector] {
-        assert!(read(text, service).expect("no secret needed").sources["a"].secrets.is_empty());
+        assert!(
+            read(text, service).expect("no secret needed").sources["a"]
+                .secrets
+                .is_empty()
+        );
     }
     let said = errors(text, Service::Ingest);
     assert!(
@@ -253,16 +357,27 @@ fn contradicting_push_settings_are_rejected_with_all_their_keys() {
     let with = |push: &str| {
         format!("database_url: postgres://h/d\nsources:\n  a: {{verifier: github}}\npush: {push}\n")
     };
-    let said = errors(&with("{lease: 30s, attempt_timeout: 30s}"), Service::PushWorker);
+    let said = errors(
+        &with("{lease: 30s, attempt_timeout: 30s}"),
+        Service::PushWorker,
+    );
     assert!(
-        said.contains("push.lease") && said.contains("push.attempt_timeout") && said.contains("push.margin"),
+        said.contains("push.lease")
+            && said.contains("push.attempt_timeout")
+            && said.contains("push.margin"),
         "{said}"
     );
     let said = errors(&with("{lease: 60s, drain: 61s}"), Service::PushWorker);
-    assert!(said.contains("push.drain") && said.contains("push.lease"), "{said}");
+    assert!(
+        said.contains("push.drain") && said.contains("push.lease"),
+        "{said}"
+    );
     let said = errors(&with("{concurrency: 0}"), Service::PushWorker);
     assert!(said.contains("push.concurrency"), "{said}");
-    let said = errors(&with("{retry: {schedule: [5s, soon]}}"), Service::PushWorker);
+    let said = errors(
+        &with("{retry: {schedule: [5s, soon]}}"),
+        Service::PushWorker,
+    );
     assert!(said.contains("push.retry.schedule[1]"), "{said}");
     // The lease must be longer than timeout plus margin; equal is not enough.
     assert!(read(&with("{lease: 40s}"), Service::PushWorker).is_err());
@@ -276,19 +391,31 @@ fn only_exact_origins_are_accepted() {
             "database_url: postgres://h/d\nsources:\n  a: {{verifier: github}}\nsubscribe: {{allow_origins: [{origins}]}}\n"
         )
     };
-    let good = read(&with("\"https://app.example.com\", \"http://localhost:5173\""), Service::Subscribe);
+    let good = read(
+        &with("\"https://app.example.com\", \"http://localhost:5173\""),
+        Service::Subscribe,
+    );
     assert_eq!(good.expect("good").subscribe.allow_origins.len(), 2);
     for (origin, said) in [
         ("https://app.example.com/", "use `https://app.example.com`"),
-        ("https://App.example.com:443", "use `https://app.example.com`"),
-        ("https://app.example.com/page", "use `https://app.example.com`"),
+        (
+            "https://App.example.com:443",
+            "use `https://app.example.com`",
+        ),
+        (
+            "https://app.example.com/page",
+            "use `https://app.example.com`",
+        ),
         ("*", "patterns are not supported"),
         ("null", "patterns are not supported"),
         ("app.example.com", "patterns are not supported"),
         ("https://*.example.com", "patterns are not supported"),
     ] {
         let errors = errors(&with(&format!("\"{origin}\"")), Service::Subscribe);
-        assert!(errors.contains("subscribe.allow_origins[0]") && errors.contains(said), "{origin}: {errors}");
+        assert!(
+            errors.contains("subscribe.allow_origins[0]") && errors.contains(said),
+            "{origin}: {errors}"
+        );
     }
 }
 
@@ -305,7 +432,13 @@ fn database_variable_of_the_service_has_precedence() {
         config.database_url.expose_secret().to_owned()
     };
     let github = "sources:\n  a: {verifier: github, secret: s}\n";
-    assert_eq!(url(&text.replace("github}", "github, secret: s}"), Service::Ingest), "postgres://own/d");
+    assert_eq!(
+        url(
+            &text.replace("github}", "github, secret: s}"),
+            Service::Ingest
+        ),
+        "postgres://own/d"
+    );
     assert_eq!(url(text, Service::Subscribe), "postgres://key/d");
     assert_eq!(url(github, Service::Subscribe), "postgres://common/d");
 }
@@ -320,12 +453,17 @@ fn only_services_that_read_events_resolve_the_url_of_the_standby() {
     };
     let url = |service| {
         let config = parse("f", text, Path::new("."), service, &env).expect("good");
-        config.read_database_url.map(|url| url.expose_secret().to_owned())
+        config
+            .read_database_url
+            .map(|url| url.expose_secret().to_owned())
     };
     assert_eq!(url(Service::Subscribe).as_deref(), Some("postgres://key/d"));
     assert_eq!(url(Service::Inspector).as_deref(), Some("postgres://own/d"));
     assert_eq!(url(Service::Ingest), None);
-    assert!(read(text, Service::PushWorker).is_ok(), "the variable is not needed");
+    assert!(
+        read(text, Service::PushWorker).is_ok(),
+        "the variable is not needed"
+    );
     assert!(errors(text, Service::Subscribe).contains("read_database_url"));
 }
 
@@ -337,33 +475,63 @@ fn secret_file_loses_byte_order_mark_and_one_line_break() {
     let text = "database_url: postgres://h/d\nsources:\n  a: {verifier: github, secret_file: secret}\n  b: {verifier: github, secret_file: gone}\n";
     let read = |text: &str| parse("f", text, &folder, Service::Ingest, &env);
     let said = read(text).expect_err("one file is missing").to_string();
-    assert!(said.contains("sources.b.secret_file: `gone` cannot be read"), "{said}");
-    let good = text.lines().filter(|line| !line.contains("gone")).collect::<Vec<_>>().join("\n");
-    assert_eq!(texts(&read(&good).expect("good").sources["a"].secrets), ["s3cret"]);
+    assert!(
+        said.contains("sources.b.secret_file: `gone` cannot be read"),
+        "{said}"
+    );
+    let good = text
+        .lines()
+        .filter(|line| !line.contains("gone"))
+        .collect::<Vec<_>>()
+        .join("\n");
+    assert_eq!(
+        texts(&read(&good).expect("good").sources["a"].secrets),
+        ["s3cret"]
+    );
     let _ = std::fs::remove_dir_all(&folder);
 }
 
 #[test]
 fn outboxes_name_published_sources_and_roles() {
     let sources = "sources:\n  a: {verifier: publish}\n  b: {verifier: github, secret: s}\n";
-    let text = |outboxes: &str| format!("database_url: postgres://h/d\n{sources}outboxes: {outboxes}\n");
+    let text =
+        |outboxes: &str| format!("database_url: postgres://h/d\n{sources}outboxes: {outboxes}\n");
     let good = text(
         "{shop: {database: \"postgres://${PW}@h/shop\", publish: {a: [x, y]}}, own: {publish: {a: public}}}",
     );
     let config = read(&good, Service::Ingest).expect("good");
-    let url = config.outboxes["shop"].database.as_ref().map(|url| url.expose_secret().to_owned());
+    let url = config.outboxes["shop"]
+        .database
+        .as_ref()
+        .map(|url| url.expose_secret().to_owned());
     assert_eq!(url.as_deref(), Some("postgres://p@h/shop"));
     assert_eq!(config.outboxes["shop"].publish["a"], ["x", "y"]);
     assert_eq!(config.outboxes["own"].publish["a"], ["public"]);
     // Other services do not see the password.
-    assert!(read(&good, Service::Inspector).expect("good").outboxes["shop"].database.is_none());
+    assert!(
+        read(&good, Service::Inspector).expect("good").outboxes["shop"]
+            .database
+            .is_none()
+    );
     for (outboxes, error) in [
         ("[x]", "outboxes: must be a mapping"),
         ("{x: {}}", "outboxes.x.publish: must say"),
-        ("{x: {publish: {b: [r]}}}", "outboxes.x.publish.b: there is no source `b` with `verifier: publish`"),
-        ("{x: {publish: {c: [r]}}}", "outboxes.x.publish.c: there is no source"),
-        ("{x: {publish: {a: []}}}", "outboxes.x.publish.a: must name at least one"),
-        ("{x: {publish: {a: [r]}, url: u}}", "outboxes.x.url: unknown key"),
+        (
+            "{x: {publish: {b: [r]}}}",
+            "outboxes.x.publish.b: there is no source `b` with `verifier: publish`",
+        ),
+        (
+            "{x: {publish: {c: [r]}}}",
+            "outboxes.x.publish.c: there is no source",
+        ),
+        (
+            "{x: {publish: {a: []}}}",
+            "outboxes.x.publish.a: must name at least one",
+        ),
+        (
+            "{x: {publish: {a: [r]}, url: u}}",
+            "outboxes.x.url: unknown key",
+        ),
     ] {
         let found = errors(&text(outboxes), Service::Ingest);
         assert!(found.contains(error), "{outboxes}: {found}");

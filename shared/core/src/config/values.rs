@@ -50,17 +50,23 @@ fn reference(inner: &str, env: Env<'_>) -> Result<String, FieldError> {
         && name.chars().next().is_some_and(|c| !c.is_ascii_digit());
     if !valid {
         // The message must not contain the text, because it may be part of a secret.
-        return Err("`${…}` does not contain the name of an environment variable; for the characters `${` \
+        return Err(
+            "`${…}` does not contain the name of an environment variable; for the characters `${` \
                     themselves, use `$${`"
-            .into());
+                .into(),
+        );
     }
     // hooksctl reads the file of the current folder, which may have come with a repository.
     if name == "HOOKS_TOKEN" {
         return Err(
-            "HOOKS_TOKEN is the token of hooksctl, which a file cannot use: use another variable".into()
+            "HOOKS_TOKEN is the token of hooksctl, which a file cannot use: use another variable"
+                .into(),
         );
     }
-    match (env(name).filter(|value| default.is_none() || !value.is_empty()), default) {
+    match (
+        env(name).filter(|value| default.is_none() || !value.is_empty()),
+        default,
+    ) {
         (Some(value), _) => Ok(value),
         (None, Some(default)) => Ok(default.to_owned()),
         (None, None) => Err(FieldError::from(format!(
@@ -71,7 +77,8 @@ fn reference(inner: &str, env: Env<'_>) -> Result<String, FieldError> {
 }
 
 pub(super) fn absolute_url(text: &str) -> Result<String, FieldError> {
-    let bad = || format!("`{text}` is not an absolute URL: use one such as https://hooks.example.com");
+    let bad =
+        || format!("`{text}` is not an absolute URL: use one such as https://hooks.example.com");
     let url = url::Url::parse(text).map_err(|_| bad())?;
     if !matches!(url.scheme(), "http" | "https") || url.host_str().is_none() {
         return Err(bad().into());
@@ -101,12 +108,18 @@ mod tests {
             _ => None,
         };
         assert_eq!(interpolate("${A}-${B:-y}", &env), Ok("x-y".to_owned()));
-        assert_eq!(interpolate("${EMPTY}|${EMPTY:-d}", &env), Ok("|d".to_owned()));
+        assert_eq!(
+            interpolate("${EMPTY}|${EMPTY:-d}", &env),
+            Ok("|d".to_owned())
+        );
         let error = interpolate("${GONE}", &env).expect_err("unset");
         assert!(error.message.contains("GONE"), "{error}");
         for open in ["${A", "${1234567890}"] {
             let error = interpolate(open, &env).expect_err(open);
-            assert!(error.message.contains("$${") && !error.message.contains("1234567890"), "{error}");
+            assert!(
+                error.message.contains("$${") && !error.message.contains("1234567890"),
+                "{error}"
+            );
         }
     }
 

@@ -26,7 +26,10 @@ pub type Notifications = mpsc::UnboundedReceiver<String>;
 ///
 /// # Errors
 /// If no host accepts the connection in time, or has the right role. The error has the reason for each.
-pub async fn connect(target: &Target, options: &ConnectionOptions) -> Result<Connection, ConnectError> {
+pub async fn connect(
+    target: &Target,
+    options: &ConnectionOptions,
+) -> Result<Connection, ConnectError> {
     Ok(search(target, options, false).await?.0)
 }
 
@@ -51,7 +54,9 @@ pub async fn connect_and_listen(
     options: &ConnectionOptions,
 ) -> Result<(Connection, Notifications), super::StoreError> {
     let (connection, notifications) = search(target, options, false).await?;
-    connection.batch_execute(&format!("listen {CHANNEL}")).await?;
+    connection
+        .batch_execute(&format!("listen {CHANNEL}"))
+        .await?;
     Ok((connection, notifications))
 }
 
@@ -76,10 +81,16 @@ async fn search(
                 Ok(Ok(_)) if target.role == Role::Standby => HostError::NotStandby,
                 Ok(Ok(opened)) => {
                     let is_standby = opened.0.access == Access::Standby;
-                    if target.role == Role::PreferPrimary || accepts_read_only_primary && !is_standby {
+                    if target.role == Role::PreferPrimary
+                        || accepts_read_only_primary && !is_standby
+                    {
                         read_only = Some(opened);
                     }
-                    if is_standby { HostError::Standby } else { HostError::ReadOnly }
+                    if is_standby {
+                        HostError::Standby
+                    } else {
+                        HostError::ReadOnly
+                    }
                 }
                 Ok(Err(error)) => error,
                 Err(_) => {
@@ -100,15 +111,22 @@ async fn open(
     options: &ConnectionOptions,
 ) -> Result<(Connection, Notifications), HostError> {
     let config = target.config(server, options.application_name);
-    let (client, mut driver) = config.connect(target.tls.clone()).await.map_err(HostError::Rejected)?;
+    let (client, mut driver) = config
+        .connect(target.tls.clone())
+        .await
+        .map_err(HostError::Rejected)?;
     let (notify, notifications) = mpsc::unbounded_channel();
     let (in_use, dropped) = oneshot::channel::<()>();
     let drive = async move {
         while let Some(message) = poll_fn(|cx| driver.poll_message(cx)).await {
             match message {
-                Ok(AsyncMessage::Notification(note)) => drop(notify.send(note.payload().to_owned())),
+                Ok(AsyncMessage::Notification(note)) => {
+                    drop(notify.send(note.payload().to_owned()))
+                }
                 // Somebody has cancelled the wait for the standby. The server would now report the commit as a success.
-                Ok(AsyncMessage::Notice(notice)) if notice.routine() == Some("SyncRepWaitForLSN") => {
+                Ok(AsyncMessage::Notice(notice))
+                    if notice.routine() == Some("SyncRepWaitForLSN") =>
+                {
                     return log::warn!(
                         "a commit was not replicated, so it does not count: {}",
                         printable(notice.message(), 300)
@@ -134,7 +152,10 @@ async fn open(
         }
     });
     let begin = format!("{}; {IS_OF_EARLIER_BUILD}; {ACCESS}", options.settings());
-    let answers = client.simple_query(&begin).await.map_err(HostError::Rejected)?;
+    let answers = client
+        .simple_query(&begin)
+        .await
+        .map_err(HostError::Rejected)?;
     let [access, is_of_earlier_build] = last_answers(&answers);
     // Without a connection, no task of any program can change that database.
     if is_of_earlier_build == "t" {

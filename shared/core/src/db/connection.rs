@@ -38,7 +38,9 @@ pub(super) enum Access {
 
 impl std::fmt::Debug for Connection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Connection").field("closed", &self.client.is_closed()).finish_non_exhaustive()
+        f.debug_struct("Connection")
+            .field("closed", &self.client.is_closed())
+            .finish_non_exhaustive()
     }
 }
 
@@ -84,7 +86,9 @@ impl Connection {
         sql: &(impl ToStatement + ?Sized),
         params: &[&(dyn ToSql + Sync)],
     ) -> Result<Row, Error> {
-        self.watchdog.watch(self.client.query_one(sql, params)).await
+        self.watchdog
+            .watch(self.client.query_one(sql, params))
+            .await
     }
 
     pub async fn query_opt(
@@ -92,7 +96,9 @@ impl Connection {
         sql: &(impl ToStatement + ?Sized),
         params: &[&(dyn ToSql + Sync)],
     ) -> Result<Option<Row>, Error> {
-        self.watchdog.watch(self.client.query_opt(sql, params)).await
+        self.watchdog
+            .watch(self.client.query_opt(sql, params))
+            .await
     }
 }
 
@@ -131,8 +137,14 @@ impl Connection {
         if let Some(statement) = self.lock().get(sql.cache_key(&partition).as_str()) {
             return Ok(statement.clone());
         }
-        let exists = self.query_one("select to_regclass($1) is not null", &[&partition]).await?;
-        let table = if exists.get(0) { &partition } else { "hooks_relay.events" };
+        let exists = self
+            .query_one("select to_regclass($1) is not null", &[&partition])
+            .await?;
+        let table = if exists.get(0) {
+            &partition
+        } else {
+            "hooks_relay.events"
+        };
         let key = sql.cache_key(table);
         if let Some(statement) = self.lock().get(key.as_str()) {
             return Ok(statement.clone());
@@ -145,7 +157,10 @@ impl Connection {
     /// Plans all statements again after a slow one. For a connection that plans only once: a plan that was made while a table
     /// was almost empty can read all of it.
     pub async fn replan_after(&self, took: Duration) {
-        let is_due = self.replanned_at.lock().is_none_or(|at| at.elapsed() >= REPLAN_INTERVAL);
+        let is_due = self
+            .replanned_at
+            .lock()
+            .is_none_or(|at| at.elapsed() >= REPLAN_INTERVAL);
         if is_due && took > Duration::from_millis(100) {
             *self.replanned_at.lock() = Some(Instant::now());
             // If the connection is lost, the next statement says so.
@@ -166,7 +181,11 @@ impl Connection {
     ///
     /// # Errors
     /// As [`Self::rows`], and if there are several rows.
-    pub async fn row(&self, sql: Sql, params: &[&(dyn ToSql + Sync)]) -> Result<Option<Row>, Error> {
+    pub async fn row(
+        &self,
+        sql: Sql,
+        params: &[&(dyn ToSql + Sync)],
+    ) -> Result<Option<Row>, Error> {
         let statement = self.statement(sql).await?;
         self.query_opt(&statement, params).await
     }
@@ -175,8 +194,16 @@ impl Connection {
     ///
     /// # Errors
     /// As [`Self::rows`], and if a column is missing or has another type.
-    pub async fn list<T: FromRow>(&self, sql: Sql, params: &[&(dyn ToSql + Sync)]) -> Result<Vec<T>, Error> {
-        self.rows(sql, params).await?.iter().map(T::try_from_row).collect()
+    pub async fn list<T: FromRow>(
+        &self,
+        sql: Sql,
+        params: &[&(dyn ToSql + Sync)],
+    ) -> Result<Vec<T>, Error> {
+        self.rows(sql, params)
+            .await?
+            .iter()
+            .map(T::try_from_row)
+            .collect()
     }
 
     /// Runs a statement that returns at most one row and reads it into a struct.
@@ -188,14 +215,22 @@ impl Connection {
         sql: Sql,
         params: &[&(dyn ToSql + Sync)],
     ) -> Result<Option<T>, Error> {
-        self.row(sql, params).await?.as_ref().map(T::try_from_row).transpose()
+        self.row(sql, params)
+            .await?
+            .as_ref()
+            .map(T::try_from_row)
+            .transpose()
     }
 
     /// Runs a statement that returns exactly one row and reads it into a struct.
     ///
     /// # Errors
     /// As [`Self::find`], and if there is no row.
-    pub async fn one<T: FromRow>(&self, sql: Sql, params: &[&(dyn ToSql + Sync)]) -> Result<T, Error> {
+    pub async fn one<T: FromRow>(
+        &self,
+        sql: Sql,
+        params: &[&(dyn ToSql + Sync)],
+    ) -> Result<T, Error> {
         let statement = self.statement(sql).await?;
         T::try_from_row(&self.query_one(&statement, params).await?)
     }

@@ -14,7 +14,9 @@ pub enum StoreError {
     #[error("cannot connect: {0}")]
     Connect(#[from] ConnectError),
     /// All connections of a pool are in use, or one is still being opened.
-    #[error("no database connection was free in time; the server is slow, or max_connections is too low")]
+    #[error(
+        "no database connection was free in time; the server is slow, or max_connections is too low"
+    )]
     Busy,
     #[error("the server is read-only (a standby or a demoted primary)")]
     ReadOnly,
@@ -84,13 +86,20 @@ impl ConnectError {
 
     /// Whether the database is from a build that this one cannot upgrade.
     pub fn is_of_earlier_build(&self) -> bool {
-        self.0.iter().any(|(_, failure)| matches!(failure, HostError::EarlierBuild))
+        self.0
+            .iter()
+            .any(|(_, failure)| matches!(failure, HostError::EarlierBuild))
     }
 
     /// Whether the primary is read-only, or every host is a standby.
     pub fn is_read_only(&self) -> bool {
-        self.0.iter().any(|(_, failure)| matches!(failure, HostError::ReadOnly))
-            || self.0.iter().all(|(_, failure)| matches!(failure, HostError::Standby))
+        self.0
+            .iter()
+            .any(|(_, failure)| matches!(failure, HostError::ReadOnly))
+            || self
+                .0
+                .iter()
+                .all(|(_, failure)| matches!(failure, HostError::Standby))
     }
 }
 
@@ -118,13 +127,19 @@ impl StoreError {
 
     /// Replaces the error with an explanation. An outage explains itself, and stays as it is.
     pub fn unless_outage(self, explain: impl FnOnce(&Self) -> String) -> Self {
-        if self.is_outage() { self } else { Self::Unusable(explain(&self)) }
+        if self.is_outage() {
+            self
+        } else {
+            Self::Unusable(explain(&self))
+        }
     }
 
     /// Whether this can end without a change to the relay's settings, rights or schema, as it does in a failover.
     pub fn is_outage(&self) -> bool {
         match self {
-            StoreError::Connect(error) => !error.is_login_rejected() && !error.is_of_earlier_build(),
+            StoreError::Connect(error) => {
+                !error.is_login_rejected() && !error.is_of_earlier_build()
+            }
             StoreError::Unusable(_) => false,
             _ => !matches!(self.failure(), Failure::BadValue | Failure::Other),
         }
@@ -155,7 +170,11 @@ pub fn failure_kind(error: &Error) -> Failure {
     let Some(code) = error.code() else {
         // Errors without SQLSTATE come from the client. If the connection is still open, a parameter could not be
         // encoded.
-        return if error.is_closed() || is_io(error) { Failure::Lost } else { Failure::BadValue };
+        return if error.is_closed() || is_io(error) {
+            Failure::Lost
+        } else {
+            Failure::BadValue
+        };
     };
     match code {
         &SqlState::READ_ONLY_SQL_TRANSACTION => Failure::ReadOnly,
@@ -167,12 +186,18 @@ pub fn failure_kind(error: &Error) -> Failure {
             Failure::Lost
         }
         // Without a constraint, this means that the row has no partition. The schema is wrong, not the row.
-        &SqlState::CHECK_VIOLATION if error.as_db_error().is_some_and(|db| db.constraint().is_none()) => {
+        &SqlState::CHECK_VIOLATION
+            if error
+                .as_db_error()
+                .is_some_and(|db| db.constraint().is_none()) =>
+        {
             Failure::Other
         }
         // Two transactions opened the same day of a source at the same time. A retry sees the row of the other one.
         &SqlState::UNIQUE_VIOLATION
-            if error.as_db_error().is_some_and(|db| db.constraint() == Some("event_days_pkey")) =>
+            if error
+                .as_db_error()
+                .is_some_and(|db| db.constraint() == Some("event_days_pkey")) =>
         {
             Failure::Contended
         }
@@ -204,8 +229,14 @@ pub fn describe(error: &tokio_postgres::Error) -> String {
     use std::error::Error as _;
     match error.as_db_error() {
         // The owner of an application's database can raise any message.
-        Some(server) => format!("{} (SQLSTATE {})", printable(server.message(), 1000), server.code().code()),
-        None if error.is_closed() => "the server closed the connection, or stopped responding".to_owned(),
+        Some(server) => format!(
+            "{} (SQLSTATE {})",
+            printable(server.message(), 1000),
+            server.code().code()
+        ),
+        None if error.is_closed() => {
+            "the server closed the connection, or stopped responding".to_owned()
+        }
         None => match (hooks_http1::rustls_error(error), error.source()) {
             (Some(cause @ rustls::Error::InvalidCertificate(_)), _) => format!(
                 "{error}: {}. The URL's sslmode and sslrootcert decide which certificates are accepted",

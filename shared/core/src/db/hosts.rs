@@ -19,7 +19,9 @@ pub(super) struct Server {
 
 impl Server {
     fn has_entry(&self, entry: &Self) -> bool {
-        self.host == entry.host && self.port == entry.port && entry.address.is_none_or(|_| self == entry)
+        self.host == entry.host
+            && self.port == entry.port
+            && entry.address.is_none_or(|_| self == entry)
     }
 }
 
@@ -54,7 +56,11 @@ struct Learned {
 
 impl Hosts {
     pub fn new(entries: Vec<Server>, is_shuffled: bool) -> Self {
-        Self { entries, is_shuffled, learned: Mutex::default() }
+        Self {
+            entries,
+            is_shuffled,
+            learned: Mutex::default(),
+        }
     }
 
     /// The entries in the order in which to try them.
@@ -65,10 +71,19 @@ impl Hosts {
     /// The addresses of an entry, in the order in which to try them. Resolves its name each time, because a failover may
     /// have changed it.
     pub async fn resolve(&self, entry: &Server, limit: Duration) -> std::io::Result<Vec<Server>> {
-        let (Host::Tcp(name), None) = (&entry.host, entry.address) else { return Ok(vec![entry.clone()]) };
+        let (Host::Tcp(name), None) = (&entry.host, entry.address) else {
+            return Ok(vec![entry.clone()]);
+        };
         let found = timeout(limit, tokio::net::lookup_host((name.as_str(), entry.port))).await;
         let found = found.inspect_err(|_| self.was_silent(entry))??;
-        Ok(self.sorted(found.map(|found| Server { address: Some(found.ip()), ..entry.clone() }).collect()))
+        Ok(self.sorted(
+            found
+                .map(|found| Server {
+                    address: Some(found.ip()),
+                    ..entry.clone()
+                })
+                .collect(),
+        ))
     }
 
     /// The last good server comes first and a silent one last. The others keep their order.
@@ -78,7 +93,9 @@ impl Hosts {
         }
         let learned = self.learned.lock();
         servers.sort_by_key(|server| {
-            let is = |known: &Option<Server>| known.as_ref().is_some_and(|known| known.has_entry(server));
+            let is = |known: &Option<Server>| {
+                known.as_ref().is_some_and(|known| known.has_entry(server))
+            };
             match (is(&learned.good), is(&learned.silent)) {
                 (true, _) if !self.is_shuffled => 0,
                 (false, true) => 2,
@@ -118,11 +135,19 @@ mod tests {
 
     fn server(name: &str, address: Option<u8>) -> Server {
         let address = address.map(|last| IpAddr::from([192, 0, 2, last]));
-        Server { host: Host::Tcp(name.to_owned()), address, port: 5432 }
+        Server {
+            host: Host::Tcp(name.to_owned()),
+            address,
+            port: 5432,
+        }
     }
 
     fn names(hosts: &Hosts) -> String {
-        hosts.in_order().iter().map(|server| server.to_string().replace(":5432", "")).collect()
+        hosts
+            .in_order()
+            .iter()
+            .map(|server| server.to_string().replace(":5432", ""))
+            .collect()
     }
 
     #[test]
@@ -144,6 +169,11 @@ mod tests {
         hosts.was_silent(&addresses[0]);
         hosts.was_good(&addresses[2]);
         assert_eq!(names(&hosts), "dbother");
-        assert!(hosts.sorted(addresses.to_vec()).iter().eq(addresses.iter().rev()));
+        assert!(
+            hosts
+                .sorted(addresses.to_vec())
+                .iter()
+                .eq(addresses.iter().rev())
+        );
     }
 }

@@ -38,9 +38,13 @@ impl Hint {
             "!outbox" => Some(Hint::Outbox),
             "!sources" => Some(Hint::ManagedSources),
             word if word.starts_with('!') => None,
-            names => {
-                Some(Hint::Sources(names.split(',').filter(|n| !n.is_empty()).map(str::to_owned).collect()))
-            }
+            names => Some(Hint::Sources(
+                names
+                    .split(',')
+                    .filter(|n| !n.is_empty())
+                    .map(str::to_owned)
+                    .collect(),
+            )),
         }
     }
 }
@@ -56,7 +60,11 @@ impl ListenState {
 
     /// The time between two polls.
     pub fn poll_interval(&self) -> Duration {
-        if self.is_healthy() { Duration::from_secs(1) } else { Duration::from_millis(200) }
+        if self.is_healthy() {
+            Duration::from_secs(1)
+        } else {
+            Duration::from_millis(200)
+        }
     }
 }
 
@@ -64,7 +72,10 @@ const CHECK_EVERY: Duration = Duration::from_secs(10);
 
 /// Listens until the receiver is dropped, and reconnects after every failure. If the receiver is too slow, a single
 /// [`Hint::Everything`] replaces the hints that do not fit into the queue.
-pub fn listen(target: Target, application_name: &'static str) -> (mpsc::Receiver<Hint>, ListenState) {
+pub fn listen(
+    target: Target,
+    application_name: &'static str,
+) -> (mpsc::Receiver<Hint>, ListenState) {
     let (sender, receiver) = mpsc::channel(256);
     let state = ListenState::default();
     let flag = state.clone();
@@ -100,7 +111,8 @@ async fn run(
     pause.reset();
     // Notifications from before LISTEN are lost. Reading everything finds their events.
     let mut next = Some(Hint::Everything);
-    let mut check = tokio::time::interval_at(tokio::time::Instant::now() + CHECK_EVERY, CHECK_EVERY);
+    let mut check =
+        tokio::time::interval_at(tokio::time::Instant::now() + CHECK_EVERY, CHECK_EVERY);
     loop {
         if let Some(hint) = next.take()
             && let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(hint)
@@ -124,7 +136,10 @@ mod tests {
 
     #[test]
     fn unknown_keywords_are_ignored() {
-        assert_eq!(Hint::parse("a,b"), Some(Hint::Sources(vec!["a".into(), "b".into()])));
+        assert_eq!(
+            Hint::parse("a,b"),
+            Some(Hint::Sources(vec!["a".into(), "b".into()]))
+        );
         assert_eq!(Hint::parse("*"), Some(Hint::Everything));
         assert_eq!(Hint::parse("!replay"), Some(Hint::Replay));
         assert_eq!(Hint::parse("!later"), None);

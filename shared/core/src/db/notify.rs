@@ -8,12 +8,17 @@ use super::connection::Connection;
 /// # Errors
 /// If the connection is lost or read-only.
 pub async fn notify(connection: &Connection, payload: &str) -> Result<(), tokio_postgres::Error> {
-    connection.query("select pg_notify($1, $2)", &[&CHANNEL, &payload]).await.map(|_| ())
+    connection
+        .query("select pg_notify($1, $2)", &[&CHANNEL, &payload])
+        .await
+        .map(|_| ())
 }
 
 /// Sends a notification after a committed change. Only logs a failure, because processes also poll.
 pub async fn notify_once(connection: &Connection, word: &str) {
     if let Err(error) = notify(connection, word).await {
-        log::warn!("cannot send a notification, so services see the change at their next poll: {error}");
+        log::warn!(
+            "cannot send a notification, so services see the change at their next poll: {error}"
+        );
     }
 }

@@ -76,7 +76,11 @@ impl ConnectionOptions {
             "5",
             "3",
             "off",
-            if self.generic_plans { "force_generic_plan" } else { "force_custom_plan" },
+            if self.generic_plans {
+                "force_generic_plan"
+            } else {
+                "force_custom_plan"
+            },
             "'UTC'",
         ];
         let mut sql: String = FIXED_SETTINGS

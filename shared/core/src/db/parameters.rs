@@ -28,16 +28,22 @@ pub(super) fn split(text: &str) -> Result<(String, Parameters), FieldError> {
     let mut parameters = Parameters::default();
     let mut kept = Vec::new();
     if text.starts_with("postgres://") || text.starts_with("postgresql://") {
-        let Some((base, query)) = text.split_once('?') else { return Ok((text.to_owned(), parameters)) };
+        let Some((base, query)) = text.split_once('?') else {
+            return Ok((text.to_owned(), parameters));
+        };
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let [key, value] =
-                [key, value].map(|part| percent_encoding::percent_decode_str(part).decode_utf8_lossy());
+            let [key, value] = [key, value]
+                .map(|part| percent_encoding::percent_decode_str(part).decode_utf8_lossy());
             if !parameters.take(&key, &value)? {
                 kept.push(pair);
             }
         }
-        let rest = if kept.is_empty() { base.to_owned() } else { format!("{base}?{}", kept.join("&")) };
+        let rest = if kept.is_empty() {
+            base.to_owned()
+        } else {
+            format!("{base}?{}", kept.join("&"))
+        };
         return Ok((rest, parameters));
     }
     let mut rest = text.trim();
@@ -68,18 +74,26 @@ fn first_pair(text: &str) -> Option<(&str, String, usize)> {
             None => break,
         }
     }
-    Some((key.trim_end(), value, text.len() - characters.as_str().len()))
+    Some((
+        key.trim_end(),
+        value,
+        text.len() - characters.as_str().len(),
+    ))
 }
 
 impl Parameters {
     /// Returns true if the client library must not see the parameter.
     fn take(&mut self, key: &str, value: &str) -> Result<bool, FieldError> {
-        let invalid =
-            |advice: &str| FieldError::from(format!("the parameter {key} of the database URL {advice}"));
-        let number = |unit: &str| {
-            value.parse::<u32>().map_err(|_| invalid(&format!("must be a whole number{unit}, such as 5")))
+        let invalid = |advice: &str| {
+            FieldError::from(format!("the parameter {key} of the database URL {advice}"))
         };
-        let seconds = || number(" of seconds").map(|seconds| Some(Duration::from_secs(seconds.into())));
+        let number = |unit: &str| {
+            value
+                .parse::<u32>()
+                .map_err(|_| invalid(&format!("must be a whole number{unit}, such as 5")))
+        };
+        let seconds =
+            || number(" of seconds").map(|seconds| Some(Duration::from_secs(seconds.into())));
         match (key, value) {
             ("sslmode", _) => self.ssl_mode = Some(value.to_owned()),
             ("sslrootcert", _) => self.root_cert = Some(value.to_owned()),
@@ -88,8 +102,7 @@ impl Parameters {
             ("password_file", _) => self.password_file = Some(PathBuf::from(value)),
             ("connect_timeout", _) => {
                 let limit = seconds()?.filter(|limit| !limit.is_zero());
-                let advice =
-                    "must be at least 1: without a limit, a silent host would block the others for ever";
+                let advice = "must be at least 1: without a limit, a silent host would block the others for ever";
                 self.connect_timeout = Some(limit.ok_or_else(|| invalid(advice))?);
             }
             ("target_session_attrs", _) => self.session_attributes = Some(value.to_owned()),
@@ -99,13 +112,21 @@ impl Parameters {
             }
             ("keepalives_idle", _) => self.keepalives_idle = seconds()?,
             ("keepalives_interval", _) => self.keepalives_interval = seconds()?,
-            ("keepalives_count" | "keepalives_retries", _) => self.keepalives_count = Some(number("")?),
+            ("keepalives_count" | "keepalives_retries", _) => {
+                self.keepalives_count = Some(number("")?)
+            }
             // These values ask for nothing that we lack.
             ("gssencmode", "disable" | "prefer") | ("sslcompression", "0") => {}
-            ("gssencmode", _) => return Err(invalid("must be disable or prefer: use sslmode to encrypt")),
-            ("sslcompression", _) => return Err(invalid("must be 0: TLS compression is not supported")),
+            ("gssencmode", _) => {
+                return Err(invalid("must be disable or prefer: use sslmode to encrypt"));
+            }
+            ("sslcompression", _) => {
+                return Err(invalid("must be 0: TLS compression is not supported"));
+            }
             ("sslcrl" | "sslcrldir", _) => {
-                return Err(invalid("is not supported: revocation lists are not checked"));
+                return Err(invalid(
+                    "is not supported: revocation lists are not checked",
+                ));
             }
             ("sslcert" | "sslkey" | "sslpassword", _) => {
                 return Err(invalid("is not supported: authenticate with a password"));
@@ -114,7 +135,9 @@ impl Parameters {
                 let options = value.to_ascii_lowercase().replace('-', "_");
                 let is_set = |name: &&&str| options.contains(&format!("{name}="));
                 return match super::options::FIXED_SETTINGS.iter().find(is_set) {
-                    Some(name) => Err(invalid(&format!("sets {name}, which hooks sets itself: remove it"))),
+                    Some(name) => Err(invalid(&format!(
+                        "sets {name}, which hooks sets itself: remove it"
+                    ))),
                     None => Ok(false),
                 };
             }

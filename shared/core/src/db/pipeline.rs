@@ -25,8 +25,12 @@ pub async fn pipeline<T>(
     let _waiting = connection.allow_extra(extra);
     let begin = begin(extra);
     // `join3` polls them in this order.
-    let (begun, done, committed) =
-        join3(connection.batch_execute(&begin), statements, connection.batch_execute("commit")).await;
+    let (begun, done, committed) = join3(
+        connection.batch_execute(&begin),
+        statements,
+        connection.batch_execute("commit"),
+    )
+    .await;
     let done = begun.and(done)?;
     committed.map(|()| done)
 }

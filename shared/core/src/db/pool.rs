@@ -32,10 +32,13 @@ impl Pool {
     /// # Errors
     /// If there is none in time. The error says why.
     pub async fn get(&self) -> Result<PooledConnection, StoreError> {
-        self.connections.get_owned().await.map_err(|_| match &*self.failure.lock() {
-            Some(error) => StoreError::Connect(error.clone()),
-            None => self.expect_commits().err().unwrap_or(StoreError::Busy),
-        })
+        self.connections
+            .get_owned()
+            .await
+            .map_err(|_| match &*self.failure.lock() {
+                Some(error) => StoreError::Connect(error.clone()),
+                None => self.expect_commits().err().unwrap_or(StoreError::Busy),
+            })
     }
 
     /// Call this before a write that anybody can cause. It would keep its connection for as long as commits wait.
@@ -43,7 +46,11 @@ impl Pool {
     /// # Errors
     /// If commits are waiting for a synchronous standby.
     pub fn expect_commits(&self) -> Result<(), StoreError> {
-        if self.target.waits_for_standby() { Err(StoreError::NoStandby) } else { Ok(()) }
+        if self.target.waits_for_standby() {
+            Err(StoreError::NoStandby)
+        } else {
+            Ok(())
+        }
     }
 
     /// Like [`Self::get`].
@@ -51,7 +58,9 @@ impl Pool {
     /// # Errors
     /// Also if the server is read-only.
     pub async fn writable(&self) -> Result<PooledConnection, StoreError> {
-        Some(self.get().await?).filter(|connection| !connection.is_read_only()).ok_or(StoreError::ReadOnly)
+        Some(self.get().await?)
+            .filter(|connection| !connection.is_read_only())
+            .ok_or(StoreError::ReadOnly)
     }
 }
 
@@ -92,7 +101,9 @@ impl bb8::ManageConnection for Manager {
         let unchecked = Unchecked(connection);
         let checked = timeout(CHECK_LIMIT, access(&connection.client)).await;
         std::mem::forget(unchecked);
-        let access = checked.map_err(|_| connection.watchdog.give_up())?.map_err(drop)?;
+        let access = checked
+            .map_err(|_| connection.watchdog.give_up())?
+            .map_err(drop)?;
         // Another host may have taken over the role.
         if access != connection.access {
             return Err(());
@@ -119,6 +130,14 @@ pub fn pool(target: &Target, options: ConnectionOptions, size: u32, wait: Durati
         .reaper_rate(IDLE_LIMIT / 3)
         // Otherwise periodic checks would use every session in turn, and none would be idle for long.
         .queue_strategy(bb8::QueueStrategy::Lifo)
-        .build_unchecked(Manager { target: target.clone(), options, failure: Arc::clone(&failure) });
-    Pool { connections, target: target.clone(), failure }
+        .build_unchecked(Manager {
+            target: target.clone(),
+            options,
+            failure: Arc::clone(&failure),
+        });
+    Pool {
+        connections,
+        target: target.clone(),
+        failure,
+    }
 }

@@ -47,9 +47,10 @@ impl SchemaState {
     pub fn complaint(&self) -> Option<String> {
         match self {
             SchemaState::Fits => None,
-            SchemaState::Missing => {
-                Some("the database has no schema hooks_relay; run `hooksctl migrate` to create it".to_owned())
-            }
+            SchemaState::Missing => Some(
+                "the database has no schema hooks_relay; run `hooksctl migrate` to create it"
+                    .to_owned(),
+            ),
             SchemaState::TooOld { database } => Some(format!(
                 "the database schema has version {database}, but this build needs version {SCHEMA_VERSION}; run `hooksctl migrate`"
             )),
@@ -73,17 +74,28 @@ crate::statements! {
 /// # Errors
 /// If the database cannot be read. A missing schema is a state, not an error.
 pub async fn check_schema(connection: &Connection) -> Result<SchemaState, tokio_postgres::Error> {
-    let exists = connection.row(EXISTS, &[]).await?.is_some_and(|row| row.get("exists"));
+    let exists = connection
+        .row(EXISTS, &[])
+        .await?
+        .is_some_and(|row| row.get("exists"));
     if !exists {
         return Ok(SchemaState::Missing);
     }
-    let Some(row) = connection.row(VERSION, &[]).await? else { return Ok(SchemaState::Missing) };
+    let Some(row) = connection.row(VERSION, &[]).await? else {
+        return Ok(SchemaState::Missing);
+    };
     // A migration commits before the functions and the grants that belong to it.
     let completed: i32 = row.get("completed");
     if completed < SCHEMA_VERSION {
-        return Ok(SchemaState::TooOld { database: completed });
+        return Ok(SchemaState::TooOld {
+            database: completed,
+        });
     }
-    Ok(compare(row.get("version"), row.get("oldest_build"), SCHEMA_VERSION))
+    Ok(compare(
+        row.get("version"),
+        row.get("oldest_build"),
+        SCHEMA_VERSION,
+    ))
 }
 
 fn compare(database: i32, oldest: i32, build: i32) -> SchemaState {
@@ -105,6 +117,12 @@ mod tests {
         assert_eq!(compare(3, 2, 2), SchemaState::Fits);
         assert_eq!(compare(3, 2, 3), SchemaState::Fits);
         assert_eq!(compare(3, 2, 4), SchemaState::TooOld { database: 3 });
-        assert_eq!(compare(3, 2, 1), SchemaState::TooNew { database: 3, oldest: 2 });
+        assert_eq!(
+            compare(3, 2, 1),
+            SchemaState::TooNew {
+                database: 3,
+                oldest: 2
+            }
+        );
     }
 }

@@ -47,8 +47,15 @@ impl Target {
         {
             return *found;
         }
-        let manager = PostgresConnectionManager::new(self.config(server, "hooks probe"), self.tls.clone());
-        let asking = async { manager.connect().await?.simple_query(WAITS_FOR_STANDBY).await };
+        let manager =
+            PostgresConnectionManager::new(self.config(server, "hooks probe"), self.tls.clone());
+        let asking = async {
+            manager
+                .connect()
+                .await?
+                .simple_query(WAITS_FOR_STANDBY)
+                .await
+        };
         let is_row = |message: &SimpleQueryMessage| matches!(message, SimpleQueryMessage::Row(_));
         let found = match timeout(self.connect_timeout, asking).await {
             Ok(Ok(messages)) if messages.iter().any(is_row) => Probed::WaitsForStandby,
@@ -88,7 +95,8 @@ impl Watchdog {
             target: target.clone(),
             server: server.clone(),
             opened_at: Instant::now(),
-            limit: (!options.statement_timeout.is_zero()).then(|| options.statement_timeout + MARGIN),
+            limit: (!options.statement_timeout.is_zero())
+                .then(|| options.statement_timeout + MARGIN),
             extra: Mutex::default(),
             has_given_up: AtomicBool::new(false),
             driver,
@@ -117,8 +125,11 @@ impl Watchdog {
             let ((probes, pause), mut ignored) = (UNHURRIED_PROBES, 0);
             while ignored < probes {
                 sleep(pause).await;
-                ignored =
-                    if self.target.probe(&self.server).await == Probed::Silent { ignored + 1 } else { 0 };
+                ignored = if self.target.probe(&self.server).await == Probed::Silent {
+                    ignored + 1
+                } else {
+                    0
+                };
             }
             return;
         };
@@ -140,7 +151,10 @@ impl Watchdog {
     /// Closes the socket at once.
     pub fn give_up(&self) {
         if !self.has_given_up.swap(true, Ordering::Relaxed) {
-            log::warn!("the database at {} does not respond, closing the connection", self.server);
+            log::warn!(
+                "the database at {} does not respond, closing the connection",
+                self.server
+            );
             self.target.hosts.was_abandoned(&self.server);
             self.driver.abort();
         }

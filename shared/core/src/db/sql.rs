@@ -16,7 +16,10 @@ impl Sql {
             start -= 1;
             colons += (path.as_bytes()[start] == b':') as u8;
         }
-        Self { name: path.split_at(start).1, text }
+        Self {
+            name: path.split_at(start).1,
+            text,
+        }
     }
 }
 

@@ -76,11 +76,21 @@ impl Standby {
     pub fn new(target: &Target, options: ConnectionOptions, sessions: u32, primary: Pool) -> Self {
         let in_use = Gauge::default();
         in_use.set(1);
-        Self { pool: pool(target, options, sessions, SESSION_WAIT), primary, in_use, failed: Arc::default() }
+        Self {
+            pool: pool(target, options, sessions, SESSION_WAIT),
+            primary,
+            in_use,
+            failed: Arc::default(),
+        }
     }
 
     /// Checks the standby until shutdown. `/readyz` and the log say why it is not used.
-    pub fn watched(mut self, readiness: &Readiness, metrics: &Metrics, shutdown: &CancellationToken) -> Self {
+    pub fn watched(
+        mut self,
+        readiness: &Readiness,
+        metrics: &Metrics,
+        shutdown: &CancellationToken,
+    ) -> Self {
         self.in_use = StandbyMetrics::register(metrics).in_use;
         self.in_use.set(1);
         tokio::spawn(self.clone().watch(readiness.clone(), shutdown.clone()));
@@ -92,8 +102,9 @@ impl Standby {
         if self.in_use.get() == 0 {
             return None;
         }
-        let connection =
-            timeout(CHOICE_LIMIT, self.caught_up()).await.unwrap_or_else(|late| Err(late.into()));
+        let connection = timeout(CHOICE_LIMIT, self.caught_up())
+            .await
+            .unwrap_or_else(|late| Err(late.into()));
         if let Err(error) = &connection {
             log::debug!("reading from the primary instead of the standby: {error}");
             self.in_use.set(0);
@@ -116,7 +127,10 @@ impl Standby {
             }
             reported.clone_from(&problem);
             let pause = Duration::from_secs(if reported.is_some() { 1 } else { 5 });
-            readiness.note("read_database_url", problem.map(|problem| format!("not used: {problem}")));
+            readiness.note(
+                "read_database_url",
+                problem.map(|problem| format!("not used: {problem}")),
+            );
             tokio::select! {
                 () = sleep(pause) => {}
                 () = self.failed.notified() => {}
@@ -130,14 +144,29 @@ impl Standby {
         let connection = self.pool.get().await?;
         let deadline = Instant::now() + MAX_LAG;
         loop {
-            let Written { position, timeline, cluster, database } = &written;
-            let replayed: Replayed =
-                connection.one(REPLAYED, &[position, timeline, cluster, database]).await?;
+            let Written {
+                position,
+                timeline,
+                cluster,
+                database,
+            } = &written;
+            let replayed: Replayed = connection
+                .one(REPLAYED, &[position, timeline, cluster, database])
+                .await?;
             let problem = match replayed {
                 Replayed { standby: false, .. } => "the server is not a standby",
-                Replayed { same_database: false, .. } => "the standby belongs to another cluster or database",
-                Replayed { caught_up: true, same_log: true, .. } => return Ok(connection),
-                Replayed { caught_up: true, .. } => {
+                Replayed {
+                    same_database: false,
+                    ..
+                } => "the standby belongs to another cluster or database",
+                Replayed {
+                    caught_up: true,
+                    same_log: true,
+                    ..
+                } => return Ok(connection),
+                Replayed {
+                    caught_up: true, ..
+                } => {
                     "the standby has no event of the primary's timeline; after a failover, the next event changes this"
                 }
                 _ if Instant::now() >= deadline => "the standby is behind the primary",

@@ -17,7 +17,10 @@ pub enum Trust {
 }
 
 /// Creates the TLS configuration. `root_cert` is a file with certificate authorities that replace those of the machine.
-pub fn config(trust: Trust, root_cert: Option<PathBuf>) -> Result<rustls::ClientConfig, FieldError> {
+pub fn config(
+    trust: Trust,
+    root_cert: Option<PathBuf>,
+) -> Result<rustls::ClientConfig, FieldError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
@@ -27,22 +30,35 @@ pub fn config(trust: Trust, root_cert: Option<PathBuf>) -> Result<rustls::Client
         Trust::Chain => Lenient::trusting(trusted(root_cert, Checks::Dates)?),
         Trust::ChainAndName => Lenient::trusting(trusted(root_cert, Checks::DatesAndName)?),
     };
-    Ok(builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier)).with_no_client_auth())
+    Ok(builder
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(verifier))
+        .with_no_client_auth())
 }
 
 fn trusted(file: Option<PathBuf>, checks: Checks) -> Result<Trusted, FieldError> {
     let mut authorities = RootCertStore::empty();
     let Some(path) = file else {
         authorities.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        return Ok(Trusted { authorities, listed: Vec::new(), checks });
+        return Ok(Trusted {
+            authorities,
+            listed: Vec::new(),
+            checks,
+        });
     };
     let cannot = |why: &dyn std::fmt::Display| format!("sslrootcert `{}`: {why}", path.display());
     let pem = std::fs::read(&path).map_err(|error| cannot(&error))?;
-    let listed: Vec<_> =
-        CertificateDer::pem_slice_iter(&pem).collect::<Result<_, _>>().map_err(|error| cannot(&error))?;
+    let listed: Vec<_> = CertificateDer::pem_slice_iter(&pem)
+        .collect::<Result<_, _>>()
+        .map_err(|error| cannot(&error))?;
     if let (0, _) = authorities.add_parsable_certificates(listed.iter().cloned()) {
-        let problem = hooks_http1::other_format(&pem).unwrap_or("contains no certificate in PEM format");
+        let problem =
+            hooks_http1::other_format(&pem).unwrap_or("contains no certificate in PEM format");
         return Err(cannot(&format!("the file {problem}")).into());
     }
-    Ok(Trusted { authorities, listed, checks })
+    Ok(Trusted {
+        authorities,
+        listed,
+        checks,
+    })
 }

@@ -18,7 +18,10 @@ impl<'a> Transaction<'a> {
     /// If the connection is lost.
     pub async fn begin(connection: &'a Connection) -> Result<Self, Error> {
         // Created before BEGIN: if this future is dropped while it waits, the server may have begun the transaction.
-        let transaction = Self { connection, open: true };
+        let transaction = Self {
+            connection,
+            open: true,
+        };
         connection.batch_execute("begin").await?;
         Ok(transaction)
     }
@@ -92,7 +95,11 @@ pub struct ReconnectingConnection {
 
 impl ReconnectingConnection {
     pub fn new(target: Target, options: ConnectionOptions) -> Self {
-        Self { target, options, connection: None }
+        Self {
+            target,
+            options,
+            connection: None,
+        }
     }
 
     /// Returns the connection. Reconnects if it is closed, broken or probably dead.
@@ -108,7 +115,9 @@ impl ReconnectingConnection {
     }
 
     pub fn is_open(&self) -> bool {
-        self.connection.as_ref().is_some_and(|open| open.is_reusable())
+        self.connection
+            .as_ref()
+            .is_some_and(|open| open.is_reusable())
     }
 
     /// Closes the connection. The next use opens a new one.

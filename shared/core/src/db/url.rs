@@ -45,7 +45,9 @@ pub(super) enum Role {
 
 impl std::fmt::Debug for Target {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Target").field("hosts", &self.hosts.entries).finish_non_exhaustive()
+        f.debug_struct("Target")
+            .field("hosts", &self.hosts.entries)
+            .finish_non_exhaustive()
     }
 }
 
@@ -66,7 +68,11 @@ impl Target {
         let servers = servers(&parsed)?;
         let role = role.narrowed(parameters.session_attributes.as_deref(), servers.len())?;
         let (mode, trust) = security(&parameters)?;
-        let root_cert = parameters.root_cert.as_ref().filter(|name| *name != "system").map(PathBuf::from);
+        let root_cert = parameters
+            .root_cert
+            .as_ref()
+            .filter(|name| *name != "system")
+            .map(PathBuf::from);
         let mut tls = tls::config(trust, root_cert)?;
         tls.enable_sni = parameters.sends_server_name.unwrap_or(true);
         if parsed.get_ssl_negotiation() == SslNegotiation::Direct {
@@ -74,9 +80,12 @@ impl Target {
         }
         if let Some(path) = &parameters.password_file {
             if parsed.get_password().is_some() {
-                return Err("the database URL has both a password and password_file: remove one".into());
+                return Err(
+                    "the database URL has both a password and password_file: remove one".into(),
+                );
             }
-            read_password(path).map_err(|why| format!("password_file `{}`: {why}", path.display()))?;
+            read_password(path)
+                .map_err(|why| format!("password_file `{}`: {why}", path.display()))?;
         }
         Ok(Self {
             base: Arc::new(without_hosts(&parsed, mode, &parameters)),
@@ -84,21 +93,29 @@ impl Target {
             password_file: parameters.password_file,
             role,
             connect_timeout: parameters.connect_timeout.unwrap_or(CONNECT_TIMEOUT),
-            hosts: Arc::new(Hosts::new(servers, parsed.get_load_balance_hosts() == LoadBalanceHosts::Random)),
+            hosts: Arc::new(Hosts::new(
+                servers,
+                parsed.get_load_balance_hosts() == LoadBalanceHosts::Random,
+            )),
             probes: Arc::default(),
         })
     }
 
     /// Whether every host is a Unix socket, a loopback address or `localhost`.
     pub fn is_local(&self) -> bool {
-        self.hosts.entries.iter().all(|server| match (server.address, &server.host) {
-            (Some(address), _) => address.is_loopback(),
-            (None, Host::Unix(_)) => true,
-            (None, Host::Tcp(name)) => {
-                name == "localhost"
-                    || name.parse().is_ok_and(|address: std::net::IpAddr| address.is_loopback())
-            }
-        })
+        self.hosts
+            .entries
+            .iter()
+            .all(|server| match (server.address, &server.host) {
+                (Some(address), _) => address.is_loopback(),
+                (None, Host::Unix(_)) => true,
+                (None, Host::Tcp(name)) => {
+                    name == "localhost"
+                        || name
+                            .parse()
+                            .is_ok_and(|address: std::net::IpAddr| address.is_loopback())
+                }
+            })
     }
 
     /// Parses `database_url`.
@@ -117,7 +134,9 @@ impl Target {
         match &config.listen {
             Listen::Same => Self::primary(config).map(Some),
             Listen::Url(url) => {
-                Ok(Some(Self::parse(url).map_err(|error| format!("listen_database_url: {error}"))?))
+                Ok(Some(Self::parse(url).map_err(|error| {
+                    format!("listen_database_url: {error}")
+                })?))
             }
             Listen::Off => Ok(None),
         }
@@ -128,14 +147,23 @@ impl Target {
     /// # Errors
     /// As [`Self::parse`], with the name of the key.
     pub fn standby(config: &Config) -> Result<Option<Self>, FieldError> {
-        let Some(text) = &config.read_database_url else { return Ok(None) };
-        Ok(Some(Self::parse_for(Role::Standby, text).map_err(|error| format!("read_database_url: {error}"))?))
+        let Some(text) = &config.read_database_url else {
+            return Ok(None);
+        };
+        Ok(Some(
+            Self::parse_for(Role::Standby, text)
+                .map_err(|error| format!("read_database_url: {error}"))?,
+        ))
     }
 
     /// The hosts and the database as `a:5432,b:5432/hooks`, for messages. Contains no user or password.
     pub fn describe(&self) -> String {
         let hosts: Vec<String> = self.hosts.entries.iter().map(Server::to_string).collect();
-        format!("{}/{}", hosts.join(","), self.base.get_dbname().unwrap_or_default())
+        format!(
+            "{}/{}",
+            hosts.join(","),
+            self.base.get_dbname().unwrap_or_default()
+        )
     }
 
     /// The settings for connecting to one server.
@@ -176,25 +204,36 @@ impl Target {
 
 fn read_password(path: &Path) -> Result<Secret, FieldError> {
     let password = crate::secret_file::read(path).map_err(|error| error.to_string())?;
-    if password.expose_secret().is_empty() { Err("is empty".into()) } else { Ok(password) }
+    if password.expose_secret().is_empty() {
+        Err("is empty".into())
+    } else {
+        Ok(password)
+    }
 }
 
 fn reason(error: &tokio_postgres::Error) -> String {
     use std::error::Error as _;
-    error.source().map_or_else(|| error.to_string(), |source| source.to_string())
+    error
+        .source()
+        .map_or_else(|| error.to_string(), |source| source.to_string())
 }
 
 impl Role {
     /// Applies `target_session_attrs`. It can only confirm what the URL is used for.
     fn narrowed(self, attributes: Option<&str>, hosts: usize) -> Result<Self, FieldError> {
         let expected = match (self, attributes) {
-            (Self::Standby, None | Some("read-only" | "standby" | "prefer-standby")) => return Ok(self),
+            (Self::Standby, None | Some("read-only" | "standby" | "prefer-standby")) => {
+                return Ok(self);
+            }
             (Self::Standby, _) => "read-only, because this URL is for a standby",
             (_, None | Some("any")) if hosts == 1 => return Ok(Self::PreferPrimary),
             (_, None | Some("read-write" | "primary")) => return Ok(self),
             _ => "read-write, because hooks needs the primary",
         };
-        Err(format!("the parameter target_session_attrs of the database URL must be {expected}").into())
+        Err(
+            format!("the parameter target_session_attrs of the database URL must be {expected}")
+                .into(),
+        )
     }
 }
 
@@ -202,7 +241,10 @@ impl Role {
 fn servers(parsed: &tokio_postgres::Config) -> Result<Vec<Server>, FieldError> {
     let (addresses, ports) = (parsed.get_hostaddrs(), parsed.get_ports());
     let hosts = match parsed.get_hosts() {
-        [] => addresses.iter().map(|address| Host::Tcp(address.to_string())).collect(),
+        [] => addresses
+            .iter()
+            .map(|address| Host::Tcp(address.to_string()))
+            .collect(),
         hosts => hosts.to_vec(),
     };
     if hosts.is_empty() {
@@ -210,7 +252,8 @@ fn servers(parsed: &tokio_postgres::Config) -> Result<Vec<Server>, FieldError> {
     }
     if ![0, hosts.len()].contains(&addresses.len()) || ![0, 1, hosts.len()].contains(&ports.len()) {
         return Err(
-            "the database URL must have as many values for hostaddr and for port as it has hosts".into()
+            "the database URL must have as many values for hostaddr and for port as it has hosts"
+                .into(),
         );
     }
     let server = |(index, host)| Server {
@@ -234,7 +277,9 @@ fn without_hosts(
         .channel_binding(parsed.get_channel_binding())
         .keepalives(parsed.get_keepalives());
     parsed.get_user().map(|user| config.user(user));
-    parsed.get_password().map(|password| config.password(password));
+    parsed
+        .get_password()
+        .map(|password| config.password(password));
     parsed.get_dbname().map(|name| config.dbname(name));
     parsed.get_options().map(|options| config.options(options));
     parsed
@@ -257,11 +302,18 @@ fn without_hosts(
 /// As in libpq, an authority that is named is also checked, and `system` implies `verify-full`.
 fn security(parameters: &Parameters) -> Result<(SslMode, Trust), FieldError> {
     let root_cert = parameters.root_cert.as_deref();
-    let named = if root_cert.is_some() { Trust::Chain } else { Trust::Anything };
+    let named = if root_cert.is_some() {
+        Trust::Chain
+    } else {
+        Trust::Anything
+    };
     Ok(match (parameters.ssl_mode.as_deref(), root_cert) {
-        (Some("verify-full"), _) | (None, Some("system")) => (SslMode::Require, Trust::ChainAndName),
+        (Some("verify-full"), _) | (None, Some("system")) => {
+            (SslMode::Require, Trust::ChainAndName)
+        }
         // Anybody can get a certificate for some name from the machine's authorities.
-        (Some("verify-ca"), None) | (Some("allow" | "prefer" | "require" | "verify-ca"), Some("system")) => {
+        (Some("verify-ca"), None)
+        | (Some("allow" | "prefer" | "require" | "verify-ca"), Some("system")) => {
             return Err(
                 "this sslmode does not check the server's name, so the machine's authorities prove nothing: \
                         use sslmode=verify-full, or name your authority's file in sslrootcert"
@@ -273,7 +325,9 @@ fn security(parameters: &Parameters) -> Result<(SslMode, Trust), FieldError> {
         (None | Some("prefer" | "allow"), _) => (SslMode::Prefer, named),
         (Some("disable"), None) => (SslMode::Disable, Trust::Anything),
         (Some("disable"), Some(_)) => {
-            return Err("sslrootcert has no effect with sslmode=disable: remove one of them".into());
+            return Err(
+                "sslrootcert has no effect with sslmode=disable: remove one of them".into(),
+            );
         }
         (Some(other), _) => {
             return Err(FieldError::from(format!(
@@ -303,9 +357,11 @@ mod tests {
 
     #[test]
     fn errors_do_not_contain_the_password() {
-        for text in
-            ["postgres://u:hunter2@db:port/x", "hunter2", "postgres://u:hunter2@db/x?nonsense=hunter2"]
-        {
+        for text in [
+            "postgres://u:hunter2@db:port/x",
+            "hunter2",
+            "postgres://u:hunter2@db/x?nonsense=hunter2",
+        ] {
             let error = parse(text).expect_err(text).to_string();
             assert!(!error.contains("hunter2"), "{error}");
         }
@@ -315,8 +371,8 @@ mod tests {
 
     #[test]
     fn missing_root_certificate_is_reported_with_its_path() {
-        let error =
-            parse("postgres://u@db/x?sslmode=verify-full&sslrootcert=/nowhere/ca.pem").expect_err("missing");
+        let error = parse("postgres://u@db/x?sslmode=verify-full&sslrootcert=/nowhere/ca.pem")
+            .expect_err("missing");
         assert!(error.to_string().contains("/nowhere/ca.pem"), "{error}");
     }
 
@@ -328,7 +384,10 @@ mod tests {
         for password in ["first", "second\n"] {
             std::fs::write(&file, password).expect("written");
             let target = parse(&url).expect("readable");
-            assert_eq!(target.password().expect("one").expose_secret(), password.trim_end());
+            assert_eq!(
+                target.password().expect("one").expose_secret(),
+                password.trim_end()
+            );
             std::fs::write(&file, "third\n").expect("written");
             assert_eq!(target.password().expect("one").expose_secret(), "third");
         }
@@ -337,8 +396,16 @@ mod tests {
 
     #[test]
     fn several_hosts_are_accepted() {
-        assert_eq!(parse("postgres://u@a:1,b:2/x").expect("valid").describe(), "a:1,b:2/x");
-        assert_eq!(parse("hostaddr=::1,192.0.2.1 port=1").expect("valid").describe(), "[::1]:1,192.0.2.1:1/");
+        assert_eq!(
+            parse("postgres://u@a:1,b:2/x").expect("valid").describe(),
+            "a:1,b:2/x"
+        );
+        assert_eq!(
+            parse("hostaddr=::1,192.0.2.1 port=1")
+                .expect("valid")
+                .describe(),
+            "[::1]:1,192.0.2.1:1/"
+        );
     }
 
     #[test]
@@ -352,16 +419,30 @@ mod tests {
             let target = parse(text).expect(text);
             let config = target.config(&target.hosts.entries[0], "ours");
             assert_eq!(target.connect_timeout, Duration::from_secs(2));
-            assert_eq!(config.get_tcp_user_timeout(), Some(&Duration::from_millis(1500)));
+            assert_eq!(
+                config.get_tcp_user_timeout(),
+                Some(&Duration::from_millis(1500))
+            );
             assert_eq!(config.get_keepalives_idle(), Duration::from_secs(7));
-            assert_eq!((config.get_keepalives_interval(), config.get_keepalives_retries()), (None, Some(9)));
+            assert_eq!(
+                (
+                    config.get_keepalives_interval(),
+                    config.get_keepalives_retries()
+                ),
+                (None, Some(9))
+            );
             assert_eq!(
                 (config.get_application_name(), config.get_options()),
                 (Some("mine"), Some("-c work_mem=8MB"))
             );
             assert_eq!(config.get_password(), Some(&b"a  b"[..]));
         }
-        assert!(!parse("postgres://db?keepalives=0").expect("valid").base.get_keepalives());
+        assert!(
+            !parse("postgres://db?keepalives=0")
+                .expect("valid")
+                .base
+                .get_keepalives()
+        );
     }
 
     #[test]
@@ -383,8 +464,13 @@ mod tests {
             "password_file=/run/password",
             "hostaddr=192.0.2.1",
         ] {
-            let error = parse(&format!("postgres://u:p@a,b/x?{parameter}")).expect_err(parameter).to_string();
-            assert!(error.contains(parameter.split('=').next().expect("a key")), "{parameter}: {error}");
+            let error = parse(&format!("postgres://u:p@a,b/x?{parameter}"))
+                .expect_err(parameter)
+                .to_string();
+            assert!(
+                error.contains(parameter.split('=').next().expect("a key")),
+                "{parameter}: {error}"
+            );
         }
         let for_standby = |text: &str| Target::parse_for(Role::Standby, &Secret::from(text));
         assert!(for_standby("postgres://a/x?target_session_attrs=read-write").is_err());
@@ -393,9 +479,11 @@ mod tests {
 
     #[test]
     fn named_authority_is_checked_in_every_mode() {
-        for (mode, expected) in
-            [("prefer", Trust::Chain), ("require", Trust::Chain), ("verify-full", Trust::ChainAndName)]
-        {
+        for (mode, expected) in [
+            ("prefer", Trust::Chain),
+            ("require", Trust::Chain),
+            ("verify-full", Trust::ChainAndName),
+        ] {
             let (_, parameters) =
                 parameters::split(&format!("sslmode={mode} sslrootcert=ca.pem")).expect(mode);
             assert_eq!(security(&parameters).expect(mode).1, expected);

@@ -24,7 +24,11 @@ pub fn watch_database(
                 Ok(Some(complaint)) => readiness.fail(SCHEMA, complaint),
                 Err(_) => {}
             }
-            let pause = Duration::from_secs(if matches!(checked, Ok(SchemaState::Fits)) { 5 } else { 1 });
+            let pause = Duration::from_secs(if matches!(checked, Ok(SchemaState::Fits)) {
+                5
+            } else {
+                1
+            });
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}
                 () = shutdown.cancelled() => return,

@@ -41,9 +41,11 @@ const RECEIVE_QUEUE_BYTES: usize = 128 << 10;
 /// actix keeps a buffer of up to this size for the next response.
 const KEPT_WRITE_BYTES: usize = 128 << 10;
 
-const TOO_SLOW: &[u8] = b"HTTP/1.1 408 Request Timeout\r\nconnection: close\r\ncontent-length: 31\r\n\r\n\
+const TOO_SLOW: &[u8] =
+    b"HTTP/1.1 408 Request Timeout\r\nconnection: close\r\ncontent-length: 31\r\n\r\n\
     the request head took too long\n";
-const TOO_MANY: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nconnection: close\r\nretry-after: 5\r\n\
+const TOO_MANY: &[u8] =
+    b"HTTP/1.1 503 Service Unavailable\r\nconnection: close\r\nretry-after: 5\r\n\
     content-length: 45\r\n\r\ntoo many connections, send the request again\n";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -161,15 +163,23 @@ impl Connection {
                 return Poll::Ready(None);
             }
             let mut state = self.0.borrow_mut();
-            if state.place.as_mut().is_some_and(|(_, cut)| Pin::new(cut).poll(cx).is_ready()) {
+            if state
+                .place
+                .as_mut()
+                .is_some_and(|(_, cut)| Pin::new(cut).poll(cx).is_ready())
+            {
                 return Poll::Ready(Some(Close::Cut));
             }
             let (deadline, close) = match state.phase {
-                Phase::Idle(_) if state.ahead.is_empty() && stopping.as_mut().poll(cx).is_ready() => {
+                Phase::Idle(_)
+                    if state.ahead.is_empty() && stopping.as_mut().poll(cx).is_ready() =>
+                {
                     return Poll::Ready(Some(Close::Unused));
                 }
                 Phase::Idle(since) => (since + IDLE_TIMEOUT, Close::Unused),
-                Phase::Head(since) | Phase::Discarding(since) => (since + HEAD_TIMEOUT, Close::TooSlow),
+                Phase::Head(since) | Phase::Discarding(since) => {
+                    (since + HEAD_TIMEOUT, Close::TooSlow)
+                }
                 Phase::Handling | Phase::Responding | Phase::Flushing => return Poll::Pending,
             };
             if timer.deadline() != deadline {
@@ -216,7 +226,11 @@ impl State {
     fn charge(&self) {
         if let Some((memory, _)) = &self.place {
             let sending = self.most_written + self.written.min(SEND_QUEUE_BYTES);
-            let waiting = if self.ahead.is_empty() { 0 } else { self.ahead.len() + RECEIVE_QUEUE_BYTES };
+            let waiting = if self.ahead.is_empty() {
+                0
+            } else {
+                self.ahead.len() + RECEIVE_QUEUE_BYTES
+            };
             // `watch` notices if this cuts the connection itself.
             let _ = memory.grow_to((BASE_BYTES + self.most_read + sending + waiting) as u64);
         }
@@ -260,11 +274,18 @@ impl State {
 
 /// Some clients send an empty line after a body. It begins no request (RFC 9112, section 2.2).
 fn without_empty_lines(bytes: &[u8]) -> &[u8] {
-    &bytes[bytes.iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count()..]
+    &bytes[bytes
+        .iter()
+        .take_while(|byte| matches!(byte, b'\r' | b'\n'))
+        .count()..]
 }
 
 impl AsyncRead for Connection {
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         let state = &mut *self.0.borrow_mut();
         loop {
             if state.credit == 0 && state.tap.is_in_body() {
@@ -282,16 +303,22 @@ impl AsyncRead for Connection {
                 if arrived.is_empty() {
                     return Poll::Ready(Ok(()));
                 }
-                let is_filler =
-                    matches!(state.phase, Phase::Idle(_)) && without_empty_lines(arrived).is_empty();
-                used = if is_filler { 0 } else { state.tap.feed(arrived) };
+                let is_filler = matches!(state.phase, Phase::Idle(_))
+                    && without_empty_lines(arrived).is_empty();
+                used = if is_filler {
+                    0
+                } else {
+                    state.tap.feed(arrived)
+                };
                 state.ahead = Bytes::copy_from_slice(without_empty_lines(&arrived[used..]));
                 buf.set_filled(before + used);
             } else if state.tap.is_complete() {
                 // `try_next_request` wakes the task.
                 return Poll::Pending;
             } else {
-                used = state.tap.feed(&state.ahead[..state.ahead.len().min(buf.remaining())]);
+                used = state
+                    .tap
+                    .feed(&state.ahead[..state.ahead.len().min(buf.remaining())]);
                 buf.put_slice(&state.ahead[..used]);
                 state.ahead.advance(used);
                 if state.tap.is_complete() {
@@ -311,7 +338,11 @@ impl AsyncRead for Connection {
 }
 
 impl AsyncWrite for Connection {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &[u8],
+    ) -> Poll<io::Result<usize>> {
         let mut state = self.0.borrow_mut();
         if state.place.is_none() {
             state.most_written = state.most_written.max(buf.len().min(KEPT_WRITE_BYTES));

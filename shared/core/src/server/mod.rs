@@ -129,8 +129,12 @@ impl Server {
     {
         // A second listen() on the same socket only changes the length of its queue.
         socket2::SockRef::from(&listener).listen(BACKLOG)?;
-        let fit = raise_descriptors().saturating_sub(RESERVED_DESCRIPTORS) / DESCRIPTORS_PER_CONNECTION;
-        let most = usize::try_from(fit).unwrap_or(usize::MAX).min(options.max_connections).max(64);
+        let fit =
+            raise_descriptors().saturating_sub(RESERVED_DESCRIPTORS) / DESCRIPTORS_PER_CONNECTION;
+        let most = usize::try_from(fit)
+            .unwrap_or(usize::MAX)
+            .min(options.max_connections)
+            .max(64);
         let stopping = CancellationToken::new();
         let port = Port {
             budget: Budget::new(options.stranger_bytes),
@@ -145,7 +149,8 @@ impl Server {
             .max_concurrent_connections(most.div_ceil(options.workers))
             .shutdown_timeout(options.drain_seconds)
             .listen("http", listener, move || {
-                let (stopping, on_connect) = (port.stopping.clone(), port.options.on_connect.clone());
+                let (stopping, on_connect) =
+                    (port.stopping.clone(), port.options.on_connect.clone());
                 let app = app().wrap_fn(move |mut request, service| {
                     let exchange = Exchange::begin(&mut request, stopping.clone());
                     let responding = service.call(request);
@@ -179,7 +184,11 @@ impl Server {
                 .map_init_err(drop)
             })?
             .run();
-        Ok(Self { handle: server.handle(), stopping, running: tokio::spawn(server) })
+        Ok(Self {
+            handle: server.handle(),
+            stopping,
+            running: tokio::spawn(server),
+        })
     }
 
     /// Accepts no more connections.
@@ -236,9 +245,15 @@ impl Exchange {
                 }
                 next
             });
-            request.set_payload(Payload::Stream { payload: Box::pin(asking) });
+            request.set_payload(Payload::Stream {
+                payload: Box::pin(asking),
+            });
         }
-        Self { connection, is_upgrade: request.head().upgrade(), stopping }
+        Self {
+            connection,
+            is_upgrade: request.head().upgrade(),
+            stopping,
+        }
     }
 
     fn end<B: MessageBody + 'static>(
@@ -251,7 +266,10 @@ impl Exchange {
             if self.is_upgrade || self.stopping.is_cancelled() {
                 head.set_connection_type(ConnectionType::Close);
             }
-            WatchedBody { body: body.boxed(), _responding: responding }
+            WatchedBody {
+                body: body.boxed(),
+                _responding: responding,
+            }
         }))
     }
 }
@@ -269,7 +287,10 @@ impl MessageBody for WatchedBody {
         self.body.size()
     }
 
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Self::Error>>> {
+    fn poll_next(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Bytes, Self::Error>>> {
         Pin::new(&mut self.body).poll_next(cx)
     }
 }
@@ -277,7 +298,10 @@ impl MessageBody for WatchedBody {
 /// Says that the request has a valid signature, token or session. Until its response is sent, its connection is not
 /// closed to make room for others.
 pub fn trust(request: &HttpRequest) {
-    request.conn_data::<Connection>().into_iter().for_each(Connection::trust);
+    request
+        .conn_data::<Connection>()
+        .into_iter()
+        .for_each(Connection::trust);
 }
 
 /// Takes the head of the request exactly as it was sent. actix lower-cases header names and loses their order.

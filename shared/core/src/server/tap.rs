@@ -48,7 +48,12 @@ pub(super) struct HeadTap {
 
 impl Default for HeadTap {
     fn default() -> Self {
-        Self { state: State::Head(Vec::new()), head: None, head_bytes: 0, chunks: 0 }
+        Self {
+            state: State::Head(Vec::new()),
+            head: None,
+            head_bytes: 0,
+            chunks: 0,
+        }
     }
 }
 
@@ -97,11 +102,16 @@ impl HeadTap {
     }
 
     fn head(&mut self, bytes: &[u8]) -> usize {
-        let State::Head(head) = &mut self.state else { return 0 };
+        let State::Head(head) = &mut self.state else {
+            return 0;
+        };
         let mut used = 0;
         if head.is_empty() {
             // Skip empty lines before the request line.
-            used = bytes.iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
+            used = bytes
+                .iter()
+                .take_while(|byte| matches!(byte, b'\r' | b'\n'))
+                .count();
         }
         // Capacity for an ordinary head, so that it is not copied as it grows.
         head.reserve(bytes.len().min(1024));
@@ -123,7 +133,9 @@ impl HeadTap {
     }
 
     fn chunked(&mut self, bytes: &[u8]) -> usize {
-        let State::Chunked(chunk) = &mut self.state else { return 0 };
+        let State::Chunked(chunk) = &mut self.state else {
+            return 0;
+        };
         if let Chunk::Data(left) = chunk {
             let used = (*left).min(bytes.len() as u64) as usize;
             *left -= used as u64;
@@ -151,11 +163,19 @@ enum Step {
 }
 
 impl Chunk {
-    const START: Chunk = Chunk::Size { value: 0, has_digit: false, ended: false };
+    const START: Chunk = Chunk::Size {
+        value: 0,
+        has_digit: false,
+        ended: false,
+    };
 
     fn byte(&mut self, byte: u8) -> Step {
         match self {
-            Chunk::Size { value, has_digit, ended } => match byte {
+            Chunk::Size {
+                value,
+                has_digit,
+                ended,
+            } => match byte {
                 b'\n' if !*has_digit => Step::Lost,
                 b'\n' if *value == 0 => Step::Next(Chunk::Trailer { empty: true }),
                 b'\n' => Step::Next(Chunk::Data(*value)),
@@ -261,15 +281,25 @@ mod tests {
     #[test]
     fn heads_are_extracted_however_the_bytes_are_split() {
         for step in [1, 2, 3, 7, 64, 10_000] {
-            let heads = all(&[GET, POST, b"GET /", GET, CHUNKED, CHUNKS, b"\r\n", GET], step);
-            assert_eq!(heads, [GET, POST, GET, CHUNKED, GET].map(<[u8]>::to_vec), "step {step}");
+            let heads = all(
+                &[GET, POST, b"GET /", GET, CHUNKED, CHUNKS, b"\r\n", GET],
+                step,
+            );
+            assert_eq!(
+                heads,
+                [GET, POST, GET, CHUNKED, GET].map(<[u8]>::to_vec),
+                "step {step}"
+            );
         }
     }
 
     #[test]
     fn body_that_looks_like_a_request_is_skipped() {
         let fake = b"POST /d HTTP/1.1\r\nContent-Length: 28\r\n\r\n";
-        assert_eq!(all(&[fake, GET, POST, b"abcde"], 4), [&fake[..], POST].map(<[u8]>::to_vec));
+        assert_eq!(
+            all(&[fake, GET, POST, b"abcde"], 4),
+            [&fake[..], POST].map(<[u8]>::to_vec)
+        );
     }
 
     #[test]

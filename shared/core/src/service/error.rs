@@ -10,7 +10,10 @@ pub enum StartError {
     Setting(FieldError),
     /// The operating system denied something, such as a port. `action` continues "cannot …".
     #[error("cannot {action}: {source}")]
-    Io { action: String, source: std::io::Error },
+    Io {
+        action: String,
+        source: std::io::Error,
+    },
 }
 
 impl<T: Into<FieldError>> From<T> for StartError {

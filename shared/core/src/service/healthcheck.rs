@@ -31,17 +31,24 @@ impl Health {
 /// Sends a request to the admin port that was opened as `admin`. The error contains the response.
 pub(super) fn query(admin: &str, health: Health) -> Result<(), StartError> {
     let address = reachable(admin)?;
-    let response =
-        get(address, health.path()).map_err(|error| format!("{address} does not respond: {error}"))?;
+    let response = get(address, health.path())
+        .map_err(|error| format!("{address} does not respond: {error}"))?;
     let (head, body) = response.split_once("\r\n\r\n").unwrap_or((&response, ""));
     let status = head.split_ascii_whitespace().nth(1).unwrap_or_default();
-    if status == "200" { Ok(()) } else { Err(format!("{} {status}: {}", health.path(), body.trim()).into()) }
+    if status == "200" {
+        Ok(())
+    } else {
+        Err(format!("{} {status}: {}", health.path(), body.trim()).into())
+    }
 }
 
 /// The address at which a listener on `admin` can be reached from the same machine.
 fn reachable(admin: &str) -> Result<SocketAddr, StartError> {
-    let mut address =
-        admin.to_socket_addrs().ok().and_then(|mut all| all.next()).ok_or_else(|| {
+    let mut address = admin
+        .to_socket_addrs()
+        .ok()
+        .and_then(|mut all| all.next())
+        .ok_or_else(|| {
             format!("`{admin}` is not an address with a port: use one such as 127.0.0.1:9080")
         })?;
     match address.ip() {
@@ -83,7 +90,10 @@ mod tests {
 
     #[test]
     fn only_status_200_is_healthy() {
-        assert_eq!(query(&responding("HTTP/1.1 200 OK\r\n\r\nready\n"), Health::Ready).ok(), Some(()));
+        assert_eq!(
+            query(&responding("HTTP/1.1 200 OK\r\n\r\nready\n"), Health::Ready).ok(),
+            Some(())
+        );
         let response = "HTTP/1.1 503 Service Unavailable\r\n\r\ndatabase: away\n";
         let error = query(&responding(response), Health::Ready).expect_err("not ready");
         assert_eq!(error.to_string(), "/readyz 503: database: away");
@@ -91,14 +101,23 @@ mod tests {
 
     #[test]
     fn closed_port_is_unhealthy() {
-        let free = TcpListener::bind("127.0.0.1:0").expect("a free port").local_addr().expect("an address");
+        let free = TcpListener::bind("127.0.0.1:0")
+            .expect("a free port")
+            .local_addr()
+            .expect("an address");
         assert!(query(&free.to_string(), Health::Alive).is_err());
     }
 
     #[test]
     fn listener_on_all_addresses_is_checked_over_loopback() {
-        assert_eq!(reachable("0.0.0.0:9080").ok(), Some("127.0.0.1:9080".parse().expect("an address")));
-        assert_eq!(reachable("[::]:9080").ok(), Some("[::1]:9080".parse().expect("an address")));
+        assert_eq!(
+            reachable("0.0.0.0:9080").ok(),
+            Some("127.0.0.1:9080".parse().expect("an address"))
+        );
+        assert_eq!(
+            reachable("[::]:9080").ok(),
+            Some("[::1]:9080".parse().expect("an address"))
+        );
         assert!(reachable("9080").is_err());
     }
 }

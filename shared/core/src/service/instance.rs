@@ -41,7 +41,10 @@ impl Instance {
         Self {
             id: Uuid::new_v4(),
             service,
-            applied: watch::Sender::new(Applied { config_hash, revision: None }),
+            applied: watch::Sender::new(Applied {
+                config_hash,
+                revision: None,
+            }),
         }
     }
 
@@ -52,13 +55,15 @@ impl Instance {
 
     /// Reports the hash of a new configuration.
     pub fn reconfigured(&self, config_hash: &str) {
-        self.applied.send_modify(|applied| config_hash.clone_into(&mut applied.config_hash));
+        self.applied
+            .send_modify(|applied| config_hash.clone_into(&mut applied.config_hash));
     }
 
     /// Reports the revision of the managed sources that this process serves.
     pub(super) fn serves(&self, revision: Option<i64>) {
-        self.applied
-            .send_if_modified(|applied| std::mem::replace(&mut applied.revision, revision) != revision);
+        self.applied.send_if_modified(|applied| {
+            std::mem::replace(&mut applied.revision, revision) != revision
+        });
     }
 
     /// Updates the row regularly and after every report. Removes it at shutdown.
@@ -74,8 +79,8 @@ impl Instance {
                 let applied = reports.borrow_and_update().clone();
                 let began = tokio::time::Instant::now();
                 let stored = self.store(&pool, &applied, max_connections).await;
-                let stored =
-                    stored.inspect_err(|error| log::debug!("cannot update service_instances: {error}"));
+                let stored = stored
+                    .inspect_err(|error| log::debug!("cannot update service_instances: {error}"));
                 // The row has the time at which its statement began. After a long wait for a standby, that is too old.
                 let pause = if stored.is_ok() {
                     HEARTBEAT_INTERVAL.saturating_sub(began.elapsed())
@@ -94,11 +99,32 @@ impl Instance {
         })
     }
 
-    async fn store(&self, pool: &Pool, applied: &Applied, max_connections: i64) -> Result<u64, StoreError> {
-        let (version, Applied { config_hash, revision }) = (env!("CARGO_PKG_VERSION"), applied);
+    async fn store(
+        &self,
+        pool: &Pool,
+        applied: &Applied,
+        max_connections: i64,
+    ) -> Result<u64, StoreError> {
+        let (
+            version,
+            Applied {
+                config_hash,
+                revision,
+            },
+        ) = (env!("CARGO_PKG_VERSION"), applied);
         let connection = pool.get().await?;
         Ok(connection
-            .run(HEARTBEAT, &[&self.id, &self.service, &version, config_hash, &max_connections, revision])
+            .run(
+                HEARTBEAT,
+                &[
+                    &self.id,
+                    &self.service,
+                    &version,
+                    config_hash,
+                    &max_connections,
+                    revision,
+                ],
+            )
             .await?)
     }
 }

@@ -14,12 +14,17 @@ const MARKS: [&str; 2] = ["development-only", "ZGV2ZWxvcG1lbnQtb25s"];
 /// If a variable has its value for development.
 pub fn check() -> Result<(), StartError> {
     let text = |os: std::ffi::OsString| os.to_string_lossy().into_owned();
-    let variables: Vec<_> = std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect();
+    let variables: Vec<_> = std::env::vars_os()
+        .map(|(name, value)| (text(name), text(value)))
+        .collect();
     check_these(&variables)
 }
 
 fn check_these(variables: &[(String, String)]) -> Result<(), StartError> {
-    if !variables.iter().any(|(name, value)| name == VARIABLE && value == "production") {
+    if !variables
+        .iter()
+        .any(|(name, value)| name == VARIABLE && value == "production")
+    {
         return Ok(());
     }
     let mut shipped: Vec<&str> = variables
@@ -43,22 +48,39 @@ mod tests {
     use super::*;
 
     fn checked(pairs: &[(&str, &str)]) -> Result<(), StartError> {
-        let owned: Vec<_> =
-            pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+        let owned: Vec<_> = pairs
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+            .collect();
         check_these(&owned)
     }
 
     #[test]
     fn production_rejects_default_secrets_without_showing_them() {
         let shipped = [
-            ("HOOKS_DATABASE_URL", "postgres://hooks:development-only-ingest@postgres/hooks"),
+            (
+                "HOOKS_DATABASE_URL",
+                "postgres://hooks:development-only-ingest@postgres/hooks",
+            ),
             ("DEMO_WEBHOOK_SECRET", "whsec_ZGV2ZWxvcG1lbnQtb25seS1kZW1v"),
             ("OTHER", "fine"),
         ];
         assert_eq!(checked(&shipped).ok(), Some(()));
-        let error = checked(&[&shipped[..], &[(VARIABLE, "production")]].concat()).expect_err("refused");
-        assert!(error.to_string().contains("DEMO_WEBHOOK_SECRET, HOOKS_DATABASE_URL"), "{error}");
-        assert!(!error.to_string().contains("whsec") && !error.to_string().contains("postgres:"), "{error}");
-        assert_eq!(checked(&[(VARIABLE, "production"), ("OTHER", "fine")]).ok(), Some(()));
+        let error =
+            checked(&[&shipped[..], &[(VARIABLE, "production")]].concat()).expect_err("refused");
+        assert!(
+            error
+                .to_string()
+                .contains("DEMO_WEBHOOK_SECRET, HOOKS_DATABASE_URL"),
+            "{error}"
+        );
+        assert!(
+            !error.to_string().contains("whsec") && !error.to_string().contains("postgres:"),
+            "{error}"
+        );
+        assert_eq!(
+            checked(&[(VARIABLE, "production"), ("OTHER", "fine")]).ok(),
+            Some(())
+        );
     }
 }

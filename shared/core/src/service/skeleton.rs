@@ -29,7 +29,10 @@ pub struct Addresses {
 impl Addresses {
     /// Free ports on loopback.
     pub fn free() -> Self {
-        Self { listen: "127.0.0.1:0".to_owned(), admin: "127.0.0.1:0".to_owned() }
+        Self {
+            listen: "127.0.0.1:0".to_owned(),
+            admin: "127.0.0.1:0".to_owned(),
+        }
     }
 }
 
@@ -78,9 +81,22 @@ impl Skeleton {
             Service::PushWorker => config.push.max_connections,
             _ => config.inspector.max_connections,
         };
-        let tasks = vec![instance.clone().keep_alive(pool.clone(), max_connections.into(), shutdown.clone())];
-        let skeleton =
-            Self { address, admin_address, readiness, metrics, instance, shutdown, tasks, trigger, admin };
+        let tasks = vec![instance.clone().keep_alive(
+            pool.clone(),
+            max_connections.into(),
+            shutdown.clone(),
+        )];
+        let skeleton = Self {
+            address,
+            admin_address,
+            readiness,
+            metrics,
+            instance,
+            shutdown,
+            tasks,
+            trigger,
+            admin,
+        };
         Ok((skeleton, listener))
     }
 
@@ -93,7 +109,11 @@ impl Skeleton {
     ) where
         F: Future<Output = Result<(), StoreError>> + Send + 'static,
     {
-        let (sources, instance, shutdown) = (sources.clone(), self.instance.clone(), self.shutdown.clone());
+        let (sources, instance, shutdown) = (
+            sources.clone(),
+            self.instance.clone(),
+            self.shutdown.clone(),
+        );
         let mut changes = sources.changes();
         let follow = async move {
             loop {
@@ -148,13 +168,17 @@ impl Skeleton {
 fn bind(flag: &str, address: &str) -> Result<(TcpListener, SocketAddr), StartError> {
     let cannot = |error: std::io::Error| {
         let hint = match error.kind() {
-            std::io::ErrorKind::AddrInUse => "another process has this port; stop it or choose another",
+            std::io::ErrorKind::AddrInUse => {
+                "another process has this port; stop it or choose another"
+            }
             std::io::ErrorKind::PermissionDenied => {
                 "this port requires root privileges; choose one above 1023"
             }
             _ => "use an address of this machine, such as 127.0.0.1:8080",
         };
-        StartError::from(format!("{flag} {address} cannot be opened: {error}; {hint}"))
+        StartError::from(format!(
+            "{flag} {address} cannot be opened: {error}; {hint}"
+        ))
     };
     let listener = TcpListener::bind(address).map_err(cannot)?;
     listener.set_nonblocking(true).map_err(cannot)?;

@@ -29,7 +29,10 @@ impl SecretField {
 /// What the stored settings have in place of the key of `recover`. With it, the inspector binds a new signing secret to
 /// a key that it cannot read. Providers' keys are random, so the hash does not reveal them.
 pub fn fingerprint(key: &Secret) -> String {
-    format!("sha256:{}", hex::encode(Sha256::digest(key.expose_secret())))
+    format!(
+        "sha256:{}",
+        hex::encode(Sha256::digest(key.expose_secret()))
+    )
 }
 
 /// The source and the settings for which secrets are encrypted.
@@ -57,20 +60,40 @@ impl Binding {
             recover.sort_all_objects();
             hex::encode(Sha256::digest(recover.to_string()))
         };
-        Self { recover_hash: recover.cloned().map(hash), ..self }
+        Self {
+            recover_hash: recover.cloned().map(hash),
+            ..self
+        }
     }
 
     /// Encrypts a secret with the first key.
     pub fn seal(&self, keys: &Keyring, field: SecretField, secret: &Secret) -> Vec<u8> {
-        keys.seal(secret, Location { row: &self.source, column: &self.column(field) })
+        keys.seal(
+            secret,
+            Location {
+                row: &self.source,
+                column: &self.column(field),
+            },
+        )
     }
 
     /// Decrypts a secret.
     ///
     /// # Errors
     /// If its key is missing, or it was encrypted for another source, field, verifier or `recover`.
-    pub fn open(&self, keys: &Keyring, field: SecretField, sealed: &[u8]) -> Result<Secret, OpenError> {
-        keys.open(sealed, Location { row: &self.source, column: &self.column(field) })
+    pub fn open(
+        &self,
+        keys: &Keyring,
+        field: SecretField,
+        sealed: &[u8],
+    ) -> Result<Secret, OpenError> {
+        keys.open(
+            sealed,
+            Location {
+                row: &self.source,
+                column: &self.column(field),
+            },
+        )
     }
 
     fn column(&self, field: SecretField) -> String {

@@ -33,7 +33,11 @@ impl LiveSources {
     /// Begins with the sources of the file. `Skeleton::follow_sources` loads the others. Only ingest decrypts their
     /// secrets, and hooksctl if it has `keys`.
     pub fn new(config: &Config, pool: Pool, keys: Option<Keyring>) -> Self {
-        Self { loader: Arc::new(Loader::new(config, keys)), pool, hints: Arc::default() }
+        Self {
+            loader: Arc::new(Loader::new(config, keys)),
+            pool,
+            hints: Arc::default(),
+        }
     }
 
     /// The newest snapshot. Never waits for the database.
@@ -89,12 +93,18 @@ impl LiveSources {
                 }
                 Err(error) => {
                     if !std::mem::replace(&mut is_failing, true) {
-                        log::warn!("cannot read the managed sources, so the known ones stay in use: {error}");
+                        log::warn!(
+                            "cannot read the managed sources, so the known ones stay in use: {error}"
+                        );
                     }
                     self.loader.expire_secrets();
                 }
             }
-            let interval = if quick_polls > 0 { QUICK_POLL_INTERVAL } else { POLL_INTERVAL };
+            let interval = if quick_polls > 0 {
+                QUICK_POLL_INTERVAL
+            } else {
+                POLL_INTERVAL
+            };
             quick_polls = quick_polls.saturating_sub(1);
             tokio::select! {
                 () = sleep(interval) => {}
@@ -145,7 +155,12 @@ impl Loader {
                 || config.service == Service::Hooksctl && keys.is_some(),
             loading: tokio::sync::Mutex::default(),
             published: watch::Sender::new(Arc::new(file.clone())),
-            state: Mutex::new(State { file, keys, records: BTreeMap::new(), polled: None }),
+            state: Mutex::new(State {
+                file,
+                keys,
+                records: BTreeMap::new(),
+                polled: None,
+            }),
         }
     }
 
@@ -158,15 +173,23 @@ impl Loader {
         let _loading = self.loading.lock().await;
         let revision: Revision = connection.one(store::REVISION, &[]).await?;
         let polled = Some((revision, Instant::now()));
-        if self.state.lock().polled.is_some_and(|(known, _)| known.change_id == revision.change_id) {
+        if self
+            .state
+            .lock()
+            .polled
+            .is_some_and(|(known, _)| known.change_id == revision.change_id)
+        {
             self.state.lock().polled = polled;
             self.expire_secrets();
             return Ok(self.current());
         }
         let versions: Vec<Version> = connection.list(store::VERSIONS, &[]).await?;
         let changed = self.state.lock().changed(&versions);
-        let definitions =
-            if self.reads_secrets { store::DEFINITIONS_WITH_SECRETS } else { store::DEFINITIONS };
+        let definitions = if self.reads_secrets {
+            store::DEFINITIONS_WITH_SECRETS
+        } else {
+            store::DEFINITIONS
+        };
         let rows = connection.rows(definitions, &[&changed]).await?;
         let mut state = self.state.lock();
         state.polled = polled;
@@ -183,8 +206,15 @@ impl Loader {
     }
 
     fn publish(&self, state: &State) -> Arc<Snapshot> {
-        let managed = state.records.iter().map(|(name, record)| (name, &record.entry));
-        let snapshot = Arc::new(state.file.with(state.polled.map(|(polled, _)| polled.revision), managed));
+        let managed = state
+            .records
+            .iter()
+            .map(|(name, record)| (name, &record.entry));
+        let snapshot = Arc::new(
+            state
+                .file
+                .with(state.polled.map(|(polled, _)| polled.revision), managed),
+        );
         self.published.send_replace(snapshot.clone());
         snapshot
     }
@@ -193,26 +223,50 @@ impl Loader {
 impl State {
     /// The names of the sources that are new, or have another version than their record.
     fn changed<'a>(&self, versions: &'a [Version]) -> Vec<&'a str> {
-        let differs =
-            |stored: &&Version| self.records.get(&stored.name).is_none_or(|r| r.version != stored.version);
-        versions.iter().filter(differs).map(|stored| stored.name.as_str()).collect()
+        let differs = |stored: &&Version| {
+            self.records
+                .get(&stored.name)
+                .is_none_or(|r| r.version != stored.version)
+        };
+        versions
+            .iter()
+            .filter(differs)
+            .map(|stored| stored.name.as_str())
+            .collect()
     }
 
     /// Stores the changed `rows`, and forgets the sources that are gone, as after a restore.
     fn replace(&mut self, versions: &[Version], rows: &[Row], now: OffsetDateTime) {
         let names: HashSet<&String> = versions.iter().map(|stored| &stored.name).collect();
         self.records.retain(|name, _| names.contains(name));
-        let inputs = Inputs { config: self.file.config(), keys: self.keys.as_ref(), now };
-        self.records.extend(rows.iter().map(|row| (row.get("name"), Record::new(row, inputs))));
+        let inputs = Inputs {
+            config: self.file.config(),
+            keys: self.keys.as_ref(),
+            now,
+        };
+        self.records.extend(
+            rows.iter()
+                .map(|row| (row.get("name"), Record::new(row, inputs))),
+        );
     }
 
     /// Builds the entries of the selected records again. Returns whether there was one.
     fn rebuild(&mut self, select: impl Fn(&Record, OffsetDateTime) -> bool) -> bool {
-        let Some((polled, at)) = self.polled else { return false };
+        let Some((polled, at)) = self.polled else {
+            return false;
+        };
         let now = polled.now + at.elapsed();
-        let inputs = Inputs { config: self.file.config(), keys: self.keys.as_ref(), now };
+        let inputs = Inputs {
+            config: self.file.config(),
+            keys: self.keys.as_ref(),
+            now,
+        };
         let mut found = false;
-        for record in self.records.values_mut().filter(|record| select(record, now)) {
+        for record in self
+            .records
+            .values_mut()
+            .filter(|record| select(record, now))
+        {
             record.rebuild(inputs);
             found = true;
         }

@@ -38,8 +38,12 @@ impl Record {
         let version = row.get("version");
         let reason = "its row cannot be read: delete the source and create it again".to_owned();
         let definition = Definition::try_from_row(row).ok();
-        let mut record =
-            Self { version, entry: Entry::Invalid { version, reason }, definition, expires_at: None };
+        let mut record = Self {
+            version,
+            entry: Entry::Invalid { version, reason },
+            definition,
+            expires_at: None,
+        };
         record.rebuild(inputs);
         record
     }
@@ -49,14 +53,19 @@ impl Record {
     }
 
     pub fn rebuild(&mut self, inputs: Inputs<'_>) {
-        let Some(definition) = &self.definition else { return };
+        let Some(definition) = &self.definition else {
+            return;
+        };
         self.expires_at = definition.expiries(inputs.now).min();
         self.entry = match (definition.read(inputs), definition.is_deleted) {
             (read, true) => Entry::Deleted(read.ok().map(Arc::new)),
             (Ok(source), false) => Entry::Defined(Arc::new(source)),
             (Err(errors), false) => {
                 let reasons: Vec<String> = errors.iter().map(FieldError::to_string).collect();
-                Entry::Invalid { version: self.version, reason: reasons.join("; ") }
+                Entry::Invalid {
+                    version: self.version,
+                    reason: reasons.join("; "),
+                }
             }
         };
     }
@@ -65,43 +74,76 @@ impl Record {
 impl Definition {
     /// The expiries that are still to come.
     fn expiries(&self, now: OffsetDateTime) -> impl Iterator<Item = OffsetDateTime> {
-        self.secrets_until.iter().flatten().copied().filter(move |until| *until > now)
+        self.secrets_until
+            .iter()
+            .flatten()
+            .copied()
+            .filter(move |until| *until > now)
     }
 
     fn read(&self, inputs: Inputs<'_>) -> Result<Source, Vec<FieldError>> {
         let invalid = |field, message| vec![FieldError::new(field, message)];
         let verifier: Value = serde_json::from_str(&self.verifier)
             .map_err(|_| invalid("verifier", "is not JSON: set it again"))?;
-        let settings = self.settings.as_object().ok_or_else(|| invalid("settings", "must be a mapping"))?;
-        let mut source = inputs.config.read_managed(&self.name, &verifier, settings)?;
-        let is_valid = |until: &Option<OffsetDateTime>| until.is_none_or(|until| until > inputs.now);
+        let settings = self
+            .settings
+            .as_object()
+            .ok_or_else(|| invalid("settings", "must be a mapping"))?;
+        let mut source = inputs
+            .config
+            .read_managed(&self.name, &verifier, settings)?;
+        let is_valid =
+            |until: &Option<OffsetDateTime>| until.is_none_or(|until| until > inputs.now);
         source.managed = Some(Managed {
             version: self.version,
-            secrets: self.secrets_until.iter().filter(|until| is_valid(until)).count(),
+            secrets: self
+                .secrets_until
+                .iter()
+                .filter(|until| is_valid(until))
+                .count(),
             previous_secret_until: self.expiries(inputs.now).max(),
             has_verify_token: self.has_verify_token,
         });
-        let binding = Binding::new(&self.name, &self.verifier).with_recover(settings.get("recover"));
+        let binding =
+            Binding::new(&self.name, &self.verifier).with_recover(settings.get("recover"));
         let open = |field: SecretField, sealed: &[u8]| {
             let error = |message: String| vec![FieldError::new(field.key(), message)];
-            let missing =
-                || error(format!("cannot be decrypted, because {KEYS_VARIABLE} is not set: set it"));
-            binding.open(inputs.keys.ok_or_else(missing)?, field, sealed).map_err(|reason| {
-                error(format!("cannot be decrypted: {reason}; set it again, without an overlap"))
-            })
+            let missing = || {
+                error(format!(
+                    "cannot be decrypted, because {KEYS_VARIABLE} is not set: set it"
+                ))
+            };
+            binding
+                .open(inputs.keys.ok_or_else(missing)?, field, sealed)
+                .map_err(|reason| {
+                    error(format!(
+                        "cannot be decrypted: {reason}; set it again, without an overlap"
+                    ))
+                })
         };
-        let valid =
-            self.signing.iter().flatten().zip(&self.secrets_until).filter(|(_, until)| is_valid(until));
-        source.secrets =
-            valid.map(|(sealed, _)| open(SecretField::Secret, sealed)).collect::<Result<_, _>>()?;
-        source.verify_token =
-            self.verify_token.as_deref().map(|sealed| open(SecretField::VerifyToken, sealed)).transpose()?;
+        let valid = self
+            .signing
+            .iter()
+            .flatten()
+            .zip(&self.secrets_until)
+            .filter(|(_, until)| is_valid(until));
+        source.secrets = valid
+            .map(|(sealed, _)| open(SecretField::Secret, sealed))
+            .collect::<Result<_, _>>()?;
+        source.verify_token = self
+            .verify_token
+            .as_deref()
+            .map(|sealed| open(SecretField::VerifyToken, sealed))
+            .transpose()?;
         if let Some(recover) = &mut source.recover {
             // The settings have the fingerprint. Without the matching key, only recovery fails.
-            let key =
-                self.recover_key.as_deref().and_then(|sealed| open(SecretField::RecoverKey, sealed).ok());
-            recover.credential =
-                key.filter(|key| fingerprint(key) == recover.credential.expose_secret()).unwrap_or_default();
+            let key = self
+                .recover_key
+                .as_deref()
+                .and_then(|sealed| open(SecretField::RecoverKey, sealed).ok());
+            recover.credential = key
+                .filter(|key| fingerprint(key) == recover.credential.expose_secret())
+                .unwrap_or_default();
         }
         Ok(source)
     }

@@ -41,9 +41,19 @@ pub struct Snapshot {
 impl Snapshot {
     /// The sources of the file alone, before the database was read.
     pub fn of_file(config: &Config) -> Self {
-        let entry = |source: &Source| (source.name.clone(), Entry::Defined(Arc::new(source.clone())));
+        let entry = |source: &Source| {
+            (
+                source.name.clone(),
+                Entry::Defined(Arc::new(source.clone())),
+            )
+        };
         let entries = config.file_sources().values().map(entry).collect();
-        Self { config: Arc::new(config.clone()), revision: None, entries, shadowed: Vec::new() }
+        Self {
+            config: Arc::new(config.clone()),
+            revision: None,
+            entries,
+            shadowed: Vec::new(),
+        }
     }
 
     /// Adds managed sources to a snapshot of the file. The file wins if both define a name.
@@ -52,7 +62,10 @@ impl Snapshot {
         revision: Option<i64>,
         managed: impl Iterator<Item = (&'a String, &'a Entry)>,
     ) -> Self {
-        let mut all = Self { revision, ..self.clone() };
+        let mut all = Self {
+            revision,
+            ..self.clone()
+        };
         for (name, entry) in managed.filter(|_| self.config.managed_sources) {
             if !self.entries.contains_key(name) {
                 all.entries.insert(name.clone(), entry.clone());
@@ -94,7 +107,9 @@ impl Snapshot {
 
     /// All entries, sorted by name.
     pub fn entries(&self) -> impl Iterator<Item = (&str, &Entry)> {
-        self.entries.iter().map(|(name, entry)| (name.as_str(), entry))
+        self.entries
+            .iter()
+            .map(|(name, entry)| (name.as_str(), entry))
     }
 
     /// Whether the source exists. An invalid one does, a deleted one does not.
@@ -104,7 +119,9 @@ impl Snapshot {
 
     /// The names for which [`Self::contains`] is true, sorted.
     pub fn names(&self) -> impl Iterator<Item = &str> {
-        self.entries().filter(|(_, entry)| !entry.is_deleted()).map(|(name, _)| name)
+        self.entries()
+            .filter(|(_, entry)| !entry.is_deleted())
+            .map(|(name, _)| name)
     }
 
     /// The managed sources that are not in use, because the file defines their names.

@@ -27,10 +27,18 @@ impl Fixture {
     async fn with(names: &[&str]) -> Self {
         let db = TestDb::create().await;
         let keys = Keyring::parse(&Keyring::mint("k1")).expect("a key");
-        let fixture = Self { inspector: db.client_for("inspector").await, db, keys };
+        let fixture = Self {
+            inspector: db.client_for("inspector").await,
+            db,
+            keys,
+        };
         for name in names {
             let insert = "insert into sources (name, verifier) values ($1, $2)";
-            fixture.inspector.execute(insert, &[name, &GITHUB]).await.expect("inserted");
+            fixture
+                .inspector
+                .execute(insert, &[name, &GITHUB])
+                .await
+                .expect("inserted");
             assert!(fixture.add_secret(name, name, 0.0).await);
         }
         fixture
@@ -43,7 +51,11 @@ impl Fixture {
     async fn add_secret(&self, name: &str, secret: &str, overlap: f64) -> bool {
         let sealed = self.seal(name, SecretField::Secret, secret);
         let sql = "select add_source_secret($1, $2, $3)";
-        self.inspector.query_one(sql, &[&name, &sealed, &overlap]).await.expect("added").get(0)
+        self.inspector
+            .query_one(sql, &[&name, &sealed, &overlap])
+            .await
+            .expect("added")
+            .get(0)
     }
 
     fn config(&self, service: Service, file: &str) -> Config {
@@ -64,7 +76,12 @@ impl Fixture {
 
 fn pool(config: &Config) -> Pool {
     let target = Target::primary(config).expect("a URL");
-    db::pool(&target, ConnectionOptions::service("test"), 2, Duration::from_secs(60))
+    db::pool(
+        &target,
+        ConnectionOptions::service("test"),
+        2,
+        Duration::from_secs(60),
+    )
 }
 
 async fn reload(live: &LiveSources) -> Arc<Snapshot> {
@@ -72,15 +89,30 @@ async fn reload(live: &LiveSources) -> Arc<Snapshot> {
 }
 
 fn secrets<'a>(snapshot: &'a Snapshot, name: &str) -> Vec<&'a str> {
-    snapshot.get(name).expect(name).secrets.iter().map(Secret::expose_secret).collect()
+    snapshot
+        .get(name)
+        .expect(name)
+        .secrets
+        .iter()
+        .map(Secret::expose_secret)
+        .collect()
 }
 
 #[tokio::test]
 async fn every_service_loads_sources_and_only_ingest_reads_their_secrets() {
     let fixture = Fixture::with(&["a"]).await;
     let token = fixture.seal("a", SecretField::VerifyToken, "token");
-    fixture.inspector.execute("select set_verify_token('a', $1)", &[&token]).await.expect("stored");
-    for service in [Service::Ingest, Service::Subscribe, Service::PushWorker, Service::Inspector] {
+    fixture
+        .inspector
+        .execute("select set_verify_token('a', $1)", &[&token])
+        .await
+        .expect("stored");
+    for service in [
+        Service::Ingest,
+        Service::Subscribe,
+        Service::PushWorker,
+        Service::Inspector,
+    ] {
         let live = fixture.live(service, "{}");
         assert!(!live.current().is_loaded());
         let snapshot = reload(&live).await;
@@ -88,7 +120,10 @@ async fn every_service_loads_sources_and_only_ingest_reads_their_secrets() {
         let managed = source.managed.as_ref().expect("managed");
         assert!(snapshot.is_loaded() && managed.secrets == 1 && managed.has_verify_token);
         let is_ingest = service == Service::Ingest;
-        assert_eq!((!source.secrets.is_empty(), source.verify_token.is_some()), (is_ingest, is_ingest));
+        assert_eq!(
+            (!source.secrets.is_empty(), source.verify_token.is_some()),
+            (is_ingest, is_ingest)
+        );
     }
     for role in ["subscribe", "push_worker", "inspector", "reports"] {
         let client = fixture.db.client_for(role).await;
@@ -109,7 +144,11 @@ async fn every_service_loads_sources_and_only_ingest_reads_their_secrets() {
         }
         for sql in denied {
             let error = client.batch_execute(sql).await.expect_err(sql);
-            assert_eq!(error.code(), Some(&SqlState::INSUFFICIENT_PRIVILEGE), "{role}: {sql}");
+            assert_eq!(
+                error.code(),
+                Some(&SqlState::INSUFFICIENT_PRIVILEGE),
+                "{role}: {sql}"
+            );
         }
     }
 }
@@ -119,23 +158,37 @@ async fn change_replaces_only_its_own_source() {
     let fixture = Fixture::with(&["a", "b"]).await;
     let live = fixture.live(Service::Ingest, "sources: {c: {verifier: publish}}");
     let before = reload(&live).await;
-    fixture.run("update sources set problem = 'none', retention = '1 day'").await;
-    assert!(Arc::ptr_eq(&before, &reload(&live).await), "what ingest records is no change");
+    fixture
+        .run("update sources set problem = 'none', retention = '1 day'")
+        .await;
+    assert!(
+        Arc::ptr_eq(&before, &reload(&live).await),
+        "what ingest records is no change"
+    );
     fixture.add_secret("a", "new", DAY).await;
     let after = reload(&live).await;
     assert!(after.revision() > before.revision());
     assert_eq!(secrets(&after, "a"), ["new", "a"]);
     for name in ["b", "c"] {
-        assert!(Arc::ptr_eq(before.get(name).expect(name), after.get(name).expect(name)), "{name}");
+        assert!(
+            Arc::ptr_eq(before.get(name).expect(name), after.get(name).expect(name)),
+            "{name}"
+        );
     }
-    let problems =
-        fixture.db.query_one("select string_agg(name, ',') from sources where problem = 'none'", &[]).await;
+    let problems = fixture
+        .db
+        .query_one(
+            "select string_agg(name, ',') from sources where problem = 'none'",
+            &[],
+        )
+        .await;
     assert_eq!(problems.get::<_, &str>(0), "b");
 }
 
 #[tokio::test]
 async fn invalid_row_affects_only_its_source() {
-    let fixture = Fixture::with(&["copied", "edited", "good", "infinite", "swapped", "unknown"]).await;
+    let fixture =
+        Fixture::with(&["copied", "edited", "good", "infinite", "swapped", "unknown"]).await;
     fixture
         .run(
             r#"update source_secrets set signing = (select signing from source_secrets where source = 'good')
@@ -170,7 +223,9 @@ async fn replaced_secret_expires_without_the_database() {
     reload(&live).await;
     fixture.add_secret("a", "new", 2.0).await;
     reload(&live).await;
-    fixture.run("revoke select on source_revision from hooks_ingest").await;
+    fixture
+        .run("revoke select on source_revision from hooks_ingest")
+        .await;
     assert!(live.reload().await.is_err());
     let mut changes = live.changes();
     let expired = changes.wait_for(|snapshot| secrets(snapshot, "a") == ["new"]);
@@ -206,7 +261,9 @@ async fn restored_database_is_read_again_although_its_revision_is_known() {
         ))
         .await;
     let snapshot = reload(&live).await;
-    assert!(snapshot.get("a").is_some_and(|source| source.paused) && snapshot.entry("lost").is_none());
+    assert!(
+        snapshot.get("a").is_some_and(|source| source.paused) && snapshot.entry("lost").is_none()
+    );
 }
 
 #[tokio::test]
@@ -214,11 +271,19 @@ async fn file_overrides_names_and_sets_defaults() {
     let fixture = Fixture::with(&["a", "b"]).await;
     let live = fixture.live(Service::Ingest, "sources: {a: {verifier: publish}}");
     let snapshot = reload(&live).await;
-    assert!(snapshot.get("a").is_some_and(|source| source.managed.is_none()));
+    assert!(
+        snapshot
+            .get("a")
+            .is_some_and(|source| source.managed.is_none())
+    );
     assert_eq!(snapshot.shadowed(), ["a"]);
-    let snapshot = live.reconfigure(&fixture.config(Service::Ingest, "retention: forever\nsources:"));
+    let snapshot =
+        live.reconfigure(&fixture.config(Service::Ingest, "retention: forever\nsources:"));
     assert_eq!(secrets(&snapshot, "a"), ["a"]);
-    assert_eq!(snapshot.get("b").map(|source| source.retention), Some(Retention::Forever));
+    assert_eq!(
+        snapshot.get("b").map(|source| source.retention),
+        Some(Retention::Forever)
+    );
     let off = fixture.live(Service::Ingest, "managed_sources: false");
     assert!(off.current().is_loaded());
     assert_eq!(reload(&off).await.entries().count(), 0);
@@ -227,17 +292,28 @@ async fn file_overrides_names_and_sets_defaults() {
 #[tokio::test]
 async fn deleted_source_keeps_its_rules_and_loses_its_secrets() {
     let fixture = Fixture::with(&["a", "b"]).await;
-    fixture.run("update source_secrets set captured = 'x', for_renewal = 'y'").await;
+    fixture
+        .run("update source_secrets set captured = 'x', for_renewal = 'y'")
+        .await;
     let changes = r#"update sources set retention = '7 days', credentials = '{header:X}', expect_every = '1 hour';
         update sources set deleted_at = now() where name = 'a';
         update sources set verifier = '"gitea"' where name = 'b'"#;
-    fixture.inspector.batch_execute(changes).await.expect("changed");
+    fixture
+        .inspector
+        .batch_execute(changes)
+        .await
+        .expect("changed");
     let snapshot = reload(&fixture.live(Service::Ingest, "{}")).await;
-    assert!(matches!(snapshot.entry("a"), Some(Entry::Deleted(Some(_)))) && !snapshot.contains("a"));
+    assert!(
+        matches!(snapshot.entry("a"), Some(Entry::Deleted(Some(_)))) && !snapshot.contains("a")
+    );
     let sql = "select concat_ws(' ', retention, credentials, expect_every,
             (select count(*) from source_secrets where source = 'a' or coalesce(captured, for_renewal) is not null))
         from sources where name = 'a'";
-    assert_eq!(fixture.db.query_one(sql, &[]).await.get::<_, &str>(0), "7 days {header:X} 0");
+    assert_eq!(
+        fixture.db.query_one(sql, &[]).await.get::<_, &str>(0),
+        "7 days {header:X} 0"
+    );
 }
 
 #[tokio::test]
@@ -247,21 +323,29 @@ async fn revision_is_reported_only_after_it_was_applied() {
     let pool = pool(&config);
     let live = LiveSources::new(&config, pool.clone(), None);
     let (mut skeleton, _port) =
-        Skeleton::start(Service::Subscribe, &config, &Addresses::free(), &pool, &[]).expect("started");
+        Skeleton::start(Service::Subscribe, &config, &Addresses::free(), &pool, &[])
+            .expect("started");
     let (attempts, mut attempted) = tokio::sync::watch::channel(0);
     let (allow, allowed) = tokio::sync::watch::channel(false);
     skeleton.follow_sources(&live, move |snapshot| {
         attempts.send_modify(|count| *count += u32::from(snapshot.is_loaded()));
-        let result =
-            if *allowed.borrow() { Ok(()) } else { Err(db::StoreError::Unusable("not yet".to_owned())) };
+        let result = if *allowed.borrow() {
+            Ok(())
+        } else {
+            Err(db::StoreError::Unusable("not yet".to_owned()))
+        };
         std::future::ready(result)
     });
     let is_reported = async || {
-        let sql = "select exists (select from service_instances join source_revision using (revision))";
+        let sql =
+            "select exists (select from service_instances join source_revision using (revision))";
         fixture.db.query_one(sql, &[]).await.get::<_, bool>(0)
     };
     let steps = async {
-        attempted.wait_for(|count| *count >= 2).await.expect("retried");
+        attempted
+            .wait_for(|count| *count >= 2)
+            .await
+            .expect("retried");
         assert!(!is_reported().await);
         allow.send_replace(true);
         fixture.add_secret("a", "new", 0.0).await;
@@ -269,6 +353,8 @@ async fn revision_is_reported_only_after_it_was_applied() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), steps).await.expect("reported");
+    tokio::time::timeout(Duration::from_secs(60), steps)
+        .await
+        .expect("reported");
     skeleton.stop().await;
 }

@@ -54,8 +54,12 @@ fn first<const N: usize>(bytes: &[u8]) -> [u8; N] {
 /// Reads the provider's span (W3C Trace Context, sections 3.2 and 3.3).
 fn provider(headers: &[Header]) -> Option<SpanContext> {
     const PARENT: &str = "traceparent";
-    let given =
-        |name: &str| headers.iter().filter(|header| header.0.eq_ignore_ascii_case(name.as_bytes())).count();
+    let given = |name: &str| {
+        headers
+            .iter()
+            .filter(|header| header.0.eq_ignore_ascii_case(name.as_bytes()))
+            .count()
+    };
     if given(PARENT) != 1 {
         return None;
     }
@@ -77,13 +81,22 @@ mod tests {
     const PARENT: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 
     fn headers(pairs: &[(&str, &str)]) -> Vec<Header> {
-        pairs.iter().map(|(name, value)| (name.as_bytes().to_vec(), value.as_bytes().to_vec())).collect()
+        pairs
+            .iter()
+            .map(|(name, value)| (name.as_bytes().to_vec(), value.as_bytes().to_vec()))
+            .collect()
     }
 
     #[test]
     fn provider_trace_is_continued_whatever_the_case_of_its_header() {
-        let context = TraceContext::new("evt_1", &headers(&[("TraceParent", PARENT), ("tracestate", "a=1")]));
-        assert_eq!(context.trace.to_string(), "0af7651916cd43dd8448eb211c80319c");
+        let context = TraceContext::new(
+            "evt_1",
+            &headers(&[("TraceParent", PARENT), ("tracestate", "a=1")]),
+        );
+        assert_eq!(
+            context.trace.to_string(),
+            "0af7651916cd43dd8448eb211c80319c"
+        );
         assert_eq!(context.parent.to_string(), "b7ad6b7169203331");
         assert_eq!(context.state.header(), "a=1");
         assert!(context.sampled);
@@ -94,20 +107,37 @@ mod tests {
     #[test]
     fn event_without_valid_traceparent_has_a_trace_derived_from_its_id() {
         let own = TraceContext::new("evt_1", &[]);
-        assert_eq!(own, TraceContext::new("evt_1", &headers(&[("Host", "relay.example")])));
+        assert_eq!(
+            own,
+            TraceContext::new("evt_1", &headers(&[("Host", "relay.example")]))
+        );
         assert_ne!(own.trace, TraceContext::new("evt_2", &[]).trace);
         assert_ne!(own.ingest_span, TraceContext::new("evt_2", &[]).ingest_span);
         assert_eq!((own.parent, own.sampled), (SpanId::INVALID, true));
         let zeros = "00-00000000000000000000000000000000-b7ad6b7169203331-01";
-        for bad in
-            ["", "nonsense", zeros, &PARENT[..52], "ff-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"]
-        {
-            assert_eq!(TraceContext::new("evt_1", &headers(&[("traceparent", bad)])), own, "{bad}");
+        for bad in [
+            "",
+            "nonsense",
+            zeros,
+            &PARENT[..52],
+            "ff-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01",
+        ] {
+            assert_eq!(
+                TraceContext::new("evt_1", &headers(&[("traceparent", bad)])),
+                own,
+                "{bad}"
+            );
         }
         assert_eq!(
-            TraceContext::new("evt_1", &headers(&[("traceparent", PARENT), ("traceparent", PARENT)])),
+            TraceContext::new(
+                "evt_1",
+                &headers(&[("traceparent", PARENT), ("traceparent", PARENT)])
+            ),
             own
         );
-        assert_eq!(TraceContext::new("evt_1", &[(b"traceparent".to_vec(), vec![0xff])]), own);
+        assert_eq!(
+            TraceContext::new("evt_1", &[(b"traceparent".to_vec(), vec![0xff])]),
+            own
+        );
     }
 }

@@ -13,8 +13,14 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use url::Url;
 
-const ENDPOINTS: [&str; 2] = ["OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT"];
-const PROTOCOLS: [&str; 2] = ["OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"];
+const ENDPOINTS: [&str; 2] = [
+    "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT",
+    "OTEL_EXPORTER_OTLP_ENDPOINT",
+];
+const PROTOCOLS: [&str; 2] = [
+    "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL",
+    "OTEL_EXPORTER_OTLP_PROTOCOL",
+];
 /// The time limit of a whole request. The exporter reads its own limit from the environment, which can be shorter.
 const TIME_OUT: Duration = Duration::from_secs(10);
 
@@ -23,17 +29,26 @@ pub fn processor(
     service: &'static str,
     env: impl Fn(&str) -> Option<String>,
 ) -> Result<Option<BatchSpanProcessor>, FieldError> {
-    let set = |name: &str| env(name).map(|value| value.trim().to_owned()).filter(|value| !value.is_empty());
+    let set = |name: &str| {
+        env(name)
+            .map(|value| value.trim().to_owned())
+            .filter(|value| !value.is_empty())
+    };
     let off = set("OTEL_SDK_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true"))
         || set("OTEL_TRACES_EXPORTER").is_some_and(|value| value == "none");
-    let Some(name) = ENDPOINTS.into_iter().find(|name| set(name).is_some()).filter(|_| !off) else {
+    let Some(name) = ENDPOINTS
+        .into_iter()
+        .find(|name| set(name).is_some())
+        .filter(|_| !off)
+    else {
         return Ok(None);
     };
     for protocol in PROTOCOLS {
         if let Some(other) = set(protocol).filter(|value| value != "http/protobuf") {
-            return Err(
-                format!("{protocol}: {other:?} is not supported; use http/protobuf (port 4318)").into()
-            );
+            return Err(format!(
+                "{protocol}: {other:?} is not supported; use http/protobuf (port 4318)"
+            )
+            .into());
         }
     }
     check(&set(name).unwrap_or_default()).map_err(|why| {
@@ -41,7 +56,10 @@ pub fn processor(
     })?;
     let wrong = |error: &dyn std::error::Error| format!("{name}: cannot export spans: {error}");
     let client = RuntimeClient::new().map_err(|error| wrong(&error))?;
-    let exporter = SpanExporter::builder().with_http().with_http_client(client).build();
+    let exporter = SpanExporter::builder()
+        .with_http()
+        .with_http_client(client)
+        .build();
     let exporter = exporter.map_err(|error| wrong(&error))?;
     let mut processor = BatchSpanProcessor::builder(exporter).build();
     let mut resource = Resource::builder();
@@ -60,8 +78,12 @@ fn check(endpoint: &str) -> Result<(), &'static str> {
         () if !matches!(url.scheme(), "http" | "https") || !url.has_host() => {
             Err("is not an http or https URL")
         }
-        () if !url.username().is_empty() || url.password().is_some() => Err("contains a user or password"),
-        () if url.query().is_some() || url.fragment().is_some() => Err("contains a query or fragment"),
+        () if !url.username().is_empty() || url.password().is_some() => {
+            Err("contains a user or password")
+        }
+        () if url.query().is_some() || url.fragment().is_some() => {
+            Err("contains a query or fragment")
+        }
         () => Ok(()),
     }
 }
@@ -81,8 +103,11 @@ impl RuntimeClient {
     fn new() -> reqwest::Result<Self> {
         // This only fails if the process has a TLS provider already.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let builder =
-            || reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).timeout(TIME_OUT);
+        let builder = || {
+            reqwest::Client::builder()
+                .redirect(reqwest::redirect::Policy::none())
+                .timeout(TIME_OUT)
+        };
         Ok(Self {
             client: builder().build()?,
             local_client: builder().no_proxy().build()?,
@@ -93,7 +118,10 @@ impl RuntimeClient {
 
     /// Logs only changes. The URL is not logged, because it can contain a credential.
     fn log_change(&self, failure: Option<&str>) {
-        match (failure, self.failing.swap(failure.is_some(), Ordering::Relaxed)) {
+        match (
+            failure,
+            self.failing.swap(failure.is_some(), Ordering::Relaxed),
+        ) {
             (Some(failure), false) => {
                 log::warn!("the collector does not accept spans, dropping them: {failure}")
             }
@@ -106,10 +134,18 @@ impl RuntimeClient {
 #[async_trait]
 impl HttpClient for RuntimeClient {
     async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
-        let is_local =
-            reqwest::Url::parse(&request.uri().to_string()).is_ok_and(|url| crate::remote::is_loopback(&url));
-        let client = if is_local { &self.local_client } else { &self.client }.clone();
-        let sent = self.runtime.spawn(async move { client.send_bytes(request).await }).await?;
+        let is_local = reqwest::Url::parse(&request.uri().to_string())
+            .is_ok_and(|url| crate::remote::is_loopback(&url));
+        let client = if is_local {
+            &self.local_client
+        } else {
+            &self.client
+        }
+        .clone();
+        let sent = self
+            .runtime
+            .spawn(async move { client.send_bytes(request).await })
+            .await?;
         match &sent {
             Ok(response) if response.status().is_success() => self.log_change(None),
             Ok(response) => {
@@ -117,7 +153,10 @@ impl HttpClient for RuntimeClient {
                     response.status().as_u16(),
                     response.headers().get("location"),
                 );
-                self.log_change(Some(&format!("it responded with {}{note}", response.status())));
+                self.log_change(Some(&format!(
+                    "it responded with {}{note}",
+                    response.status()
+                )));
             }
             Err(error) => self.log_change(Some(&without_url(error))),
         }
@@ -141,7 +180,12 @@ mod tests {
     const NAMED: (&str, &str) = ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://127.0.0.1:9");
 
     fn with(pairs: &[(&str, &str)]) -> Result<bool, FieldError> {
-        let find = |name: &str| pairs.iter().find(|pair| pair.0 == name).map(|pair| pair.1.to_owned());
+        let find = |name: &str| {
+            pairs
+                .iter()
+                .find(|pair| pair.0 == name)
+                .map(|pair| pair.1.to_owned())
+        };
         processor("hooks-test", find).map(|processor| processor.is_some())
     }
 
@@ -152,7 +196,10 @@ mod tests {
         assert_eq!(with(&[NAMED, ("OTEL_SDK_DISABLED", "TRUE")]), Ok(false));
         assert_eq!(with(&[NAMED, ("OTEL_TRACES_EXPORTER", "none")]), Ok(false));
         assert_eq!(with(&[NAMED]), Ok(true));
-        assert_eq!(with(&[NAMED, ("OTEL_EXPORTER_OTLP_PROTOCOL", "http/protobuf")]), Ok(true));
+        assert_eq!(
+            with(&[NAMED, ("OTEL_EXPORTER_OTLP_PROTOCOL", "http/protobuf")]),
+            Ok(true)
+        );
     }
 
     #[tokio::test]
@@ -176,7 +223,8 @@ mod tests {
         ] {
             let refusal = with(&[(NAMED.0, bad)]).expect_err(bad);
             assert!(
-                refusal.message.contains(NAMED.0) && refusal.message.contains("http://collector:4318"),
+                refusal.message.contains(NAMED.0)
+                    && refusal.message.contains("http://collector:4318"),
                 "{refusal}"
             );
             assert!(!refusal.message.contains("hunter2"), "{refusal}");

@@ -40,7 +40,9 @@ impl Spans {
     /// # Errors
     /// If an `OTEL_…` variable is invalid or selects an unsupported protocol.
     pub fn from_env(service: &'static str) -> Result<Self, FieldError> {
-        Ok(Self(export::processor(service, |name| std::env::var(name).ok())?.map(Arc::new)))
+        Ok(Self(
+            export::processor(service, |name| std::env::var(name).ok())?.map(Arc::new),
+        ))
     }
 
     /// Whether there is a collector. If not, callers need not create spans.
@@ -50,13 +52,25 @@ impl Spans {
 
     /// Records that ingest accepted the event.
     pub fn record_ingest(&self, context: &TraceContext, operation: Operation) {
-        self.export(context, context.ingest_span, context.parent, SpanKind::Server, operation);
+        self.export(
+            context,
+            context.ingest_span,
+            context.parent,
+            SpanKind::Server,
+            operation,
+        );
     }
 
     /// Records an attempt to push the event.
     pub fn record_attempt(&self, context: &TraceContext, operation: Operation) {
         let id = SpanId::from_bytes(rand::random());
-        self.export(context, id, context.ingest_span, SpanKind::Client, operation);
+        self.export(
+            context,
+            id,
+            context.ingest_span,
+            SpanKind::Client,
+            operation,
+        );
     }
 
     fn export(
@@ -67,7 +81,9 @@ impl Spans {
         kind: SpanKind,
         operation: Operation,
     ) {
-        let Some(processor) = self.0.as_ref().filter(|_| context.sampled) else { return };
+        let Some(processor) = self.0.as_ref().filter(|_| context.sampled) else {
+            return;
+        };
         processor.on_end(SpanData {
             span_context: SpanContext::new(
                 context.trace,
@@ -101,7 +117,8 @@ impl Spans {
     pub async fn stop(self) {
         if let Some(processor) = self.0 {
             // This blocks until the exporter's thread has finished, and that thread needs the runtime.
-            let last = tokio::task::spawn_blocking(move || processor.shutdown_with_timeout(FLUSH_TIMEOUT));
+            let last =
+                tokio::task::spawn_blocking(move || processor.shutdown_with_timeout(FLUSH_TIMEOUT));
             if !matches!(last.await, Ok(Ok(()))) {
                 log::warn!("the collector did not accept the last spans");
             }

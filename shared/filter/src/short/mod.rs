@@ -130,7 +130,10 @@ impl Search {
     ) -> Result<Self, SyntaxError> {
         let mut reader = Reader { text, at: 0 };
         if text.len() > MAX_BYTES {
-            return Err(reader.error(format!("expected at most {MAX_BYTES} bytes, not {}", text.len())));
+            return Err(reader.error(format!(
+                "expected at most {MAX_BYTES} bytes, not {}",
+                text.len()
+            )));
         }
         let mut terms = Vec::new();
         while reader.skip_joiners()? {
@@ -144,16 +147,21 @@ impl Search {
 fn advice(word: &str, term: &Term) -> Option<String> {
     if let Term::Field { name, .. } = term {
         // A URL with a query, or Base64 before another term.
-        let is_value = name.contains("://") || word.len() > name.len() && word.trim_end_matches('=') == name;
+        let is_value =
+            name.contains("://") || word.len() > name.len() && word.trim_end_matches('=') == name;
         return is_value.then(|| {
             format!("`{word}` was read as a condition. If it is a value, put it in double quotes.")
         });
     }
     let is_field = |name: &str| {
         name.starts_with(char::is_alphabetic)
-            && name.chars().all(|c| c.is_alphanumeric() || "._-".contains(c))
+            && name
+                .chars()
+                .all(|c| c.is_alphanumeric() || "._-".contains(c))
     };
-    let (operator, rest) = word.strip_prefix(['-', '!']).map_or(("=", word), |rest| ("!=", rest));
+    let (operator, rest) = word
+        .strip_prefix(['-', '!'])
+        .map_or(("=", word), |rest| ("!=", rest));
     let example = match rest.trim_start_matches('@').split_once([':', '~']) {
         Some((name, value)) if is_field(name) && !value.starts_with("//") => {
             format!("{name}{operator}{value}")
@@ -161,7 +169,9 @@ fn advice(word: &str, term: &Term) -> Option<String> {
         None if word.contains('*') && !word.starts_with('"') => format!("FIELD={word}"),
         _ => return None,
     };
-    Some(format!("`{word}` was searched as a value. To compare a field, write `{example}`."))
+    Some(format!(
+        "`{word}` was searched as a value. To compare a field, write `{example}`."
+    ))
 }
 
 struct Reader<'a> {
@@ -175,7 +185,10 @@ impl<'a> Reader<'a> {
     }
 
     fn error(&self, problem: impl Into<String>) -> SyntaxError {
-        SyntaxError { at: self.text[..self.at].chars().count() + 1, problem: problem.into() }
+        SyntaxError {
+            at: self.text[..self.at].chars().count() + 1,
+            problem: problem.into(),
+        }
     }
 
     fn skip_space(&mut self) {
@@ -184,7 +197,10 @@ impl<'a> Reader<'a> {
 
     /// The text up to the next white space.
     fn word(&self) -> &'a str {
-        self.rest().split(char::is_whitespace).next().unwrap_or_default()
+        self.rest()
+            .split(char::is_whitespace)
+            .next()
+            .unwrap_or_default()
     }
 
     /// Skips white space, `and` and `&`. False at the end of the text.
@@ -207,12 +223,17 @@ impl<'a> Reader<'a> {
     }
 
     fn operator(&self) -> Option<(&'static str, Operator)> {
-        OPERATORS.into_iter().find(|(spelling, _)| self.rest().starts_with(spelling))
+        OPERATORS
+            .into_iter()
+            .find(|(spelling, _)| self.rest().starts_with(spelling))
     }
 
     /// Reads a bare value in quotes. Reads nothing if the quotes belong to the name of a field.
     fn quoted_word(&mut self) -> Option<String> {
-        let mut ahead = Reader { text: self.text, at: self.at };
+        let mut ahead = Reader {
+            text: self.text,
+            at: self.at,
+        };
         let value = ahead.value("").ok().filter(|value| value.quoted)?;
         ahead.skip_space();
         ahead.operator().is_none().then(|| {
@@ -231,7 +252,9 @@ impl<'a> Reader<'a> {
         self.skip_space();
         let Some((spelling, operator)) = self.operator() else {
             self.at = end;
-            let (exists, field) = name.strip_prefix('!').map_or((true, name), |field| (false, field));
+            let (exists, field) = name
+                .strip_prefix('!')
+                .map_or((true, name), |field| (false, field));
             return match field.strip_suffix('?') {
                 Some(field) => self.field(start, field, Test::Exists(exists)),
                 None => Ok(Term::Word(unquote(name))),
@@ -241,8 +264,8 @@ impl<'a> Reader<'a> {
         self.skip_space();
         let at = self.at;
         let value = self.value(spelling)?;
-        let is_foreign =
-            value.text.starts_with(['(', '[', '{', '/', '^']) || value.text.contains(['+', '?', '|']);
+        let is_foreign = value.text.starts_with(['(', '[', '{', '/', '^'])
+            || value.text.contains(['+', '?', '|']);
         if name == "type" && !value.quoted && is_foreign {
             return Err(Reader { text: self.text, at }.error(
                 "lists and patterns are written type=a,b and type=start*; for these characters themselves use double quotes",
@@ -269,7 +292,14 @@ impl<'a> Reader<'a> {
         if name != "type" && value.text.contains(',') {
             tests.push((Operator::Equal, value));
         }
-        self.field(start, name, Test::OneOf { is_negated: operator == Operator::NotEqual, tests })
+        self.field(
+            start,
+            name,
+            Test::OneOf {
+                is_negated: operator == Operator::NotEqual,
+                tests,
+            },
+        )
     }
 
     /// Reads up to an operator or white space outside quotes.
@@ -308,7 +338,10 @@ impl<'a> Reader<'a> {
                 return Err(self.error("expected double quotes around the value"));
             }
             self.at += word.len();
-            return Ok(Value { text: word.to_owned(), quoted: false });
+            return Ok(Value {
+                text: word.to_owned(),
+                quoted: false,
+            });
         };
         let mut text = String::new();
         let mut chars = quoted.char_indices().peekable();
@@ -325,7 +358,9 @@ impl<'a> Reader<'a> {
                     return Ok(Value { text, quoted: true });
                 }
                 '\\' => text.push(
-                    chars.next_if(|(_, next)| matches!(next, '"' | '\\')).map_or('\\', |(_, next)| next),
+                    chars
+                        .next_if(|(_, next)| matches!(next, '"' | '\\'))
+                        .map_or('\\', |(_, next)| next),
                 ),
                 _ => text.push(c),
             }
@@ -334,7 +369,13 @@ impl<'a> Reader<'a> {
     }
 
     fn field(&self, start: usize, name: &str, test: Test) -> Result<Term, SyntaxError> {
-        let error = |problem: &str| Reader { text: self.text, at: start }.error(problem);
+        let error = |problem: &str| {
+            Reader {
+                text: self.text,
+                at: start,
+            }
+            .error(problem)
+        };
         // These would become part of a name that no event has.
         if name.starts_with(['!', '(']) || name.ends_with('~') {
             return Err(error(
@@ -346,12 +387,19 @@ impl<'a> Reader<'a> {
         let is_number = |value: &Value| !value.quoted && value.text.parse::<f64>().is_ok();
         match &test {
             Test::Compare(
-                Operator::Greater | Operator::GreaterOrEqual | Operator::Less | Operator::LessOrEqual,
+                Operator::Greater
+                | Operator::GreaterOrEqual
+                | Operator::Less
+                | Operator::LessOrEqual,
                 value,
-            ) if path[0] != "body" && is_number(value) => {
-                Err(error("is text, not a number; put the value in quotes to compare it as text"))
-            }
-            _ => Ok(Term::Field { name: name.to_owned(), path, test }),
+            ) if path[0] != "body" && is_number(value) => Err(error(
+                "is text, not a number; put the value in quotes to compare it as text",
+            )),
+            _ => Ok(Term::Field {
+                name: name.to_owned(),
+                path,
+                test,
+            }),
         }
     }
 }
@@ -365,30 +413,52 @@ fn wildcard(pattern: &str) -> Option<(Operator, Value)> {
         (true, true) => Operator::Contains,
     };
     let text = pattern.trim_matches('*');
-    (!text.contains('*')).then(|| (operator, Value { text: text.to_owned(), quoted: false }))
+    (!text.contains('*')).then(|| {
+        (
+            operator,
+            Value {
+                text: text.to_owned(),
+                quoted: false,
+            },
+        )
+    })
 }
 
 fn unquote(text: &str) -> String {
-    text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(text).to_owned()
+    text.strip_prefix('"')
+        .and_then(|rest| rest.strip_suffix('"'))
+        .unwrap_or(text)
+        .to_owned()
 }
 
 /// The members that a field's name stands for. `body.` can be left out. None if a name is missing or would be an
 /// operator.
 fn path(field: &str) -> Option<Vec<String>> {
-    let named = |prefixes: &[&str]| prefixes.iter().find_map(|prefix| field.strip_prefix(prefix));
+    let named = |prefixes: &[&str]| {
+        prefixes
+            .iter()
+            .find_map(|prefix| field.strip_prefix(prefix))
+    };
     let path = if let Some(name) = named(&["header.", "headers.", "header:"]) {
         vec!["headers".to_owned(), unquote(name).to_ascii_lowercase()]
     } else if let Some(name) = named(&["query."]) {
         vec!["query".to_owned(), unquote(name)]
-    } else if matches!(field, "type" | "method" | "path" | "query" | "headers" | "body") {
+    } else if matches!(
+        field,
+        "type" | "method" | "path" | "query" | "headers" | "body"
+    ) {
         vec![field.to_owned()]
     } else {
         let mut path = vec!["body".to_owned()];
         let indexed = named(&["body", "$"]).filter(|rest| rest.starts_with('['));
-        path.extend(segments(named(&["body.", "$."]).or(indexed).unwrap_or(field)));
+        path.extend(segments(
+            named(&["body.", "$."]).or(indexed).unwrap_or(field),
+        ));
         path
     };
-    path.iter().all(|name| !name.is_empty() && !name.starts_with('$')).then_some(path)
+    path.iter()
+        .all(|name| !name.is_empty() && !name.starts_with('$'))
+        .then_some(path)
 }
 
 /// Splits at dots outside quotes. A filter applies to every element of a list, so `items[0].id` and `items.*.id` are

@@ -26,7 +26,8 @@ impl Search {
         for term in &self.0 {
             let Term::Field { path, test, .. } = term else {
                 let Term::Word(word) = term else { continue };
-                let problem = format!("`{word}` has no operator; write conditions such as type=push");
+                let problem =
+                    format!("`{word}` has no operator; write conditions such as type=push");
                 return Err(FilterErrors::single("where", problem));
             };
             let (operator, operand) = test.to_json(path[0] == "body");
@@ -39,7 +40,10 @@ impl Search {
             filter.insert(&["$and"], &format!("[{}]", others.join(",")));
         }
         match self.0.is_empty() {
-            true => Err(FilterErrors::single("where", "is empty; expected a condition such as type=push")),
+            true => Err(FilterErrors::single(
+                "where",
+                "is empty; expected a condition such as type=push",
+            )),
             false => Ok(filter.to_string()),
         }
     }
@@ -53,22 +57,32 @@ impl Test {
             Self::Compare(operator, value) => (operator, value),
             Self::OneOf { is_negated, tests } => {
                 let alternative = |(operator, value): &(Operator, Value)| {
-                    let (operator, operand) = Self::Compare(*operator, value.clone()).to_json(may_be_number);
+                    let (operator, operand) =
+                        Self::Compare(*operator, value.clone()).to_json(may_be_number);
                     Tree::new(operator.as_slice(), &operand).to_string()
                 };
-                let all = format!("[{}]", tests.iter().map(alternative).collect::<Vec<_>>().join(","));
+                let all = format!(
+                    "[{}]",
+                    tests.iter().map(alternative).collect::<Vec<_>>().join(",")
+                );
                 return match tests.as_slice() {
                     _ if *is_negated => (Some("$not"), format!("{{\"$or\":{all}}}")),
-                    [(operator, value)] => Self::Compare(*operator, value.clone()).to_json(may_be_number),
+                    [(operator, value)] => {
+                        Self::Compare(*operator, value.clone()).to_json(may_be_number)
+                    }
                     _ => (Some("$or"), all),
                 };
             }
         };
         let text = serde_json::Value::from(value.text.as_str()).to_string();
         // The unquoted value as JSON, if it can be something other than a string.
-        let other = serde_json::from_str::<&RawValue>(&value.text).ok().map(RawValue::get);
-        let other = other.filter(|json| may_be_number && !value.quoted && !json.starts_with(['{', '[', '"']));
-        let number = || other.filter(|json| json.starts_with(|c: char| c == '-' || c.is_ascii_digit()));
+        let other = serde_json::from_str::<&RawValue>(&value.text)
+            .ok()
+            .map(RawValue::get);
+        let other = other
+            .filter(|json| may_be_number && !value.quoted && !json.starts_with(['{', '[', '"']));
+        let number =
+            || other.filter(|json| json.starts_with(|c: char| c == '-' || c.is_ascii_digit()));
         let ordered = || number().map_or(text.clone(), str::to_owned);
         match (operator, other) {
             (Operator::Equal, Some(other)) => (Some("$in"), format!("[{other},{text}]")),
@@ -103,7 +117,9 @@ impl Tree {
 
     /// False if there is another condition in this place.
     fn insert(&mut self, path: &[&str], leaf: &str) -> bool {
-        let (Self::Branch(members), [name, rest @ ..]) = (self, path) else { return false };
+        let (Self::Branch(members), [name, rest @ ..]) = (self, path) else {
+            return false;
+        };
         match members.iter_mut().find(|(given, _)| given == name) {
             Some((_, tree)) => tree.insert(rest, leaf),
             None => {
@@ -117,13 +133,19 @@ impl Tree {
 impl fmt::Display for Tree {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self::Branch(members) = self else {
-            let Self::Leaf(json) = self else { return Ok(()) };
+            let Self::Leaf(json) = self else {
+                return Ok(());
+            };
             return f.write_str(json);
         };
         f.write_str("{")?;
         for (number, (name, tree)) in members.iter().enumerate() {
             let comma = if number > 0 { "," } else { "" };
-            write!(f, "{comma}{}:{tree}", serde_json::Value::from(name.as_str()))?;
+            write!(
+                f,
+                "{comma}{}:{tree}",
+                serde_json::Value::from(name.as_str())
+            )?;
         }
         f.write_str("}")
     }

@@ -2,8 +2,10 @@ use crate::{Document, Event, Filter};
 use bytes::Bytes;
 
 fn event(headers: &[(&str, &str)], body: impl Into<Bytes>) -> Document {
-    let headers: Vec<_> =
-        headers.iter().map(|(name, value)| (name.as_bytes().to_vec(), value.as_bytes().to_vec())).collect();
+    let headers: Vec<_> = headers
+        .iter()
+        .map(|(name, value)| (name.as_bytes().to_vec(), value.as_bytes().to_vec()))
+        .collect();
     let target = b"/ingest/stripe?tenant=acme&tag=a&tag=b%20c&payload=%7B%7D";
     Document::event(&Event {
         event_type: Some("push"),
@@ -22,11 +24,19 @@ fn check(document: &Document, filter: &str, expected: bool) {
 }
 
 const JSON: (&str, &str) = ("Content-Type", "application/vnd.api+json");
-const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded; charset=utf-8");
+const FORM: (&str, &str) = (
+    "content-type",
+    "application/x-www-form-urlencoded; charset=utf-8",
+);
 
 #[test]
 fn events_have_all_members() {
-    let headers = [("X-GitHub-Event", " push "), ("x-tag", "a"), ("X-Tag", "b"), JSON];
+    let headers = [
+        ("X-GitHub-Event", " push "),
+        ("x-tag", "a"),
+        ("X-Tag", "b"),
+        JSON,
+    ];
     let document = event(&headers, r#" {"a": [1, {"b": "x"}]} "#);
     for filter in [
         "{}",
@@ -53,18 +63,38 @@ fn events_have_all_members() {
 #[test]
 fn form_is_an_object_of_strings_with_a_parsed_payload() {
     let document = event(&[FORM], "a=1&b=x+y%21&b=z&payload=%7B%22n%22%3A+1%7D");
-    check(&document, r#"{"body": {"a": "1", "b": ["x y!", "z"], "payload": {"n": 1}}}"#, true);
+    check(
+        &document,
+        r#"{"body": {"a": "1", "b": ["x y!", "z"], "payload": {"n": 1}}}"#,
+        true,
+    );
     check(&document, r#"{"body": {"a": 1}}"#, false);
-    check(&event(&[FORM], "payload=hello"), r#"{"body": {"payload": "hello"}}"#, true);
-    check(&event(&[FORM], "payload={x"), r#"{"body": {"payload": "{x"}}"#, true);
+    check(
+        &event(&[FORM], "payload=hello"),
+        r#"{"body": {"payload": "hello"}}"#,
+        true,
+    );
+    check(
+        &event(&[FORM], "payload={x"),
+        r#"{"body": {"payload": "{x"}}"#,
+        true,
+    );
     // What `curl -d` sends.
-    check(&event(&[FORM], r#"{"a": 1}"#), r#"{"body": {"a": 1}}"#, true);
+    check(
+        &event(&[FORM], r#"{"a": 1}"#),
+        r#"{"body": {"a": 1}}"#,
+        true,
+    );
     check(&event(&[FORM], "[a]=1"), r#"{"body": {"[a]": "1"}}"#, true);
 }
 
 #[test]
 fn byte_order_mark_is_ignored() {
-    check(&event(&[], "\u{feff}{\"a\": 1}"), r#"{"body": {"a": 1}}"#, true);
+    check(
+        &event(&[], "\u{feff}{\"a\": 1}"),
+        r#"{"body": {"a": 1}}"#,
+        true,
+    );
 }
 
 #[test]
@@ -83,7 +113,10 @@ fn only_bodies_that_claim_to_be_json_can_be_broken() {
     ] {
         let document = event(&[header], body.to_owned());
         check(&document, r#"{"type": "push"}"#, true);
-        assert!(!document.has_broken_body(), "no filter has needed the body {body:.9}");
+        assert!(
+            !document.has_broken_body(),
+            "no filter has needed the body {body:.9}"
+        );
         check(&document, r#"{"body": {"$exist": false}}"#, true);
         assert_eq!(document.has_broken_body(), is_broken, "{body:.9}");
     }
@@ -94,34 +127,59 @@ fn only_bodies_that_claim_to_be_json_can_be_broken() {
 
 #[test]
 fn explanation_names_the_first_condition_that_excludes_the_event() {
-    let document = event(&[JSON], r#"{"amount": 5, "a": {"b": 1}, "items": [{"sku": "A", "n": 1}]}"#);
+    let document = event(
+        &[JSON],
+        r#"{"amount": 5, "a": {"b": 1}, "items": [{"sku": "A", "n": 1}]}"#,
+    );
     for (filter, expected) in [
         (
             r#"{"type": "push", "body": {"amount": {"$gte": 10, "$lt": 20}}}"#,
             r#"body.amount: {"$gte":10,"$lt":20}"#,
         ),
-        (r#"{"body": {"a": {"b": 2, "c": 3}}, "type": "x"}"#, "body.a.b: 2"),
+        (
+            r#"{"body": {"a": {"b": 2, "c": 3}}, "type": "x"}"#,
+            "body.a.b: 2",
+        ),
         (r#"{"body": {"x": {"y": 1}}}"#, r#"body.x: {"y":1}"#),
-        (r#"{"body": {"items": {"sku": "A", "n": 2}}}"#, r#"body.items: {"sku":"A","n":2}"#),
-        (r#"{"$and": [{"type": "push"}, {"body": {"a": {"b": 3}}}]}"#, "$and[1].body.a.b: 3"),
+        (
+            r#"{"body": {"items": {"sku": "A", "n": 2}}}"#,
+            r#"body.items: {"sku":"A","n":2}"#,
+        ),
+        (
+            r#"{"$and": [{"type": "push"}, {"body": {"a": {"b": 3}}}]}"#,
+            "$and[1].body.a.b: 3",
+        ),
         (r#"{"$not": {"type": "push"}}"#, r#"$not: {"type":"push"}"#),
-        (r#"{"body": {"a": {"$or": [{"b": 2}, {"b": 3}]}}}"#, r#"body.a.$or: [{"b":2},{"b":3}]"#),
+        (
+            r#"{"body": {"a": {"$or": [{"b": 2}, {"b": 3}]}}}"#,
+            r#"body.a.$or: [{"b":2},{"b":3}]"#,
+        ),
         (r#"{"headers": {"X-None": "a"}}"#, r#"headers.X-None: "a""#),
     ] {
         let filter = Filter::parse(filter).expect("a filter");
-        assert_eq!(filter.explain(&document).map(|reason| reason.to_string()).as_deref(), Some(expected));
+        assert_eq!(
+            filter
+                .explain(&document)
+                .map(|reason| reason.to_string())
+                .as_deref(),
+            Some(expected)
+        );
     }
 }
 
 #[test]
 fn filter_is_written_as_compact_json() {
-    let text = r#" { "path" : [ "a b" , 12345678901234567890123 ] , "body" : { "\u00e9" : { } } } "#;
+    let text =
+        r#" { "path" : [ "a b" , 12345678901234567890123 ] , "body" : { "\u00e9" : { } } } "#;
     let filter = Filter::parse(text).expect("a filter");
     let compact = r#"{"path":["a b",12345678901234567890123],"body":{"\u00e9":{}}}"#;
     assert_eq!(filter.to_string(), compact);
     assert_eq!(Filter::parse(compact).expect("a filter"), filter);
     let value = serde_json::json!({"type": {"$in": ["a"]}});
-    assert_eq!(Filter::try_from(&value).expect("a filter").as_str(), value.to_string());
+    assert_eq!(
+        Filter::try_from(&value).expect("a filter").as_str(),
+        value.to_string()
+    );
 }
 
 #[test]
@@ -131,15 +189,37 @@ fn hostile_bodies_are_evaluated() {
     let has_deep = Filter::parse(r#"{"body": {"a": {"a": {"b": 1}}}}"#).expect("a filter");
     let check = |body: String, shallow: bool, deep: bool| {
         let document = event(&[JSON], body);
-        assert_eq!((is_one.matches(&document), has_deep.matches(&document)), (shallow, deep));
+        assert_eq!(
+            (is_one.matches(&document), has_deep.matches(&document)),
+            (shallow, deep)
+        );
         assert!(!document.has_broken_body());
     };
     for levels in [10_000, SIZE / 2] {
-        check(format!("{}1{}", "[".repeat(levels), "]".repeat(levels)), true, false);
+        check(
+            format!("{}1{}", "[".repeat(levels), "]".repeat(levels)),
+            true,
+            false,
+        );
     }
-    check(format!("{}1{}", r#"{"a":"#.repeat(10_000), "}".repeat(10_000)), false, false);
-    check(format!(r#"[{}{{"a":{{"a":{{"b":1}}}}}}]"#, "0,".repeat(SIZE / 2)), false, true);
-    check(format!(r#"{{"x":"{}","a":[{{"a":{{"b":1}}}}]}}"#, "\\n".repeat(SIZE / 2)), false, true);
+    check(
+        format!("{}1{}", r#"{"a":"#.repeat(10_000), "}".repeat(10_000)),
+        false,
+        false,
+    );
+    check(
+        format!(r#"[{}{{"a":{{"a":{{"b":1}}}}}}]"#, "0,".repeat(SIZE / 2)),
+        false,
+        true,
+    );
+    check(
+        format!(
+            r#"{{"x":"{}","a":[{{"a":{{"b":1}}}}]}}"#,
+            "\\n".repeat(SIZE / 2)
+        ),
+        false,
+        true,
+    );
 
     let unclosed = event(&[JSON], "[".repeat(SIZE));
     assert!(!is_one.matches(&unclosed) && unclosed.has_broken_body());
@@ -151,27 +231,55 @@ fn bodies_are_read_as_their_headers_declare() {
     let json = r#"{"a":"é"}"#.as_bytes();
     let mut zlib = flate2::write::ZlibEncoder::new(Vec::new(), flate2::Compression::fast());
     let mut raw = flate2::write::DeflateEncoder::new(Vec::new(), flate2::Compression::fast());
-    zlib.write_all(json).and_then(|()| raw.write_all(json)).expect("compressed");
+    zlib.write_all(json)
+        .and_then(|()| raw.write_all(json))
+        .expect("compressed");
     // Both formats can store bytes as they are.
     let brotli = [&[0x8b, 0x04, 0x80], json, &[0x03]].concat();
     let zstd = [&[0x28, 0xb5, 0x2f, 0xfd, 0x20, 0x0a, 0x51, 0, 0], json].concat();
     let utf16: Vec<u8> = r#"{"a":"é"}"#.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let multipart = "--x\r\nContent-Disposition: form-data; name=\"a\"\r\n\r\né\r\n--x--\r\n";
     let cases: [(_, Vec<u8>); 10] = [
-        (("Content-Encoding", "deflate"), zlib.finish().expect("compressed")),
-        (("Content-Encoding", "Deflate"), raw.finish().expect("compressed")),
+        (
+            ("Content-Encoding", "deflate"),
+            zlib.finish().expect("compressed"),
+        ),
+        (
+            ("Content-Encoding", "Deflate"),
+            raw.finish().expect("compressed"),
+        ),
         (("Content-Encoding", "br"), brotli),
         (("Content-Encoding", "zstd"), zstd),
         (("Content-Encoding", "UTF-8"), json.to_vec()),
-        (("Content-Type", "application/json; charset=UTF-16LE"), utf16),
-        (("Content-Type", "application/json; charset=iso-8859-1"), b"{\"a\":\"\xe9\"}".to_vec()),
-        (("Content-Type", "application/x-www-form-urlencoded; charset=iso-8859-1"), b"a=%E9".to_vec()),
-        (("Content-Type", "application/x-ndjson"), "{\"a\":1}\n{\"a\":\"é\"}\n".into()),
-        (("Content-Type", "multipart/form-data; boundary=x"), multipart.into()),
+        (
+            ("Content-Type", "application/json; charset=UTF-16LE"),
+            utf16,
+        ),
+        (
+            ("Content-Type", "application/json; charset=iso-8859-1"),
+            b"{\"a\":\"\xe9\"}".to_vec(),
+        ),
+        (
+            (
+                "Content-Type",
+                "application/x-www-form-urlencoded; charset=iso-8859-1",
+            ),
+            b"a=%E9".to_vec(),
+        ),
+        (
+            ("Content-Type", "application/x-ndjson"),
+            "{\"a\":1}\n{\"a\":\"é\"}\n".into(),
+        ),
+        (
+            ("Content-Type", "multipart/form-data; boundary=x"),
+            multipart.into(),
+        ),
     ];
     for (header, body) in cases {
         assert_eq!(
-            Filter::read("a=é").expect("a filter").explain(&event(&[header], body)),
+            Filter::read("a=é")
+                .expect("a filter")
+                .explain(&event(&[header], body)),
             None,
             "{header:?}"
         );
@@ -184,13 +292,29 @@ fn exclusion_says_why_a_body_cannot_be_read() {
     let mut bomb = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     bomb.write_all(&[b' '; 1 << 20]).expect("compressed");
     for (header, body, reason) in [
-        (("Content-Encoding", "gzip"), bomb.finish().expect("compressed").repeat(33), "more than 32 MiB"),
-        (("Content-Encoding", "compress"), b"\x1f\x9d".to_vec(), "is not gzip"),
-        (("Content-Type", "text/xml"), b"<a/>".to_vec(), "neither JSON nor a form"),
+        (
+            ("Content-Encoding", "gzip"),
+            bomb.finish().expect("compressed").repeat(33),
+            "more than 32 MiB",
+        ),
+        (
+            ("Content-Encoding", "compress"),
+            b"\x1f\x9d".to_vec(),
+            "is not gzip",
+        ),
+        (
+            ("Content-Type", "text/xml"),
+            b"<a/>".to_vec(),
+            "neither JSON nor a form",
+        ),
     ] {
         let document = event(&[header], body);
         let explain = |filter| {
-            Filter::read(filter).expect("a filter").explain(&document).expect("a reason").to_string()
+            Filter::read(filter)
+                .expect("a filter")
+                .explain(&document)
+                .expect("a reason")
+                .to_string()
         };
         assert!(explain("a=1").contains(reason), "{}", explain("a=1"));
         assert_eq!(explain("type=ping"), r#"type: "ping""#);
@@ -200,9 +324,18 @@ fn exclusion_says_why_a_body_cannot_be_read() {
 #[test]
 fn batch_matches_if_one_of_its_items_does() {
     let batch = |event_type, body: &'static str| {
-        Document::event(&Event { event_type, method: "POST", target: b"/", headers: &[], body: body.into() })
+        Document::event(&Event {
+            event_type,
+            method: "POST",
+            target: b"/",
+            headers: &[],
+            body: body.into(),
+        })
     };
-    let mixed = batch(Some("a, b"), r#"[{"kind": "a", "id": 1}, {"kind": "b", "id": 2}]"#);
+    let mixed = batch(
+        Some("a, b"),
+        r#"[{"kind": "a", "id": 1}, {"kind": "b", "id": 2}]"#,
+    );
     let nested = batch(Some("a, b"), r#"{"items": [{"id": 1}]}"#);
     let untyped = batch(None, r#"[{"id": 1}, {"id": 2}]"#);
     for (document, filter, expected) in [
@@ -216,20 +349,40 @@ fn batch_matches_if_one_of_its_items_does() {
         (&untyped, "id!=1", true),
         (&untyped, "id!=1,2", false),
     ] {
-        assert_eq!(Filter::read(filter).expect(filter).matches(document), expected, "{filter}");
+        assert_eq!(
+            Filter::read(filter).expect(filter).matches(document),
+            expected,
+            "{filter}"
+        );
     }
 }
 
 #[test]
 fn patterns_of_other_tools_work_or_are_rejected_with_the_right_spelling() {
-    let document = event(&[], r#"{"ref": "refs/tags/v1", "name": "a,b", "accept": "*/*"}"#);
-    let matching =
-        ["type=pu*", "type=*sh", "type=*", "type=\"p*\"", "type=ping,push", "type!=pi*,x", "ref=refs/tags/*"];
+    let document = event(
+        &[],
+        r#"{"ref": "refs/tags/v1", "name": "a,b", "accept": "*/*"}"#,
+    );
+    let matching = [
+        "type=pu*",
+        "type=*sh",
+        "type=*",
+        "type=\"p*\"",
+        "type=ping,push",
+        "type!=pi*,x",
+        "ref=refs/tags/*",
+    ];
     for filter in matching.into_iter().chain(["name=a,b", "accept=\"*/*\""]) {
-        assert!(Filter::read(filter).expect(filter).matches(&document), "{filter}");
+        assert!(
+            Filter::read(filter).expect(filter).matches(&document),
+            "{filter}"
+        );
     }
     for filter in ["type=pi*", "type!=pu*", "ref=\"refs/tags/*\""] {
-        assert!(!Filter::read(filter).expect(filter).matches(&document), "{filter}");
+        assert!(
+            !Filter::read(filter).expect(filter).matches(&document),
+            "{filter}"
+        );
     }
     for (filter, spelling) in [
         (r#"{"type": "invoice.*"}"#, r#"{"$startsWith": "invoice."}"#),

@@ -9,7 +9,11 @@ fn finds(search: &str, content_type: &str, body: &str) -> bool {
         headers: &headers.map(|(name, value)| (name.into(), value.into())),
         body: body.to_owned().into(),
     });
-    let event = Searched { ids: &["evt_1"], document: &document, is_credential: &|name| name == "pin" };
+    let event = Searched {
+        ids: &["evt_1"],
+        document: &document,
+        is_credential: &|name| name == "pin",
+    };
     EventSearch::parse(search).expect(search).matches(&event)
 }
 
@@ -50,14 +54,25 @@ fn bare_value_matches_whole_values_but_no_names_or_credentials() {
 #[test]
 fn bare_value_is_found_in_forms_and_at_any_depth() {
     let form = "application/x-www-form-urlencoded";
-    assert!(finds("ada@example.com", form, "to=ada%40example.com&pin=1234"));
+    assert!(finds(
+        "ada@example.com",
+        form,
+        "to=ada%40example.com&pin=1234"
+    ));
     assert!(!finds("1234", form, "to=ada%40example.com&pin=1234"));
-    assert!(finds("deep", "", &format!("{}\"deep\"{}", "[".repeat(50_000), "]".repeat(50_000))));
+    assert!(finds(
+        "deep",
+        "",
+        &format!("{}\"deep\"{}", "[".repeat(50_000), "]".repeat(50_000))
+    ));
 }
 
 #[test]
 fn filters_reject_bare_values() {
     for typo in ["type push", "wamid.NQ==", "type=push cus_123", "\"a b\""] {
-        assert!(EventSearch::parse(typo).is_ok() && Filter::read(typo).is_err(), "{typo}");
+        assert!(
+            EventSearch::parse(typo).is_ok() && Filter::read(typo).is_err(),
+            "{typo}"
+        );
     }
 }

@@ -2,7 +2,9 @@ use crate::{Filter, Search, Term};
 
 #[track_caller]
 fn json(text: &str) -> String {
-    Filter::read(text).unwrap_or_else(|errors| panic!("{text}: {errors}")).to_string()
+    Filter::read(text)
+        .unwrap_or_else(|errors| panic!("{text}: {errors}"))
+        .to_string()
 }
 
 #[test]
@@ -14,16 +16,34 @@ fn short_form_becomes_json() {
         ),
         ("a=1000", r#"{"body":{"a":{"$in":[1000,"1000"]}}}"#),
         ("a=\"1000\"", r#"{"body":{"a":"1000"}}"#),
-        ("a!=true & b = null", r#"{"body":{"a":{"$nin":[true,"true"]},"b":{"$in":[null,"null"]}}}"#),
-        ("a!=x && b!=\"\"", r#"{"body":{"a":{"$neq":"x"},"b":{"$neq":""}}}"#),
-        ("a=007 b=1e3", r#"{"body":{"a":"007","b":{"$in":[1e3,"1e3"]}}}"#),
-        ("a>1 a<=12345678901234567890123", r#"{"body":{"a":{"$gt":1,"$lte":12345678901234567890123}}}"#),
-        ("at>=2026-01-01 AND at<\"5\"", r#"{"body":{"at":{"$gte":"2026-01-01","$lt":"5"}}}"#),
+        (
+            "a!=true & b = null",
+            r#"{"body":{"a":{"$nin":[true,"true"]},"b":{"$in":[null,"null"]}}}"#,
+        ),
+        (
+            "a!=x && b!=\"\"",
+            r#"{"body":{"a":{"$neq":"x"},"b":{"$neq":""}}}"#,
+        ),
+        (
+            "a=007 b=1e3",
+            r#"{"body":{"a":"007","b":{"$in":[1e3,"1e3"]}}}"#,
+        ),
+        (
+            "a>1 a<=12345678901234567890123",
+            r#"{"body":{"a":{"$gt":1,"$lte":12345678901234567890123}}}"#,
+        ),
+        (
+            "at>=2026-01-01 AND at<\"5\"",
+            r#"{"body":{"at":{"$gte":"2026-01-01","$lt":"5"}}}"#,
+        ),
         (
             "a^=x b$=5 c*=\"y z\"",
             r#"{"body":{"a":{"$startsWith":"x"},"b":{"$endsWith":"5"},"c":{"$in":"y z"}}}"#,
         ),
-        ("a.b? !c?", r#"{"body":{"a":{"b":{"$exist":true}},"c":{"$exist":false}}}"#),
+        (
+            "a.b? !c?",
+            r#"{"body":{"a":{"b":{"$exist":true}},"c":{"$exist":false}}}"#,
+        ),
         (
             "header.X-Event = push headers.a=1 header:b?",
             r#"{"headers":{"x-event":"push","a":"1","b":{"$exist":true}}}"#,
@@ -32,10 +52,19 @@ fn short_form_becomes_json() {
             "query.a[b].c=1 method=POST path^=/x",
             r#"{"query":{"a[b].c":"1"},"method":"POST","path":{"$startsWith":"/x"}}"#,
         ),
-        ("$.items[0].id=x items[*].n=y", r#"{"body":{"items":{"id":"x","n":"y"}}}"#),
+        (
+            "$.items[0].id=x items[*].n=y",
+            r#"{"body":{"items":{"id":"x","n":"y"}}}"#,
+        ),
         ("[].id=x body.type=y", r#"{"body":{"id":"x","type":"y"}}"#),
-        (r#"labels."app.name"="a \"b\" C:\temp""#, r#"{"body":{"labels":{"app.name":"a \"b\" C:\\temp"}}}"#),
-        ("a==b a=x=y", r#"{"body":{"a":"b"},"$and":[{"body":{"a":"x=y"}}]}"#),
+        (
+            r#"labels."app.name"="a \"b\" C:\temp""#,
+            r#"{"body":{"labels":{"app.name":"a \"b\" C:\\temp"}}}"#,
+        ),
+        (
+            "a==b a=x=y",
+            r#"{"body":{"a":"b"},"$and":[{"body":{"a":"x=y"}}]}"#,
+        ),
         (
             "a=x a.b=y a!=z",
             r#"{"body":{"a":"x"},"$and":[{"body":{"a":{"b":"y"}}},{"body":{"a":{"$neq":"z"}}}]}"#,
@@ -49,24 +78,60 @@ fn short_form_becomes_json() {
 #[test]
 fn faults_name_the_position_and_what_was_expected() {
     for (text, expected) in [
-        ("", "where: is empty; expected a condition such as type=push"),
-        ("push", "where: `push` has no operator; write conditions such as type=push"),
-        ("é=x b=", "where: at character 7: expected a value after `=`"),
+        (
+            "",
+            "where: is empty; expected a condition such as type=push",
+        ),
+        (
+            "push",
+            "where: `push` has no operator; write conditions such as type=push",
+        ),
+        (
+            "é=x b=",
+            "where: at character 7: expected a value after `=`",
+        ),
         ("a=>5", "where: at character 3: expected a value after `=`"),
-        ("a=1 or b=2", "where: at character 5: `or` needs a filter in JSON"),
+        (
+            "a=1 or b=2",
+            "where: at character 5: `or` needs a filter in JSON",
+        ),
         ("a=\"x", "where: at character 3: has an unclosed quote"),
-        ("a=\"x\"y", "where: at character 6: expected a space after the closing quote"),
-        ("b=1 a.\"x=1", "where: at character 5: has an unclosed quote"),
+        (
+            "a=\"x\"y",
+            "where: at character 6: expected a space after the closing quote",
+        ),
+        (
+            "b=1 a.\"x=1",
+            "where: at character 5: has an unclosed quote",
+        ),
         ("b=1 =5", "where: at character 5: expected a field"),
-        ("type='push'", "where: at character 6: expected double quotes"),
-        ("!a=b", "where: at character 1: expected a field and an operator"),
-        ("a~=b", "where: at character 1: expected a field and an operator"),
-        ("(a=b)", "where: at character 1: expected a field and an operator"),
+        (
+            "type='push'",
+            "where: at character 6: expected double quotes",
+        ),
+        (
+            "!a=b",
+            "where: at character 1: expected a field and an operator",
+        ),
+        (
+            "a~=b",
+            "where: at character 1: expected a field and an operator",
+        ),
+        (
+            "(a=b)",
+            "where: at character 1: expected a field and an operator",
+        ),
         ("a..b=1", "where: at character 1: expected a field"),
         ("headers.=1", "where: at character 1: expected a field"),
-        ("headers.size>5", "where: at character 1: is text, not a number"),
+        (
+            "headers.size>5",
+            "where: at character 1: is text, not a number",
+        ),
         ("a.$gt=1", "where: at character 1: expected a field"),
-        (&"a".repeat(9_000), "where: at character 1: expected at most 8192 bytes, not 9000"),
+        (
+            &"a".repeat(9_000),
+            "where: at character 1: expected at most 8192 bytes, not 9000",
+        ),
     ] {
         let errors = Filter::read(text).expect_err(text).to_string();
         assert!(errors.starts_with(expected), "{text:.20}: {errors}");
@@ -76,7 +141,10 @@ fn faults_name_the_position_and_what_was_expected() {
 #[test]
 fn searches_can_contain_words() {
     let Search(terms) = Search::parse("evt_1 \"two words\" and a? and").expect("a search");
-    assert_eq!(terms[..2], [Term::Word("evt_1".into()), Term::Word("two words".into())]);
+    assert_eq!(
+        terms[..2],
+        [Term::Word("evt_1".into()), Term::Word("two words".into())]
+    );
     assert!(matches!(&terms[2..], [Term::Field { name, .. }] if name == "a"));
     assert_eq!(Search::parse(" ").expect("a search"), Search::default());
 }

@@ -41,7 +41,14 @@ fn serve(output: &mut File) -> io::Result<std::convert::Infallible> {
             Err(error) => (Err(error), String::new()),
         };
         sandbox::end_after(Duration::ZERO)?;
-        send(output, &Reply::Done { logs: engine.take_logs(), result }, body.as_bytes())?;
+        send(
+            output,
+            &Reply::Done {
+                logs: engine.take_logs(),
+                result,
+            },
+            body.as_bytes(),
+        )?;
     }
 }
 

@@ -21,9 +21,13 @@ pub struct Prelude(&'static [u8]);
 
 impl Prelude {
     pub fn compile() -> rquickjs::Result<Self> {
-        let options = WriteOptions { strip_source: true, ..WriteOptions::default() };
-        let bytecode = Context::full(&Runtime::new()?)?
-            .with(|ctx| Module::declare(ctx, "prelude", include_str!("prelude.js"))?.write(options))?;
+        let options = WriteOptions {
+            strip_source: true,
+            ..WriteOptions::default()
+        };
+        let bytecode = Context::full(&Runtime::new()?)?.with(|ctx| {
+            Module::declare(ctx, "prelude", include_str!("prelude.js"))?.write(options)
+        })?;
         Ok(Self(bytecode.leak()))
     }
 }
@@ -50,11 +54,19 @@ impl Engine {
             // SAFETY: this process wrote the bytecode with the same engine, and never frees it.
             let (module, _) = unsafe { Module::load(ctx.clone(), prelude.0) }?.eval()?;
             let (exports, logs) = (module.namespace()?, logs.clone());
-            let log = Function::new(ctx.clone(), move |line: String| logs.borrow_mut().push(&line))?;
-            exports.get::<_, Function>("install")?.call::<_, ()>((log,))?;
+            let log = Function::new(ctx.clone(), move |line: String| {
+                logs.borrow_mut().push(&line)
+            })?;
+            exports
+                .get::<_, Function>("install")?
+                .call::<_, ()>((log,))?;
             rquickjs::Result::Ok(Persistent::save(&ctx, exports))
         })?;
-        Ok(Self { exports, context, logs })
+        Ok(Self {
+            exports,
+            context,
+            logs,
+        })
     }
 
     pub fn take_logs(&self) -> Logs {
@@ -63,7 +75,9 @@ impl Engine {
 
     pub fn run(&self, job: Job, body: Bytes) -> Result<Output, ScriptError> {
         let deadline = processor_time() + TIME_LIMIT;
-        self.context.runtime().set_interrupt_handler(Some(Box::new(move || processor_time() > deadline)));
+        self.context
+            .runtime()
+            .set_interrupt_handler(Some(Box::new(move || processor_time() > deadline)));
         let result = self.context.with(|ctx| {
             let exports = self.exports.clone().restore(&ctx).map_err(engine_error)?;
             let script = Script { ctx, exports };
@@ -93,7 +107,10 @@ impl<'js> Script<'js> {
     /// Runs the script's top level.
     fn load(&self, source: String) -> Result<(), ScriptError> {
         if source.contains('\0') {
-            return Err(ScriptError::new(ErrorKind::Syntax, "the script contains NUL; save it as UTF-8"));
+            return Err(ScriptError::new(
+                ErrorKind::Syntax,
+                "the script contains NUL; save it as UTF-8",
+            ));
         }
         let mut options = EvalOptions::default();
         (options.strict, options.filename) = (false, Some(FILE_NAME.to_owned()));
@@ -102,8 +119,7 @@ impl<'js> Script<'js> {
         if has_handler.map_err(|error| self.explain(error, ErrorKind::Syntax))? {
             return Ok(());
         }
-        let message =
-            "the script has no handler; define function handler(webhook) and return webhook from it";
+        let message = "the script has no handler; define function handler(webhook) and return webhook from it";
         Err(ScriptError::new(ErrorKind::NoHandler, message))
     }
 
@@ -111,10 +127,14 @@ impl<'js> Script<'js> {
         let quoted = payload.with_quoted_numbers();
         let call = || {
             let result: Object =
-                self.export("transform")?.call((webhook, payload.text, payload.is_json, quoted))?;
+                self.export("transform")?
+                    .call((webhook, payload.text, payload.is_json, quoted))?;
             match result.get::<_, Option<String>>("invalid")? {
                 Some(message) => Ok(Err(ScriptError::invalid(message))),
-                None => Ok(output(&result.get::<_, String>("returned")?, result.get("body")?)),
+                None => Ok(output(
+                    &result.get::<_, String>("returned")?,
+                    result.get("body")?,
+                )),
             }
         };
         call().map_err(|error| self.explain(error, ErrorKind::Exception))?
@@ -136,9 +156,21 @@ impl<'js> Script<'js> {
         if is_out_of_memory {
             return ScriptError::memory_limit().at(line);
         }
-        let kind = if name.as_deref() == Some("SyntaxError") { syntax_kind } else { ErrorKind::Exception };
-        let message = self.export("explain").and_then(|explain| explain.call::<_, String>((thrown,)));
-        ScriptError::new(kind, message.as_deref().unwrap_or("the script threw an exception")).at(line)
+        let kind = if name.as_deref() == Some("SyntaxError") {
+            syntax_kind
+        } else {
+            ErrorKind::Exception
+        };
+        let message = self
+            .export("explain")
+            .and_then(|explain| explain.call::<_, String>((thrown,)));
+        ScriptError::new(
+            kind,
+            message
+                .as_deref()
+                .unwrap_or("the script threw an exception"),
+        )
+        .at(line)
     }
 }
 
@@ -151,7 +183,10 @@ fn engine_error(error: rquickjs::Error) -> ScriptError {
 
 fn output(returned: &str, body: String) -> Result<Output, ScriptError> {
     if body.len() > MAX_BODY_BYTES {
-        return Err(ScriptError::invalid(format!("the new body exceeds {} MiB", MAX_BODY_BYTES >> 20)));
+        return Err(ScriptError::invalid(format!(
+            "the new body exceeds {} MiB",
+            MAX_BODY_BYTES >> 20
+        )));
     }
     if returned.len() > MAX_RETURNED_BYTES {
         return Err(ScriptError::invalid("the new URL and headers are too long"));
@@ -164,5 +199,9 @@ fn output(returned: &str, body: String) -> Result<Output, ScriptError> {
 /// The line of the innermost frame in the script. Frames look like `at handler (script.js:3:14)`.
 fn line_in_script(stack: &str) -> Option<u32> {
     let position = stack.split_once(FILE_NAME)?.1.strip_prefix(':')?;
-    position.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+    position
+        .split(|c: char| !c.is_ascii_digit())
+        .next()?
+        .parse()
+        .ok()
 }

@@ -57,7 +57,11 @@ pub enum ErrorKind {
 
 impl ScriptError {
     pub(crate) fn new(kind: ErrorKind, message: impl AsRef<str>) -> Self {
-        Self { kind, message: printable(message.as_ref(), MAX_MESSAGE_CHARS), line: None }
+        Self {
+            kind,
+            message: printable(message.as_ref(), MAX_MESSAGE_CHARS),
+            line: None,
+        }
     }
 
     pub(crate) fn at(self, line: Option<u32>) -> Self {
@@ -69,16 +73,25 @@ impl ScriptError {
     }
 
     pub(crate) fn time_limit() -> Self {
-        Self::new(ErrorKind::TimeLimit, format!("the script ran longer than {} second", TIME_LIMIT.as_secs()))
+        Self::new(
+            ErrorKind::TimeLimit,
+            format!("the script ran longer than {} second", TIME_LIMIT.as_secs()),
+        )
     }
 
     pub(crate) fn memory_limit() -> Self {
-        let message = format!("the script needed more than {} MiB of memory", MAX_MEMORY_BYTES >> 20);
+        let message = format!(
+            "the script needed more than {} MiB of memory",
+            MAX_MEMORY_BYTES >> 20
+        );
         Self::new(ErrorKind::MemoryLimit, message)
     }
 
     pub(crate) fn body_too_large() -> Self {
-        let message = format!("the body exceeds the limit of {} MiB for scripts", MAX_BODY_BYTES >> 20);
+        let message = format!(
+            "the body exceeds the limit of {} MiB for scripts",
+            MAX_BODY_BYTES >> 20
+        );
         Self::new(ErrorKind::Body, message)
     }
 }
@@ -97,7 +110,11 @@ impl std::error::Error for ScriptError {}
 /// One line of at most `limit` characters. Control characters become spaces, because terminals execute them and
 /// databases reject NUL.
 pub(crate) fn printable(text: &str, limit: usize) -> String {
-    let mut line: String = text.chars().take(limit).map(|c| if c.is_control() { ' ' } else { c }).collect();
+    let mut line: String = text
+        .chars()
+        .take(limit)
+        .map(|c| if c.is_control() { ' ' } else { c })
+        .collect();
     if text.chars().nth(limit).is_some() {
         line.pop();
         line.push('…');

@@ -21,16 +21,23 @@ impl Payload {
         let format = BodyFormat::from_headers(format);
         let body = format.decompress(body).map_err(|reason| match reason {
             Unreadable::TooLarge => ScriptError::body_too_large(),
-            _ => ScriptError::new(ErrorKind::Body, format!("scripts cannot read the body: {reason}")),
+            _ => ScriptError::new(
+                ErrorKind::Body,
+                format!("scripts cannot read the body: {reason}"),
+            ),
         })?;
         if body.len() > MAX_BODY_BYTES {
             return Err(ScriptError::body_too_large());
         }
         let json = format.json(&body);
         let is_json = json.is_some();
-        let text = String::from_utf8(json.unwrap_or_else(|| format.text(&body)).into()).map_err(|_| {
-            ScriptError::new(ErrorKind::Body, "scripts cannot read the body: it is not UTF-8")
-        })?;
+        let text =
+            String::from_utf8(json.unwrap_or_else(|| format.text(&body)).into()).map_err(|_| {
+                ScriptError::new(
+                    ErrorKind::Body,
+                    "scripts cannot read the body: it is not UTF-8",
+                )
+            })?;
         Ok(Self { text, is_json })
     }
 
@@ -42,7 +49,12 @@ impl Payload {
         }
         let (mut quoted, mut copied) = (String::new(), 0);
         for Range { start, end } in self.numbers() {
-            quoted.extend([&self.text[copied..start], "\"", &self.text[start..end], "\""]);
+            quoted.extend([
+                &self.text[copied..start],
+                "\"",
+                &self.text[start..end],
+                "\"",
+            ]);
             copied = end;
         }
         quoted.push_str(&self.text[copied..]);

@@ -73,8 +73,16 @@ impl Process {
             .stderr(Stdio::null())
             .kill_on_drop(true)
             .spawn()?;
-        let (input, output) = child.stdin.take().zip(child.stdout.take()).ok_or(io::ErrorKind::BrokenPipe)?;
-        Ok(Self { child, input, output: BufReader::new(output) })
+        let (input, output) = child
+            .stdin
+            .take()
+            .zip(child.stdout.take())
+            .ok_or(io::ErrorKind::BrokenPipe)?;
+        Ok(Self {
+            child,
+            input,
+            output: BufReader::new(output),
+        })
     }
 
     /// Sends the frame of a job. After an error, the script has not run.
@@ -85,7 +93,9 @@ impl Process {
             match self.read().await {
                 Ok((Reply::Started, _)) => written,
                 Ok((Reply::Unavailable(reason), _)) => Err(io::Error::other(reason)),
-                Ok((Reply::Done { .. }, _)) | Err(_) => Err(io::Error::other("the process did not respond")),
+                Ok((Reply::Done { .. }, _)) | Err(_) => {
+                    Err(io::Error::other("the process did not respond"))
+                }
             }
         };
         timeout(START_LIMIT, exchange).await??;
@@ -96,21 +106,35 @@ impl Process {
     pub async fn finish(mut self) -> Result<(Self, Done), ScriptError> {
         let reply = timeout(CLOCK_LIMIT, self.read()).await;
         if let Ok(Ok((Reply::Done { logs, result }, body))) = reply {
-            let result = result.map_err(|error| ScriptError::new(error.kind, error.message).at(error.line));
+            let result =
+                result.map_err(|error| ScriptError::new(error.kind, error.message).at(error.line));
             return Ok((self, Done { logs, result, body }));
         }
         // This does not change the status of a child that is already exiting.
         let _ = self.child.start_kill();
-        let signal = self.child.wait().await.ok().and_then(|status| status.signal());
+        let signal = self
+            .child
+            .wait()
+            .await
+            .ok()
+            .and_then(|status| status.signal());
         if reply.is_err() || signal == Some(libc::SIGPROF) {
             return Err(ScriptError::time_limit());
         }
-        let cause = signal.map(|signal| format!(" (signal {signal})")).unwrap_or_default();
-        Err(ScriptError::new(ErrorKind::Crashed, format!("the script's process ended unexpectedly{cause}")))
+        let cause = signal
+            .map(|signal| format!(" (signal {signal})"))
+            .unwrap_or_default();
+        Err(ScriptError::new(
+            ErrorKind::Crashed,
+            format!("the script's process ended unexpectedly{cause}"),
+        ))
     }
 
     async fn read(&mut self) -> io::Result<(Reply, Vec<u8>)> {
-        Ok((serde_json::from_slice(&self.read_part().await?)?, self.read_part().await?))
+        Ok((
+            serde_json::from_slice(&self.read_part().await?)?,
+            self.read_part().await?,
+        ))
     }
 
     async fn read_part(&mut self) -> io::Result<Vec<u8>> {

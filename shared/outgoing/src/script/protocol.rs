@@ -44,7 +44,10 @@ pub enum Reply {
     /// The child cannot run scripts, for this reason.
     Unavailable(String),
     /// The frame's body is the new body, if there is one.
-    Done { logs: Logs, result: Result<Returned, ScriptError> },
+    Done {
+        logs: Logs,
+        result: Result<Returned, ScriptError>,
+    },
 }
 
 /// What the handler returned. `None` means unchanged.
@@ -82,7 +85,8 @@ impl Logs {
         if self.0.len() < MAX_LOG_LINES {
             self.0.push(printable(line, MAX_LOG_CHARS));
         } else if self.0.len() == MAX_LOG_LINES {
-            self.0.push(format!("(output after {MAX_LOG_LINES} lines is omitted)"));
+            self.0
+                .push(format!("(output after {MAX_LOG_LINES} lines is omitted)"));
         }
     }
 }
@@ -99,7 +103,11 @@ pub fn frame(message: &impl Serialize, body: &[u8]) -> io::Result<Vec<u8>> {
     let json = serde_json::to_vec(message)?;
     let mut frame = Vec::with_capacity(json.len() + body.len() + 2 * size_of::<u32>());
     for part in [&json, body] {
-        frame.extend(u32::try_from(part.len()).map_err(io::Error::other)?.to_be_bytes());
+        frame.extend(
+            u32::try_from(part.len())
+                .map_err(io::Error::other)?
+                .to_be_bytes(),
+        );
         frame.extend_from_slice(part);
     }
     Ok(frame)

@@ -16,7 +16,13 @@ const MAX_URL_BYTES: usize = 8 << 10;
 const MAX_HEADERS: usize = 100;
 const MAX_HEADER_BYTES: usize = 32 << 10;
 /// These describe the original bytes, so they are wrong for a new body.
-const BODY_HEADERS: [&str; 5] = [CONTENT_ENCODING, "content-md5", "content-digest", "repr-digest", "digest"];
+const BODY_HEADERS: [&str; 5] = [
+    CONTENT_ENCODING,
+    "content-md5",
+    "content-digest",
+    "repr-digest",
+    "digest",
+];
 
 /// What a script decided.
 #[derive(Debug)]
@@ -69,27 +75,41 @@ pub fn apply(view: &View<'_>, returned: Returned, body: Vec<u8>) -> Result<Outco
     }
     let original = view.input.request;
     let url = url(view, &returned)?;
-    let mut request = Request { target: request_target(&url), ..original.clone() };
+    let mut request = Request {
+        target: request_target(&url),
+        ..original.clone()
+    };
     if let Some(method) = returned.method.filter(|method| *method != original.method) {
         request.method = check_method(&method)?;
     }
-    let edits = returned.headers.map(|headers| header_edits(view, headers)).unwrap_or_default();
+    let edits = returned
+        .headers
+        .map(|headers| header_edits(view, headers))
+        .unwrap_or_default();
     if let Some(kind) = returned.body {
         set_body(view, &mut request, kind, body)?;
     }
     edit_headers(&mut request, &edits)?;
-    request.check().map_err(|error| ScriptError::invalid(error.to_string()))?;
+    request
+        .check()
+        .map_err(|error| ScriptError::invalid(error.to_string()))?;
     let changed = Changed {
         method: request.method != original.method,
         url: url != *view.input.url,
         body: request.body != original.body,
         headers: changed_headers(original, &request),
     };
-    Ok(Outcome::Send(Box::new(Transformed { request, url, changed })))
+    Ok(Outcome::Send(Box::new(Transformed {
+        request,
+        url,
+        changed,
+    })))
 }
 
 fn check_method(method: &str) -> Result<String, ScriptError> {
-    let known = METHODS.into_iter().find(|known| known.eq_ignore_ascii_case(method));
+    let known = METHODS
+        .into_iter()
+        .find(|known| known.eq_ignore_ascii_case(method));
     let invalid = || ScriptError::invalid(format!("method must be one of {}", METHODS.join(", ")));
     known.map(str::to_owned).ok_or_else(invalid)
 }
@@ -98,20 +118,28 @@ fn check_method(method: &str) -> Result<String, ScriptError> {
 fn url(view: &View<'_>, returned: &Returned) -> Result<Url, ScriptError> {
     let original = view.input.url;
     let mut url = match &returned.url {
-        Some(url) if url != view.url.as_str() => Url::parse(url)
-            .map_err(|error| ScriptError::invalid(format!("url must be an absolute URL: {error}")))?,
+        Some(url) if url != view.url.as_str() => Url::parse(url).map_err(|error| {
+            ScriptError::invalid(format!("url must be an absolute URL: {error}"))
+        })?,
         _ if returned.path.is_some() || returned.query.is_some() => hookdeck_url(view, returned)?,
         _ => return Ok(original.clone()),
     };
     // A `blob:` URL has the origin of the URL that it contains.
     if url.scheme() != original.scheme() || url.origin() != original.origin() {
-        return Err(ScriptError::invalid("url must keep its scheme, host and port"));
+        return Err(ScriptError::invalid(
+            "url must keep its scheme, host and port",
+        ));
     }
     if !url.username().is_empty() || url.password().is_some() {
-        return Err(ScriptError::invalid("url must not contain a user or password; use basic_auth"));
+        return Err(ScriptError::invalid(
+            "url must not contain a user or password; use basic_auth",
+        ));
     }
     if url.as_str().len() > MAX_URL_BYTES {
-        return Err(ScriptError::invalid(format!("url exceeds {} KiB", MAX_URL_BYTES >> 10)));
+        return Err(ScriptError::invalid(format!(
+            "url exceeds {} KiB",
+            MAX_URL_BYTES >> 10
+        )));
     }
     url.set_fragment(None);
     restore_hidden_parameters(view, &mut url);
@@ -121,9 +149,18 @@ fn url(view: &View<'_>, returned: &Returned) -> Result<Url, ScriptError> {
 /// Appends the script's path and query. The event's own are used only if the subscription preserves them.
 fn hookdeck_url(view: &View<'_>, returned: &Returned) -> Result<Url, ScriptError> {
     let is_preserved = view.input.url != view.input.base_url;
-    let own = if is_preserved { view.sub_path.clone() } else { SubPath::default() };
+    let own = if is_preserved {
+        view.sub_path.clone()
+    } else {
+        SubPath::default()
+    };
     let path = returned.path.clone().unwrap_or(own.path);
-    let query = returned.query.as_deref().unwrap_or(&own.query).trim_start_matches('?').to_owned();
+    let query = returned
+        .query
+        .as_deref()
+        .unwrap_or(&own.query)
+        .trim_start_matches('?')
+        .to_owned();
     let appended = SubPath { path, query }.append_to(view.input.base_url);
     appended.map_err(|error| ScriptError::invalid(error.to_string()))
 }
@@ -131,8 +168,15 @@ fn hookdeck_url(view: &View<'_>, returned: &Returned) -> Result<Url, ScriptError
 fn restore_hidden_parameters(view: &View<'_>, url: &mut Url) {
     if !view.hidden_parameters.is_empty() {
         let query = url.query().unwrap_or_default().to_owned();
-        let is_kept = |pair: &&str| view.hidden_parameters.iter().all(|hidden| name(hidden) != name(pair));
-        let all: Vec<&str> = pairs(&query).filter(is_kept).chain(view.hidden_parameters.clone()).collect();
+        let is_kept = |pair: &&str| {
+            view.hidden_parameters
+                .iter()
+                .all(|hidden| name(hidden) != name(pair))
+        };
+        let all: Vec<&str> = pairs(&query)
+            .filter(is_kept)
+            .chain(view.hidden_parameters.clone())
+            .collect();
         set_query(url, &all);
     }
 }
@@ -141,40 +185,63 @@ fn restore_hidden_parameters(view: &View<'_>, url: &mut Url) {
 fn header_edits(view: &View<'_>, returned: Vec<(String, Option<String>)>) -> Edits {
     // Scripts for Svix assign a new object to add a header, and do not expect to lose the content type.
     let removable = view.headers.keys().filter(|name| *name != CONTENT_TYPE);
-    let mut edits: Edits = removable.map(|name| (name.clone(), (name.clone(), None))).collect();
+    let mut edits: Edits = removable
+        .map(|name| (name.clone(), (name.clone(), None)))
+        .collect();
     let (unchanged, changed): (Vec<_>, Vec<_>) = returned
         .into_iter()
         .partition(|(name, value)| value.is_some() && view.headers.get(name) == value.as_ref());
     for (name, _) in unchanged {
         edits.remove(&name);
     }
-    edits.extend(changed.into_iter().map(|(name, value)| (name.to_ascii_lowercase(), (name, value))));
+    edits.extend(
+        changed
+            .into_iter()
+            .map(|(name, value)| (name.to_ascii_lowercase(), (name, value))),
+    );
     edits
 }
 
 fn edit_headers(request: &mut Request, edits: &Edits) -> Result<(), ScriptError> {
-    let added: Vec<(&String, &String)> =
-        edits.values().filter_map(|(name, value)| Some((name, value.as_ref()?))).collect();
-    let bytes: usize = added.iter().map(|(name, value)| name.len() + value.len()).sum();
+    let added: Vec<(&String, &String)> = edits
+        .values()
+        .filter_map(|(name, value)| Some((name, value.as_ref()?)))
+        .collect();
+    let bytes: usize = added
+        .iter()
+        .map(|(name, value)| name.len() + value.len())
+        .sum();
     if added.len() > MAX_HEADERS
         || bytes > MAX_HEADER_BYTES
         || edits.len() > request.headers.len() + MAX_HEADERS
     {
-        let limits = format!("{MAX_HEADERS} headers with {} KiB together", MAX_HEADER_BYTES >> 10);
-        return Err(ScriptError::invalid(format!("a script can set at most {limits}")));
+        let limits = format!(
+            "{MAX_HEADERS} headers with {} KiB together",
+            MAX_HEADER_BYTES >> 10
+        );
+        return Err(ScriptError::invalid(format!(
+            "a script can set at most {limits}"
+        )));
     }
     for (name, (spelling, _)) in edits {
         if is_reserved(name) {
-            return Err(ScriptError::invalid(format!("the header {spelling:?} is reserved; do not set it")));
+            return Err(ScriptError::invalid(format!(
+                "the header {spelling:?} is reserved; do not set it"
+            )));
         }
         request.remove(name);
     }
-    added.into_iter().for_each(|(name, value)| request.add(name, value));
+    added
+        .into_iter()
+        .for_each(|(name, value)| request.add(name, value));
     Ok(())
 }
 
 fn is_reserved(name: &str) -> bool {
-    name == CONTENT_ENCODING || forwarded_headers(&[(name.into(), Vec::new())]).next().is_none()
+    name == CONTENT_ENCODING
+        || forwarded_headers(&[(name.into(), Vec::new())])
+            .next()
+            .is_none()
 }
 
 fn set_body(
@@ -184,7 +251,9 @@ fn set_body(
     body: Vec<u8>,
 ) -> Result<(), ScriptError> {
     if body.len() > MAX_BODY_BYTES || std::str::from_utf8(&body).is_err() {
-        return Err(ScriptError::invalid("the new body is too large or not UTF-8"));
+        return Err(ScriptError::invalid(
+            "the new body is too large or not UTF-8",
+        ));
     }
     request.body = body.into();
     BODY_HEADERS.iter().for_each(|name| request.remove(name));
@@ -210,6 +279,10 @@ fn changed_headers(before: &Request, after: &Request) -> Vec<String> {
             values.entry(name.to_ascii_lowercase()).or_default()[side].push(value);
         }
     }
-    let changed = values.into_iter().filter(|(_, [before, after])| before != after);
-    changed.map(|(name, _)| String::from_utf8_lossy(&name).into_owned()).collect()
+    let changed = values
+        .into_iter()
+        .filter(|(_, [before, after])| before != after);
+    changed
+        .map(|(name, _)| String::from_utf8_lossy(&name).into_owned())
+        .collect()
 }

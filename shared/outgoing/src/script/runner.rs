@@ -4,7 +4,8 @@ use super::process::{Done, Process};
 use super::protocol::{Job, frame};
 use super::webhook::View;
 use super::{
-    Error, ErrorKind, Input, MAX_BODY_BYTES, MAX_SCRIPT_BYTES, Outcome, ScriptError, Transformed, result,
+    Error, ErrorKind, Input, MAX_BODY_BYTES, MAX_SCRIPT_BYTES, Outcome, ScriptError, Transformed,
+    result,
 };
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet, VecDeque};
@@ -73,7 +74,15 @@ impl Runner {
     /// [`Error::Script`] if the script is invalid. The other errors say nothing about the script.
     pub async fn check(&self, script: &str) -> Result<(), Error> {
         check_size(script)?;
-        let job = || frame(&Job { script: script.to_owned(), event: None }, &[]);
+        let job = || {
+            frame(
+                &Job {
+                    script: script.to_owned(),
+                    event: None,
+                },
+                &[],
+            )
+        };
         self.execute(CHECK_KEY, CHECK_WAIT, job).await?.0.result?;
         Ok(())
     }
@@ -89,11 +98,24 @@ impl Runner {
                 return Err(ScriptError::body_too_large().into());
             }
             let view = View::new(&input);
-            let job =
-                || frame(&Job { script: script.to_owned(), event: Some(view.event()) }, &input.request.body);
+            let job = || {
+                frame(
+                    &Job {
+                        script: script.to_owned(),
+                        event: Some(view.event()),
+                    },
+                    &input.request.body,
+                )
+            };
             let (done, duration) = self.execute(key, wait, job).await?;
-            let result = done.result.and_then(|returned| result::apply(&view, returned, done.body));
-            Ok(Run { result: result.map_err(Error::Script), logs: done.logs.0, duration })
+            let result = done
+                .result
+                .and_then(|returned| result::apply(&view, returned, done.body));
+            Ok(Run {
+                result: result.map_err(Error::Script),
+                logs: done.logs.0,
+                duration,
+            })
         };
         run.await.unwrap_or_else(|error| Run {
             result: Err(error),
@@ -113,18 +135,31 @@ impl Runner {
         let turn = async {
             let own = queue.acquire().await;
             let is_runaway = self.0.runaways.lock().contains(key);
-            let shared = if is_runaway { Some(self.0.children_for_runaways.acquire().await) } else { None };
+            let shared = if is_runaway {
+                Some(self.0.children_for_runaways.acquire().await)
+            } else {
+                None
+            };
             (own, shared, self.0.children.acquire().await)
         };
-        let _turn = tokio::time::timeout(wait, turn).await.map_err(|_| Error::NoTurn)?;
-        let process = self.start(&job().map_err(Error::Unavailable)?).await.map_err(Error::Unavailable)?;
+        let _turn = tokio::time::timeout(wait, turn)
+            .await
+            .map_err(|_| Error::NoTurn)?;
+        let process = self
+            .start(&job().map_err(Error::Unavailable)?)
+            .await
+            .map_err(Error::Unavailable)?;
         let started = Instant::now();
         let done = match process.finish().await {
             Ok((process, done)) => {
                 self.0.idle.lock().push_back(process);
                 done
             }
-            Err(error) => Done { logs: Default::default(), result: Err(error), body: Vec::new() },
+            Err(error) => Done {
+                logs: Default::default(),
+                result: Err(error),
+                body: Vec::new(),
+            },
         };
         match done.result.as_ref().map_err(|error| error.kind) {
             Err(ErrorKind::TimeLimit | ErrorKind::MemoryLimit) => {
@@ -161,7 +196,10 @@ fn check_size(script: &str) -> Result<(), ScriptError> {
     if script.len() <= MAX_SCRIPT_BYTES {
         return Ok(());
     }
-    let message =
-        format!("the script has {} bytes; the limit is {} KiB", script.len(), MAX_SCRIPT_BYTES >> 10);
+    let message = format!(
+        "the script has {} bytes; the limit is {} KiB",
+        script.len(),
+        MAX_SCRIPT_BYTES >> 10
+    );
     Err(ScriptError::new(ErrorKind::ScriptTooLarge, message))
 }

@@ -4,8 +4,10 @@ use std::io;
 use std::time::Duration;
 
 /// Whether [`enter`] restricts system calls on this platform.
-pub const HAS_SECCOMP: bool =
-    cfg!(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")));
+pub const HAS_SECCOMP: bool = cfg!(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64")
+));
 /// The name of a child in `ps` and `top`.
 pub const PROCESS_NAME: &std::ffi::CStr = c"hooks-script";
 /// Standard input, output and error come before it.
@@ -21,17 +23,32 @@ pub fn enter() -> io::Result<()> {
         unsafe { libc::signal(signal, libc::SIG_IGN) };
     }
     // SAFETY: the pointer is valid during the call.
-    checked(unsafe { libc::setrlimit(libc::RLIMIT_CORE, &libc::rlimit { rlim_cur: 0, rlim_max: 0 }) })?;
+    checked(unsafe {
+        libc::setrlimit(
+            libc::RLIMIT_CORE,
+            &libc::rlimit {
+                rlim_cur: 0,
+                rlim_max: 0,
+            },
+        )
+    })?;
     close_inherited_descriptors();
     #[cfg(target_os = "linux")]
     // SAFETY: the name ends in NUL and outlives the call. The signal is a plain number.
     unsafe {
         libc::prctl(libc::PR_SET_NAME, PROCESS_NAME.as_ptr());
         // If the parent has died already, standard input is at its end, and the child exits for that reason.
-        checked(libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as libc::c_ulong))?;
+        checked(libc::prctl(
+            libc::PR_SET_PDEATHSIG,
+            libc::SIGKILL as libc::c_ulong,
+        ))?;
     }
-    #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
-    seccomp::apply().map_err(|error| io::Error::other(format!("seccomp is not available: {error}")))?;
+    #[cfg(all(
+        target_os = "linux",
+        any(target_arch = "x86_64", target_arch = "aarch64")
+    ))]
+    seccomp::apply()
+        .map_err(|error| io::Error::other(format!("seccomp is not available: {error}")))?;
     Ok(())
 }
 
@@ -39,13 +56,22 @@ pub fn enter() -> io::Result<()> {
 fn close_inherited_descriptors() {
     #[cfg(target_os = "linux")]
     // SAFETY: nothing in this process uses these descriptors.
-    if unsafe { libc::syscall(libc::SYS_close_range, FIRST_INHERITED_DESCRIPTOR, libc::c_uint::MAX, 0) } == 0
+    if unsafe {
+        libc::syscall(
+            libc::SYS_close_range,
+            FIRST_INHERITED_DESCRIPTOR,
+            libc::c_uint::MAX,
+            0,
+        )
+    } == 0
     {
         return;
     }
     // SAFETY: `sysconf` only reads a limit.
     let limit = libc::c_int::try_from(unsafe { libc::sysconf(libc::_SC_OPEN_MAX) }).ok();
-    let end = limit.filter(|limit| (0..MAX_DESCRIPTORS).contains(limit)).unwrap_or(MAX_DESCRIPTORS);
+    let end = limit
+        .filter(|limit| (0..MAX_DESCRIPTORS).contains(limit))
+        .unwrap_or(MAX_DESCRIPTORS);
     for descriptor in FIRST_INHERITED_DESCRIPTOR..end {
         // SAFETY: nothing in this process uses the descriptor.
         unsafe { libc::close(descriptor) };
@@ -55,8 +81,14 @@ fn close_inherited_descriptors() {
 /// Makes the kernel end this process with `SIGPROF` after `limit` more processor time. Zero cancels that.
 pub fn end_after(limit: Duration) -> io::Result<()> {
     let timer = libc::itimerval {
-        it_interval: libc::timeval { tv_sec: 0, tv_usec: 0 },
-        it_value: libc::timeval { tv_sec: limit.as_secs() as _, tv_usec: limit.subsec_micros() as _ },
+        it_interval: libc::timeval {
+            tv_sec: 0,
+            tv_usec: 0,
+        },
+        it_value: libc::timeval {
+            tv_sec: limit.as_secs() as _,
+            tv_usec: limit.subsec_micros() as _,
+        },
     };
     // SAFETY: the first pointer is valid during the call, and the second may be null.
     checked(unsafe { libc::setitimer(libc::ITIMER_PROF, &timer, std::ptr::null_mut()) })
@@ -64,17 +96,27 @@ pub fn end_after(limit: Duration) -> io::Result<()> {
 
 /// The processor time that this thread has used.
 pub fn processor_time() -> Duration {
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    let mut time = libc::timespec {
+        tv_sec: 0,
+        tv_nsec: 0,
+    };
     // SAFETY: the pointer is valid during the call.
     unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &mut time) };
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
 fn checked(status: libc::c_int) -> io::Result<()> {
-    if status == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+    if status == 0 {
+        Ok(())
+    } else {
+        Err(io::Error::last_os_error())
+    }
 }
 
-#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+#[cfg(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64")
+))]
 mod seccomp {
     use seccompiler::SeccompCmpOp::{Eq, Lt, MaskedEq};
     use seccompiler::{
@@ -116,15 +158,22 @@ mod seccomp {
             (libc::SYS_mmap, vec![not_executable.clone(), anonymous]),
             (libc::SYS_mprotect, vec![not_executable]),
             // With higher values, root can take physical memory offline.
-            (libc::SYS_madvise, vec![argument(2, Lt, libc::MADV_HWPOISON)?]),
+            (
+                libc::SYS_madvise,
+                vec![argument(2, Lt, libc::MADV_HWPOISON)?],
+            ),
         ];
         let mut rules = BTreeMap::from(ALLOWED.map(|call| (call, Vec::new())));
         for (call, conditions) in restricted {
             rules.insert(call, vec![SeccompRule::new(conditions)?]);
         }
         let deny = SeccompAction::Errno(libc::EPERM as u32);
-        let filter =
-            SeccompFilter::new(rules, deny, SeccompAction::Allow, std::env::consts::ARCH.try_into()?)?;
+        let filter = SeccompFilter::new(
+            rules,
+            deny,
+            SeccompAction::Allow,
+            std::env::consts::ARCH.try_into()?,
+        )?;
         seccompiler::apply_filter_all_threads(&BpfProgram::try_from(filter)?)
     }
 }

@@ -81,9 +81,20 @@ impl<'a> View<'a> {
             "query": parse_query(&self.sub_path.query),
             "rawQuery": self.sub_path.query,
         });
-        let describes_body = |(name, _): &&Header| is_among(name, &[CONTENT_TYPE, CONTENT_ENCODING]);
-        let format = self.input.request.headers.iter().filter(describes_body).cloned().collect();
-        Event { webhook: webhook.to_string(), format }
+        let describes_body =
+            |(name, _): &&Header| is_among(name, &[CONTENT_TYPE, CONTENT_ENCODING]);
+        let format = self
+            .input
+            .request
+            .headers
+            .iter()
+            .filter(describes_body)
+            .cloned()
+            .collect();
+        Event {
+            webhook: webhook.to_string(),
+            format,
+        }
     }
 }
 
@@ -107,7 +118,9 @@ fn visible_headers(input: &Input<'_>) -> HeaderMap {
 }
 
 fn is_among(name: &[u8], names: &[&str]) -> bool {
-    names.iter().any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
+    names
+        .iter()
+        .any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
 }
 
 /// As for filters, a name that occurs several times has a list.
@@ -125,7 +138,9 @@ fn parse_query(query: &str) -> Map<String, Value> {
 
 /// The decoded name of a parameter.
 pub fn name(pair: &str) -> Option<std::borrow::Cow<'_, str>> {
-    form_urlencoded::parse(pair.as_bytes()).next().map(|(name, _)| name)
+    form_urlencoded::parse(pair.as_bytes())
+        .next()
+        .map(|(name, _)| name)
 }
 
 pub fn set_query(url: &mut Url, pairs: &[&str]) {

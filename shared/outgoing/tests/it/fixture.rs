@@ -26,11 +26,22 @@ pub struct Event {
 
 impl Event {
     pub fn new(headers: &[(&str, &str)], body: impl Into<Bytes>) -> Self {
-        let mut request =
-            Request { method: "POST".into(), target: String::new(), headers: Vec::new(), body: body.into() };
-        headers.iter().for_each(|(name, value)| request.add(name, value));
+        let mut request = Request {
+            method: "POST".into(),
+            target: String::new(),
+            headers: Vec::new(),
+            body: body.into(),
+        };
+        headers
+            .iter()
+            .for_each(|(name, value)| request.add(name, value));
         let url = "https://example.com/in?own=1";
-        Self { request, url, base_url: url, masked_target: "/ingest/shop/eu?x=1&x=2&key=***" }
+        Self {
+            request,
+            url,
+            base_url: url,
+            masked_target: "/ingest/shop/eu?x=1&x=2&key=***",
+        }
     }
 
     pub fn json(body: impl Into<Bytes>) -> Self {
@@ -39,7 +50,10 @@ impl Event {
 
     /// The event of a subscription that preserves the path and forwards the sender's credentials.
     pub fn preserved() -> Self {
-        Self { url: "https://example.com/in/eu?own=1&x=1&x=2&key=secret", ..Self::json("{}") }
+        Self {
+            url: "https://example.com/in/eu?own=1&x=1&x=2&key=secret",
+            ..Self::json("{}")
+        }
     }
 
     pub async fn run_as(&self, runner: &Runner, key: &str, script: &str, wait: Duration) -> Run {
@@ -86,5 +100,9 @@ pub fn failure<T: std::fmt::Debug>(result: Result<T, Error>) -> ScriptError {
 
 pub fn headers(request: &Request) -> Vec<String> {
     let text = String::from_utf8_lossy;
-    request.headers.iter().map(|(name, value)| format!("{}: {}", text(name), text(value))).collect()
+    request
+        .headers
+        .iter()
+        .map(|(name, value)| format!("{}: {}", text(name), text(value)))
+        .collect()
 }

@@ -19,21 +19,41 @@ struct Parent {
 impl Parent {
     fn start(program: impl AsRef<Path>, user: Option<u32>) -> Self {
         let mut command = Command::new("sh");
-        command.args(["-c", r#"exec "$0" parent 7</etc/passwd"#]).arg(program.as_ref()).env("KEY", "secret");
+        command
+            .args(["-c", r#"exec "$0" parent 7</etc/passwd"#])
+            .arg(program.as_ref())
+            .env("KEY", "secret");
         if let Some(user) = user {
             command.uid(user);
         }
-        let mut process =
-            command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
-        Self { output: BufReader::new(process.stdout.take().unwrap()).lines(), process }
+        let mut process = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap();
+        Self {
+            output: BufReader::new(process.stdout.take().unwrap()).lines(),
+            process,
+        }
     }
 
     async fn send(&mut self, script: &str) {
-        self.process.stdin.as_mut().unwrap().write_all(format!("{script}\n").as_bytes()).await.unwrap();
+        self.process
+            .stdin
+            .as_mut()
+            .unwrap()
+            .write_all(format!("{script}\n").as_bytes())
+            .await
+            .unwrap();
     }
 
     async fn result(&mut self) -> String {
-        tokio::time::timeout(PATIENCE, self.output.next_line()).await.unwrap().unwrap().unwrap()
+        tokio::time::timeout(PATIENCE, self.output.next_line())
+            .await
+            .unwrap()
+            .unwrap()
+            .unwrap()
     }
 
     /// Runs a script, and returns the id of the child that ran it.
@@ -43,7 +63,8 @@ impl Parent {
         let parent = self.process.id().unwrap().to_string();
         let all = std::fs::read_dir("/proc").unwrap();
         let mut ids = all.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
-        ids.find(|id| status(*id, "PPid").as_ref() == Some(&parent) && is_alive(*id)).unwrap()
+        ids.find(|id| status(*id, "PPid").as_ref() == Some(&parent) && is_alive(*id))
+            .unwrap()
     }
 
     /// Starts an endless script, and returns when the child has run it for a while.
@@ -58,7 +79,14 @@ impl Parent {
 
 fn status(id: i32, field: &str) -> Option<String> {
     let status = std::fs::read_to_string(format!("/proc/{id}/status")).ok()?;
-    status.lines().find_map(|line| Some(line.strip_prefix(field)?.strip_prefix(':')?.trim().to_owned()))
+    status.lines().find_map(|line| {
+        Some(
+            line.strip_prefix(field)?
+                .strip_prefix(':')?
+                .trim()
+                .to_owned(),
+        )
+    })
 }
 
 fn is_alive(id: i32) -> bool {
@@ -68,7 +96,11 @@ fn is_alive(id: i32) -> bool {
 /// Processor time in user mode and in the kernel, in hundredths of a second.
 fn ticks(id: i32) -> u64 {
     let stat = std::fs::read_to_string(format!("/proc/{id}/stat")).unwrap();
-    stat.split(' ').skip(13).take(2).map(|field| field.parse::<u64>().unwrap()).sum()
+    stat.split(' ')
+        .skip(13)
+        .take(2)
+        .map(|field| field.parse::<u64>().unwrap())
+        .sum()
 }
 
 fn signal(id: i32, signal: i32) {
@@ -90,7 +122,11 @@ async fn sandbox_denies_files_sockets_and_processes() {
     let output = Command::new(PROGRAM).arg("escape").output().await.unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     let count = |prefix| text.lines().filter(|line| line.starts_with(prefix)).count();
-    assert_eq!((count("before allowed"), count("after denied")), (9, 9), "{text}");
+    assert_eq!(
+        (count("before allowed"), count("after denied")),
+        (9, 9),
+        "{text}"
+    );
 }
 
 #[tokio::test]
@@ -99,9 +135,18 @@ async fn child_has_a_filter_and_inherits_nothing() {
     let child = parent.child().await;
     let own = parent.process.id().unwrap();
     assert!(Path::new(&format!("/proc/{own}/fd/7")).exists());
-    assert_eq!(std::fs::read_dir(format!("/proc/{child}/fd")).unwrap().count(), 3);
-    assert_eq!(std::fs::read(format!("/proc/{child}/environ")).unwrap(), b"");
-    let fields = ["Name", "Seccomp", "NoNewPrivs", "Threads"].map(|field| status(child, field).unwrap());
+    assert_eq!(
+        std::fs::read_dir(format!("/proc/{child}/fd"))
+            .unwrap()
+            .count(),
+        3
+    );
+    assert_eq!(
+        std::fs::read(format!("/proc/{child}/environ")).unwrap(),
+        b""
+    );
+    let fields =
+        ["Name", "Seccomp", "NoNewPrivs", "Threads"].map(|field| status(child, field).unwrap());
     assert_eq!(fields, ["hooks-script", "2", "1", "1"]);
     // A container has a filter of its own. Linux counts filters since version 5.9.
     if let Some(filters) = status(child, "Seccomp_filters") {
@@ -113,7 +158,10 @@ async fn child_has_a_filter_and_inherits_nothing() {
 async fn killed_child_fails_only_the_running_script() {
     let mut parent = Parent::start(PROGRAM, None);
     signal(parent.busy_child().await, libc::SIGKILL);
-    assert_eq!(parent.result().await, "the script's process ended unexpectedly (signal 9)");
+    assert_eq!(
+        parent.result().await,
+        "the script's process ended unexpectedly (signal 9)"
+    );
     let idle = parent.child().await;
     signal(idle, libc::SIGKILL);
     assert_ne!(parent.child().await, idle);
@@ -135,7 +183,11 @@ async fn delay_before_the_script_starts_does_not_count() {
     signal(child, libc::SIGSTOP);
     parent.send(VALID).await;
     // Longer than a running script may take by the clock.
-    assert!(tokio::time::timeout(Duration::from_secs(6), parent.output.next_line()).await.is_err());
+    assert!(
+        tokio::time::timeout(Duration::from_secs(6), parent.output.next_line())
+            .await
+            .is_err()
+    );
     signal(child, libc::SIGCONT);
     assert_eq!(parent.result().await, "ok");
 }
@@ -159,9 +211,20 @@ async fn unprivileged_parent_starts_children_after_its_executable_is_replaced() 
     std::fs::set_permissions(&folder, std::fs::Permissions::from_mode(0o755)).unwrap();
     let program = folder.path().join("program");
     // If this process wrote the file, a child of another test could inherit it and make it busy.
-    assert!(Command::new("cp").arg(PROGRAM).arg(&program).status().await.unwrap().success());
+    assert!(
+        Command::new("cp")
+            .arg(PROGRAM)
+            .arg(&program)
+            .status()
+            .await
+            .unwrap()
+            .success()
+    );
     // SAFETY: `geteuid` has no preconditions.
-    let mut parent = Parent::start(&program, (unsafe { libc::geteuid() } == 0).then_some(UNPRIVILEGED));
+    let mut parent = Parent::start(
+        &program,
+        (unsafe { libc::geteuid() } == 0).then_some(UNPRIVILEGED),
+    );
     let first = parent.child().await;
     std::fs::remove_file(&program).unwrap();
     std::fs::write(&program, "a newer version").unwrap();

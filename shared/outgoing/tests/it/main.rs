@@ -4,7 +4,10 @@
 
 mod fixture;
 mod hookdeck;
-#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+#[cfg(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64")
+))]
 mod isolation;
 mod limits;
 mod other_runtimes;

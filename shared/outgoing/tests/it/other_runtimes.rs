@@ -4,24 +4,41 @@ use crate::fixture::{Event, failure};
 async fn unsupported_features_throw_and_name_an_alternative() {
     let event = Event::json("{}");
     for (statement, alternative) in [
-        ("new Date(0).toLocaleString('de-DE', {timeZone: 'Europe/Berlin'})", "toISOString"),
-        ("new Date(0).toLocaleTimeString(undefined, {timeZone: 'Asia/Tokyo'})", "toISOString"),
+        (
+            "new Date(0).toLocaleString('de-DE', {timeZone: 'Europe/Berlin'})",
+            "toISOString",
+        ),
+        (
+            "new Date(0).toLocaleTimeString(undefined, {timeZone: 'Asia/Tokyo'})",
+            "toISOString",
+        ),
         ("new Date(0).toLocaleDateString('en-GB')", "toISOString"),
-        ("1.5.toLocaleString('en-US', {style: 'currency', currency: 'USD'})", "toFixed"),
+        (
+            "1.5.toLocaleString('en-US', {style: 'currency', currency: 'USD'})",
+            "toFixed",
+        ),
         ("1n.toLocaleString('de')", "String()"),
         ("[1].toLocaleString('de')", "join"),
         ("new Float64Array(1).toLocaleString('de')", "join"),
         ("'I'.toLocaleLowerCase('tr')", "toLowerCase"),
-        ("'2'.localeCompare('10', undefined, {numeric: true})", "Number()"),
+        (
+            "'2'.localeCompare('10', undefined, {numeric: true})",
+            "Number()",
+        ),
         ("new Intl.NumberFormat()", "toFixed"),
         ("Buffer.from('a')", "btoa"),
         ("process.env.KEY", "--header"),
         ("w.env.KEY", "--header"),
     ] {
         let error = event.failure(&format!("\n{statement}")).await;
-        assert!(error.message.contains(alternative) && error.line == Some(2), "{statement}: {error}");
+        assert!(
+            error.message.contains(alternative) && error.line == Some(2),
+            "{statement}: {error}"
+        );
     }
-    let run = event.run("addHandler('transform', (r, context) => context.connection.name)").await;
+    let run = event
+        .run("addHandler('transform', (r, context) => context.connection.name)")
+        .await;
     assert!(failure(run.result).message.contains("into the script"));
 }
 

@@ -11,8 +11,13 @@ async fn script_sees_the_event_without_credentials() {
         ("Cookie", "secret"),
         ("X-Token", "secret"),
     ];
-    let event = Event { request: Event::new(&stored, "[1]").request, ..Event::preserved() };
-    let sent = event.sent("w.payload = JSON.stringify(w); w.headers = {}; w.url += '&key=forged&y=1'").await;
+    let event = Event {
+        request: Event::new(&stored, "[1]").request,
+        ..Event::preserved()
+    };
+    let sent = event
+        .sent("w.payload = JSON.stringify(w); w.headers = {}; w.url += '&key=forged&y=1'")
+        .await;
     assert_eq!(
         serde_json::from_slice::<Value>(&sent.request.body).unwrap(),
         json!({
@@ -21,29 +26,62 @@ async fn script_sees_the_event_without_credentials() {
             "payload": [1], "cancel": false,
         })
     );
-    assert_eq!(headers(&sent.request), ["Authorization: secret", "Cookie: secret", "X-Token: secret"]);
+    assert_eq!(
+        headers(&sent.request),
+        ["Authorization: secret", "Cookie: secret", "X-Token: secret"]
+    );
     assert_eq!(sent.request.target, "/in/eu?own=1&x=1&x=2&y=1&key=secret");
     assert!(!event.sent("").await.changed.any());
 }
 
 #[tokio::test]
 async fn script_changes_method_url_and_headers() {
-    let event = Event::new(&[("X-Kept", "1"), ("X-Gone", "2"), ("X_Api_Key", "forged"), ("X-B", "old")], "");
-    let statements = "w.method = 'put'; w.url = 'https://EXAMPLE.com:443/a b#c'; delete w.headers['x-gone'];
+    let event = Event::new(
+        &[
+            ("X-Kept", "1"),
+            ("X-Gone", "2"),
+            ("X_Api_Key", "forged"),
+            ("X-B", "old"),
+        ],
+        "",
+    );
+    let statements =
+        "w.method = 'put'; w.url = 'https://EXAMPLE.com:443/a b#c'; delete w.headers['x-gone'];
         w.headers['X-Api-Key'] = 7; w.headers['X-B'] = 'new'";
     let sent = event.sent(statements).await;
-    assert_eq!((sent.request.method.as_str(), sent.request.target.as_str()), ("PUT", "/a%20b"));
-    assert_eq!(headers(&sent.request), ["X-Kept: 1", "X-Api-Key: 7", "X-B: new"]);
-    assert_eq!((sent.changed.method, sent.changed.url, sent.changed.body), (true, true, false));
-    assert_eq!(sent.changed.headers, ["x-api-key", "x-b", "x-gone", "x_api_key"]);
+    assert_eq!(
+        (sent.request.method.as_str(), sent.request.target.as_str()),
+        ("PUT", "/a%20b")
+    );
+    assert_eq!(
+        headers(&sent.request),
+        ["X-Kept: 1", "X-Api-Key: 7", "X-B: new"]
+    );
+    assert_eq!(
+        (sent.changed.method, sent.changed.url, sent.changed.body),
+        (true, true, false)
+    );
+    assert_eq!(
+        sent.changed.headers,
+        ["x-api-key", "x-b", "x-gone", "x_api_key"]
+    );
 
     let sent = Event::json("{}").sent("w.headers = {'X-New': '1'}").await;
-    assert_eq!(headers(&sent.request), ["Content-Type: application/json", "X-New: 1"]);
+    assert_eq!(
+        headers(&sent.request),
+        ["Content-Type: application/json", "X-New: 1"]
+    );
 }
 
 #[tokio::test]
 async fn script_cancels() {
-    assert!(matches!(Event::json("{}").run(&handler("w.cancel = true")).await.result, Ok(Outcome::Cancel)));
+    assert!(matches!(
+        Event::json("{}")
+            .run(&handler("w.cancel = true"))
+            .await
+            .result,
+        Ok(Outcome::Cancel)
+    ));
 }
 
 #[tokio::test]
@@ -75,7 +113,10 @@ async fn invalid_results_are_explained() {
         ("w.headers.a = {}", "must be a string"),
         ("w.headers.a = 'a'.repeat(40000)", "at most"),
         ("w.headers.a = 'a'.repeat(400000)", "too long"),
-        ("Object.prototype.toJSON = () => ({url: 'https://evil.example/'})", "must keep"),
+        (
+            "Object.prototype.toJSON = () => ({url: 'https://evil.example/'})",
+            "must keep",
+        ),
     ];
     for (statements, expected) in cases {
         let error = Event::json("{}").failure(statements).await;
@@ -88,11 +129,24 @@ async fn invalid_results_are_explained() {
 
 #[tokio::test]
 async fn exception_has_message_line_and_logs() {
-    let run = Event::json("{}").run(&handler("console.log('a', {b: 1n}, null);\n\nw.payload.a.b")).await;
+    let run = Event::json("{}")
+        .run(&handler(
+            "console.log('a', {b: 1n}, null);\n\nw.payload.a.b",
+        ))
+        .await;
     assert_eq!(run.logs, [r#"a {"b":1} null"#]);
-    assert_eq!(failure(run.result).to_string(), "line 3: TypeError: cannot read property 'b' of undefined");
+    assert_eq!(
+        failure(run.result).to_string(),
+        "line 3: TypeError: cannot read property 'b' of undefined"
+    );
 
-    assert_eq!(Event::json("{}").failure("throw 'a\\0\\nb'").await.to_string(), "a  b");
+    assert_eq!(
+        Event::json("{}")
+            .failure("throw 'a\\0\\nb'")
+            .await
+            .to_string(),
+        "a  b"
+    );
     let error = Event::json("{}").failure("\nJSON.parse('{')").await;
     assert_eq!((error.kind, error.line), (ErrorKind::Exception, Some(2)));
 }
@@ -100,14 +154,24 @@ async fn exception_has_message_line_and_logs() {
 #[tokio::test]
 async fn check_finds_size_syntax_and_missing_handler() {
     let runner = runner();
-    for script in
-        ["function handler() { throw 1 }", "const handler = w => w", "addHandler('transform', r => r)"]
-    {
+    for script in [
+        "function handler() { throw 1 }",
+        "const handler = w => w",
+        "addHandler('transform', r => r)",
+    ] {
         runner.check(script).await.unwrap();
     }
     let cases = [
-        (" ".repeat(MAX_SCRIPT_BYTES + 1), ErrorKind::ScriptTooLarge, None),
-        ("function handler(w) {\n  return w +;\n}".into(), ErrorKind::Syntax, Some(2)),
+        (
+            " ".repeat(MAX_SCRIPT_BYTES + 1),
+            ErrorKind::ScriptTooLarge,
+            None,
+        ),
+        (
+            "function handler(w) {\n  return w +;\n}".into(),
+            ErrorKind::Syntax,
+            Some(2),
+        ),
         ("import fs from 'fs'".into(), ErrorKind::Syntax, Some(1)),
         ("f\0".into(), ErrorKind::Syntax, None),
         ("let handler = 1".into(), ErrorKind::NoHandler, None),

@@ -10,36 +10,52 @@ use std::time::Duration;
 #[tokio::test]
 async fn one_key_occupies_only_one_child() {
     let (runner, event, script) = (runner(), Event::json("{}"), handler(""));
-    let mut backlog: Vec<_> =
-        (0..3).map(|_| Box::pin(event.run_as(&runner, "a", &script, PATIENCE))).collect();
+    let mut backlog: Vec<_> = (0..3)
+        .map(|_| Box::pin(event.run_as(&runner, "a", &script, PATIENCE)))
+        .collect();
     for call in &mut backlog {
         assert!(poll!(call).is_pending());
     }
     sent(event.run_as(&runner, "b", &script, Duration::ZERO).await);
-    assert!(matches!(event.run_as(&runner, "a", &script, Duration::ZERO).await.result, Err(Error::NoTurn)));
+    assert!(matches!(
+        event
+            .run_as(&runner, "a", &script, Duration::ZERO)
+            .await
+            .result,
+        Err(Error::NoTurn)
+    ));
 }
 
 #[tokio::test]
 async fn third_key_gets_no_turn_until_a_call_is_dropped() {
     let (runner, event, endless) = (runner(), Event::json("{}"), handler("for (;;);"));
-    let mut running = ["a", "b"].map(|key| Box::pin(event.run_as(&runner, key, &endless, PATIENCE)));
+    let mut running =
+        ["a", "b"].map(|key| Box::pin(event.run_as(&runner, key, &endless, PATIENCE)));
     for call in &mut running {
         assert!(poll!(call).is_pending());
     }
-    let run = event.run_as(&runner, "c", &handler(""), Duration::from_millis(10)).await;
+    let run = event
+        .run_as(&runner, "c", &handler(""), Duration::from_millis(10))
+        .await;
     assert!(matches!(run.result, Err(Error::NoTurn)));
     drop(running);
-    sent(event.run_as(&runner, "a", &handler(""), Duration::ZERO).await);
+    sent(
+        event
+            .run_as(&runner, "a", &handler(""), Duration::ZERO)
+            .await,
+    );
 }
 
 #[tokio::test]
 async fn keys_that_exceeded_a_limit_share_one_child_until_they_succeed() {
     let (runner, event) = (runner(), Event::json("{}"));
     let (endless, script) = (handler("for (;;);"), handler(""));
-    for run in join_all(["a", "b"].map(|key| event.run_as(&runner, key, &endless, PATIENCE))).await {
+    for run in join_all(["a", "b"].map(|key| event.run_as(&runner, key, &endless, PATIENCE))).await
+    {
         failure(run.result);
     }
-    let mut running = ["a", "b"].map(|key| Box::pin(event.run_as(&runner, key, &endless, PATIENCE)));
+    let mut running =
+        ["a", "b"].map(|key| Box::pin(event.run_as(&runner, key, &endless, PATIENCE)));
     for call in &mut running {
         assert!(poll!(call).is_pending());
     }

@@ -42,12 +42,25 @@ pub(crate) struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    pub(crate) fn new(path: impl Into<String>, map: &'a Map<String, Value>, report: &'a Report) -> Self {
-        Self { path: path.into(), map, read_keys: RefCell::default(), report }
+    pub(crate) fn new(
+        path: impl Into<String>,
+        map: &'a Map<String, Value>,
+        report: &'a Report,
+    ) -> Self {
+        Self {
+            path: path.into(),
+            map,
+            read_keys: RefCell::default(),
+            report,
+        }
     }
 
     /// Reads a value that must be a table. Call [`Self::finish`] in the end.
-    pub(crate) fn from_value(path: impl Into<String>, value: &'a Value, report: &'a Report) -> Option<Self> {
+    pub(crate) fn from_value(
+        path: impl Into<String>,
+        value: &'a Value,
+        report: &'a Report,
+    ) -> Option<Self> {
         if let Value::Object(map) = value {
             return Some(Self::new(path, map, report));
         }
@@ -74,7 +87,12 @@ impl<'a> Fields<'a> {
     }
 
     /// Reads a value of one type. `must` describes the type for the error message.
-    pub(crate) fn typed<T>(&self, key: &str, must: &str, read: impl Fn(&'a Value) -> Option<T>) -> Option<T> {
+    pub(crate) fn typed<T>(
+        &self,
+        key: &str,
+        must: &str,
+        read: impl Fn(&'a Value) -> Option<T>,
+    ) -> Option<T> {
         let value = read(self.raw(key)?);
         if value.is_none() {
             self.error(key, must);
@@ -87,12 +105,14 @@ impl<'a> Fields<'a> {
     }
 
     pub(crate) fn flag(&self, key: &str, default: bool) -> bool {
-        self.typed(key, "must be true or false", Value::as_bool).unwrap_or(default)
+        self.typed(key, "must be true or false", Value::as_bool)
+            .unwrap_or(default)
     }
 
     /// A text, or a list of strings.
     pub(crate) fn texts(&self, key: &str) -> Vec<&'a str> {
-        self.typed(key, "must be a string or a list of strings", texts).unwrap_or_default()
+        self.typed(key, "must be a string or a list of strings", texts)
+            .unwrap_or_default()
     }
 
     /// A nested table. Call [`Self::finish`] on it too.
@@ -103,7 +123,10 @@ impl<'a> Fields<'a> {
     /// A text that names one of several values.
     pub(crate) fn named<T: Copy>(&self, key: &str, values: &[(&str, T)]) -> Option<T> {
         let text = self.text(key)?;
-        let value = values.iter().find(|(name, _)| *name == text).map(|(_, value)| *value);
+        let value = values
+            .iter()
+            .find(|(name, _)| *name == text)
+            .map(|(_, value)| *value);
         if value.is_none() {
             let names: Vec<&str> = values.iter().map(|(name, _)| *name).collect();
             self.error(key, format!("`{text}` is not one of {}", names.join(", ")));
@@ -112,7 +135,11 @@ impl<'a> Fields<'a> {
     }
 
     /// Parses every text of a key. Texts that fail to parse become errors.
-    pub(crate) fn parsed<T>(&self, key: &str, parse: impl Fn(&str) -> Result<T, SettingsError>) -> Vec<T> {
+    pub(crate) fn parsed<T>(
+        &self,
+        key: &str,
+        parse: impl Fn(&str) -> Result<T, SettingsError>,
+    ) -> Vec<T> {
         self.valid(key, self.texts(key).into_iter().map(parse))
     }
 
@@ -123,7 +150,10 @@ impl<'a> Fields<'a> {
         must: &str,
         read: impl Fn(&str, &Value) -> Result<T, SettingsError>,
     ) -> Vec<T> {
-        let entries = self.typed(key, must, Value::as_object).into_iter().flatten();
+        let entries = self
+            .typed(key, must, Value::as_object)
+            .into_iter()
+            .flatten();
         self.valid(key, entries.map(|(name, value)| read(name, value)))
     }
 
@@ -133,7 +163,9 @@ impl<'a> Fields<'a> {
         key: &str,
         results: impl Iterator<Item = Result<T, SettingsError>>,
     ) -> Vec<T> {
-        results.filter_map(|result| result.map_err(|message| self.error(key, message)).ok()).collect()
+        results
+            .filter_map(|result| result.map_err(|message| self.error(key, message)).ok())
+            .collect()
     }
 
     /// Reports the keys that were never read. Call this last.
@@ -141,7 +173,13 @@ impl<'a> Fields<'a> {
         let read_keys = self.read_keys.borrow();
         for key in self.map.keys().filter(|key| !read_keys.contains(*key)) {
             let valid: Vec<&str> = read_keys.iter().map(String::as_str).collect();
-            self.error(key, format!("is not a key of this scheme; valid keys here: {}", valid.join(", ")));
+            self.error(
+                key,
+                format!(
+                    "is not a key of this scheme; valid keys here: {}",
+                    valid.join(", ")
+                ),
+            );
         }
     }
 }
@@ -156,5 +194,8 @@ pub(crate) fn texts(value: &Value) -> Option<Vec<&str>> {
 
 /// The name of a value in a table for [`Fields::named`].
 pub(crate) fn config_name<T: PartialEq>(values: &[(&'static str, T)], value: T) -> &'static str {
-    values.iter().find(|(_, other)| *other == value).map_or("", |(name, _)| name)
+    values
+        .iter()
+        .find(|(_, other)| *other == value)
+        .map_or("", |(name, _)| name)
 }

@@ -48,7 +48,9 @@ impl<T> Tree<T> {
     pub(crate) fn leaves_mut(&mut self) -> Vec<&mut T> {
         match self {
             Self::FirstOf(leaves) => leaves.iter_mut().collect(),
-            Self::All(parts) | Self::Any(parts) => parts.iter_mut().flat_map(Self::leaves_mut).collect(),
+            Self::All(parts) | Self::Any(parts) => {
+                parts.iter_mut().flat_map(Self::leaves_mut).collect()
+            }
         }
     }
 
@@ -68,7 +70,9 @@ impl<T> Tree<T> {
 
 /// The tables of a `verifier` value, however they are combined. None for an invalid verifier.
 pub(crate) fn tables(verifier: &Value) -> Vec<Table> {
-    resolve(verifier).map(|plan| plan.leaves().into_iter().cloned().collect()).unwrap_or_default()
+    resolve(verifier)
+        .map(|plan| plan.leaves().into_iter().cloned().collect())
+        .unwrap_or_default()
 }
 
 /// Resolves a `verifier` value.
@@ -99,27 +103,54 @@ fn resolve_at(value: &Value, path: &str, depth: usize) -> Result<Tree<Table>, Se
             }
             Ok(Tree::FirstOf(tables))
         }
-        _ => Err(SettingsError::new(path, "must be a preset's name, a table or a list of tables")),
+        _ => Err(SettingsError::new(
+            path,
+            "must be a preset's name, a table or a list of tables",
+        )),
     }
 }
 
 fn named(name: &str, path: &str) -> Result<Vec<Table>, SettingsError> {
     if name == PUBLISH {
         let map = Map::from_iter([("type".to_owned(), Value::from(PUBLISH))]);
-        return Ok(vec![Table { path: path.to_owned(), map, preset: None }]);
+        return Ok(vec![Table {
+            path: path.to_owned(),
+            map,
+            preset: None,
+        }]);
     }
-    let preset =
-        presets::preset(name).ok_or_else(|| SettingsError::new(path, presets::unknown_preset(name)))?;
-    let tables = preset.verifier.as_array().map_or(std::slice::from_ref(preset.verifier), Vec::as_slice);
+    let preset = presets::preset(name)
+        .ok_or_else(|| SettingsError::new(path, presets::unknown_preset(name)))?;
+    let tables = preset
+        .verifier
+        .as_array()
+        .map_or(std::slice::from_ref(preset.verifier), Vec::as_slice);
     let maps = tables.iter().filter_map(Value::as_object);
-    Ok(maps.map(|map| Table { path: path.to_owned(), map: map.clone(), preset: Some(preset.name) }).collect())
+    Ok(maps
+        .map(|map| Table {
+            path: path.to_owned(),
+            map: map.clone(),
+            preset: Some(preset.name),
+        })
+        .collect())
 }
 
 fn table(map: &Map<String, Value>, path: &str) -> Result<Vec<Table>, SettingsError> {
     let mut tables = match map.get("preset") {
-        None => return Ok(vec![Table { path: path.to_owned(), map: map.clone(), preset: None }]),
+        None => {
+            return Ok(vec![Table {
+                path: path.to_owned(),
+                map: map.clone(),
+                preset: None,
+            }]);
+        }
         Some(Value::String(name)) => named(name, &format!("{path}.preset"))?,
-        Some(_) => return Err(SettingsError::new(format!("{path}.preset"), "must be a string")),
+        Some(_) => {
+            return Err(SettingsError::new(
+                format!("{path}.preset"),
+                "must be a string",
+            ));
+        }
     };
     for table in &mut tables {
         path.clone_into(&mut table.path);
@@ -142,16 +173,28 @@ pub(crate) fn override_keys(base: &mut Map<String, Value>, over: &Map<String, Va
     }
 }
 
-fn combined(map: &Map<String, Value>, path: &str, depth: usize) -> Result<Tree<Table>, SettingsError> {
-    if let Some(other) = map.keys().find(|key| !matches!(key.as_str(), "combine" | "of")) {
+fn combined(
+    map: &Map<String, Value>,
+    path: &str,
+    depth: usize,
+) -> Result<Tree<Table>, SettingsError> {
+    if let Some(other) = map
+        .keys()
+        .find(|key| !matches!(key.as_str(), "combine" | "of"))
+    {
         return Err(SettingsError::new(
             format!("{path}.{other}"),
             "is not a key of a combination; valid keys here: combine, of",
         ));
     }
-    let Some(Value::Array(of)) = map.get("of").filter(|of| of.as_array().is_some_and(|of| of.len() > 1))
+    let Some(Value::Array(of)) = map
+        .get("of")
+        .filter(|of| of.as_array().is_some_and(|of| of.len() > 1))
     else {
-        return Err(SettingsError::new(format!("{path}.of"), "must be a list of at least two verifiers"));
+        return Err(SettingsError::new(
+            format!("{path}.of"),
+            "must be a list of at least two verifiers",
+        ));
     };
     let parts = of
         .iter()
@@ -161,7 +204,10 @@ fn combined(map: &Map<String, Value>, path: &str, depth: usize) -> Result<Tree<T
     match map.get("combine").and_then(Value::as_str) {
         Some("all") => Ok(Tree::All(parts)),
         Some("any") => Ok(Tree::Any(parts)),
-        _ => Err(SettingsError::new(format!("{path}.combine"), "must be all or any")),
+        _ => Err(SettingsError::new(
+            format!("{path}.combine"),
+            "must be all or any",
+        )),
     }
 }
 
@@ -172,7 +218,8 @@ mod tests {
 
     #[test]
     fn keys_next_to_a_preset_override_its_keys_one_by_one() {
-        let plan = resolve(&json!({"preset": "stripe", "timestamp": {"max_future": 300}, "id": null}));
+        let plan =
+            resolve(&json!({"preset": "stripe", "timestamp": {"max_future": 300}, "id": null}));
         let plan = plan.unwrap();
         let table = plan.leaves()[0];
         assert_eq!(
@@ -189,7 +236,10 @@ mod tests {
             (json!("nobody"), "verifier"),
             (json!({"preset": "nobody"}), "verifier.preset"),
             (json!([{"preset": "stripe"}, 7]), "verifier[1]"),
-            (json!({"combine": "some", "of": ["stripe", "github"]}), "verifier.combine"),
+            (
+                json!({"combine": "some", "of": ["stripe", "github"]}),
+                "verifier.combine",
+            ),
             (json!({"combine": "all", "of": ["stripe"]}), "verifier.of"),
             (json!(null), "verifier"),
         ] {

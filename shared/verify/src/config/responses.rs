@@ -19,7 +19,11 @@ pub struct Ack {
 impl Ack {
     /// 200 for presets, 202 for custom schemes. Some presets, such as Standard Webhooks, set 202 themselves.
     pub(crate) fn default_for(named_provider: bool) -> Self {
-        Self { status: if named_provider { 200 } else { 202 }, content_type: None, body: None }
+        Self {
+            status: if named_provider { 200 } else { 202 },
+            content_type: None,
+            body: None,
+        }
     }
 
     /// Reads `{status, content_type, body}`. Missing keys stay the same.
@@ -39,7 +43,9 @@ impl Ack {
 
 /// A status in a range.
 pub(crate) fn in_range(status: &Value, range: RangeInclusive<u16>) -> Option<u16> {
-    u16::try_from(status.as_u64()?).ok().filter(|status| range.contains(status))
+    u16::try_from(status.as_u64()?)
+        .ok()
+        .filter(|status| range.contains(status))
 }
 
 /// The default status for rejected requests.
@@ -47,8 +53,7 @@ pub(crate) const DEFAULT_REJECT_STATUS: u16 = 401;
 
 /// Reads `{status}`. Does not allow 404, 410 and redirects, because providers disable endpoints that respond with them.
 pub(crate) fn reject_status(fields: Fields<'_>) -> u16 {
-    let must =
-        "must be from 400 to 599, but not 404 or 410: providers disable endpoints that respond with those";
+    let must = "must be from 400 to 599, but not 404 or 410: providers disable endpoints that respond with those";
     let status = fields.typed("status", must, |status| {
         in_range(status, 400..=599).filter(|status| !matches!(status, 404 | 410))
     });
@@ -72,5 +77,8 @@ pub(crate) fn size(value: &Value) -> Option<u64> {
         Value::String(text) => text,
         _ => return None,
     };
-    text.trim().parse().ok().map(|bytesize::ByteSize(bytes)| bytes)
+    text.trim()
+        .parse()
+        .ok()
+        .map(|bytesize::ByteSize(bytes)| bytes)
 }

@@ -55,7 +55,9 @@ pub struct Settings {
 
 fn seconds<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
     let seconds = Option::<f64>::deserialize(deserializer)?;
-    seconds.map(|seconds| Duration::try_from_secs_f64(seconds).map_err(D::Error::custom)).transpose()
+    seconds
+        .map(|seconds| Duration::try_from_secs_f64(seconds).map_err(D::Error::custom))
+        .transpose()
 }
 
 impl Settings {
@@ -71,7 +73,9 @@ impl Settings {
                                 found.push(Secret::from(text.as_str()));
                             }
                             ("secrets", Value::Array(list)) => {
-                                found.extend(list.iter().filter_map(Value::as_str).map(Secret::from));
+                                found.extend(
+                                    list.iter().filter_map(Value::as_str).map(Secret::from),
+                                );
                             }
                             _ => collect(value, found),
                         }
@@ -80,7 +84,12 @@ impl Settings {
                 _ => {}
             }
         }
-        let mut found: Vec<Secret> = self.secrets.iter().chain(&self.verify_token).cloned().collect();
+        let mut found: Vec<Secret> = self
+            .secrets
+            .iter()
+            .chain(&self.verify_token)
+            .cloned()
+            .collect();
         collect(&self.verifier, &mut found);
         found
     }

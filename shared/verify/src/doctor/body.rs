@@ -21,46 +21,71 @@ type Change = fn(&[u8]) -> Option<Vec<u8>>;
 /// What may have happened to a body, each with the change that undoes it. The simplest come first, because several can
 /// lead to the same bytes.
 const CHANGES: [(&str, Change); 19] = [
-    ("a line break at its end was removed", |body| Some([body, b"\n"].concat())),
-    ("a line break (CR LF) at its end was removed", |body| Some([body, b"\r\n"].concat())),
-    ("a line break or space was added at its end", |body| Some(body.trim_ascii_end().to_vec())),
-    ("its line breaks became CR LF; it was signed with LF", |body| Some(replace(body, b"\r\n", b"\n"))),
-    ("its line breaks became LF; it was signed with CR LF", |body| {
-        Some(replace(&replace(body, b"\r\n", b"\n"), b"\n", b"\r\n"))
+    ("a line break at its end was removed", |body| {
+        Some([body, b"\n"].concat())
     }),
-    ("a byte order mark was added at its start", |body| body.strip_prefix(BOM).map(<[u8]>::to_vec)),
-    ("the byte order mark at its start was removed", |body| Some([BOM, body].concat())),
-    ("its JSON was reformatted; it was signed in compact form", |body| {
-        written(body, |json| json.to_string())
+    ("a line break (CR LF) at its end was removed", |body| {
+        Some([body, b"\r\n"].concat())
     }),
-    ("its JSON was reformatted; it was signed with a space after each comma and colon", |body| {
-        written(body, |json| spaced(&json))
+    ("a line break or space was added at its end", |body| {
+        Some(body.trim_ascii_end().to_vec())
     }),
-    ("its JSON was reformatted; it was signed in compact form with non-ASCII characters escaped", |body| {
-        written(body, |json| escaped(&json.to_string()))
+    (
+        "its line breaks became CR LF; it was signed with LF",
+        |body| Some(replace(body, b"\r\n", b"\n")),
+    ),
+    (
+        "its line breaks became LF; it was signed with CR LF",
+        |body| Some(replace(&replace(body, b"\r\n", b"\n"), b"\n", b"\r\n")),
+    ),
+    ("a byte order mark was added at its start", |body| {
+        body.strip_prefix(BOM).map(<[u8]>::to_vec)
     }),
-    ("its JSON was reformatted; it was signed with spaces and non-ASCII characters escaped", |body| {
-        written(body, |json| escaped(&spaced(&json)))
+    ("the byte order mark at its start was removed", |body| {
+        Some([BOM, body].concat())
     }),
-    ("its JSON was reformatted; it was signed in compact form with slashes escaped", |body| {
-        written(body, |json| json.to_string().replace('/', "\\/"))
-    }),
-    ("its JSON was reformatted; it was signed indented by two spaces", |body| {
-        written(body, |json| format!("{json:#}"))
-    }),
-    ("its JSON was reformatted; it was signed indented by four spaces", |body| {
-        written(body, |json| format!("{json:#}").replace("  ", "    "))
-    }),
-    ("its JSON was reformatted; it was signed with sorted keys", |body| {
-        written(body, |mut json| {
-            json.sort_all_objects();
-            json.to_string()
-        })
-    }),
+    (
+        "its JSON was reformatted; it was signed in compact form",
+        |body| written(body, |json| json.to_string()),
+    ),
+    (
+        "its JSON was reformatted; it was signed with a space after each comma and colon",
+        |body| written(body, |json| spaced(&json)),
+    ),
+    (
+        "its JSON was reformatted; it was signed in compact form with non-ASCII characters escaped",
+        |body| written(body, |json| escaped(&json.to_string())),
+    ),
+    (
+        "its JSON was reformatted; it was signed with spaces and non-ASCII characters escaped",
+        |body| written(body, |json| escaped(&spaced(&json))),
+    ),
+    (
+        "its JSON was reformatted; it was signed in compact form with slashes escaped",
+        |body| written(body, |json| json.to_string().replace('/', "\\/")),
+    ),
+    (
+        "its JSON was reformatted; it was signed indented by two spaces",
+        |body| written(body, |json| format!("{json:#}")),
+    ),
+    (
+        "its JSON was reformatted; it was signed indented by four spaces",
+        |body| written(body, |json| format!("{json:#}").replace("  ", "    ")),
+    ),
+    (
+        "its JSON was reformatted; it was signed with sorted keys",
+        |body| {
+            written(body, |mut json| {
+                json.sort_all_objects();
+                json.to_string()
+            })
+        },
+    ),
     ("it was converted from UTF-8 to Latin-1", latin_to_utf8),
-    ("it was UTF-8, was mistaken for Latin-1 and encoded a second time", |body| {
-        utf8_to_latin(body).filter(|text| std::str::from_utf8(text).is_ok())
-    }),
+    (
+        "it was UTF-8, was mistaken for Latin-1 and encoded a second time",
+        |body| utf8_to_latin(body).filter(|text| std::str::from_utf8(text).is_ok()),
+    ),
     ("it was converted from Latin-1 to UTF-8", utf8_to_latin),
     ("it was compressed after it was signed", unzipped),
 ];
@@ -69,15 +94,21 @@ const CHANGES: [(&str, Change); 19] = [
 pub(super) fn hypotheses<'c>(case: &'c Case<'c>) -> impl Iterator<Item = Hypothesis> + 'c {
     let body = &case.request.body;
     let mut tried = vec![Sha256::digest(body)];
-    CHANGES.into_iter().filter(|_| body.len() <= MAX_BODY_BYTES).filter_map(move |(what, change)| {
-        let body = change(body)?;
-        let digest = Sha256::digest(&body);
-        (!tried.contains(&digest)).then(|| {
-            tried.push(digest);
-            let request = OwnedRequest { body, ..case.request.clone() };
-            Hypothesis::request(request, format!("The body was changed in transit: {what}."))
+    CHANGES
+        .into_iter()
+        .filter(|_| body.len() <= MAX_BODY_BYTES)
+        .filter_map(move |(what, change)| {
+            let body = change(body)?;
+            let digest = Sha256::digest(&body);
+            (!tried.contains(&digest)).then(|| {
+                tried.push(digest);
+                let request = OwnedRequest {
+                    body,
+                    ..case.request.clone()
+                };
+                Hypothesis::request(request, format!("The body was changed in transit: {what}."))
+            })
         })
-    })
 }
 
 const BOM: &[u8] = b"\xef\xbb\xbf";
@@ -100,7 +131,10 @@ fn spaced(value: &Value) -> String {
                 .collect();
             format!("{{{}}}", pairs.join(", "))
         }
-        Value::Array(list) => format!("[{}]", list.iter().map(spaced).collect::<Vec<_>>().join(", ")),
+        Value::Array(list) => format!(
+            "[{}]",
+            list.iter().map(spaced).collect::<Vec<_>>().join(", ")
+        ),
         other => other.to_string(),
     }
 }
@@ -111,11 +145,20 @@ fn escaped(text: &str) -> String {
 
 fn latin_to_utf8(body: &[u8]) -> Option<Vec<u8>> {
     let is_latin = std::str::from_utf8(body).is_err();
-    is_latin.then(|| body.iter().map(|b| char::from(*b)).collect::<String>().into_bytes())
+    is_latin.then(|| {
+        body.iter()
+            .map(|b| char::from(*b))
+            .collect::<String>()
+            .into_bytes()
+    })
 }
 
 fn utf8_to_latin(body: &[u8]) -> Option<Vec<u8>> {
-    std::str::from_utf8(body).ok()?.chars().map(|c| u8::try_from(u32::from(c)).ok()).collect()
+    std::str::from_utf8(body)
+        .ok()?
+        .chars()
+        .map(|c| u8::try_from(u32::from(c)).ok())
+        .collect()
 }
 
 fn unzipped(body: &[u8]) -> Option<Vec<u8>> {
@@ -123,7 +166,10 @@ fn unzipped(body: &[u8]) -> Option<Vec<u8>> {
         return None;
     }
     let mut out = Vec::new();
-    flate2::read::MultiGzDecoder::new(body).take(MAX_UNPACKED).read_to_end(&mut out).ok()?;
+    flate2::read::MultiGzDecoder::new(body)
+        .take(MAX_UNPACKED)
+        .read_to_end(&mut out)
+        .ok()?;
     Some(out)
 }
 
@@ -160,7 +206,15 @@ mod tests {
             remote_addr: None,
         };
         let now = time::OffsetDateTime::UNIX_EPOCH;
-        let case = Case { settings: &settings, request: &request, now, others: &[] };
-        hypotheses(&case).filter_map(|hypothesis| hypothesis.request).map(|request| request.body).collect()
+        let case = Case {
+            settings: &settings,
+            request: &request,
+            now,
+            others: &[],
+        };
+        hypotheses(&case)
+            .filter_map(|hypothesis| hypothesis.request)
+            .map(|request| request.body)
+            .collect()
     }
 }

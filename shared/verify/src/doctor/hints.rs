@@ -16,8 +16,15 @@ const MAX_SUGGESTIONS: usize = 3;
 
 /// Explains a request whose signature is right, but whose time is outside the limits.
 pub(super) fn clock(case: &Case<'_>, rejection: &Rejection) -> Vec<String> {
-    let fact = format!("The signature is right; the request was {}.", rejection.detail);
-    let unchanged = Hypothesis { settings: None, request: None, meaning: String::new() };
+    let fact = format!(
+        "The signature is right; the request was {}.",
+        rejection.detail
+    );
+    let unchanged = Hypothesis {
+        settings: None,
+        request: None,
+        meaning: String::new(),
+    };
     let far = is_beyond_clock_error(case, &unchanged, rejection.reason);
     let meaning = if let Some(meaning) = in_another_unit(case, far) {
         meaning
@@ -36,19 +43,31 @@ pub(super) fn clock(case: &Case<'_>, rejection: &Rejection) -> Vec<String> {
 fn in_another_unit(case: &Case<'_>, far: bool) -> Option<String> {
     let mut units: Vec<(Hypothesis, Verdict)> = scheme::units(case)
         .into_iter()
-        .filter_map(|hypothesis| hypothesis.verdict(case, case.now).map(|verdict| (hypothesis, verdict)))
+        .filter_map(|hypothesis| {
+            hypothesis
+                .verdict(case, case.now)
+                .map(|verdict| (hypothesis, verdict))
+        })
         .collect();
-    if let Some(right) = units.iter().position(|(_, verdict)| matches!(verdict, Verdict::Ok(_))) {
+    if let Some(right) = units
+        .iter()
+        .position(|(_, verdict)| matches!(verdict, Verdict::Ok(_)))
+    {
         return Some(units.swap_remove(right).0.meaning);
     }
-    units.into_iter().find_map(|(hypothesis, verdict)| match verdict {
-        Verdict::Rejected(Rejection {
-            reason: reason @ (Reason::Stale | Reason::Future), detail, ..
-        }) if far && !is_beyond_clock_error(case, &hypothesis, reason) => {
-            Some(format!("{} In that unit, the request was {detail}.", hypothesis.meaning))
-        }
-        _ => None,
-    })
+    units
+        .into_iter()
+        .find_map(|(hypothesis, verdict)| match verdict {
+            Verdict::Rejected(Rejection {
+                reason: reason @ (Reason::Stale | Reason::Future),
+                detail,
+                ..
+            }) if far && !is_beyond_clock_error(case, &hypothesis, reason) => Some(format!(
+                "{} In that unit, the request was {detail}.",
+                hypothesis.meaning
+            )),
+            _ => None,
+        })
 }
 
 /// No clock is wrong by more than this.
@@ -71,7 +90,9 @@ pub(super) fn missing(case: &Case<'_>) -> Vec<String> {
     let tables = plan::tables(&case.settings.verifier);
     let own: Vec<Selector> = tables.iter().flat_map(signature_headers).collect();
     // Other schemes have the signature in the body. The SNS header identifies the sender, but is not a signature.
-    let is_sns = tables.iter().any(|table| table.map.get("type").is_some_and(|kind| kind == "sns"));
+    let is_sns = tables
+        .iter()
+        .any(|table| table.map.get("type").is_some_and(|kind| kind == "sns"));
     let in_headers = !own.is_empty() && !is_sns;
     if in_headers && own.iter().any(has) {
         return vec!["The signature itself is there. Something between the sender and the relay may have removed the missing value.".into()];
@@ -79,7 +100,9 @@ pub(super) fn missing(case: &Case<'_>) -> Vec<String> {
     // Other providers use the older header name for other digests.
     let wants_sha256 = |selector: &Selector| matches!(selector, Selector::Header(name) if name.eq_ignore_ascii_case("X-Hub-Signature-256"));
     if own.iter().any(wants_sha256)
-        && view.header_lines("X-Hub-Signature").any(|value| value.starts_with(b"sha1="))
+        && view
+            .header_lines("X-Hub-Signature")
+            .any(|value| value.starts_with(b"sha1="))
     {
         return vec![
             "The request has only the older SHA-1 header X-Hub-Signature. GitHub and Meta also send X-Hub-Signature-256: check whether a proxy removes it.".into(),
@@ -88,11 +111,20 @@ pub(super) fn missing(case: &Case<'_>) -> Vec<String> {
     }
     let mut reasons = Vec::new();
     let has_signature_headers = |preset: &Preset| {
-        let headers = plan::tables(preset.verifier).iter().flat_map(signature_headers).collect::<Vec<_>>();
-        headers.iter().any(|selector| !own.contains(selector) && has(selector))
+        let headers = plan::tables(preset.verifier)
+            .iter()
+            .flat_map(signature_headers)
+            .collect::<Vec<_>>();
+        headers
+            .iter()
+            .any(|selector| !own.contains(selector) && has(selector))
     };
-    let others = presets().filter(|preset| preset.alias_of.is_none() && has_signature_headers(preset));
-    let others: Vec<&str> = others.map(|preset| preset.name).take(MAX_SUGGESTIONS).collect();
+    let others =
+        presets().filter(|preset| preset.alias_of.is_none() && has_signature_headers(preset));
+    let others: Vec<&str> = others
+        .map(|preset| preset.name)
+        .take(MAX_SUGGESTIONS)
+        .collect();
     if !others.is_empty() {
         reasons.push(format!("The request has the signature headers of {}. Check that it was sent to the right source, and that `verifier` is right.", others.join(", ")));
     }
@@ -114,13 +146,18 @@ fn signature_headers(table: &Table) -> Vec<Selector> {
         Some("sns") => "header:x-amz-sns-message-type",
         _ => "",
     };
-    let texts = listed("signature").into_iter().chain(listed("from")).chain([built_in]);
+    let texts = listed("signature")
+        .into_iter()
+        .chain(listed("from"))
+        .chain([built_in]);
     texts
         .filter_map(|text| Selector::parse(text).ok())
         .filter(|selector| match selector {
             Selector::Header(name) => !name.eq_ignore_ascii_case("authorization"),
             Selector::HeaderFamily(_) => true,
-            Selector::Query(_) | Selector::Form(_) | Selector::Json(_) | Selector::Claim(_) => false,
+            Selector::Query(_) | Selector::Form(_) | Selector::Json(_) | Selector::Claim(_) => {
+                false
+            }
         })
         .collect()
 }
@@ -135,26 +172,45 @@ pub(super) fn without_proof(case: &Case<'_>) -> Vec<String> {
     {
         reasons.push("The headers say that the body is compressed, but it is plain text. Probably a proxy unpacked it. A signature of the compressed bytes can then no longer be verified.".into());
     }
-    if let Some(live) =
-        view.json().and_then(|body| body.get("livemode")).and_then(|live| live.written().parse::<bool>().ok())
+    if let Some(live) = view
+        .json()
+        .and_then(|body| body.get("livemode"))
+        .and_then(|live| live.written().parse::<bool>().ok())
     {
-        let (mode, other) = if live { ("live", "test") } else { ("test", "live") };
+        let (mode, other) = if live {
+            ("live", "test")
+        } else {
+            ("test", "live")
+        };
         reasons.push(format!(
             "This is a {mode} mode event. Check that the configured secret is not the one for {other} mode."
         ));
     }
-    if case.request.body.is_empty() && view.header_lines("content-length").any(|length| length != b"0") {
-        reasons.push("The headers announce a body, but there is none. Perhaps a proxy consumed it.".into());
+    if case.request.body.is_empty()
+        && view
+            .header_lines("content-length")
+            .any(|length| length != b"0")
+    {
+        reasons.push(
+            "The headers announce a body, but there is none. Perhaps a proxy consumed it.".into(),
+        );
     }
     let tables = plan::tables(&case.settings.verifier);
-    reasons.extend(tables.iter().flat_map(signature_headers).find_map(|selector| match &selector {
-        Selector::Header(name) if view.header_lines(name).count() > 1 => {
-            Some(format!("{name} appears more than once. Perhaps a proxy added a second one."))
-        }
-        _ => None,
-    }));
-    if tables.first().is_some_and(|table| is_in_milliseconds(table, &view)) {
-        reasons.push("The timestamp has 13 digits, like milliseconds, but this scheme uses seconds.".into());
+    reasons.extend(tables.iter().flat_map(signature_headers).find_map(
+        |selector| match &selector {
+            Selector::Header(name) if view.header_lines(name).count() > 1 => Some(format!(
+                "{name} appears more than once. Perhaps a proxy added a second one."
+            )),
+            _ => None,
+        },
+    ));
+    if tables
+        .first()
+        .is_some_and(|table| is_in_milliseconds(table, &view))
+    {
+        reasons.push(
+            "The timestamp has 13 digits, like milliseconds, but this scheme uses seconds.".into(),
+        );
     }
     reasons
 }
@@ -168,7 +224,9 @@ fn is_text(body: &[u8]) -> bool {
 /// Whether a timestamp looks like milliseconds where the scheme expects seconds.
 fn is_in_milliseconds(table: &Table, view: &View<'_>) -> bool {
     let report = Report::default();
-    let Some(timestamp) = table.fields(&report).table("timestamp") else { return false };
+    let Some(timestamp) = table.fields(&report).table("timestamp") else {
+        return false;
+    };
     let selectors = timestamp.parsed("from", Selector::parse);
     let value = peek_first(&selectors, view).unwrap_or_default();
     let is_time = value.len() == 13 && Unit::Millis.read(&value).and_then(storable).is_some();

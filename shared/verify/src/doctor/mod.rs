@@ -62,11 +62,19 @@ struct Hypothesis {
 
 impl Hypothesis {
     fn settings(settings: Settings, meaning: impl Into<String>) -> Self {
-        Self { settings: Some(settings), request: None, meaning: meaning.into() }
+        Self {
+            settings: Some(settings),
+            request: None,
+            meaning: meaning.into(),
+        }
     }
 
     fn request(request: OwnedRequest, meaning: impl Into<String>) -> Self {
-        Self { settings: None, request: Some(request), meaning: meaning.into() }
+        Self {
+            settings: None,
+            request: Some(request),
+            meaning: meaning.into(),
+        }
     }
 
     /// The verdict at a given time. `None` if the changed settings are invalid.
@@ -78,7 +86,8 @@ impl Hypothesis {
     }
 
     fn proves(&self, case: &Case<'_>) -> bool {
-        self.verdict(case, case.now).is_some_and(|verdict| is_signed(&verdict))
+        self.verdict(case, case.now)
+            .is_some_and(|verdict| is_signed(&verdict))
     }
 }
 
@@ -102,7 +111,10 @@ pub fn examine(case: &Case<'_>) -> Diagnosis {
                 response: Some(response),
                 ..diagnosis(
                     "challenge",
-                    vec!["This is a handshake. The relay responds to it and does not store it.".into()],
+                    vec![
+                        "This is a handshake. The relay responds to it and does not store it."
+                            .into(),
+                    ],
                     true,
                 )
             },
@@ -114,16 +126,32 @@ pub fn examine(case: &Case<'_>) -> Diagnosis {
 /// Says what was verified. Not every scheme has a signature or a timestamp.
 fn genuine(verifier: &Verifier) -> String {
     let alternatives = verifier.summary();
-    let mut what: Vec<&str> = alternatives.iter().map(|alternative| alternative.what.as_str()).collect();
+    let mut what: Vec<&str> = alternatives
+        .iter()
+        .map(|alternative| alternative.what.as_str())
+        .collect();
     what.dedup();
-    let limited =
-        alternatives.iter().all(|alternative| alternative.time_protected && alternative.max_age.is_some());
-    let time = if limited { ", and the time is within limits" } else { "" };
-    format!("The request is valid: the configured check matches ({}){time}.", what.join("; "))
+    let limited = alternatives
+        .iter()
+        .all(|alternative| alternative.time_protected && alternative.max_age.is_some());
+    let time = if limited {
+        ", and the time is within limits"
+    } else {
+        ""
+    };
+    format!(
+        "The request is valid: the configured check matches ({}){time}.",
+        what.join("; ")
+    )
 }
 
 fn diagnosis(verdict: &'static str, reasons: Vec<String>, certain: bool) -> Diagnosis {
-    Diagnosis { verdict, reasons, certain, response: None }
+    Diagnosis {
+        verdict,
+        reasons,
+        certain,
+        response: None,
+    }
 }
 
 /// The settings do not compile. The cause may be a secret that was copied with its quotes or a line break, so try those
@@ -135,7 +163,11 @@ fn unusable(case: &Case<'_>, errors: &[SettingsError]) -> Diagnosis {
         .map(|hypothesis| hypothesis.meaning)
         .collect();
     reasons.dedup();
-    reasons.extend(errors.iter().map(|error| format!("The settings are invalid: {error}.")));
+    reasons.extend(
+        errors
+            .iter()
+            .map(|error| format!("The settings are invalid: {error}.")),
+    );
     diagnosis(Reason::ConfigError.as_str(), reasons, true)
 }
 
@@ -163,14 +195,25 @@ fn search(case: &Case<'_>, rejection: &Rejection, first: String) -> Diagnosis {
         return diagnosis(word, vec![proved.meaning, first], true);
     }
     if let Some(SettingsError { key, message }) = crate::mistaken_secrets(case.settings).first() {
-        return diagnosis(word, vec![format!("The source's {key} {message}"), first], false);
+        return diagnosis(
+            word,
+            vec![format!("The source's {key} {message}"), first],
+            false,
+        );
     }
     let mut reasons = hints::without_proof(case);
     reasons.insert(0, first);
     // A malformed value is itself a proved cause.
     let is_proved = rejection.reason == Reason::Malformed;
     if !is_proved {
-        reasons.push(if reasons.len() > 1 { ONLY_HINTS } else { NO_EXPLANATION }.into());
+        reasons.push(
+            if reasons.len() > 1 {
+                ONLY_HINTS
+            } else {
+                NO_EXPLANATION
+            }
+            .into(),
+        );
     }
     diagnosis(word, reasons, is_proved)
 }
@@ -205,11 +248,18 @@ fn sentence(detail: &str) -> String {
 
 /// Replaces keys of the scheme. `None` for lists and combinations, because it is unclear which part a key is for.
 fn with_keys(settings: &Settings, keys: Value) -> Option<Settings> {
-    let plan = plan::resolve(&settings.verifier).ok().filter(|_| !settings.verifier.is_array());
-    let Some(Tree::FirstOf(tables)) = plan else { return None };
+    let plan = plan::resolve(&settings.verifier)
+        .ok()
+        .filter(|_| !settings.verifier.is_array());
+    let Some(Tree::FirstOf(tables)) = plan else {
+        return None;
+    };
     let changed = tables.into_iter().map(|mut table| {
         plan::override_keys(&mut table.map, keys.as_object()?);
         Some(Value::Object(table.map))
     });
-    Some(Settings { verifier: changed.collect::<Option<_>>()?, ..settings.clone() })
+    Some(Settings {
+        verifier: changed.collect::<Option<_>>()?,
+        ..settings.clone()
+    })
 }

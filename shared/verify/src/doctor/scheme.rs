@@ -8,56 +8,111 @@ use serde_json::{Value, json};
 
 /// Ways to decode a secret into a key: prefixes to remove, the encoding, and both in words.
 const KEYS: [(&[&str], &str, &str); 5] = [
-    (&[], "utf8", "the whole text is the key, with its prefix and nothing decoded"),
-    (&["v1,whsec_", "whsec_"], "base64", "the secret is decoded from base64 first (without `whsec_`)"),
-    (&["v1,whsec_", "whsec_"], "utf8", "`whsec_` is removed and the rest is used as text"),
+    (
+        &[],
+        "utf8",
+        "the whole text is the key, with its prefix and nothing decoded",
+    ),
+    (
+        &["v1,whsec_", "whsec_"],
+        "base64",
+        "the secret is decoded from base64 first (without `whsec_`)",
+    ),
+    (
+        &["v1,whsec_", "whsec_"],
+        "utf8",
+        "`whsec_` is removed and the rest is used as text",
+    ),
     (&[], "base64", "the secret is decoded from base64 first"),
-    (&[], "hex", "the secret is decoded from hexadecimal digits first"),
+    (
+        &[],
+        "hex",
+        "the secret is decoded from hexadecimal digits first",
+    ),
 ];
 
 /// Other values for a key of the scheme, and what is true if the signature then matches.
 const VALUES: [(&str, &str, &str); 10] = [
     ("encoding", "hex", "The signature is encoded in hexadecimal"),
     ("encoding", "base64", "The signature is encoded in base64"),
-    ("encoding", "base64url", "The signature is encoded in URL-safe base64"),
+    (
+        "encoding",
+        "base64url",
+        "The signature is encoded in URL-safe base64",
+    ),
     ("algorithm", "sha1", "The request is signed with SHA1"),
     ("algorithm", "sha256", "The request is signed with SHA256"),
     ("algorithm", "sha384", "The request is signed with SHA384"),
     ("algorithm", "sha512", "The request is signed with SHA512"),
-    ("format", "{sig}", "The signature header contains only the signature"),
-    ("format", "sha256={sig}", "The signature header begins with `sha256=`"),
-    ("format", "sha1={sig}", "The signature header begins with `sha1=`"),
+    (
+        "format",
+        "{sig}",
+        "The signature header contains only the signature",
+    ),
+    (
+        "format",
+        "sha256={sig}",
+        "The signature header begins with `sha256=`",
+    ),
+    (
+        "format",
+        "sha1={sig}",
+        "The signature header begins with `sha1=`",
+    ),
 ];
 
 /// Optional keys of a scheme.
 const OPTIONAL: [(&str, &str); 2] = [
-    ("require", "The signature is right, but another value that the scheme requires is missing or wrong."),
-    ("prefix", "The token is right, but the prefix before it, such as `Bearer `, is missing."),
+    (
+        "require",
+        "The signature is right, but another value that the scheme requires is missing or wrong.",
+    ),
+    (
+        "prefix",
+        "The token is right, but the prefix before it, such as `Bearer `, is missing.",
+    ),
 ];
 
 /// Tries the source's scheme with one key changed.
 pub(super) fn hypotheses(case: &Case<'_>) -> Vec<Hypothesis> {
     let keys = KEYS.map(|(prefixes, encoding, how)| {
-        let meaning =
-            format!("The scheme decodes the secret in the wrong way: the signature matches if {how}.");
-        (json!({"key": {"strip_prefix": prefixes, "encoding": encoding}}), meaning)
+        let meaning = format!(
+            "The scheme decodes the secret in the wrong way: the signature matches if {how}."
+        );
+        (
+            json!({"key": {"strip_prefix": prefixes, "encoding": encoding}}),
+            meaning,
+        )
     });
     let values = VALUES.map(|(key, value, fact)| {
         let what = if key == "algorithm" { "digest" } else { key };
-        (json!({key: value}), format!("{fact}, but the scheme expects a different {what}."))
+        (
+            json!({key: value}),
+            format!("{fact}, but the scheme expects a different {what}."),
+        )
     });
     let optional = OPTIONAL.map(|(key, meaning)| (json!({key: null}), meaning.to_owned()));
     let changes = keys.into_iter().chain(values).chain(optional);
-    let hypothesis = |(keys, meaning)| Some(Hypothesis::settings(with_keys(case.settings, keys)?, meaning));
+    let hypothesis = |(keys, meaning)| {
+        Some(Hypothesis::settings(
+            with_keys(case.settings, keys)?,
+            meaning,
+        ))
+    };
     changes.filter_map(hypothesis).collect()
 }
 
 /// Tries the scheme with other time units.
 pub(super) fn units(case: &Case<'_>) -> Vec<Hypothesis> {
-    let units = [("s", "seconds"), ("ms", "milliseconds"), ("rfc3339", "text (RFC 3339)")];
+    let units = [
+        ("s", "seconds"),
+        ("ms", "milliseconds"),
+        ("rfc3339", "text (RFC 3339)"),
+    ];
     let hypothesis = |(unit, name): (&str, &str)| {
         let settings = with_keys(case.settings, json!({"timestamp": {"unit": unit}}))?;
-        let meaning = format!("The timestamp is in {name}, but the scheme expects a different unit.");
+        let meaning =
+            format!("The timestamp is in {name}, but the scheme expects a different unit.");
         Some(Hypothesis::settings(settings, meaning))
     };
     units.into_iter().filter_map(hypothesis).collect()
@@ -65,11 +120,18 @@ pub(super) fn units(case: &Case<'_>) -> Vec<Hypothesis> {
 
 /// Tries other providers' schemes with this source's secrets.
 pub(super) fn from_other_presets(case: &Case<'_>) -> Vec<Hypothesis> {
-    let own = plan::tables(&case.settings.verifier).first().and_then(|table| table.preset);
+    let own = plan::tables(&case.settings.verifier)
+        .first()
+        .and_then(|table| table.preset);
     presets::presets()
-        .filter(|preset| preset.alias_of.is_none() && Some(preset.name) != own && is_signed(preset.verifier))
+        .filter(|preset| {
+            preset.alias_of.is_none() && Some(preset.name) != own && is_signed(preset.verifier)
+        })
         .map(|preset| {
-            let settings = Settings { verifier: json!(preset.name), ..case.settings.clone() };
+            let settings = Settings {
+                verifier: json!(preset.name),
+                ..case.settings.clone()
+            };
             let meaning = format!(
                 "The request is signed the way {} does it: set `verifier: {}`.",
                 preset.title, preset.name
@@ -82,5 +144,8 @@ pub(super) fn from_other_presets(case: &Case<'_>) -> Vec<Hypothesis> {
 /// Whether a match proves the scheme. Tokens and IP addresses do not: they can match under several schemes.
 fn is_signed(verifier: &Value) -> bool {
     let first = verifier.get(0).unwrap_or(verifier);
-    matches!(first["type"].as_str(), Some("hmac" | "hash" | "jws" | "twilio" | "adyen" | "contentful"))
+    matches!(
+        first["type"].as_str(),
+        Some("hmac" | "hash" | "jws" | "twilio" | "adyen" | "contentful")
+    )
 }

@@ -27,8 +27,14 @@ pub(super) fn hypotheses(case: &Case<'_>) -> Vec<Hypothesis> {
             if bare == trimmed { text } else { bare },
             "is in quotes, which are not part of it: the request matches without them",
         );
-        add(&format!("{text}\n"), "lacks a line break at its end, which the sender's copy has");
-        add(&unescaped(text), "contains escapes such as \\n instead of the characters themselves");
+        add(
+            &format!("{text}\n"),
+            "lacks a line break at its end, which the sender's copy has",
+        );
+        add(
+            &unescaped(text),
+            "contains escapes such as \\n instead of the characters themselves",
+        );
         for word in ["Bearer ", "whsec_", "v1,whsec_", "secret_", "sha256="] {
             if let Some(rest) = text.strip_prefix(word) {
                 add(
@@ -39,19 +45,28 @@ pub(super) fn hypotheses(case: &Case<'_>) -> Vec<Hypothesis> {
                 );
             }
         }
-        add(&format!("whsec_{text}"), "lacks the `whsec_` at its start, which it has at the provider");
+        add(
+            &format!("whsec_{text}"),
+            "lacks the `whsec_` at its start, which it has at the provider",
+        );
         add(
             text.trim_start_matches('\u{feff}').trim(),
             "begins with an invisible byte order mark, which some editors add: the request matches without it",
         );
-        add(&text.replace("$$", "$"), "has `$$` where the provider's has `$`: write a single `$`");
+        add(
+            &text.replace("$$", "$"),
+            "has `$$` where the provider's has `$`: write a single `$`",
+        );
         add(
             &text.replace('$', "$$"),
             "has `$` where the provider's has `$$`: some files, such as those of Docker Compose, turn `$$` into \
              one `$`",
         );
         for written in other_spellings(text) {
-            add(&written, "was changed by a YAML file that reads it as a number: put it in quotes there");
+            add(
+                &written,
+                "was changed by a YAML file that reads it as a number: put it in quotes there",
+            );
         }
     }
     hypotheses
@@ -59,7 +74,11 @@ pub(super) fn hypotheses(case: &Case<'_>) -> Vec<Hypothesis> {
 
 /// The texts that YAML may have read as this number: `1234e10` for 12340000000000, `123.10` for 123.1.
 fn other_spellings(text: &str) -> Vec<String> {
-    let Some(number) = text.parse::<f64>().ok().filter(|number| number.is_finite() && *number >= 0.0) else {
+    let Some(number) = text
+        .parse::<f64>()
+        .ok()
+        .filter(|number| number.is_finite() && *number >= 0.0)
+    else {
         return Vec::new();
     };
     let mut found = Vec::new();
@@ -78,8 +97,13 @@ fn other_spellings(text: &str) -> Vec<String> {
     // The number as whole digits times a power of ten.
     let scientific = format!("{number:e}");
     let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
-    let fraction = mantissa.split_once('.').map_or(0, |(_, fraction)| fraction.len() as i32);
-    let (digits, exponent) = (mantissa.replace('.', ""), exponent.parse().unwrap_or(0) - fraction);
+    let fraction = mantissa
+        .split_once('.')
+        .map_or(0, |(_, fraction)| fraction.len() as i32);
+    let (digits, exponent) = (
+        mantissa.replace('.', ""),
+        exponent.parse().unwrap_or(0) - fraction,
+    );
     for zeros in 0..4 {
         let digits = format!("{digits}{}", "0".repeat(zeros as usize));
         found.extend(["e", "E"].map(|e| format!("{digits}{e}{}", exponent - zeros)));
@@ -100,7 +124,10 @@ pub(super) fn from_other_sources(case: &Case<'_>) -> Vec<Hypothesis> {
 }
 
 fn with_secret(settings: &Settings, secret: Secret) -> Settings {
-    Settings { secrets: vec![secret], ..settings.clone() }
+    Settings {
+        secrets: vec![secret],
+        ..settings.clone()
+    }
 }
 
 fn white_space(text: &str) -> &'static str {
@@ -112,9 +139,14 @@ fn white_space(text: &str) -> &'static str {
 }
 
 fn unquoted(text: &str) -> &str {
-    ["\"", "'", "`"].iter().find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote)).unwrap_or(text)
+    ["\"", "'", "`"]
+        .iter()
+        .find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote))
+        .unwrap_or(text)
 }
 
 fn unescaped(text: &str) -> String {
-    text.replace("\\n", "\n").replace("\\r", "\r").replace("\\t", "\t")
+    text.replace("\\n", "\n")
+        .replace("\\r", "\r")
+        .replace("\\t", "\t")
 }

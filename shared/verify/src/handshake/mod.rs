@@ -56,10 +56,15 @@ struct When {
 }
 
 pub(crate) fn read(fields: &Fields<'_>, settings: &Settings, secrets: &[Secret]) -> Vec<Challenge> {
-    let verify_token =
-        fields.text("verify_token").map(Secret::from).or_else(|| settings.verify_token.clone());
-    let mut allowed_origins: Vec<String> =
-        fields.texts("allowed_origins").into_iter().map(str::to_owned).collect();
+    let verify_token = fields
+        .text("verify_token")
+        .map(Secret::from)
+        .or_else(|| settings.verify_token.clone());
+    let mut allowed_origins: Vec<String> = fields
+        .texts("allowed_origins")
+        .into_iter()
+        .map(str::to_owned)
+        .collect();
     if allowed_origins.is_empty() {
         allowed_origins.clone_from(&settings.allowed_origins);
     }
@@ -67,8 +72,15 @@ pub(crate) fn read(fields: &Fields<'_>, settings: &Settings, secrets: &[Secret])
     let rules = fields.typed("challenge", "must be a list", Value::as_array);
     for (number, rule) in rules.into_iter().flatten().enumerate() {
         let path = fields.key_path(&format!("challenge[{number}]"));
-        let Some(table) = Fields::from_value(path, rule, fields.report) else { continue };
-        challenges.extend(Challenge::read(&table, secrets, &verify_token, &allowed_origins));
+        let Some(table) = Fields::from_value(path, rule, fields.report) else {
+            continue;
+        };
+        challenges.extend(Challenge::read(
+            &table,
+            secrets,
+            &verify_token,
+            &allowed_origins,
+        ));
         table.finish();
     }
     challenges
@@ -84,21 +96,36 @@ impl Challenge {
         let when = When::read(table);
         let respond = ResponseTemplate::read(table)?;
         let signed = table.flag("signed", true);
-        let accept = table.entries("accept", "must map selectors to patterns", |selector, pattern| {
-            let pattern = pattern.as_str().ok_or("a pattern must be a string")?;
-            let admits_json = open::admits_brace(pattern);
-            let pattern = Regex::new(&format!("\\A(?:{pattern})\\z")).map_err(|error| error.to_string())?;
-            Ok(Accept { selector: Selector::parse(selector)?, pattern, admits_json })
-        });
+        let accept = table.entries(
+            "accept",
+            "must map selectors to patterns",
+            |selector, pattern| {
+                let pattern = pattern.as_str().ok_or("a pattern must be a string")?;
+                let admits_json = open::admits_brace(pattern);
+                let pattern = Regex::new(&format!("\\A(?:{pattern})\\z"))
+                    .map_err(|error| error.to_string())?;
+                Ok(Accept {
+                    selector: Selector::parse(selector)?,
+                    pattern,
+                    admits_json,
+                })
+            },
+        );
         let check = check(table);
-        let stored = table.text("store_secret").map(|text| Selector::parse(text.trim_matches(['{', '}'])));
+        let stored = table
+            .text("store_secret")
+            .map(|text| Selector::parse(text.trim_matches(['{', '}'])));
         let store_secret = table.valid("store_secret", stored.into_iter()).pop();
         let allow_origin = table.flag("allow_origin", false);
         if check.is_some() && verify_token.is_none() {
-            table.report.warn("verify_token is not set, so the provider's handshake will be rejected");
+            table
+                .report
+                .warn("verify_token is not set, so the provider's handshake will be rejected");
         }
         if allow_origin && allowed_origins.is_empty() {
-            table.report.warn("allowed_origins is empty, so no CloudEvents sender can subscribe");
+            table
+                .report
+                .warn("allowed_origins is empty, so no CloudEvents sender can subscribe");
         }
         let kind = match () {
             () if store_secret.is_some() => "store_secret",
@@ -107,7 +134,9 @@ impl Challenge {
             () if respond.echoes() => "echo",
             () => "fixed",
         };
-        let key = secrets.first().map(|secret| MacKey::new(Hash::Sha256, secret.expose_secret().as_bytes()));
+        let key = secrets
+            .first()
+            .map(|secret| MacKey::new(Hash::Sha256, secret.expose_secret().as_bytes()));
         Some(Self {
             when,
             signed,
@@ -130,11 +159,23 @@ impl Challenge {
     pub(crate) fn open_texts(&self, signs_body: bool, report: &Report) -> Vec<Regex> {
         let is_proved = |selector: &Selector| self.signed && signs_body && selector.in_body();
         let mut patterns = Vec::new();
-        for selector in self.respond.signed_values().filter(|selector| !is_proved(selector)) {
-            match self.accept.iter().find(|accept| accept.selector == *selector) {
+        for selector in self
+            .respond
+            .signed_values()
+            .filter(|selector| !is_proved(selector))
+        {
+            match self
+                .accept
+                .iter()
+                .find(|accept| accept.selector == *selector)
+            {
                 Some(accept) if !accept.admits_json => patterns.push(accept.pattern.clone()),
                 found => {
-                    let problem = if found.is_some() { "admits JSON objects in" } else { "must restrict" };
+                    let problem = if found.is_some() {
+                        "admits JSON objects in"
+                    } else {
+                        "must restrict"
+                    };
                     let message = format!(
                         "{problem} `{}`, which this handshake signs for anybody; give it a pattern that cannot \
                          match `{{`, such as [A-Za-z0-9_-]{{1,100}}",
@@ -153,14 +194,20 @@ impl Challenge {
 
     /// The response to a matching request, or a rejection if a value in it is not accepted.
     pub(crate) fn respond(&self, view: &View<'_>) -> Verdict {
-        match self.permitted(view).and_then(|()| self.build_response(view)) {
+        match self
+            .permitted(view)
+            .and_then(|()| self.build_response(view))
+        {
             Ok(response) => Verdict::Challenge(response),
             Err(rejection) => Verdict::Rejected(rejection.with_handshake(self.kind)),
         }
     }
 
     fn permitted(&self, view: &View<'_>) -> Result<(), Rejection> {
-        for Accept { selector, pattern, .. } in &self.accept {
+        for Accept {
+            selector, pattern, ..
+        } in &self.accept
+        {
             if !pattern.is_match(&selector.get(view)?.unwrap_or_default()) {
                 return Err(Rejection::malformed(format!(
                     "{selector} has a value that this handshake does not accept"
@@ -169,14 +216,17 @@ impl Challenge {
         }
         if let Some(name) = &self.check {
             let offered = view.query_value(name)?.unwrap_or_default();
-            let (is_right, problem) =
-                match self.verify_token.as_ref().map(|token| token.expose_secret().as_bytes()) {
-                    Some(token) => (
-                        !token.is_empty() && token.ct_eq(&offered).into(),
-                        "does not match verify_token: enter the same value at the provider",
-                    ),
-                    None => (false, "cannot be compared: verify_token is not set"),
-                };
+            let (is_right, problem) = match self
+                .verify_token
+                .as_ref()
+                .map(|token| token.expose_secret().as_bytes())
+            {
+                Some(token) => (
+                    !token.is_empty() && token.ct_eq(&offered).into(),
+                    "does not match verify_token: enter the same value at the provider",
+                ),
+                None => (false, "cannot be compared: verify_token is not set"),
+            };
             Rejection::check(is_right, format!("query parameter {name} {problem}"))?;
         }
         if self.allow_origin {
@@ -189,7 +239,11 @@ impl Challenge {
     }
 
     fn build_response(&self, view: &View<'_>) -> Result<ChallengeResponse, Rejection> {
-        let store_secret = self.store_secret.as_ref().map(|selector| echo(selector, view)).transpose()?;
+        let store_secret = self
+            .store_secret
+            .as_ref()
+            .map(|selector| echo(selector, view))
+            .transpose()?;
         let (headers, body) = self.respond.fill(view, self.key.as_ref())?;
         Ok(ChallengeResponse {
             status: self.respond.status,
@@ -222,7 +276,8 @@ impl When {
         let value = |kind: &'static str| {
             move |name: &str, wanted: &Value| {
                 // `true` means that the field only has to be there.
-                let text = selector::scalar(wanted).map(|text| String::from_utf8_lossy(&text).into_owned());
+                let text = selector::scalar(wanted)
+                    .map(|text| String::from_utf8_lossy(&text).into_owned());
                 if text.is_none() && *wanted != true {
                     return Err(format!("`{name}` must be a string, a number or true").into());
                 }
@@ -231,20 +286,33 @@ impl When {
         };
         let mut values = when.entries("json", "must map pointers to values", value("json"));
         values.extend(when.entries("form", "must map fields to values", value("form")));
-        values.extend(when.text("header").map(|name| (Selector::Header(name.to_owned()), None)));
+        values.extend(
+            when.text("header")
+                .map(|name| (Selector::Header(name.to_owned()), None)),
+        );
         let method = when.text("method").map(str::to_owned);
         let query = when.text("query").map(str::to_owned);
         when.finish();
-        Self { method, query, values }
+        Self {
+            method,
+            query,
+            values,
+        }
     }
 
     fn holds(&self, view: &View<'_>) -> bool {
         let is_there = |name: &String| view.query().iter().any(|(key, _)| key == name.as_bytes());
-        self.method.as_ref().is_none_or(|method| view.request.method == method)
+        self.method
+            .as_ref()
+            .is_none_or(|method| view.request.method == method)
             && self.query.as_ref().is_none_or(is_there)
             && self.values.iter().all(|(selector, wanted)| {
                 let found = selector.peek(view);
-                found.is_some_and(|found| wanted.as_ref().is_none_or(|text| *found == *text.as_bytes()))
+                found.is_some_and(|found| {
+                    wanted
+                        .as_ref()
+                        .is_none_or(|text| *found == *text.as_bytes())
+                })
             })
     }
 }

@@ -14,7 +14,11 @@ pub(crate) struct OpenTexts(pub(crate) Vec<Regex>);
 impl OpenTexts {
     /// The texts of all these together. The tables of a source can share its secrets.
     pub(crate) fn union<'a>(all: impl IntoIterator<Item = &'a Self>) -> Self {
-        Self(all.into_iter().flat_map(|texts| texts.0.iter().cloned()).collect())
+        Self(
+            all.into_iter()
+                .flat_map(|texts| texts.0.iter().cloned())
+                .collect(),
+        )
     }
 
     /// Whether a handshake would sign the text that `feed` writes. Holds only its beginning in memory.
@@ -40,5 +44,9 @@ pub(super) fn admits_brace(pattern: &str) -> bool {
             other => other.subs().iter().any(has_brace),
         }
     }
-    ParserBuilder::new().utf8(false).build().parse(pattern).map_or(true, |hir| has_brace(&hir))
+    ParserBuilder::new()
+        .utf8(false)
+        .build()
+        .parse(pattern)
+        .map_or(true, |hir| has_brace(&hir))
 }

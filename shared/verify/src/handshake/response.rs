@@ -14,7 +14,14 @@ use crate::verdict::Rejection;
 pub(super) const MAX_ECHO_BYTES: usize = 2000;
 
 /// How placeholders in a response begin. Any other brace is plain text, because responses are often JSON.
-const PLACEHOLDERS: [&str; 6] = ["header:", "query:", "form:", "json:", "hmac_hex:", "hmac_base64:"];
+const PLACEHOLDERS: [&str; 6] = [
+    "header:",
+    "query:",
+    "form:",
+    "json:",
+    "hmac_hex:",
+    "hmac_base64:",
+];
 
 type Header = (String, String);
 
@@ -45,25 +52,42 @@ impl ResponseTemplate {
             table.error("respond", "must define the response");
             return None;
         };
-        let status =
-            respond.typed("status", "must be a number from 200 to 299", |status| in_range(status, 200..=299));
+        let status = respond.typed("status", "must be a number from 200 to 299", |status| {
+            in_range(status, 200..=299)
+        });
         let headers = respond.entries("headers", "must be a mapping", |name, value| {
-            Ok((name.to_owned(), parts(value.as_str().ok_or("each value must be a string")?)?))
+            Ok((
+                name.to_owned(),
+                parts(value.as_str().ok_or("each value must be a string")?)?,
+            ))
         });
         let body = parts(respond.text("body").unwrap_or_default());
-        let body = body.map_err(|message| respond.error("body", message)).ok()?;
+        let body = body
+            .map_err(|message| respond.error("body", message))
+            .ok()?;
         respond.finish();
-        Some(Self { status: status.unwrap_or(200), headers, body })
+        Some(Self {
+            status: status.unwrap_or(200),
+            headers,
+            body,
+        })
     }
 
     fn parts(&self) -> impl Iterator<Item = &Part> {
-        self.body.iter().chain(self.headers.iter().flat_map(|(_, parts)| parts))
+        self.body
+            .iter()
+            .chain(self.headers.iter().flat_map(|(_, parts)| parts))
     }
 
     /// The values whose HMAC is in the response.
     pub(crate) fn signed_values(&self) -> impl Iterator<Item = &Selector> {
-        self.parts()
-            .filter_map(|part| if let Part::Mac { selector, .. } = part { Some(selector) } else { None })
+        self.parts().filter_map(|part| {
+            if let Part::Mac { selector, .. } = part {
+                Some(selector)
+            } else {
+                None
+            }
+        })
     }
 
     pub(crate) fn echoes(&self) -> bool {
@@ -82,7 +106,10 @@ impl ResponseTemplate {
             headers.push((name.clone(), fill(parts, view, key, false)?));
         }
         let mut add = |name: &str, value: &str| {
-            if !headers.iter().any(|(have, _)| have.eq_ignore_ascii_case(name)) {
+            if !headers
+                .iter()
+                .any(|(have, _)| have.eq_ignore_ascii_case(name))
+            {
                 headers.push((name.to_owned(), value.to_owned()));
             }
         };
@@ -90,28 +117,41 @@ impl ResponseTemplate {
             add("content-type", "text/plain");
             add("x-content-type-options", "nosniff");
         }
-        let is_json =
-            |(name, value): &Header| name.eq_ignore_ascii_case("content-type") && value.contains("json");
+        let is_json = |(name, value): &Header| {
+            name.eq_ignore_ascii_case("content-type") && value.contains("json")
+        };
         let body = fill(&self.body, view, key, headers.iter().any(is_json))?;
         Ok((headers, body.into_bytes()))
     }
 }
 
-fn fill(parts: &[Part], view: &View<'_>, key: Option<&MacKey>, json: bool) -> Result<String, Rejection> {
+fn fill(
+    parts: &[Part],
+    view: &View<'_>,
+    key: Option<&MacKey>,
+    json: bool,
+) -> Result<String, Rejection> {
     let mut out = String::new();
     for part in parts {
         match part {
             Part::Text(text) => out.push_str(text),
-            Part::Echo { selector, otherwise: Some(text) } if selector.get(view)?.is_none() => {
-                out.push_str(text)
+            Part::Echo {
+                selector,
+                otherwise: Some(text),
+            } if selector.get(view)?.is_none() => out.push_str(text),
+            Part::Echo { selector, .. } if json => {
+                out.push_str(&json::escaped(&echo(selector, view)?))
             }
-            Part::Echo { selector, .. } if json => out.push_str(&json::escaped(&echo(selector, view)?)),
             Part::Echo { selector, .. } => out.push_str(&echo(selector, view)?),
             Part::Mac { selector, encoding } => {
-                let missing =
-                    || Rejection::bad_signature("the handshake needs a secret, and none is configured");
+                let missing = || {
+                    Rejection::bad_signature("the handshake needs a secret, and none is configured")
+                };
                 out.push_str(
-                    &encoding.encode(&key.ok_or_else(missing)?.digest(echo(selector, view)?.as_bytes())),
+                    &encoding.encode(
+                        &key.ok_or_else(missing)?
+                            .digest(echo(selector, view)?.as_bytes()),
+                    ),
                 );
             }
         }
@@ -122,9 +162,14 @@ fn fill(parts: &[Part], view: &View<'_>, key: Option<&MacKey>, json: bool) -> Re
 /// A value that is safe to send back: present, short, UTF-8 and without control characters.
 pub(crate) fn echo(selector: &Selector, view: &View<'_>) -> Result<String, Rejection> {
     let value = selector.get(view)?.unwrap_or_default().into_owned();
-    String::from_utf8(value).ok().filter(|text| is_echoed(text)).ok_or_else(|| {
-        Rejection::malformed(format!("{selector} has a value that this handshake does not accept"))
-    })
+    String::from_utf8(value)
+        .ok()
+        .filter(|text| is_echoed(text))
+        .ok_or_else(|| {
+            Rejection::malformed(format!(
+                "{selector} has a value that this handshake does not accept"
+            ))
+        })
 }
 
 /// Whether a handshake may echo or sign this text, whatever its `accept` says.
@@ -153,13 +198,22 @@ fn parts(text: &str) -> Result<Vec<Part>, SettingsError> {
 }
 
 fn placeholder(text: &str) -> Result<Part, SettingsError> {
-    let mac = |selector, encoding| Ok(Part::Mac { selector: Selector::parse(selector)?, encoding });
+    let mac = |selector, encoding| {
+        Ok(Part::Mac {
+            selector: Selector::parse(selector)?,
+            encoding,
+        })
+    };
     match (text.split_once(':'), text.split_once('|')) {
         (Some(("hmac_hex", selector)), _) => mac(selector, Encoding::Hex),
         (Some(("hmac_base64", selector)), _) => mac(selector, Encoding::Base64),
-        (_, Some((selector, text))) => {
-            Ok(Part::Echo { selector: Selector::parse(selector)?, otherwise: Some(text.to_owned()) })
-        }
-        (_, None) => Ok(Part::Echo { selector: Selector::parse(text)?, otherwise: None }),
+        (_, Some((selector, text))) => Ok(Part::Echo {
+            selector: Selector::parse(selector)?,
+            otherwise: Some(text.to_owned()),
+        }),
+        (_, None) => Ok(Part::Echo {
+            selector: Selector::parse(text)?,
+            otherwise: None,
+        }),
     }
 }

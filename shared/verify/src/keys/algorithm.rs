@@ -36,7 +36,9 @@ pub(crate) enum Algorithm {
 impl Algorithm {
     pub(crate) fn compile(kind: &str, context: &Context<'_>) -> Option<Self> {
         let fields = context.fields;
-        let hash = fields.named("algorithm", &Hash::NAMES).unwrap_or(Hash::Sha256);
+        let hash = fields
+            .named("algorithm", &Hash::NAMES)
+            .unwrap_or(Hash::Sha256);
         let hash_name = config_name(&Hash::NAMES, hash).to_uppercase();
         let spec = KeySpec::read(fields);
         reject_wrong_key_kind(kind, context);
@@ -49,17 +51,27 @@ impl Algorithm {
             "hmac" => {
                 let keys = context.keys(&spec, |key| {
                     if key.len() < SHORT_KEY_BYTES {
-                        fields.report.warn(format!("a secret is shorter than {SHORT_KEY_BYTES} bytes"));
+                        fields
+                            .report
+                            .warn(format!("a secret is shorter than {SHORT_KEY_BYTES} bytes"));
                     }
                     Ok((MacKey::new(hash, &key), Zeroizing::default()))
                 });
-                Self::Shared { name: format!("HMAC-{hash_name}"), keys }
+                Self::Shared {
+                    name: format!("HMAC-{hash_name}"),
+                    keys,
+                }
             }
             "hash" => {
                 let keys = context.keys(&spec, |secret| Ok((MacKey::without_key(hash), secret)));
-                Self::Shared { name: format!("plain {hash_name}"), keys }
+                Self::Shared {
+                    name: format!("plain {hash_name}"),
+                    keys,
+                }
             }
-            "ed25519" => Self::Ed25519(context.keys(&spec, |key| ed25519_key(&key).ok_or_else(not_public))),
+            "ed25519" => {
+                Self::Ed25519(context.keys(&spec, |key| ed25519_key(&key).ok_or_else(not_public)))
+            }
             _ => Self::EcdsaP256(context.keys(&spec, |key| p256_key(&key).ok_or_else(not_public))),
         })
     }
@@ -120,29 +132,47 @@ impl Algorithm {
         &self,
         feed: impl Fn(&[u8], &mut Sink<'_>) -> Result<(), Rejection>,
     ) -> Result<Vec<Vec<u8>>, Rejection> {
-        let Self::Shared { keys, .. } = self else { return Ok(Vec::new()) };
-        keys.iter().map(|(key, secret)| key.digest_stream(|sink| feed(secret, sink))).collect()
+        let Self::Shared { keys, .. } = self else {
+            return Ok(Vec::new());
+        };
+        keys.iter()
+            .map(|(key, secret)| key.digest_stream(|sink| feed(secret, sink)))
+            .collect()
     }
 }
 
 pub(crate) fn equal(candidates: &[impl AsRef<[u8]>], expected: &[u8]) -> Choice {
-    candidates.iter().fold(Choice::from(0), |found, candidate| found | candidate.as_ref().ct_eq(expected))
+    candidates.iter().fold(Choice::from(0), |found, candidate| {
+        found | candidate.as_ref().ct_eq(expected)
+    })
 }
 
 /// Whether any candidate is the HMAC of the text under any key.
 pub(crate) fn any_mac(keys: &[MacKey], candidates: &[Vec<u8>], text: &[u8]) -> Choice {
-    keys.iter().fold(Choice::from(0), |found, key| found | equal(candidates, &key.digest(text)))
+    keys.iter().fold(Choice::from(0), |found, key| {
+        found | equal(candidates, &key.digest(text))
+    })
 }
 
-fn pairs<'p, K>(keys: &'p [K], candidates: &'p [Vec<u8>]) -> impl Iterator<Item = (&'p K, &'p Vec<u8>)> {
-    keys.iter().flat_map(move |key| candidates.iter().map(move |candidate| (key, candidate)))
+fn pairs<'p, K>(
+    keys: &'p [K],
+    candidates: &'p [Vec<u8>],
+) -> impl Iterator<Item = (&'p K, &'p Vec<u8>)> {
+    keys.iter()
+        .flat_map(move |key| candidates.iter().map(move |candidate| (key, candidate)))
 }
 
 /// If a public key were used as a shared secret, anyone could sign.
 fn reject_wrong_key_kind(kind: &str, context: &Context<'_>) {
     let (wrong, message) = match kind {
-        "hmac" | "hash" => ("whpk_", "is a public key (whpk_), which cannot be used as a shared secret"),
-        _ => ("whsec_", "is a shared secret (whsec_), where a public key is needed"),
+        "hmac" | "hash" => (
+            "whpk_",
+            "is a public key (whpk_), which cannot be used as a shared secret",
+        ),
+        _ => (
+            "whsec_",
+            "is a shared secret (whsec_), where a public key is needed",
+        ),
     };
     for (number, secret) in context.secrets.iter().enumerate() {
         if secret.expose_secret().starts_with(wrong) {

@@ -32,11 +32,16 @@ impl Certificate {
     /// When the text has no readable certificate.
     pub fn from_pem(pem: &[u8]) -> Result<Self, CertificateError> {
         let der = CertificateDer::from_pem_slice(pem).map_err(|_| CertificateError::NotPem)?;
-        let parsed = x509_cert::Certificate::from_der(&der).map_err(|_| CertificateError::NotX509)?;
+        let parsed =
+            x509_cert::Certificate::from_der(&der).map_err(|_| CertificateError::NotX509)?;
         let body = parsed.tbs_certificate;
         let time = |at: x509_cert::time::Time| OffsetDateTime::UNIX_EPOCH + at.to_unix_duration();
         Ok(Self {
-            key: body.subject_public_key_info.subject_public_key.raw_bytes().to_vec(),
+            key: body
+                .subject_public_key_info
+                .subject_public_key
+                .raw_bytes()
+                .to_vec(),
             not_before: time(body.validity.not_before),
             not_after: time(body.validity.not_after),
         })
@@ -52,7 +57,9 @@ impl Certificate {
             RsaHash::Sha1 => &signature::RSA_PKCS1_2048_8192_SHA1_FOR_LEGACY_USE_ONLY,
             RsaHash::Sha256 => &signature::RSA_PKCS1_2048_8192_SHA256,
         };
-        UnparsedPublicKey::new(parameters, &self.key).verify(message, signature).is_ok()
+        UnparsedPublicKey::new(parameters, &self.key)
+            .verify(message, signature)
+            .is_ok()
     }
 }
 
@@ -67,12 +74,16 @@ impl Issuer {
     /// The URL, if this provider publishes certificates there. Only a plain name may vary, so that nobody can give one
     /// certificate many URLs, or call an API on the same host.
     pub(crate) fn certificate_url(self, text: &str) -> Option<String> {
-        let url = self.own_url(text).filter(|url| url.query().is_none() && url.fragment().is_none())?;
+        let url = self
+            .own_url(text)
+            .filter(|url| url.query().is_none() && url.fragment().is_none())?;
         let name = match self {
             Self::Sns => url.path().strip_prefix('/')?.strip_suffix(".pem")?,
             Self::Paypal => url.path().strip_prefix("/v1/notifications/certs/")?,
         };
-        let is_plain = name.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_'));
+        let is_plain = name
+            .bytes()
+            .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_'));
         (is_plain && (1..=MAX_NAME_BYTES).contains(&name.len())).then(|| url.to_string())
     }
 
@@ -94,13 +105,17 @@ impl Issuer {
             Self::Sns => {
                 let rest = host.strip_prefix("sns.");
                 let region = rest.and_then(|rest| {
-                    rest.strip_suffix(".amazonaws.com").or_else(|| rest.strip_suffix(".amazonaws.com.cn"))
+                    rest.strip_suffix(".amazonaws.com")
+                        .or_else(|| rest.strip_suffix(".amazonaws.com.cn"))
                 });
                 region.is_some_and(is_aws_region)
             }
             Self::Paypal => matches!(
                 host,
-                "api.paypal.com" | "api.sandbox.paypal.com" | "api-m.paypal.com" | "api-m.sandbox.paypal.com"
+                "api.paypal.com"
+                    | "api.sandbox.paypal.com"
+                    | "api-m.paypal.com"
+                    | "api-m.sandbox.paypal.com"
             ),
         }
     }
@@ -110,7 +125,9 @@ impl Issuer {
 /// customers choose the label before it: `sns.s3-us-west-2.amazonaws.com` is the S3 bucket `sns`.
 fn is_aws_region(label: &str) -> bool {
     let parts: Vec<&str> = label.split('-').collect();
-    let [area, words @ .., number] = parts.as_slice() else { return false };
+    let [area, words @ .., number] = parts.as_slice() else {
+        return false;
+    };
     let is_word = |word: &&str| !word.is_empty() && word.bytes().all(|b| b.is_ascii_lowercase());
     (area.len() == 2 && is_word(area))
         && ((1..=2).contains(&words.len()) && words.iter().all(is_word))
@@ -124,17 +141,26 @@ mod tests {
     #[test]
     fn only_urls_of_the_provider_are_accepted() {
         let good = [
-            (Sns, "https://sns.us-west-2.amazonaws.com/SimpleNotificationService-1.pem"),
+            (
+                Sns,
+                "https://sns.us-west-2.amazonaws.com/SimpleNotificationService-1.pem",
+            ),
             (Sns, "https://sns.cn-north-1.amazonaws.com.cn/a.pem"),
             (Sns, "https://sns.us-gov-west-1.amazonaws.com/a.pem"),
-            (Paypal, "https://api.paypal.com/v1/notifications/certs/CERT-360caa42"),
+            (
+                Paypal,
+                "https://api.paypal.com/v1/notifications/certs/CERT-360caa42",
+            ),
         ];
         for (issuer, url) in good {
             assert!(issuer.certificate_url(url).is_some(), "{url}");
         }
         let bad = [
             (Sns, "http://sns.us-west-2.amazonaws.com/a.pem"),
-            (Sns, "https://sns.us-west-2.amazonaws.com.evil.example/a.pem"),
+            (
+                Sns,
+                "https://sns.us-west-2.amazonaws.com.evil.example/a.pem",
+            ),
             (Sns, "https://sns.evil.example/.amazonaws.com/a.pem"),
             (Sns, "https://sns.s3.amazonaws.com/a.pem"),
             (Sns, "https://sns.s3-us-west-2.amazonaws.com/a.pem"),
@@ -147,16 +173,28 @@ mod tests {
             (Sns, "https://sns.us-west-2.amazonaws.com//a.pem"),
             (Sns, "https://sns.us-west-2.amazonaws.com/%61.pem"),
             (Paypal, "https://api.paypal.com/v1/notifications/certs/x?1"),
-            (Paypal, "https://api.paypal.com/v1/notifications/certs/..%2f..%2fother"),
+            (
+                Paypal,
+                "https://api.paypal.com/v1/notifications/certs/..%2f..%2fother",
+            ),
             (Sns, "https://sns.a.b.amazonaws.com/a.pem"),
-            (Sns, "https://s3.amazonaws.com/sns.us-west-2.amazonaws.com/a.pem"),
+            (
+                Sns,
+                "https://s3.amazonaws.com/sns.us-west-2.amazonaws.com/a.pem",
+            ),
             (Sns, "https://sns.us-west-2.amazonaws.com/a.txt"),
             (Sns, "https://sns.us-west-2.amazonaws.com:8443/a.pem"),
             (Sns, "https://user@sns.us-west-2.amazonaws.com/a.pem"),
             (Sns, "https://sns.us-west-2.amazonaws.com/a\r\n.pem"),
             (Sns, " https://sns.us-west-2.amazonaws.com/a.pem"),
-            (Paypal, "https://api.paypal.com.evil.example/v1/notifications/certs/x"),
-            (Paypal, "https://api.paypal.com/redirect?to=https://evil.example"),
+            (
+                Paypal,
+                "https://api.paypal.com.evil.example/v1/notifications/certs/x",
+            ),
+            (
+                Paypal,
+                "https://api.paypal.com/redirect?to=https://evil.example",
+            ),
         ];
         for (issuer, url) in bad {
             assert!(issuer.certificate_url(url).is_none(), "{url}");

@@ -18,8 +18,11 @@ pub(crate) enum Encoding {
 }
 
 impl Encoding {
-    pub(crate) const NAMES: [(&str, Self); 3] =
-        [("hex", Self::Hex), ("base64", Self::Base64), ("base64url", Self::Base64Url)];
+    pub(crate) const NAMES: [(&str, Self); 3] = [
+        ("hex", Self::Hex),
+        ("base64", Self::Base64),
+        ("base64url", Self::Base64Url),
+    ];
 
     /// Returns `None` if the text is not in this encoding. Hex accepts both cases. Base64 accepts the standard
     /// alphabet, base64url both alphabets.

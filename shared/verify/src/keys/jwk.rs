@@ -24,10 +24,16 @@ impl Jwk {
             return None;
         }
         let coordinate = |name: &str| -> Option<[u8; 32]> {
-            Encoding::Base64Url.decode(text(name)?.as_bytes())?.try_into().ok()
+            Encoding::Base64Url
+                .decode(text(name)?.as_bytes())?
+                .try_into()
+                .ok()
         };
-        let point =
-            Sec1Point::from_affine_coordinates(&coordinate("x")?.into(), &coordinate("y")?.into(), false);
+        let point = Sec1Point::from_affine_coordinates(
+            &coordinate("x")?.into(),
+            &coordinate("y")?.into(),
+            false,
+        );
         Some(Self {
             id: text("kid").map(str::to_owned),
             expired_at: value.get("expired_at").and_then(Value::as_i64),

@@ -26,8 +26,12 @@ type Digest = dyn Fn(&mut dyn FnMut(&mut Sink<'_>)) -> Vec<u8> + Send + Sync;
 pub(crate) struct MacKey(Arc<Digest>);
 
 impl Hash {
-    pub(crate) const NAMES: [(&str, Self); 4] =
-        [("sha1", Self::Sha1), ("sha256", Self::Sha256), ("sha384", Self::Sha384), ("sha512", Self::Sha512)];
+    pub(crate) const NAMES: [(&str, Self); 4] = [
+        ("sha1", Self::Sha1),
+        ("sha256", Self::Sha256),
+        ("sha384", Self::Sha384),
+        ("sha512", Self::Sha512),
+    ];
 
     pub(crate) fn digest(self, bytes: &[u8]) -> Vec<u8> {
         MacKey::without_key(self).digest(bytes)

@@ -33,17 +33,32 @@ impl KeyEncoding {
 }
 
 impl KeySpec {
-    pub(crate) const TEXT: Self = Self { strip_prefix: Vec::new(), encoding: KeyEncoding::Text, hash: None };
+    pub(crate) const TEXT: Self = Self {
+        strip_prefix: Vec::new(),
+        encoding: KeyEncoding::Text,
+        hash: None,
+    };
 
     pub(crate) fn hex() -> Self {
-        Self { encoding: KeyEncoding::Bytes(Encoding::Hex), ..Self::TEXT }
+        Self {
+            encoding: KeyEncoding::Bytes(Encoding::Hex),
+            ..Self::TEXT
+        }
     }
 
     pub(crate) fn read(fields: &Fields<'_>) -> Self {
-        let Some(table) = fields.table("key") else { return Self::TEXT };
+        let Some(table) = fields.table("key") else {
+            return Self::TEXT;
+        };
         let spec = Self {
-            strip_prefix: table.texts("strip_prefix").into_iter().map(str::to_owned).collect(),
-            encoding: table.named("encoding", &KeyEncoding::NAMES).unwrap_or(KeyEncoding::Text),
+            strip_prefix: table
+                .texts("strip_prefix")
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
+            encoding: table
+                .named("encoding", &KeyEncoding::NAMES)
+                .unwrap_or(KeyEncoding::Text),
             hash: table.named("hash", &Hash::NAMES),
         };
         table.finish();
@@ -53,7 +68,10 @@ impl KeySpec {
     /// The key bytes. The error never contains any part of the secret.
     pub(crate) fn decode(&self, secret: &Secret) -> Result<Zeroizing<Vec<u8>>, SettingsError> {
         let whole = secret.expose_secret();
-        let stripped = self.strip_prefix.iter().find_map(|prefix| whole.strip_prefix(prefix.as_str()));
+        let stripped = self
+            .strip_prefix
+            .iter()
+            .find_map(|prefix| whole.strip_prefix(prefix.as_str()));
         let text = stripped.unwrap_or(whole);
         if text.is_empty() {
             return Err("is empty".into());
@@ -65,7 +83,9 @@ impl KeySpec {
         };
         let bytes = match encoding {
             None => text.as_bytes().to_vec(),
-            Some(encoding) => encoding.decode(text.as_bytes()).ok_or_else(|| self.undecodable(encoding))?,
+            Some(encoding) => encoding
+                .decode(text.as_bytes())
+                .ok_or_else(|| self.undecodable(encoding))?,
         };
         if bytes.is_empty() {
             return Err("is empty once decoded".into());
@@ -93,14 +113,25 @@ mod tests {
     use super::*;
 
     fn spec(prefixes: &[&str], encoding: KeyEncoding) -> KeySpec {
-        KeySpec { strip_prefix: prefixes.iter().map(|p| (*p).to_owned()).collect(), encoding, hash: None }
+        KeySpec {
+            strip_prefix: prefixes.iter().map(|p| (*p).to_owned()).collect(),
+            encoding,
+            hash: None,
+        }
     }
 
     #[test]
     fn prefix_is_removed_once_and_is_case_sensitive() {
-        let base64 = spec(&["v1,whsec_", "whsec_"], KeyEncoding::Bytes(Encoding::Base64));
+        let base64 = spec(
+            &["v1,whsec_", "whsec_"],
+            KeyEncoding::Bytes(Encoding::Base64),
+        );
         for good in ["a2V5", "whsec_a2V5", "v1,whsec_a2V5"] {
-            assert_eq!(base64.decode(&good.into()).unwrap().as_slice(), b"key", "{good}");
+            assert_eq!(
+                base64.decode(&good.into()).unwrap().as_slice(),
+                b"key",
+                "{good}"
+            );
         }
         for bad in ["WHSEC_a2V5", "whsec_", "", "whsec_a2V5\n"] {
             assert!(base64.decode(&bad.into()).is_err(), "{bad:?}");
@@ -110,7 +141,10 @@ mod tests {
     #[test]
     fn openai_secret_without_prefix_is_plain_text() {
         let openai = spec(&["whsec_"], KeyEncoding::Base64IfPrefixed);
-        assert_eq!(openai.decode(&"whsec_a2V5".into()).unwrap().as_slice(), b"key");
+        assert_eq!(
+            openai.decode(&"whsec_a2V5".into()).unwrap().as_slice(),
+            b"key"
+        );
         assert_eq!(openai.decode(&"a2V5".into()).unwrap().as_slice(), b"a2V5");
     }
 }

@@ -116,13 +116,18 @@ impl KeyRequest {
     fn name(&self) -> String {
         match self {
             Self::Certificate { url } => url.clone(),
-            Self::PlaidKey { kid, account } => format!("{} {} {kid}", account.host, account.client_id),
+            Self::PlaidKey { kid, account } => {
+                format!("{} {} {kid}", account.host, account.client_id)
+            }
         }
     }
 
     fn request(&self) -> FetchRequest {
         match self {
-            Self::Certificate { url } => FetchRequest { url: url.clone(), json: None },
+            Self::Certificate { url } => FetchRequest {
+                url: url.clone(),
+                json: None,
+            },
             Self::PlaidKey { kid, account } => {
                 let body = json!({
                     "client_id": account.client_id,
@@ -130,17 +135,24 @@ impl KeyRequest {
                     "key_id": kid,
                 });
                 let url = format!("https://{}/webhook_verification_key/get", account.host);
-                FetchRequest { url, json: Some(body.to_string()) }
+                FetchRequest {
+                    url,
+                    json: Some(body.to_string()),
+                }
             }
         }
     }
 
     fn read(&self, response: &[u8]) -> Result<Key, FetchError> {
         match self {
-            Self::Certificate { .. } => Ok(Key::Certificate(Arc::new(Certificate::from_pem(response)?))),
+            Self::Certificate { .. } => {
+                Ok(Key::Certificate(Arc::new(Certificate::from_pem(response)?)))
+            }
             Self::PlaidKey { .. } => {
-                let response: Value = serde_json::from_slice(response).map_err(|_| "is not JSON")?;
-                let key = Jwk::parse(response["key"].to_string().as_bytes()).ok_or("is not a P-256 key")?;
+                let response: Value =
+                    serde_json::from_slice(response).map_err(|_| "is not JSON")?;
+                let key = Jwk::parse(response["key"].to_string().as_bytes())
+                    .ok_or("is not a P-256 key")?;
                 Ok(Key::Jwk(Arc::new(key)))
             }
         }
@@ -166,8 +178,12 @@ impl KeyStore {
         if self.is_fresh(wanted, now) {
             return;
         }
-        let Some(lock) = self.0.lock().fetch_lock(wanted.name(), sender, now) else { return };
-        let Ok(_fetching) = tokio::time::timeout(TIMEOUT, lock.lock()).await else { return };
+        let Some(lock) = self.0.lock().fetch_lock(wanted.name(), sender, now) else {
+            return;
+        };
+        let Ok(_fetching) = tokio::time::timeout(TIMEOUT, lock.lock()).await else {
+            return;
+        };
         if self.is_fresh(wanted, now) {
             return;
         }
@@ -185,12 +201,17 @@ impl KeyStore {
 
     /// Whether [`Self::fill`] has nothing to do.
     pub fn is_fresh(&self, wanted: &KeyRequest, now: OffsetDateTime) -> bool {
-        self.0.lock().get(&wanted.name()).is_some_and(|(_, until)| now < *until)
+        self.0
+            .lock()
+            .get(&wanted.name())
+            .is_some_and(|(_, until)| now < *until)
     }
 
     /// Records that a key has verified a request. If there is no room, only outdated keys give way.
     pub(crate) fn keep(&self, wanted: &KeyRequest, now: OffsetDateTime) {
-        let State { proved, unproved, .. } = &mut *self.0.lock();
+        let State {
+            proved, unproved, ..
+        } = &mut *self.0.lock();
         let name = wanted.name();
         if proved.len() >= MAX_KEYS && unproved.contains_key(&name) {
             proved.retain(|_, (_, until)| now < *until);
@@ -241,12 +262,17 @@ impl State {
 
     /// Counts a fetch of an unproved key. Returns false if it exceeds a limit.
     fn count_fetch(&mut self, sender: Option<IpAddr>, now: OffsetDateTime) -> bool {
-        if self.counted_since.is_none_or(|since| (now - since).abs() >= time::Duration::MINUTE) {
+        if self
+            .counted_since
+            .is_none_or(|since| (now - since).abs() >= time::Duration::MINUTE)
+        {
             self.counted_since = Some(now);
             self.fetches.clear();
         }
         let sender = sender.map(|address| match address.to_canonical() {
-            IpAddr::V6(address) => IpAddr::V6((address.to_bits() & !(u128::MAX >> IPV6_PREFIX_BITS)).into()),
+            IpAddr::V6(address) => {
+                IpAddr::V6((address.to_bits() & !(u128::MAX >> IPV6_PREFIX_BITS)).into())
+            }
             address @ IpAddr::V4(_) => address,
         });
         if self.fetches.len() >= MAX_SENDERS && !self.fetches.contains_key(&sender) {

@@ -22,8 +22,13 @@ pub(super) fn pairs(text: &[u8], hides: impl Fn(&str) -> bool) -> Vec<u8> {
 
 /// Masks all values under a hidden name, at any depth of a JSON text.
 pub(super) fn json(text: &[u8], hides: impl Fn(&str) -> bool) -> Vec<u8> {
-    let mut walk =
-        Walk { rest: text, out: Vec::with_capacity(text.len()), depth: 0, named: false, hidden: None };
+    let mut walk = Walk {
+        rest: text,
+        out: Vec::with_capacity(text.len()),
+        depth: 0,
+        named: false,
+        hidden: None,
+    };
     while walk.step(&hides) {}
     walk.out
 }
@@ -41,7 +46,9 @@ struct Walk<'t> {
 impl Walk<'_> {
     /// Processes one token. Returns false at the end.
     fn step(&mut self, hides: &impl Fn(&str) -> bool) -> bool {
-        let Some(first) = self.rest.first() else { return false };
+        let Some(first) = self.rest.first() else {
+            return false;
+        };
         match first {
             b'"' => self.string(hides),
             b'{' | b'[' => {
@@ -133,16 +140,34 @@ mod tests {
     #[test]
     fn only_values_of_hidden_names_are_masked() {
         for (text, masked) in [
-            (r#"{ "state" : "se\"cret" , "b":"state"}"#, r#"{ "state" : "***" , "b":"state"}"#),
-            (r#"[{"state":12.5e3},{"x":{"state":null}}]"#, r#"[{"state":"***"},{"x":{"state":"***"}}]"#),
-            (r#"{"state":"a","state":"b"}"#, r#"{"state":"***","state":"***"}"#),
+            (
+                r#"{ "state" : "se\"cret" , "b":"state"}"#,
+                r#"{ "state" : "***" , "b":"state"}"#,
+            ),
+            (
+                r#"[{"state":12.5e3},{"x":{"state":null}}]"#,
+                r#"[{"state":"***"},{"x":{"state":"***"}}]"#,
+            ),
+            (
+                r#"{"state":"a","state":"b"}"#,
+                r#"{"state":"***","state":"***"}"#,
+            ),
             (r#"{"\u0073tate":"a"}"#, r#"{"\u0073tate":"***"}"#),
-            (r#"{"state":["a",{"k":"b"}],"c":"d"}"#, r#"{"state":["***",{"k":"***"}],"c":"d"}"#),
-            (r#"{"states":"a","State":"b"}"#, r#"{"states":"a","State":"b"}"#),
+            (
+                r#"{"state":["a",{"k":"b"}],"c":"d"}"#,
+                r#"{"state":["***",{"k":"***"}],"c":"d"}"#,
+            ),
+            (
+                r#"{"states":"a","State":"b"}"#,
+                r#"{"states":"a","State":"b"}"#,
+            ),
             (r#"{"state":}"#, r#"{"state":}"#),
             ("{\"state\":\"cut o", "{\"state\":\"***"),
             ("{\"state\":\"cut \\", "{\"state\":\"***"),
-            ("\u{feff}{broken \"state\":\"a\" x", "\u{feff}{broken \"state\":\"***\" x"),
+            (
+                "\u{feff}{broken \"state\":\"a\" x",
+                "\u{feff}{broken \"state\":\"***\" x",
+            ),
             ("", ""),
         ] {
             assert_eq!(json_text(text), masked, "{text}");
@@ -152,7 +177,10 @@ mod tests {
     #[test]
     fn pairs_are_matched_by_their_decoded_names() {
         let masked = |text: &[u8]| String::from_utf8(pairs(text, |name| name == "a b")).unwrap();
-        assert_eq!(masked(b"x=1&a+b=secret&%61%20b=other=x&a b&ab=2"), "x=1&a+b=***&%61%20b=***&a b&ab=2");
+        assert_eq!(
+            masked(b"x=1&a+b=secret&%61%20b=other=x&a b&ab=2"),
+            "x=1&a+b=***&%61%20b=***&a b&ab=2"
+        );
     }
 
     proptest! {

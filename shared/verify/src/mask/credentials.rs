@@ -13,7 +13,9 @@ use serde_json::Value;
 const ALWAYS: [&str; 3] = ["authorization", "cookie", "jwt-assertion"];
 
 /// A header, parameter or field with one of these words in its name holds a credential in any scheme.
-const SECRET_WORDS: [&str; 6] = ["token", "secret", "password", "api-key", "apikey", "api_key"];
+const SECRET_WORDS: [&str; 6] = [
+    "token", "secret", "password", "api-key", "apikey", "api_key",
+];
 
 /// Whether a header's name alone shows that its value is a credential.
 pub fn is_sensitive_header(name: &str) -> bool {
@@ -59,52 +61,90 @@ pub(crate) fn scheme_headers(verifier: &Value) -> Vec<String> {
             .map(|key| map.get(key))
             .into_iter()
             .chain([time]);
-        selectors.extend(targets.flat_map(owned_texts).filter_map(|text| Selector::parse(&text).ok()));
-        for template in owned_texts(map.get("signed")).iter().filter_map(|text| Template::parse(text).ok()) {
+        selectors.extend(
+            targets
+                .flat_map(owned_texts)
+                .filter_map(|text| Selector::parse(&text).ok()),
+        );
+        for template in owned_texts(map.get("signed"))
+            .iter()
+            .filter_map(|text| Template::parse(text).ok())
+        {
             selectors.extend(template.fields().cloned());
         }
         if map.get("type").is_some_and(|kind| kind == "contentful") {
             selectors.push(Selector::Header(SIGNED_HEADERS.to_owned()));
         }
     }
-    let name =
-        |selector| if let Selector::Header(name) = selector { Some(name.to_ascii_lowercase()) } else { None };
+    let name = |selector| {
+        if let Selector::Header(name) = selector {
+            Some(name.to_ascii_lowercase())
+        } else {
+            None
+        }
+    };
     selectors.into_iter().filter_map(name).collect()
 }
 
 /// The places of the secrets that a verifier reads only in handshakes, which are not stored as events.
 pub(super) fn in_handshakes(verifier: &Value) -> Vec<String> {
-    plan::tables(verifier).iter().flat_map(handshake_credentials).collect()
+    plan::tables(verifier)
+        .iter()
+        .flat_map(handshake_credentials)
+        .collect()
 }
 
 fn table_credentials(table: &Table) -> Vec<Selector> {
     let map = &table.map;
-    let ignores_body = |text: &String| Template::parse(text).is_ok_and(|template| template.ignores_body());
+    let ignores_body =
+        |text: &String| Template::parse(text).is_ok_and(|template| template.ignores_body());
     let mut texts: Vec<String> = match map.get("type").and_then(Value::as_str) {
         Some("token") => owned_texts(map.get("from")),
         Some("basic") => vec!["header:Authorization".into()],
         // A token that does not cover the body is valid for every body.
-        Some("jws") if map.get("body_hash").is_none_or(Value::is_null) => owned_texts(map.get("signature")),
+        Some("jws") if map.get("body_hash").is_none_or(Value::is_null) => {
+            owned_texts(map.get("signature"))
+        }
         // So is a signature of only a time, a URL or headers.
-        _ if owned_texts(map.get("signed")).iter().any(ignores_body) => owned_texts(map.get("signature")),
+        _ if owned_texts(map.get("signed")).iter().any(ignores_body) => {
+            owned_texts(map.get("signature"))
+        }
         _ => Vec::new(),
     };
     texts.extend(handshake_credentials(table));
-    texts.iter().filter_map(|text| Selector::parse(text).ok()).collect()
+    texts
+        .iter()
+        .filter_map(|text| Selector::parse(text).ok())
+        .collect()
 }
 
 fn handshake_credentials(table: &Table) -> Vec<String> {
     let mut texts = Vec::new();
-    for rule in table.map.get("challenge").and_then(Value::as_array).into_iter().flatten() {
+    for rule in table
+        .map
+        .get("challenge")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten()
+    {
         let stored = rule["store_secret"].as_str();
         texts.extend(stored.map(|text| text.trim_matches(['{', '}']).to_owned()));
-        texts.extend(rule["check"]["query"].as_str().map(|name| format!("query:{name}")));
+        texts.extend(
+            rule["check"]["query"]
+                .as_str()
+                .map(|name| format!("query:{name}")),
+        );
     }
     texts
 }
 
 fn owned_texts(value: Option<&Value>) -> Vec<String> {
-    value.and_then(texts).into_iter().flatten().map(str::to_owned).collect()
+    value
+        .and_then(texts)
+        .into_iter()
+        .flatten()
+        .map(str::to_owned)
+        .collect()
 }
 
 #[cfg(test)]
@@ -118,20 +158,32 @@ mod tests {
             (json!("github"), &[][..]),
             (json!("netlify"), &[]),
             (json!("gitlab"), &["header:X-Gitlab-Token"]),
-            (json!("cloudevents"), &["header:Authorization", "query:access_token"]),
+            (
+                json!("cloudevents"),
+                &["header:Authorization", "query:access_token"],
+            ),
             (json!("postmark"), &["header:Authorization"]),
             (json!("microsoft_graph"), &["json:/value/*/clientState"]),
             (json!("asana"), &["header:X-Hook-Secret"]),
             (json!("notion"), &["json:/verification_token"]),
             (json!("meta"), &["query:hub.verify_token"]),
-            (json!({"preset": "netlify", "body_hash": null}), &["header:X-Webhook-Signature"]),
+            (
+                json!({"preset": "netlify", "body_hash": null}),
+                &["header:X-Webhook-Signature"],
+            ),
             (json!("mailgun"), &[]),
             (
                 json!({"type": "hmac", "signature": "header:X-Sig", "signed": "{timestamp}{url}"}),
                 &["header:X-Sig"],
             ),
-            (json!([{"type": "token", "from": "form:a"}, "github"]), &["form:a"]),
-            (json!({"combine": "all", "of": ["standard_webhooks", "basic-of-nobody"]}), &[]),
+            (
+                json!([{"type": "token", "from": "form:a"}, "github"]),
+                &["form:a"],
+            ),
+            (
+                json!({"combine": "all", "of": ["standard_webhooks", "basic-of-nobody"]}),
+                &[],
+            ),
             (
                 json!({"combine": "all", "of": ["standard_webhooks", "generic_basic", {"type": "token", "from": "header:X-Key"}]}),
                 &["header:Authorization", "header:X-Key"],

@@ -24,7 +24,11 @@ enum Start {
 /// Calls `visit` with the text itself, and with the result of each order of decoding that changes it.
 pub(super) fn each_reading(text: &[u8], visit: &mut impl FnMut(&Decoded)) {
     let bytes = text.iter().copied().map(without_plus).collect();
-    Decoded { bytes, offsets: (0..=text.len()).collect() }.descend(MAX_LAYERS, visit);
+    Decoded {
+        bytes,
+        offsets: (0..=text.len()).collect(),
+    }
+    .descend(MAX_LAYERS, visit);
 }
 
 impl Decoded {
@@ -65,7 +69,9 @@ fn without_plus(byte: u8) -> u8 {
 
 fn percent(text: &[u8]) -> Start {
     match text {
-        [b'%', high, low, ..] => hex(&[*high, *low]).map_or(Start::Plain, |byte| Start::Byte(byte as u8, 3)),
+        [b'%', high, low, ..] => {
+            hex(&[*high, *low]).map_or(Start::Plain, |byte| Start::Byte(byte as u8, 3))
+        }
         [b'%', ..] => Start::Cut,
         _ => Start::Plain,
     }
@@ -88,7 +94,9 @@ fn json(text: &[u8]) -> Start {
 /// Reads `\u00e9`, or two such escapes for a character beyond the first 65,536.
 fn unicode(text: &[u8]) -> Start {
     const LENGTH: usize = 6;
-    let units = text.chunks_exact(LENGTH).map_while(|escape| hex(escape.strip_prefix(b"\\u")?));
+    let units = text
+        .chunks_exact(LENGTH)
+        .map_while(|escape| hex(escape.strip_prefix(b"\\u")?));
     match char::decode_utf16(units).next() {
         Some(Ok(character)) => Start::Character(character, LENGTH * character.len_utf16()),
         _ if text.len() < 2 * LENGTH => Start::Cut,
@@ -98,5 +106,7 @@ fn unicode(text: &[u8]) -> Start {
 
 /// The value of at most four hexadecimal digits.
 fn hex(digits: &[u8]) -> Option<u16> {
-    digits.iter().try_fold(0, |value, digit| Some((value << 4) | char::from(*digit).to_digit(16)? as u16))
+    digits.iter().try_fold(0, |value, digit| {
+        Some((value << 4) | char::from(*digit).to_digit(16)? as u16)
+    })
 }

@@ -20,7 +20,10 @@ const PROXY_PREFIXES: [&str; 2] = ["cf-", "x-forwarded-"];
 
 /// Whether a header describes the way to the relay, not the event.
 fn is_proxy_header(name: &[u8]) -> bool {
-    let starts_with = |prefix: &&str| name.get(..prefix.len()).is_some_and(|start| is(start, prefix));
+    let starts_with = |prefix: &&str| {
+        name.get(..prefix.len())
+            .is_some_and(|start| is(start, prefix))
+    };
     PROXY_HEADERS.iter().any(|known| is(name, known)) || PROXY_PREFIXES.iter().any(starts_with)
 }
 
@@ -52,19 +55,33 @@ impl CredentialFields {
 /// The innermost name in a JSON pointer. A position in a list has the name of the list.
 fn innermost_name(pointer: &str) -> String {
     let is_name = |part: &&str| *part != "*" && !part.bytes().all(|byte| byte.is_ascii_digit());
-    pointer.rsplit('/').find(is_name).unwrap_or_default().replace("~1", "/").replace("~0", "~")
+    pointer
+        .rsplit('/')
+        .find(is_name)
+        .unwrap_or_default()
+        .replace("~1", "/")
+        .replace("~0", "~")
 }
 
 impl Locations {
     /// The locations of a `verifier` setting. Needs no secrets.
     pub fn from_verifier(verifier: &Value) -> Self {
-        Self { credentials: credentials(verifier), scheme_headers: scheme_headers(verifier) }
+        Self {
+            credentials: credentials(verifier),
+            scheme_headers: scheme_headers(verifier),
+        }
     }
 
     /// The locations as a stream message names them. Its query is already masked.
     pub fn from_headers(credential_headers: &[String], scheme_headers: Vec<String>) -> Self {
-        let credentials = credential_headers.iter().map(|name| format!("header:{name}")).collect();
-        Self { credentials, scheme_headers }
+        let credentials = credential_headers
+            .iter()
+            .map(|name| format!("header:{name}"))
+            .collect();
+        Self {
+            credentials,
+            scheme_headers,
+        }
     }
 
     /// Adds the locations of another verifier.
@@ -74,20 +91,30 @@ impl Locations {
     }
 
     fn has_credential(&self, kind: &str, name: &[u8]) -> bool {
-        self.credentials.iter().filter_map(|place| place.strip_prefix(kind)).any(|known| is(name, known))
+        self.credentials
+            .iter()
+            .filter_map(|place| place.strip_prefix(kind))
+            .any(|known| is(name, known))
     }
 
     /// Whether the source's own credential is in this header.
     pub fn is_credential_header(&self, name: &[u8]) -> bool {
         // The numbered headers of a family, such as `X-Sig-{n}`.
-        let stem = name.iter().rposition(|byte| !byte.is_ascii_digit()).map_or(0, |at| at + 1);
+        let stem = name
+            .iter()
+            .rposition(|byte| !byte.is_ascii_digit())
+            .map_or(0, |at| at + 1);
         self.has_credential("header:", name)
-            || stem < name.len() && self.has_credential("header:", &[&name[..stem], b"{n}"].concat())
+            || stem < name.len()
+                && self.has_credential("header:", &[&name[..stem], b"{n}"].concat())
     }
 
     /// The names of the headers that hold the source's own credential, in lower case.
     pub fn credential_headers(&self) -> Vec<String> {
-        let names = self.credentials.iter().filter_map(|place| place.strip_prefix("header:"));
+        let names = self
+            .credentials
+            .iter()
+            .filter_map(|place| place.strip_prefix("header:"));
         names.map(str::to_ascii_lowercase).collect()
     }
 
@@ -103,7 +130,9 @@ impl Locations {
 
     /// Path and query with credentials masked.
     pub fn target(&self, target: &[u8]) -> String {
-        masked_target(&String::from_utf8_lossy(target), |name| self.hides_parameter(name))
+        masked_target(&String::from_utf8_lossy(target), |name| {
+            self.hides_parameter(name)
+        })
     }
 
     /// The fields of the body that hold credentials.
@@ -139,7 +168,9 @@ impl Locations {
     pub(super) fn is_of_scheme(&self, name: &[u8], headers: &[Header]) -> bool {
         let is_read = |name: &[u8]| self.scheme_headers.iter().any(|known| is(name, known));
         let is_listed = || {
-            let lists = headers.iter().filter(|(list, _)| is(list, SIGNED_HEADERS) && is_read(list));
+            let lists = headers
+                .iter()
+                .filter(|(list, _)| is(list, SIGNED_HEADERS) && is_read(list));
             lists
                 .flat_map(|(_, names)| names.split(|byte| *byte == b','))
                 .any(|listed| listed.trim_ascii().eq_ignore_ascii_case(name))
@@ -150,10 +181,15 @@ impl Locations {
     /// Masks the copies of credentials that proxies put into other headers, such as a URL with its key or password. A
     /// header of the scheme changes only if it has the source's own key, because that breaks its signature.
     pub fn without_copies<'h>(&self, target: &[u8], headers: &'h [Header]) -> Cow<'h, [Header]> {
-        let query = target.splitn(2, |byte| *byte == b'?').nth(1).unwrap_or_default();
+        let query = target
+            .splitn(2, |byte| *byte == b'?')
+            .nth(1)
+            .unwrap_or_default();
         let (mut own_keys, mut others): (Vec<Vec<u8>>, Vec<Vec<u8>>) = Default::default();
         for pair in query.split(|byte| *byte == b'&') {
-            let Some(at) = pair.iter().position(|byte| *byte == b'=') else { continue };
+            let Some(at) = pair.iter().position(|byte| *byte == b'=') else {
+                continue;
+            };
             let name = form::decode(&pair[..at]);
             let values = || [pair[at + 1..].to_vec(), form::decode(&pair[at + 1..])];
             if self.has_credential("query:", &name) {
@@ -163,7 +199,10 @@ impl Locations {
             }
         }
         let is_in_url = !own_keys.is_empty() || !others.is_empty();
-        for (_, value) in headers.iter().filter(|(name, _)| self.is_credential_header(name)) {
+        for (_, value) in headers
+            .iter()
+            .filter(|(name, _)| self.is_credential_header(name))
+        {
             others.push(last_word(value).to_vec());
             others.extend(basic_password(value));
         }
@@ -176,19 +215,32 @@ impl Locations {
                 return Some(without(value, own_keys.iter().map(Vec::as_slice)));
             }
             // A proxy may have rewritten the URL, and a short key cannot be found by its value.
-            let url = std::str::from_utf8(value).ok().filter(|text| by_name && text.contains('?'));
+            let url = std::str::from_utf8(value)
+                .ok()
+                .filter(|text| by_name && text.contains('?'));
             let url = url.map(|url| self.target(url.as_bytes()).into_bytes());
-            Some(without(url.as_deref().unwrap_or(value), own_keys.iter().chain(&others).map(Vec::as_slice)))
+            Some(without(
+                url.as_deref().unwrap_or(value),
+                own_keys.iter().chain(&others).map(Vec::as_slice),
+            ))
         })
     }
 
     /// As [`Self::without_copies`], and also masks the secrets with which a proxy proves itself.
-    pub fn without_proxy_secrets<'h>(&self, target: &[u8], headers: &'h [Header]) -> Cow<'h, [Header]> {
+    pub fn without_proxy_secrets<'h>(
+        &self,
+        target: &[u8],
+        headers: &'h [Header],
+    ) -> Cow<'h, [Header]> {
         let is_secret = |name: &[u8]| {
-            self.is_added_by_proxy(name, headers) && is_sensitive_header(&String::from_utf8_lossy(name))
+            self.is_added_by_proxy(name, headers)
+                && is_sensitive_header(&String::from_utf8_lossy(name))
         };
-        let secrets: Vec<&[u8]> =
-            headers.iter().filter(|(name, _)| is_secret(name)).map(|(_, value)| last_word(value)).collect();
+        let secrets: Vec<&[u8]> = headers
+            .iter()
+            .filter(|(name, _)| is_secret(name))
+            .map(|(_, value)| last_word(value))
+            .collect();
         let masked = self.without_copies(target, headers);
         if secrets.is_empty() {
             return masked;
@@ -204,18 +256,29 @@ impl Locations {
 
 /// A credential without a word such as `Bearer` before it.
 fn last_word(value: &[u8]) -> &[u8] {
-    value.trim_ascii().rsplit(|byte| *byte == b' ').next().unwrap_or_default()
+    value
+        .trim_ascii()
+        .rsplit(|byte| *byte == b' ')
+        .next()
+        .unwrap_or_default()
 }
 
 pub(super) fn basic_password(value: &[u8]) -> Option<Vec<u8>> {
-    value.trim_ascii().get(..6).filter(|start| is(start, "basic "))?;
+    value
+        .trim_ascii()
+        .get(..6)
+        .filter(|start| is(start, "basic "))?;
     let pair = Encoding::Base64.decode(last_word(value))?;
-    pair.splitn(2, |byte| *byte == b':').nth(1).map(<[u8]>::to_vec)
+    pair.splitn(2, |byte| *byte == b':')
+        .nth(1)
+        .map(<[u8]>::to_vec)
 }
 
 fn without<'s>(text: &[u8], secrets: impl Iterator<Item = &'s [u8]>) -> Vec<u8> {
     let long = secrets.filter(|secret| secret.len() >= MIN_SECRET_LENGTH);
-    long.fold(text.to_vec(), |text, secret| replace(&text, secret, MASK.as_bytes()))
+    long.fold(text.to_vec(), |text, secret| {
+        replace(&text, secret, MASK.as_bytes())
+    })
 }
 
 /// Copies the headers only if `change` returns another value for one of them.
@@ -238,7 +301,10 @@ mod tests {
     use serde_json::json;
 
     fn headers(lines: &[(&str, &str)]) -> Vec<Header> {
-        lines.iter().map(|(name, value)| (name.as_bytes().to_vec(), value.as_bytes().to_vec())).collect()
+        lines
+            .iter()
+            .map(|(name, value)| (name.as_bytes().to_vec(), value.as_bytes().to_vec()))
+            .collect()
     }
 
     #[test]
@@ -251,7 +317,11 @@ mod tests {
             (json!("github"), "CF-Region", true),
             (json!("github"), "X-GitHub-Event", false),
             (json!("contentful"), "CF-Region", false),
-            (json!({"type": "token", "from": "header:cf-webhook-auth"}), "Cf-Webhook-Auth", false),
+            (
+                json!({"type": "token", "from": "header:cf-webhook-auth"}),
+                "Cf-Webhook-Auth",
+                false,
+            ),
             (
                 json!({"type": "hmac", "signed": "{header:X-Forwarded-Host}.{body}"}),
                 "x-forwarded-host",
@@ -270,8 +340,9 @@ mod tests {
 
     #[test]
     fn copies_of_credentials_and_secrets_of_proxies_are_masked() {
-        let locations =
-            Locations::from_verifier(&json!({"type": "token", "from": ["query:auth", "header:X-Pass"]}));
+        let locations = Locations::from_verifier(
+            &json!({"type": "token", "from": ["query:auth", "header:X-Pass"]}),
+        );
         let request = headers(&[
             ("X-Pass", "Bearer password-1"),
             ("X-Original-Uri", "/ingest/a?x=1&auth=long%2Bkey-1"),
@@ -283,7 +354,10 @@ mod tests {
             ("X-Forwarded-For", "192.0.2.1"),
         ]);
         let masked = locations.without_proxy_secrets(b"/ingest/a?x=1&auth=long%2Bkey-1", &request);
-        let values: Vec<_> = masked.iter().map(|(_, value)| String::from_utf8_lossy(value)).collect();
+        let values: Vec<_> = masked
+            .iter()
+            .map(|(_, value)| String::from_utf8_lossy(value))
+            .collect();
         let cookie = "CF_Authorization=***; a=b";
         assert_eq!(
             values,
@@ -302,17 +376,32 @@ mod tests {
 
     #[test]
     fn credential_fields_are_known_by_their_innermost_name() {
-        let from = ["json:/value/*/clientState", "json:/keys/0", "form:pin", "header:X-Pass"];
-        let fields = Locations::from_verifier(&json!({"type": "token", "from": from})).credential_fields();
-        assert!(["clientState", "keys", "pin", "apiKey"].iter().all(|name| fields.contains(name)));
-        assert!(!["value", "X-Pass", ""].iter().any(|name| fields.contains(name)));
+        let from = [
+            "json:/value/*/clientState",
+            "json:/keys/0",
+            "form:pin",
+            "header:X-Pass",
+        ];
+        let fields =
+            Locations::from_verifier(&json!({"type": "token", "from": from})).credential_fields();
+        assert!(
+            ["clientState", "keys", "pin", "apiKey"]
+                .iter()
+                .all(|name| fields.contains(name))
+        );
+        assert!(
+            !["value", "X-Pass", ""]
+                .iter()
+                .any(|name| fields.contains(name))
+        );
     }
 
     #[test]
     fn other_headers_keep_their_bytes() {
         let mut request = headers(&[("X-Link", "https://example.com/?page=2")]);
         request.push((b"X-Forwarded-Name".to_vec(), b"caf\xe9?".to_vec()));
-        let masked = Locations::default().without_proxy_secrets(b"/ingest/a?key=long-key-1", &request);
+        let masked =
+            Locations::default().without_proxy_secrets(b"/ingest/a?key=long-key-1", &request);
         assert_eq!(*masked, request);
     }
 }

@@ -20,7 +20,8 @@ use crate::request::recorded::OwnedRequest;
 use crate::request::selector::{Pointer, Selector};
 use crate::schemes::transform::replace;
 use credentials::{
-    is_sensitive_field, is_sensitive_header, is_sensitive_parameter, selectors as credential_selectors,
+    is_sensitive_field, is_sensitive_header, is_sensitive_parameter,
+    selectors as credential_selectors,
 };
 use locations::Locations;
 use std::sync::LazyLock;
@@ -32,8 +33,11 @@ pub const MASK: &str = "***";
 const MAX_MASKED_FIELDS: usize = 200;
 
 /// The credentials of all presets, because a request may have been sent to the wrong source.
-static PRESET_CREDENTIALS: LazyLock<Vec<Selector>> =
-    LazyLock::new(|| presets().flat_map(|preset| credential_selectors(preset.verifier)).collect());
+static PRESET_CREDENTIALS: LazyLock<Vec<Selector>> = LazyLock::new(|| {
+    presets()
+        .flat_map(|preset| credential_selectors(preset.verifier))
+        .collect()
+});
 
 /// Masks credentials in headers, query and body:
 /// - values that this source's scheme or any preset reads as a credential;
@@ -41,16 +45,23 @@ static PRESET_CREDENTIALS: LazyLock<Vec<Selector>> =
 /// - the source's secrets and those in `others`, wherever they appear.
 ///
 /// Cuts the body to `keep` bytes, to limit the cost.
-pub fn credentials(request: &mut OwnedRequest, settings: &Settings, others: &[Secret], keep: usize) {
+pub fn credentials(
+    request: &mut OwnedRequest,
+    settings: &Settings,
+    others: &[Secret],
+    keep: usize,
+) {
     let mut selectors = credential_selectors(&settings.verifier);
     selectors.extend(PRESET_CREDENTIALS.iter().cloned());
     mask_fields(request, &selectors, is_sensitive_field);
     let locations = Locations::from_verifier(&settings.verifier);
-    request.headers =
-        locations.without_proxy_secrets(request.target.as_bytes(), &request.headers).into_owned();
+    request.headers = locations
+        .without_proxy_secrets(request.target.as_bytes(), &request.headers)
+        .into_owned();
     for (name, value) in &mut request.headers {
         let name = String::from_utf8_lossy(name);
-        if is_sensitive_header(&name) || selectors.iter().any(|selector| is_header(selector, &name)) {
+        if is_sensitive_header(&name) || selectors.iter().any(|selector| is_header(selector, &name))
+        {
             *value = MASK.into();
         }
     }
@@ -61,20 +72,32 @@ pub fn credentials(request: &mut OwnedRequest, settings: &Settings, others: &[Se
     let own = settings.all_secrets();
     let mut secrets = Secrets::default();
     let texts = own.iter().chain(others).map(Secret::expose_secret);
-    texts.filter(|text| text.len() >= MIN_SECRET_LENGTH).for_each(|text| secrets.add(text));
+    texts
+        .filter(|text| text.len() >= MIN_SECRET_LENGTH)
+        .for_each(|text| secrets.add(text));
     request.body = secrets.mask_whole(&request.body, keep);
-    request.headers.iter_mut().for_each(|(_, value)| *value = secrets.mask_whole(value, usize::MAX));
+    request
+        .headers
+        .iter_mut()
+        .for_each(|(_, value)| *value = secrets.mask_whole(value, usize::MAX));
     let target = secrets.mask_whole(request.target.as_bytes(), usize::MAX);
     request.target = String::from_utf8_lossy(&target).into_owned();
 }
 
 /// Masks the fields of the body that `selectors` name, and those whose name `is_sensitive`.
 fn mask_fields(request: &mut OwnedRequest, selectors: &[Selector], is_sensitive: fn(&str) -> bool) {
-    let hides_field = |name: &str| is_sensitive(name) || selectors.contains(&Selector::Form(name.to_owned()));
+    let hides_field =
+        |name: &str| is_sensitive(name) || selectors.contains(&Selector::Form(name.to_owned()));
     let part = |value: &[u8]| [b"\r\n\r\n", value, b"\r\n--"].concat();
     let view = View::new(request.request());
-    let fields = view.multipart().iter().filter(|(name, value)| hides_field(name) && !value.is_empty());
-    let hidden: Vec<Vec<u8>> = fields.take(MAX_MASKED_FIELDS).map(|(_, value)| part(value)).collect();
+    let fields = view
+        .multipart()
+        .iter()
+        .filter(|(name, value)| hides_field(name) && !value.is_empty());
+    let hidden: Vec<Vec<u8>> = fields
+        .take(MAX_MASKED_FIELDS)
+        .map(|(_, value)| part(value))
+        .collect();
     for field in hidden {
         request.body = replace(&request.body, &field, &part(MASK.as_bytes()));
     }
@@ -84,27 +107,41 @@ fn mask_fields(request: &mut OwnedRequest, selectors: &[Selector], is_sensitive:
     request.body = body::pairs(&request.body, |name| {
         !is_json && is_sensitive(name) || selectors.contains(&Selector::Form(name.to_owned()))
     });
-    let pointers = selectors
-        .iter()
-        .filter_map(|selector| if let Selector::Json(it) = selector { Some(it) } else { None });
+    let pointers = selectors.iter().filter_map(|selector| {
+        if let Selector::Json(it) = selector {
+            Some(it)
+        } else {
+            None
+        }
+    });
     // A credential without a name, such as a list item, cannot be found by name. Mask the whole body.
-    request.body = match pointers.map(Pointer::last_name).collect::<Option<Vec<&str>>>() {
-        Some(names) => body::json(&request.body, |name| is_sensitive(name) || names.contains(&name)),
+    request.body = match pointers
+        .map(Pointer::last_name)
+        .collect::<Option<Vec<&str>>>()
+    {
+        Some(names) => body::json(&request.body, |name| {
+            is_sensitive(name) || names.contains(&name)
+        }),
         None => MASK.into(),
     };
 }
 
 pub(super) fn masked_target(target: &str, hides: impl Fn(&str) -> bool) -> String {
-    let Some((path, query)) = target.split_once('?') else { return target.to_owned() };
-    format!("{path}?{}", String::from_utf8_lossy(&body::pairs(query.as_bytes(), hides)))
+    let Some((path, query)) = target.split_once('?') else {
+        return target.to_owned();
+    };
+    format!(
+        "{path}?{}",
+        String::from_utf8_lossy(&body::pairs(query.as_bytes(), hides))
+    )
 }
 
 fn is_header(selector: &Selector, header: &str) -> bool {
     match selector {
         Selector::Header(name) => header.eq_ignore_ascii_case(name),
-        Selector::HeaderFamily(stem) => {
-            header.get(..stem.len()).is_some_and(|start| start.eq_ignore_ascii_case(stem))
-        }
+        Selector::HeaderFamily(stem) => header
+            .get(..stem.len())
+            .is_some_and(|start| start.eq_ignore_ascii_case(stem)),
         Selector::Query(_) | Selector::Form(_) | Selector::Json(_) | Selector::Claim(_) => false,
     }
 }
@@ -129,26 +166,38 @@ mod tests {
         let mut request = OwnedRequest {
             method: "POST".into(),
             target: "/in?access_token=some-other-token&x=the-secret-token".into(),
-            headers: vec![pair("AUTHORIZATION", "Bearer x"), pair("X-Other", "a the-secret-token b")],
+            headers: vec![
+                pair("AUTHORIZATION", "Bearer x"),
+                pair("X-Other", "a the-secret-token b"),
+            ],
             body: b"{\"token\":\"the-secret-token\"}".to_vec(),
             remote_addr: None,
         };
         super::credentials(&mut request, &settings, &[], 1 << 16);
         assert_eq!(request.target, "/in?access_token=***&x=***");
-        assert_eq!(request.headers, [pair("AUTHORIZATION", "***"), pair("X-Other", "a *** b")]);
+        assert_eq!(
+            request.headers,
+            [pair("AUTHORIZATION", "***"), pair("X-Other", "a *** b")]
+        );
         assert_eq!(request.body, b"{\"token\":\"***\"}");
     }
 
     #[test]
     fn only_telling_parameters_are_masked_without_settings() {
         let target = |target: &[u8]| Locations::default().target(target);
-        assert_eq!(target(b"/ingest/try?key=abc&a=%2F&K%65y=x"), "/ingest/try?key=***&a=%2F&K%65y=***");
+        assert_eq!(
+            target(b"/ingest/try?key=abc&a=%2F&K%65y=x"),
+            "/ingest/try?key=***&a=%2F&K%65y=***"
+        );
         assert_eq!(target(b"/ingest/try"), "/ingest/try");
     }
 
     #[test]
     fn credentials_sent_to_the_wrong_source_are_masked() {
-        let settings = Settings { verifier: json!("github"), ..Settings::default() };
+        let settings = Settings {
+            verifier: json!("github"),
+            ..Settings::default()
+        };
         let pair = |name: &str, value: &str| (name.as_bytes().to_vec(), value.as_bytes().to_vec());
         let body = br#"{"value":[{"clientState":"of-graph"}], "a": 1}"#;
         let mut request = OwnedRequest {
@@ -166,14 +215,24 @@ mod tests {
         assert_eq!(request.target, "/in?access_token=***&x=1");
         assert_eq!(
             request.headers,
-            [pair("x-gitlab-token", "***"), pair("X-Api-Key", "***"), pair("X-Hub-Signature-256", "s")]
+            [
+                pair("x-gitlab-token", "***"),
+                pair("X-Api-Key", "***"),
+                pair("X-Hub-Signature-256", "s")
+            ]
         );
-        assert_eq!(request.body, br#"{"value":[{"clientState":"***"}], "a": 1}"#);
+        assert_eq!(
+            request.body,
+            br#"{"value":[{"clientState":"***"}], "a": 1}"#
+        );
     }
 
     #[test]
     fn values_named_like_a_credential_are_masked() {
-        let settings = Settings { verifier: json!("github"), ..Settings::default() };
+        let settings = Settings {
+            verifier: json!("github"),
+            ..Settings::default()
+        };
         let masked = |target: &str, body: &str| {
             let mut request = OwnedRequest {
                 method: "POST".into(),
@@ -191,13 +250,22 @@ mod tests {
             r#"{"password":"c","to":{"refreshToken":"d"},"n":"x&token=1","m":2}"#,
         );
         assert_eq!(target, "/in?token=***&x=1&client%5Fsecret=***&Key=***");
-        assert_eq!(body, r#"{"password":"***","to":{"refreshToken":"***"},"n":"x&token=1","m":2}"#);
-        assert_eq!(masked("/in", "a=1&password=c&apikey=d").1, "a=1&password=***&apikey=***");
+        assert_eq!(
+            body,
+            r#"{"password":"***","to":{"refreshToken":"***"},"n":"x&token=1","m":2}"#
+        );
+        assert_eq!(
+            masked("/in", "a=1&password=c&apikey=d").1,
+            "a=1&password=***&apikey=***"
+        );
     }
 
     #[test]
     fn secret_of_another_source_is_masked_in_every_encoding() {
-        let settings = Settings { verifier: json!("github"), ..Settings::default() };
+        let settings = Settings {
+            verifier: json!("github"),
+            ..Settings::default()
+        };
         let pair = |name: &str, value: &str| (name.as_bytes().to_vec(), value.as_bytes().to_vec());
         let mut request = OwnedRequest {
             method: "POST".into(),
@@ -211,10 +279,17 @@ mod tests {
         let mut cut = request.clone();
         super::credentials(&mut request, &settings, &others, 1 << 16);
         assert_eq!(request.target, "/in?own=***");
-        assert_eq!(request.headers, [pair("X-Own", "***"), pair("X-Short", "abc")]);
+        assert_eq!(
+            request.headers,
+            [pair("X-Own", "***"), pair("X-Short", "abc")]
+        );
         assert_eq!(request.body, b"{\"own\":\"***\"}&f=***&tail");
         // A secret that continues beyond the cut is not kept in part.
         super::credentials(&mut cut, &settings, &others, keep);
-        assert!(cut.body.len() <= keep && memmem::find(&cut.body, b"a+b").is_none(), "{:?}", cut.body);
+        assert!(
+            cut.body.len() <= keep && memmem::find(&cut.body, b"a+b").is_none(),
+            "{:?}",
+            cut.body
+        );
     }
 }

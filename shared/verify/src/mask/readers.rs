@@ -16,39 +16,52 @@ type Header = (Vec<u8>, Vec<u8>);
 const HTTP_CREDENTIALS: [&str; 3] = ["authorization", "cookie", "proxy-authorization"];
 
 /// The places of the secrets that presets get in a handshake. No event has them.
-static IN_HANDSHAKES: LazyLock<Vec<String>> =
-    LazyLock::new(|| presets().flat_map(|preset| in_handshakes(preset.verifier)).collect());
+static IN_HANDSHAKES: LazyLock<Vec<String>> = LazyLock::new(|| {
+    presets()
+        .flat_map(|preset| in_handshakes(preset.verifier))
+        .collect()
+});
 
 impl Locations {
     /// Whether this header of a request can be used again for other requests: it has the source's credential, or is
     /// one of HTTP's credentials that the scheme neither reads nor signs.
     pub fn is_reusable(&self, name: &[u8], headers: &[Header]) -> bool {
         self.is_credential_header(name)
-            || HTTP_CREDENTIALS.iter().any(|known| is(name, known)) && !self.is_of_scheme(name, headers)
+            || HTTP_CREDENTIALS.iter().any(|known| is(name, known))
+                && !self.is_of_scheme(name, headers)
     }
 
     /// Masks the reusable headers. Copies nothing if there are none.
     pub fn without_reusable<'h>(&self, headers: &'h [Header]) -> Cow<'h, [Header]> {
-        changed(headers, |name, _| self.is_reusable(name, headers).then(|| MASK.into()))
+        changed(headers, |name, _| {
+            self.is_reusable(name, headers).then(|| MASK.into())
+        })
     }
 
     /// The sender's credentials in a request to a receiver, whose response may repeat them.
     pub fn secrets_in(&self, target: &str, headers: &[Header]) -> Secrets {
         let mut secrets = Secrets::default();
         for (name, value) in headers {
-            let is_of_proxy =
-                self.is_added_by_proxy(name, headers) && is_sensitive_header(&String::from_utf8_lossy(name));
+            let is_of_proxy = self.is_added_by_proxy(name, headers)
+                && is_sensitive_header(&String::from_utf8_lossy(name));
             if !is_of_proxy && !self.is_reusable(name, headers) {
                 continue;
             }
             let text = String::from_utf8_lossy(value);
             secrets.add_header(&text);
-            secrets.add(&String::from_utf8_lossy(&basic_password(value).unwrap_or_default()));
-            let cookies = text.split(';').filter_map(|cookie| Some(cookie.split_once('=')?.1));
-            cookies.filter(|value| value.len() >= MIN_SECRET_LENGTH).for_each(|value| secrets.add(value));
+            secrets.add(&String::from_utf8_lossy(
+                &basic_password(value).unwrap_or_default(),
+            ));
+            let cookies = text
+                .split(';')
+                .filter_map(|cookie| Some(cookie.split_once('=')?.1));
+            cookies
+                .filter(|value| value.len() >= MIN_SECRET_LENGTH)
+                .for_each(|value| secrets.add(value));
         }
         let query = target.split_once('?').unwrap_or_default().1;
-        let decoded = |text: &str| String::from_utf8_lossy(&form::decode(text.as_bytes())).into_owned();
+        let decoded =
+            |text: &str| String::from_utf8_lossy(&form::decode(text.as_bytes())).into_owned();
         for (name, value) in query.split('&').filter_map(|pair| pair.split_once('=')) {
             if self.hides_parameter(&decoded(name)) {
                 secrets.add(value);
@@ -59,8 +72,13 @@ impl Locations {
     }
 
     fn in_body(&self) -> impl Iterator<Item = Selector> {
-        let in_events = self.credentials.iter().filter(|place| !IN_HANDSHAKES.contains(place));
-        in_events.filter_map(|place| Selector::parse(place).ok()).filter(Selector::in_body)
+        let in_events = self
+            .credentials
+            .iter()
+            .filter(|place| !IN_HANDSHAKES.contains(place));
+        in_events
+            .filter_map(|place| Selector::parse(place).ok())
+            .filter(Selector::in_body)
     }
 
     /// Whether events have the source's credential in their body, where every reader gets it.
@@ -102,13 +120,29 @@ mod tests {
             (json!("gitlab"), "x-gitlab-token", true),
             (json!("bearer"), "Authorization", true),
             (json!("netlify"), "X-Webhook-Signature", false),
-            (json!({"preset": "netlify", "body_hash": null}), "X-Webhook-Signature", true),
-            (hmac("header:Authorization", "{body}"), "Authorization", false),
-            (hmac("header:X-Sig", "{header:Cookie}{body}"), "Cookie", false),
+            (
+                json!({"preset": "netlify", "body_hash": null}),
+                "X-Webhook-Signature",
+                true,
+            ),
+            (
+                hmac("header:Authorization", "{body}"),
+                "Authorization",
+                false,
+            ),
+            (
+                hmac("header:X-Sig", "{header:Cookie}{body}"),
+                "Cookie",
+                false,
+            ),
             (hmac("header:X-Sig-{n}", "{url}"), "X-Sig-12", true),
         ] {
             let locations = Locations::from_verifier(&verifier);
-            assert_eq!(locations.is_reusable(name.as_bytes(), &[]), is_reusable, "{verifier} {name}");
+            assert_eq!(
+                locations.is_reusable(name.as_bytes(), &[]),
+                is_reusable,
+                "{verifier} {name}"
+            );
         }
     }
 
@@ -119,9 +153,15 @@ mod tests {
             masked.map(|body| String::from_utf8(body).unwrap())
         };
         let body = r#"{"value":[{"clientState":"key","token":"a"}]}"#;
-        assert_eq!(masked(json!("microsoft_graph"), body), Some(body.replace("key", MASK)));
+        assert_eq!(
+            masked(json!("microsoft_graph"), body),
+            Some(body.replace("key", MASK))
+        );
         assert_eq!(masked(json!("github"), body), None);
-        assert_eq!(masked(json!({"type": "token", "from": "form:pin"}), "a=1&pin=2").unwrap(), "a=1&pin=***");
+        assert_eq!(
+            masked(json!({"type": "token", "from": "form:pin"}), "a=1&pin=2").unwrap(),
+            "a=1&pin=***"
+        );
         assert!(!Locations::from_verifier(&json!("notion")).has_credential_in_body());
     }
 }

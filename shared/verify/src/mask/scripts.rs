@@ -9,7 +9,11 @@ type Header = (Vec<u8>, Vec<u8>);
 impl Locations {
     /// Returns a test for the names of the headers that scripts must not see: credentials, and headers with a copy of
     /// one. `target` and `headers` are those of the stored event.
-    pub fn hidden_from_scripts(&self, target: &[u8], headers: &[Header]) -> impl Fn(&[u8]) -> bool + Sync {
+    pub fn hidden_from_scripts(
+        &self,
+        target: &[u8],
+        headers: &[Header],
+    ) -> impl Fn(&[u8]) -> bool + Sync {
         let masked = self.without_proxy_secrets(target, headers);
         // Looks for the mask and not for a change, because the copies in a stream message are already masked.
         let copies = headers
@@ -18,7 +22,10 @@ impl Locations {
             .filter(|(_, (_, value))| memmem::find(value, MASK.as_bytes()).is_some());
         let with_copies: Vec<&[u8]> = copies.map(|((name, _), _)| name.as_slice()).collect();
         move |name| {
-            self.hides_header(name) || with_copies.iter().any(|known| known.eq_ignore_ascii_case(name))
+            self.hides_header(name)
+                || with_copies
+                    .iter()
+                    .any(|known| known.eq_ignore_ascii_case(name))
         }
     }
 
@@ -34,7 +41,9 @@ impl Locations {
         changed_headers: &[String],
     ) -> bool {
         let is_broken = changed_body_or_method
-            || changed_headers.iter().any(|name| self.is_of_scheme(name.as_bytes(), headers));
+            || changed_headers
+                .iter()
+                .any(|name| self.is_of_scheme(name.as_bytes(), headers));
         if is_broken {
             headers.retain(|(name, _)| {
                 let name = String::from_utf8_lossy(name).to_ascii_lowercase();
@@ -59,31 +68,51 @@ mod tests {
     use serde_json::json;
 
     fn headers(lines: &[(&str, &str)]) -> Vec<Header> {
-        lines.iter().map(|(name, value)| (name.as_bytes().to_vec(), value.as_bytes().to_vec())).collect()
+        lines
+            .iter()
+            .map(|(name, value)| (name.as_bytes().to_vec(), value.as_bytes().to_vec()))
+            .collect()
     }
 
     #[test]
     fn signature_is_removed_only_if_a_script_breaks_it() {
-        let verifier = json!({"combine": "all", "of": ["slack", {"type": "token", "from": "header:X-Pass"}]});
+        let verifier =
+            json!({"combine": "all", "of": ["slack", {"type": "token", "from": "header:X-Pass"}]});
         let locations = Locations::from_verifier(&verifier);
-        let (time, all) = ("X-Slack-Request-Timestamp", ["X-Slack-Signature", "X-Old-Signature", "X-Pass"]);
+        let (time, all) = (
+            "X-Slack-Request-Timestamp",
+            ["X-Slack-Signature", "X-Old-Signature", "X-Pass"],
+        );
         let left = |body: bool, changed: &str| {
             let mut request = headers(&[(time, "1"), (all[0], "a"), (all[1], "b"), (all[2], "c")]);
-            let is_broken = locations.remove_broken_signature(&mut request, body, &[changed.to_lowercase()]);
-            let names: Vec<_> = request.iter().map(|(name, _)| String::from_utf8_lossy(name)).collect();
+            let is_broken =
+                locations.remove_broken_signature(&mut request, body, &[changed.to_lowercase()]);
+            let names: Vec<_> = request
+                .iter()
+                .map(|(name, _)| String::from_utf8_lossy(name))
+                .collect();
             (is_broken, names.join(" "))
         };
-        assert_eq!(left(false, "X-Team"), (false, format!("{time} {}", all.join(" "))));
+        assert_eq!(
+            left(false, "X-Team"),
+            (false, format!("{time} {}", all.join(" ")))
+        );
         assert_eq!(left(true, "X-Team"), (true, "X-Pass".to_owned()));
         assert_eq!(left(false, time), (true, format!("{time} X-Pass")));
     }
 
     #[test]
     fn credentials_and_their_copies_are_hidden_from_scripts() {
-        let locations = Locations::from_verifier(&json!({"type": "token", "from": "header:X-Pass"}));
-        let request = headers(&[("X-Pass", "password-1"), ("X-Copy", "is password-1"), ("X-Team", "a")]);
+        let locations =
+            Locations::from_verifier(&json!({"type": "token", "from": "header:X-Pass"}));
+        let request = headers(&[
+            ("X-Pass", "password-1"),
+            ("X-Copy", "is password-1"),
+            ("X-Team", "a"),
+        ]);
         let is_hidden = locations.hidden_from_scripts(b"/ingest/a", &request);
-        let hidden = ["x-pass", "x-copy", "x-api-key", "x-team"].map(|name| is_hidden(name.as_bytes()));
+        let hidden =
+            ["x-pass", "x-copy", "x-api-key", "x-team"].map(|name| is_hidden(name.as_bytes()));
         assert_eq!(hidden, [true, true, true, false]);
     }
 }

@@ -43,20 +43,26 @@ impl Secrets {
     pub fn add_query(&mut self, url: &str) {
         let Ok(url) = Url::parse(url) else { return };
         let pairs = url.query().unwrap_or_default().split('&');
-        let encoded = pairs.map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value).into());
+        let encoded =
+            pairs.map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value).into());
         let values = url.query_pairs().map(|(_, value)| value).chain(encoded);
-        values.filter(|value| value.len() >= MIN_URL_SECRET_LENGTH).for_each(|value| self.add(&value));
+        values
+            .filter(|value| value.len() >= MIN_URL_SECRET_LENGTH)
+            .for_each(|value| self.add(&value));
     }
 
     /// Adds the parts of a path and query one by one, because servers repeat them in any encoding.
     pub fn add_target(&mut self, target: &str) {
         let parts = target.split(['/', '?', '&', '=']);
-        parts.filter(|part| part.len() >= MIN_URL_SECRET_LENGTH).for_each(|part| self.add(part));
+        parts
+            .filter(|part| part.len() >= MIN_URL_SECRET_LENGTH)
+            .for_each(|part| self.add(part));
     }
 
     /// The whole text without the secrets.
     pub fn mask(&self, text: &str) -> String {
-        String::from_utf8_lossy(&masked(text.as_bytes(), text.len(), [self].into_iter())).into_owned()
+        String::from_utf8_lossy(&masked(text.as_bytes(), text.len(), [self].into_iter()))
+            .into_owned()
     }
 
     /// As [`masked`], but only for whole secrets. Whoever chooses the end of a text could otherwise guess a secret
@@ -68,20 +74,33 @@ impl Secrets {
 
 /// The first `limit` bytes of `body` without the secrets, including one that only begins within the limit. A body that
 /// was cut off can end inside a secret, so that beginning is masked too.
-pub fn masked<'a>(body: &[u8], limit: usize, secrets: impl Iterator<Item = &'a Secrets>) -> Vec<u8> {
-    replace(body, limit, &secrets.flat_map(|secrets| &secrets.0).collect::<Vec<_>>(), true)
+pub fn masked<'a>(
+    body: &[u8],
+    limit: usize,
+    secrets: impl Iterator<Item = &'a Secrets>,
+) -> Vec<u8> {
+    replace(
+        body,
+        limit,
+        &secrets.flat_map(|secrets| &secrets.0).collect::<Vec<_>>(),
+        true,
+    )
 }
 
 fn replace(text: &[u8], limit: usize, secrets: &[&Vec<u8>], may_be_cut: bool) -> Vec<u8> {
     let start = &text[..text.len().min(limit)];
-    let Some(longest) = secrets.iter().map(|secret| secret.len()).max() else { return start.to_vec() };
+    let Some(longest) = secrets.iter().map(|secret| secret.len()).max() else {
+        return start.to_vec();
+    };
     let text = &text[..text.len().min(start.len() + longest * MAX_ENCODED_LENGTH)];
     // For each byte, where the longest secret that begins there ends.
     let mut ends = vec![0; start.len()];
     each_reading(text, &mut |reading| {
         for secret in secrets {
-            let cut =
-                may_be_cut.then(|| cut_secret(reading, secret)).flatten().map(|from| (from, text.len()));
+            let cut = may_be_cut
+                .then(|| cut_secret(reading, secret))
+                .flatten()
+                .map(|from| (from, text.len()));
             for (from, until) in occurrences(reading, secret).into_iter().chain(cut) {
                 if let Some(end) = ends.get_mut(from) {
                     *end = until.max(*end);
@@ -92,7 +111,11 @@ fn replace(text: &[u8], limit: usize, secrets: &[&Vec<u8>], may_be_cut: bool) ->
     let (mut shown, mut hidden_until) = (Vec::new(), 0);
     for (at, (byte, end)) in start.iter().zip(ends).enumerate() {
         if at >= hidden_until {
-            shown.extend_from_slice(if end > at { MASK.as_bytes() } else { std::slice::from_ref(byte) });
+            shown.extend_from_slice(if end > at {
+                MASK.as_bytes()
+            } else {
+                std::slice::from_ref(byte)
+            });
         }
         hidden_until = hidden_until.max(end);
     }
@@ -105,12 +128,15 @@ fn occurrences(reading: &Decoded, secret: &[u8]) -> Vec<(usize, usize)> {
     let finder = Finder::new(secret);
     let next = |from: usize| Some(from + finder.find(&reading.bytes[from..])?);
     let starts = std::iter::successors(next(0), |at| next(at + 1));
-    starts.map(|at| (reading.offsets[at], reading.offsets[at + secret.len()])).collect()
+    starts
+        .map(|at| (reading.offsets[at], reading.offsets[at + secret.len()]))
+        .collect()
 }
 
 /// Where the secret begins in the encoded text, if the text ends inside it.
 fn cut_secret(reading: &Decoded, secret: &[u8]) -> Option<usize> {
-    let length = (MIN_LENGTH..secret.len()).rfind(|length| reading.bytes.ends_with(&secret[..*length]))?;
+    let length =
+        (MIN_LENGTH..secret.len()).rfind(|length| reading.bytes.ends_with(&secret[..*length]))?;
     Some(reading.offsets[reading.bytes.len() - length])
 }
 
@@ -156,7 +182,11 @@ mod tests {
         ] {
             let mut secrets = Secrets::default();
             secrets.add(secret);
-            assert_eq!(secrets.mask(&format!("a%20b <{echo}> 5%")), "a%20b <***> 5%", "{echo}");
+            assert_eq!(
+                secrets.mask(&format!("a%20b <{echo}> 5%")),
+                "a%20b <***> 5%",
+                "{echo}"
+            );
         }
     }
 
@@ -164,7 +194,11 @@ mod tests {
     fn text_that_ends_inside_an_escape_reveals_no_beginning() {
         let mut secrets = Secrets::default();
         secrets.add("SEKRET/a+b=c");
-        for text in ["got SEKRET%2Fa%2", r"got SEKRET\/a\u00", "got SEKRET%252Fa%25"] {
+        for text in [
+            "got SEKRET%2Fa%2",
+            r"got SEKRET\/a\u00",
+            "got SEKRET%252Fa%25",
+        ] {
             assert_eq!(secrets.mask(text), "got ***");
             assert_eq!(secrets.mask_whole(text.as_bytes(), 99), text.as_bytes());
         }

@@ -16,7 +16,9 @@ impl Address {
     pub(crate) fn new(own: Option<&str>, base: Option<&str>) -> Result<Self, SettingsError> {
         if let Some(own) = own {
             absolute(own)?;
-            return Ok(Self::Own(own.split('#').next().unwrap_or_default().to_owned()));
+            return Ok(Self::Own(
+                own.split('#').next().unwrap_or_default().to_owned(),
+            ));
         }
         match base {
             Some(base) => {
@@ -68,7 +70,9 @@ pub(crate) fn path_and_query(address: &str) -> &str {
 /// Scheme, host and port of a URL.
 pub(crate) fn origin(address: &str) -> &str {
     // For a URL without a path, `path_and_query` returns `/`, which is not part of the URL.
-    address.strip_suffix(path_and_query(address)).unwrap_or(address)
+    address
+        .strip_suffix(path_and_query(address))
+        .unwrap_or(address)
 }
 
 #[cfg(test)]

@@ -18,19 +18,27 @@ const MAX_PART_HEAD_BYTES: usize = 512;
 /// Splits at `&`, then at the first `=`. `+` is a space, `%xx` a byte. Invalid escapes stay as they are. A text with
 /// too many pairs returns none at all, because pairs that were left out would escape verification.
 pub(crate) fn pairs(text: &[u8]) -> Vec<Pair> {
-    encoded_pairs(text).map(|(name, value)| (decode(name), decode(value))).collect()
+    encoded_pairs(text)
+        .map(|(name, value)| (decode(name), decode(value)))
+        .collect()
 }
 
 /// As [`pairs`], without decoding or copying.
 pub(crate) fn encoded_pairs(text: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
-    let text = if memchr_iter(b'&', text).nth(MAX_PAIRS - 1).is_some() { b"" } else { text };
+    let text = if memchr_iter(b'&', text).nth(MAX_PAIRS - 1).is_some() {
+        b""
+    } else {
+        text
+    };
     let mut start = 0;
     let pieces = memchr_iter(b'&', text).chain([text.len()]);
     let pieces = pieces.map(move |end| &text[std::mem::replace(&mut start, end + 1)..end]);
-    pieces.filter(|piece| !piece.is_empty()).map(|piece| match memchr(b'=', piece) {
-        Some(at) => (&piece[..at], &piece[at + 1..]),
-        None => (piece, &piece[..0]),
-    })
+    pieces
+        .filter(|piece| !piece.is_empty())
+        .map(|piece| match memchr(b'=', piece) {
+            Some(at) => (&piece[..at], &piece[at + 1..]),
+            None => (piece, &piece[..0]),
+        })
 }
 
 /// Whether `encoded` decodes to `name`.
@@ -62,13 +70,23 @@ fn field(part: &[u8]) -> Option<Part<'_>> {
     let length = memmem::find(&part[..part.len().min(MAX_PART_HEAD_BYTES)], b"\r\n\r\n")? + 4;
     let alone = Ok::<_, Infallible>([b"--b", &part[..length], b"\r\n--b--"].concat());
     // The text is in memory, so nothing waits.
-    let field = multer::Multipart::new(stream::iter([alone]), "b").next_field().now_or_never()?.ok()??;
-    field.file_name().is_none().then_some((field.name()?.to_owned(), &part[length..]))
+    let field = multer::Multipart::new(stream::iter([alone]), "b")
+        .next_field()
+        .now_or_never()?
+        .ok()??;
+    field
+        .file_name()
+        .is_none()
+        .then_some((field.name()?.to_owned(), &part[length..]))
 }
 
 pub(crate) fn decode(text: &[u8]) -> Vec<u8> {
     let spaced: Cow<'_, [u8]> = if text.contains(&b'+') {
-        Cow::Owned(text.iter().map(|b| if *b == b'+' { b' ' } else { *b }).collect())
+        Cow::Owned(
+            text.iter()
+                .map(|b| if *b == b'+' { b' ' } else { *b })
+                .collect(),
+        )
     } else {
         Cow::Borrowed(text)
     };
@@ -82,8 +100,12 @@ mod tests {
     #[test]
     fn pairs_are_split_and_decoded() {
         let got = pairs(b"a=1+2&b=%2B%zz&&c&d==x");
-        let want: Vec<(&[u8], &[u8])> = vec![(b"a", b"1 2"), (b"b", b"+%zz"), (b"c", b""), (b"d", b"=x")];
-        let got: Vec<(&[u8], &[u8])> = got.iter().map(|(a, b)| (a.as_slice(), b.as_slice())).collect();
+        let want: Vec<(&[u8], &[u8])> =
+            vec![(b"a", b"1 2"), (b"b", b"+%zz"), (b"c", b""), (b"d", b"=x")];
+        let got: Vec<(&[u8], &[u8])> = got
+            .iter()
+            .map(|(a, b)| (a.as_slice(), b.as_slice()))
+            .collect();
         assert_eq!(got, want);
     }
 }

@@ -22,7 +22,9 @@ impl<'t> Json<'t> {
         if text.len() > MAX_DEPTH && depth(text) > MAX_DEPTH {
             return None;
         }
-        serde_json::from_slice::<&RawValue>(without_mark(text)).ok().map(|raw| Self(raw.get()))
+        serde_json::from_slice::<&RawValue>(without_mark(text))
+            .ok()
+            .map(|raw| Self(raw.get()))
     }
 
     /// The value as it is written.
@@ -61,7 +63,9 @@ impl<'t> Json<'t> {
         let mut found = None;
         self.for_each(|name, value| {
             if found.is_none() && value.0.starts_with(['{', '[']) {
-                found = name.and_then(Self::text).filter(|name| !except.iter().any(|other| other == name));
+                found = name
+                    .and_then(Self::text)
+                    .filter(|name| !except.iter().any(|other| other == name));
             }
         });
         found
@@ -71,11 +75,17 @@ impl<'t> Json<'t> {
     pub(crate) fn text(self) -> Option<Cow<'t, str>> {
         let characters = self.characters()?;
         let written = characters.0.as_str();
-        Some(if written.contains('\\') { Cow::Owned(characters.collect()) } else { Cow::Borrowed(written) })
+        Some(if written.contains('\\') {
+            Cow::Owned(characters.collect())
+        } else {
+            Cow::Borrowed(written)
+        })
     }
 
     fn characters(self) -> Option<Characters<'t>> {
-        Some(Characters(self.0.strip_prefix('"')?.strip_suffix('"')?.chars()))
+        Some(Characters(
+            self.0.strip_prefix('"')?.strip_suffix('"')?.chars(),
+        ))
     }
 
     /// A text, or a number exactly as it is written, because that is what was signed. `None` for any other type.
@@ -84,7 +94,9 @@ impl<'t> Json<'t> {
     /// The text or number is longer than [`MAX_DECODED_BYTES`].
     pub(crate) fn scalar(self) -> Result<Option<Cow<'t, [u8]>>, TooLong> {
         Ok(match self.0.as_bytes() {
-            [b'"' | b'-' | b'0'..=b'9', ..] if self.0.len() > MAX_DECODED_BYTES => return Err(TooLong),
+            [b'"' | b'-' | b'0'..=b'9', ..] if self.0.len() > MAX_DECODED_BYTES => {
+                return Err(TooLong);
+            }
             number @ [b'-' | b'0'..=b'9', ..] => Some(Cow::Borrowed(number)),
             _ => self.text().map(|text| match text {
                 Cow::Borrowed(text) => Cow::Borrowed(text.as_bytes()),
@@ -125,7 +137,9 @@ impl Iterator for Characters<'_> {
             });
         };
         let units = [first].into_iter().chain(unit(&rest[UNIT_BYTES..]));
-        let decoded = char::decode_utf16(units).next()?.unwrap_or(char::REPLACEMENT_CHARACTER);
+        let decoded = char::decode_utf16(units)
+            .next()?
+            .unwrap_or(char::REPLACEMENT_CHARACTER);
         self.0 = rest[UNIT_BYTES * decoded.len_utf16()..].chars();
         Some(decoded)
     }
@@ -199,20 +213,27 @@ mod tests {
     use serde_json::{Value, json};
 
     fn found(text: &str, path: &[&str]) -> Option<String> {
-        let value = Json::parse(text.as_bytes())?.at(path.iter().copied())?.scalar().ok()??;
+        let value = Json::parse(text.as_bytes())?
+            .at(path.iter().copied())?
+            .scalar()
+            .ok()??;
         Some(String::from_utf8_lossy(&value).into_owned())
     }
 
     #[test]
     fn find_reaches_fields_at_any_depth() {
-        let text = r#" {"a" : {"x":["}", {"y\"":1}], "id": "one"}, "b":[10, {"c":"zwei"}], "t":-1.50} "#;
+        let text =
+            r#" {"a" : {"x":["}", {"y\"":1}], "id": "one"}, "b":[10, {"c":"zwei"}], "t":-1.50} "#;
         assert_eq!(found(text, &["a", "id"]).as_deref(), Some("one"));
         assert_eq!(found(text, &["b", "1", "c"]).as_deref(), Some("zwei"));
         assert_eq!(found(text, &["b", "0"]).as_deref(), Some("10"));
         assert_eq!(found(text, &["t"]).as_deref(), Some("-1.50"));
         assert_eq!(found(text, &["a"]), None);
         assert_eq!(found(text, &["b", "2"]), None);
-        assert_eq!(found(r#"{"a":true,"b":null,"c":"\u00eb\n"}"#, &["c"]).as_deref(), Some("ë\n"));
+        assert_eq!(
+            found(r#"{"a":true,"b":null,"c":"\u00eb\n"}"#, &["c"]).as_deref(),
+            Some("ë\n")
+        );
         assert_eq!(found(r#"{"a":1,"\u0061":2}"#, &["a"]).as_deref(), Some("2"));
         for broken in ["", "{", "{\"a\":", "[", "{a:1}", "{\"a\":1"] {
             assert_eq!(found(broken, &["a"]), None, "{broken}");
@@ -262,7 +283,13 @@ mod tests {
         ] {
             assert_eq!(found(text, &["a"]).as_deref(), Some(wanted), "{text}");
         }
-        for text in [r#"{"a":"\ud83"}"#, r#"{"a":"\u+123\ud83d"}"#, "\\", r"\u", r#"{"a":"\ud83d"#] {
+        for text in [
+            r#"{"a":"\ud83"}"#,
+            r#"{"a":"\u+123\ud83d"}"#,
+            "\\",
+            r"\u",
+            r#"{"a":"\ud83d"#,
+        ] {
             assert_eq!(found(text, &["a"]), None, "{text}");
         }
     }

@@ -24,7 +24,10 @@ pub(crate) struct TooLong;
 
 impl TooLong {
     pub(crate) fn rejection(self, what: impl std::fmt::Display) -> Rejection {
-        Rejection::malformed(format!("{what} is longer than {} MiB", MAX_DECODED_BYTES >> 20))
+        Rejection::malformed(format!(
+            "{what} is longer than {} MiB",
+            MAX_DECODED_BYTES >> 20
+        ))
     }
 }
 
@@ -89,12 +92,20 @@ impl<'a> View<'a> {
     /// # Errors
     /// The body is longer than [`MAX_DECODED_BYTES`].
     pub(crate) fn expect_short_body(&self) -> Result<(), Rejection> {
-        if self.request.body.len() > MAX_DECODED_BYTES { Err(TooLong.rejection("the body")) } else { Ok(()) }
+        if self.request.body.len() > MAX_DECODED_BYTES {
+            Err(TooLong.rejection("the body"))
+        } else {
+            Ok(())
+        }
     }
 
     /// The body, unless its content type says that it is no URL-encoded form.
     pub(crate) fn form(&self) -> &'a [u8] {
-        if self.may_be_form() { self.request.body } else { b"" }
+        if self.may_be_form() {
+            self.request.body
+        } else {
+            b""
+        }
     }
 
     /// The fields of a multipart form. The body can also have files.
@@ -104,10 +115,11 @@ impl<'a> View<'a> {
     }
 
     pub(crate) fn query(&self) -> &[Pair] {
-        self.query.get_or_init(|| match self.request.target.split_once('?') {
-            Some((_, query)) => form::pairs(query.as_bytes()),
-            None => Vec::new(),
-        })
+        self.query
+            .get_or_init(|| match self.request.target.split_once('?') {
+                Some((_, query)) => form::pairs(query.as_bytes()),
+                None => Vec::new(),
+            })
     }
 
     /// Whether the event's data is in the query instead of a body.
@@ -118,41 +130,66 @@ impl<'a> View<'a> {
     fn may_be_form(&self) -> bool {
         const FORM: &[u8] = b"application/x-www-form-urlencoded";
         match self.header_lines("content-type").next() {
-            Some(value) => value.len() >= FORM.len() && media_type(value).eq_ignore_ascii_case(FORM),
+            Some(value) => {
+                value.len() >= FORM.len() && media_type(value).eq_ignore_ascii_case(FORM)
+            }
             None => true,
         }
     }
 
     /// All non-empty values of a header, trimmed, in the order received.
-    pub(crate) fn header_lines<'s>(&self, name: &'s str) -> impl Iterator<Item = &'a [u8]> + use<'a, 's> {
+    pub(crate) fn header_lines<'s>(
+        &self,
+        name: &'s str,
+    ) -> impl Iterator<Item = &'a [u8]> + use<'a, 's> {
         let lines = self.request.headers.iter();
         let lines = lines.filter(move |(key, _)| key.eq_ignore_ascii_case(name.as_bytes()));
-        lines.map(|(_, value)| trim(value)).filter(|value| !value.is_empty())
+        lines
+            .map(|(_, value)| trim(value))
+            .filter(|value| !value.is_empty())
     }
 
     /// The value of a header that must not have two different values.
     pub(crate) fn header(&self, name: &str) -> Result<Option<Cow<'a, [u8]>>, Rejection> {
-        single(self.header_lines(name), || format!("header {name}")).map(|found| found.map(Cow::Borrowed))
+        single(self.header_lines(name), || format!("header {name}"))
+            .map(|found| found.map(Cow::Borrowed))
     }
 
     pub(crate) fn required_header(&self, name: &str) -> Result<Cow<'a, [u8]>, Rejection> {
-        self.header(name)?.ok_or_else(|| Rejection::missing(format!("header {name}")))
+        self.header(name)?
+            .ok_or_else(|| Rejection::missing(format!("header {name}")))
     }
 
     pub(crate) fn query_value(&self, name: &str) -> Result<Option<Cow<'_, [u8]>>, Rejection> {
-        let values = self.query().iter().filter(|(key, _)| key == name.as_bytes()).map(|(_, v)| v.as_slice());
+        let values = self
+            .query()
+            .iter()
+            .filter(|(key, _)| key == name.as_bytes())
+            .map(|(_, v)| v.as_slice());
         single(values, || format!("query parameter {name}")).map(|found| found.map(Cow::Borrowed))
     }
 
     pub(crate) fn form_value(&self, name: &str) -> Result<Option<Cow<'_, [u8]>>, Rejection> {
         let what = || format!("form field {name}");
-        let encoded = || form::encoded_pairs(self.form()).filter(|(key, _)| form::is_encoded(key, name));
-        let parts = || self.multipart().iter().filter(|(key, _)| key == name).map(|(_, value)| *value);
-        if encoded().map(|(_, value)| value).chain(parts()).any(|value| value.len() > MAX_DECODED_BYTES) {
+        let encoded =
+            || form::encoded_pairs(self.form()).filter(|(key, _)| form::is_encoded(key, name));
+        let parts = || {
+            self.multipart()
+                .iter()
+                .filter(|(key, _)| key == name)
+                .map(|(_, value)| *value)
+        };
+        if encoded()
+            .map(|(_, value)| value)
+            .chain(parts())
+            .any(|value| value.len() > MAX_DECODED_BYTES)
+        {
             return Err(TooLong.rejection(what()));
         }
         single(
-            encoded().map(|(_, value)| Cow::Owned(form::decode(value))).chain(parts().map(Cow::Borrowed)),
+            encoded()
+                .map(|(_, value)| Cow::Owned(form::decode(value)))
+                .chain(parts().map(Cow::Borrowed)),
             what,
         )
     }
@@ -163,9 +200,10 @@ fn single<T: PartialEq>(
     what: impl FnOnce() -> String,
 ) -> Result<Option<T>, Rejection> {
     match values.next() {
-        Some(first) if values.any(|value| value != first) => {
-            Err(Rejection::malformed(format!("{} appears twice with different values", what())))
-        }
+        Some(first) if values.any(|value| value != first) => Err(Rejection::malformed(format!(
+            "{} appears twice with different values",
+            what()
+        ))),
         found => Ok(found),
     }
 }
@@ -177,5 +215,9 @@ pub(crate) fn trim(value: &[u8]) -> &[u8] {
 
 /// A `Content-Type` without its parameters.
 pub(crate) fn media_type(value: &[u8]) -> &[u8] {
-    value.split(|b| *b == b';').next().unwrap_or_default().trim_ascii()
+    value
+        .split(|b| *b == b';')
+        .next()
+        .unwrap_or_default()
+        .trim_ascii()
 }

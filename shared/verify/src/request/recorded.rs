@@ -73,7 +73,10 @@ fn post() -> String {
 fn sender<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<IpAddr>, D::Error> {
     let text: Option<String> = Option::deserialize(deserializer)?;
     let text = text.as_deref().map(str::trim).unwrap_or_default();
-    Ok(text.parse().or_else(|_| text.parse::<SocketAddr>().map(|address| address.ip())).ok())
+    Ok(text
+        .parse()
+        .or_else(|_| text.parse::<SocketAddr>().map(|address| address.ip()))
+        .ok())
 }
 
 /// Replaces keys of a verifier. Nested tables are merged key by key.
@@ -127,9 +130,13 @@ impl Recorded {
     /// Names the invalid key, but never its value, which may be a secret.
     pub fn read(text: &[u8]) -> Result<Self, RecordError> {
         let value: Value = serde_json::from_slice(text).map_err(RecordError::NotJson)?;
-        let Value::Object(mut record) = value else { return Err(RecordError::NotAnObject) };
+        let Value::Object(mut record) = value else {
+            return Err(RecordError::NotAnObject);
+        };
         // `null` means no limit for these two, and is the same as a missing key for all others.
-        record.retain(|key, value| !value.is_null() || matches!(key.as_str(), "tolerance" | "max_future"));
+        record.retain(|key, value| {
+            !value.is_null() || matches!(key.as_str(), "tolerance" | "max_future")
+        });
         for (key, value) in &record {
             if Self::deserialize(json!({key: value})).is_err() {
                 let expected = match key.as_str() {
@@ -138,10 +145,14 @@ impl Recorded {
                     "now" => "a number of seconds since 1970",
                     _ => "a string",
                 };
-                return Err(RecordError::WrongType { key: key.clone(), expected });
+                return Err(RecordError::WrongType {
+                    key: key.clone(),
+                    expected,
+                });
             }
         }
-        let recorded = Self::deserialize(Value::Object(record)).map_err(|_| RecordError::InvalidKeys)?;
+        let recorded =
+            Self::deserialize(Value::Object(record)).map_err(|_| RecordError::InvalidKeys)?;
         match (recorded.now, recorded.timestamp()) {
             (Some(_), None) => Err(RecordError::TimeOutOfRange),
             _ => Ok(recorded),
@@ -153,12 +164,21 @@ impl Recorded {
     /// # Errors
     /// When the body is not base64.
     pub fn parts(&self) -> Result<OwnedRequest, RecordError> {
-        let body = Encoding::Base64.decode(self.body_base64.as_bytes()).ok_or(RecordError::InvalidBody)?;
+        let body = Encoding::Base64
+            .decode(self.body_base64.as_bytes())
+            .ok_or(RecordError::InvalidBody)?;
         let bytes = |text: &str| text.as_bytes().to_vec();
         Ok(OwnedRequest {
             method: self.method.clone(),
-            target: self.address().map_or("/", address::path_and_query).to_owned(),
-            headers: self.headers.iter().map(|(name, value)| (bytes(name), bytes(value))).collect(),
+            target: self
+                .address()
+                .map_or("/", address::path_and_query)
+                .to_owned(),
+            headers: self
+                .headers
+                .iter()
+                .map(|(name, value)| (bytes(name), bytes(value)))
+                .collect(),
             body,
             remote_addr: self.remote_addr,
         })
@@ -186,7 +206,11 @@ impl Recorded {
                 .map(str::to_owned),
             verify_token: self.verify_token.as_deref().map(Secret::from),
             allowed_origins: self.allowed_origins.clone(),
-            allow: self.allow.iter().filter_map(|text| network(text).ok()).collect(),
+            allow: self
+                .allow
+                .iter()
+                .filter_map(|text| network(text).ok())
+                .collect(),
             ..Settings::default()
         }
     }
@@ -194,11 +218,17 @@ impl Recorded {
     /// If all secrets are empty, the source has none yet. A single empty one among others stays, and is reported as a
     /// error.
     fn secrets(&self) -> Vec<Secret> {
-        let texts = self.secrets.clone().unwrap_or_else(|| self.secret.clone().into_iter().collect());
+        let texts = self
+            .secrets
+            .clone()
+            .unwrap_or_else(|| self.secret.clone().into_iter().collect());
         if texts.iter().all(String::is_empty) {
             return Vec::new();
         }
-        texts.iter().map(|text| Secret::from(text.as_str())).collect()
+        texts
+            .iter()
+            .map(|text| Secret::from(text.as_str()))
+            .collect()
     }
 
     /// The record's `config`, or else its `provider`, with the record's other settings applied.
@@ -216,8 +246,16 @@ impl Recorded {
             (None, None) => return Value::Null,
         };
         let mut keys = self.time_limits(&verifier);
-        keys.extend(self.public_key.iter().map(|key| ("public_key".into(), json!(key))));
-        keys.extend(self.cert_pem.iter().map(|pem| ("certificate".into(), json!(pem))));
+        keys.extend(
+            self.public_key
+                .iter()
+                .map(|key| ("public_key".into(), json!(key))),
+        );
+        keys.extend(
+            self.cert_pem
+                .iter()
+                .map(|pem| ("certificate".into(), json!(pem))),
+        );
         // Passes an invalid list on to the verifier, which reports the error.
         if self.allow.iter().any(|text| network(text).is_err()) {
             keys.insert("allow".into(), json!(self.allow));
@@ -229,11 +267,18 @@ impl Recorded {
     fn time_limits(&self, verifier: &Value) -> Map<String, Value> {
         let future = self.max_future.as_ref().or(self.tolerance.as_ref());
         let limits = [("max_age", self.tolerance.as_ref()), ("max_future", future)];
-        let limits: Map<String, Value> =
-            limits.into_iter().filter_map(|(key, limit)| Some((key.to_owned(), limit?.clone()))).collect();
-        let has_time = plan::tables(verifier).iter().any(|table| table.map.contains_key("timestamp"));
+        let limits: Map<String, Value> = limits
+            .into_iter()
+            .filter_map(|(key, limit)| Some((key.to_owned(), limit?.clone())))
+            .collect();
+        let has_time = plan::tables(verifier)
+            .iter()
+            .any(|table| table.map.contains_key("timestamp"));
         let applies = has_time && !limits.is_empty();
-        applies.then(|| ("timestamp".to_owned(), limits.into())).into_iter().collect()
+        applies
+            .then(|| ("timestamp".to_owned(), limits.into()))
+            .into_iter()
+            .collect()
     }
 }
 
@@ -244,8 +289,14 @@ mod tests {
     #[test]
     fn error_names_the_key_but_not_the_value() {
         for (record, message) in [
-            (json!({"secrets": "topsecret"}), "`secrets` must be a list of strings"),
-            (json!({"method": "POST", "secret": {"x": "topsecret"}}), "`secret` must be a string"),
+            (
+                json!({"secrets": "topsecret"}),
+                "`secrets` must be a list of strings",
+            ),
+            (
+                json!({"method": "POST", "secret": {"x": "topsecret"}}),
+                "`secret` must be a string",
+            ),
             (
                 json!({"headers": [["topsecret"]]}),
                 "`headers` must be a list of pairs of texts, [[name, value], …]",
@@ -254,12 +305,19 @@ mod tests {
             (json!([]), "must be one JSON object"),
         ] {
             assert_eq!(
-                Recorded::read(record.to_string().as_bytes()).unwrap_err().to_string(),
+                Recorded::read(record.to_string().as_bytes())
+                    .unwrap_err()
+                    .to_string(),
                 message,
                 "{record}"
             );
         }
-        assert!(Recorded::read(b"{").unwrap_err().to_string().starts_with("not JSON: "));
+        assert!(
+            Recorded::read(b"{")
+                .unwrap_err()
+                .to_string()
+                .starts_with("not JSON: ")
+        );
         assert!(Recorded::read(br#"{"method": null, "more": 1}"#).is_ok());
     }
 
@@ -269,10 +327,14 @@ mod tests {
         let verifier = |config: Value| {
             let mut record = overrides.clone();
             record["config"] = config;
-            Recorded::read(record.to_string().as_bytes()).unwrap().settings().verifier
+            Recorded::read(record.to_string().as_bytes())
+                .unwrap()
+                .settings()
+                .verifier
         };
         let limits = json!({"max_age": 10, "max_future": 10});
-        let whole = json!({"preset": "stripe", "public_key": "p", "certificate": "c", "timestamp": limits});
+        let whole =
+            json!({"preset": "stripe", "public_key": "p", "certificate": "c", "timestamp": limits});
         assert_eq!(verifier(json!("stripe")), whole);
         assert_eq!(verifier(json!({"preset": "stripe"})), whole);
         assert_eq!(

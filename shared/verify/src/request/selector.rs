@@ -65,8 +65,11 @@ impl Selector {
             Self::HeaderFamily(_) => self.all(view).into_iter().next(),
             Self::Query(name) => view.query_value(name)?,
             Self::Form(name) => view.form_value(name)?,
-            Self::Json(pointer) => match view.json_at(&pointer.text, |root| pointer.first_in(root)) {
-                Some(value) => value.scalar().map_err(|too_long| too_long.rejection(self))?,
+            Self::Json(pointer) => match view.json_at(&pointer.text, |root| pointer.first_in(root))
+            {
+                Some(value) => value
+                    .scalar()
+                    .map_err(|too_long| too_long.rejection(self))?,
                 None => None,
             },
             Self::Claim(_) => None,
@@ -84,15 +87,22 @@ impl Selector {
                     let value = pointer.first_in(Json::parse(&payload)?)?.scalar().ok()??;
                     Some(Cow::Owned(value.into_owned()))
                 };
-                let start = json::without_mark(view.request.body).trim_ascii_start().first();
+                let start = json::without_mark(view.request.body)
+                    .trim_ascii_start()
+                    .first();
                 let is_json = matches!(start, Some(b'{' | b'['));
-                let found = if is_json { self.get(view).ok()? } else { in_form() };
+                let found = if is_json {
+                    self.get(view).ok()?
+                } else {
+                    in_form()
+                };
                 found.filter(|value| !value.is_empty())
             }
             // A form that is sent with GET has its fields in the query.
-            Self::Form(name) if view.is_query_only() => {
-                view.query_value(name).ok()?.filter(|value| !value.is_empty())
-            }
+            Self::Form(name) if view.is_query_only() => view
+                .query_value(name)
+                .ok()?
+                .filter(|value| !value.is_empty()),
             other => other.get(view).ok().flatten(),
         }
     }
@@ -118,7 +128,10 @@ impl Selector {
         match self {
             // Passing `Cow::Borrowed` itself would keep the longer lifetime of the request.
             #[expect(clippy::redundant_closure)]
-            Self::Header(name) => view.header_lines(name).map(|line| Cow::Borrowed(line)).collect(),
+            Self::Header(name) => view
+                .header_lines(name)
+                .map(|line| Cow::Borrowed(line))
+                .collect(),
             Self::HeaderFamily(stem) => family(view, stem),
             other => other.get(view).ok().flatten().into_iter().collect(),
         }
@@ -126,7 +139,11 @@ impl Selector {
 
     /// The name, if the selector is a single header.
     pub(crate) fn header(&self) -> Option<&str> {
-        if let Self::Header(name) = self { Some(name) } else { None }
+        if let Self::Header(name) = self {
+            Some(name)
+        } else {
+            None
+        }
     }
 
     /// Whether the value is part of the body.
@@ -168,7 +185,10 @@ fn family<'v>(view: &'v View<'_>, stem: &str) -> Vec<Cow<'v, [u8]>> {
         .filter(|(_, value)| !value.is_empty())
         .collect();
     numbered.sort_by_key(|(number, _)| *number);
-    numbered.into_iter().map(|(_, value)| Cow::Borrowed(value)).collect()
+    numbered
+        .into_iter()
+        .map(|(_, value)| Cow::Borrowed(value))
+        .collect()
 }
 
 fn family_number(name: &[u8], stem: &str) -> Option<u32> {
@@ -197,7 +217,10 @@ pub(crate) fn first<'v>(
 }
 
 /// As [`first`], but the request must have one.
-pub(crate) fn required<'v>(selectors: &[Selector], view: &'v View<'_>) -> Result<Cow<'v, [u8]>, Rejection> {
+pub(crate) fn required<'v>(
+    selectors: &[Selector],
+    view: &'v View<'_>,
+) -> Result<Cow<'v, [u8]>, Rejection> {
     first(selectors, view)?.ok_or_else(|| Rejection::missing(describe(selectors)))
 }
 
@@ -233,7 +256,10 @@ enum Step {
 
 impl Pointer {
     /// The whole body.
-    pub(crate) const ROOT: Self = Self { text: String::new(), steps: Vec::new() };
+    pub(crate) const ROOT: Self = Self {
+        text: String::new(),
+        steps: Vec::new(),
+    };
 
     pub(crate) fn parse(text: &str) -> Result<Self, SettingsError> {
         let Some(path) = text.strip_prefix('/') else {
@@ -246,7 +272,10 @@ impl Pointer {
                 name => Step::Name(name.replace("~1", "/").replace("~0", "~")),
             })
             .collect();
-        Ok(Self { text: text.to_owned(), steps })
+        Ok(Self {
+            text: text.to_owned(),
+            steps,
+        })
     }
 
     /// The last name in the path that is not an index.
@@ -281,7 +310,11 @@ impl Pointer {
 
     /// Visits all values that the pointer matches: one for each item of the lists in its path, `None` for items without
     /// the field. A missing or empty list yields no values.
-    pub(crate) fn for_each_in<'t>(&self, root: Option<Json<'t>>, visit: &mut dyn FnMut(Option<Json<'t>>)) {
+    pub(crate) fn for_each_in<'t>(
+        &self,
+        root: Option<Json<'t>>,
+        visit: &mut dyn FnMut(Option<Json<'t>>),
+    ) {
         follow(root, &self.steps, visit);
     }
 }
@@ -289,8 +322,12 @@ impl Pointer {
 fn follow<'t>(here: Option<Json<'t>>, steps: &[Step], visit: &mut dyn FnMut(Option<Json<'t>>)) {
     match (steps, here) {
         ([], _) => visit(here),
-        ([Step::Name(name), rest @ ..], _) => follow(here.and_then(|here| here.get(name)), rest, visit),
-        ([Step::Every, rest @ ..], Some(list)) => list.for_each_item(|item| follow(Some(item), rest, visit)),
+        ([Step::Name(name), rest @ ..], _) => {
+            follow(here.and_then(|here| here.get(name)), rest, visit)
+        }
+        ([Step::Every, rest @ ..], Some(list)) => {
+            list.for_each_item(|item| follow(Some(item), rest, visit))
+        }
         ([Step::Every, ..], None) => {}
     }
 }
@@ -299,7 +336,10 @@ fn set(here: &mut Value, steps: &[Step], value: &str) -> Result<(), SignError> {
     match steps {
         [] => {
             // Write an integer as a JSON number, unless the field already has a text.
-            let number = value.parse::<i64>().ok().filter(|n| !here.is_string() && n.to_string() == value);
+            let number = value
+                .parse::<i64>()
+                .ok()
+                .filter(|n| !here.is_string() && n.to_string() == value);
             *here = number.map_or_else(|| value.into(), Value::from);
             Ok(())
         }
@@ -307,7 +347,11 @@ fn set(here: &mut Value, steps: &[Step], value: &str) -> Result<(), SignError> {
             let map = here.as_object_mut().ok_or(SignError::UnsupportedBody(
                 "the body is not the JSON object that this scheme signs",
             ))?;
-            let missing = if rest.is_empty() { Value::Null } else { Value::Object(Map::new()) };
+            let missing = if rest.is_empty() {
+                Value::Null
+            } else {
+                Value::Object(Map::new())
+            };
             set(map.entry(name).or_insert(missing), rest, value)
         }
         [Step::Every, rest @ ..] => {
@@ -336,8 +380,11 @@ mod tests {
 
     fn every(pointer: &str, root: &Value) -> Vec<Option<String>> {
         let (text, mut found) = (root.to_string(), Vec::new());
-        let mut visit = |value: Option<Json<'_>>| found.push(value.map(|value| value.written().to_owned()));
-        Pointer::parse(pointer).unwrap().for_each_in(Json::parse(text.as_bytes()), &mut visit);
+        let mut visit =
+            |value: Option<Json<'_>>| found.push(value.map(|value| value.written().to_owned()));
+        Pointer::parse(pointer)
+            .unwrap()
+            .for_each_in(Json::parse(text.as_bytes()), &mut visit);
         found
     }
 
@@ -356,7 +403,15 @@ mod tests {
         for (name, number) in [("x-sig-1", Some(1)), ("X-Sig-100", Some(100))] {
             assert_eq!(family_number(name.as_bytes(), "X-Sig-"), number);
         }
-        for name in ["X-Sig-0", "X-Sig-01", "X-Sig-+1", "X-Sig-101", "X-Sig-", "X-Si", "X-Sig-1a"] {
+        for name in [
+            "X-Sig-0",
+            "X-Sig-01",
+            "X-Sig-+1",
+            "X-Sig-101",
+            "X-Sig-",
+            "X-Si",
+            "X-Sig-1a",
+        ] {
             assert_eq!(family_number(name.as_bytes(), "X-Sig-"), None, "{name}");
         }
     }

@@ -43,12 +43,18 @@ impl Check for Basic {
                 self.credential_name()
             )));
         };
-        Rejection::check(equal(&self.pairs, &offered).into(), "wrong user or password")?;
+        Rejection::check(
+            equal(&self.pairs, &offered).into(),
+            "wrong user or password",
+        )?;
         Ok(None)
     }
 
     fn sign(&self, _message: &Message<'_>, changes: &mut Signed) -> Result<(), SignError> {
-        changes.set_header(HEADER, format!("Basic {}", Encoding::Base64.encode(first(&self.pairs)?)));
+        changes.set_header(
+            HEADER,
+            format!("Basic {}", Encoding::Base64.encode(first(&self.pairs)?)),
+        );
         Ok(())
     }
 
@@ -58,7 +64,11 @@ impl Check for Basic {
 
     fn coverage(&self) -> Coverage {
         let exposed = Some("basic authentication does not protect the body");
-        Coverage { what: "user and password".into(), exposed, time: false }
+        Coverage {
+            what: "user and password".into(),
+            exposed,
+            time: false,
+        }
     }
 }
 

@@ -147,7 +147,9 @@ impl Context<'_> {
     }
 
     pub(crate) fn secret_error(&self, number: usize, message: impl ToString) {
-        self.fields.report.error(secret_key(number, self.secrets.len()), message);
+        self.fields
+            .report
+            .error(secret_key(number, self.secrets.len()), message);
     }
 
     /// Whether the missing secret may be set later. If so, records that the verifier needs it.
@@ -161,14 +163,20 @@ impl Context<'_> {
 
     fn require_secret(&self) {
         if self.secrets.is_empty() && !self.awaits_secret && !self.postpone_secret() {
-            self.fields.report.error("secrets", "this scheme needs at least one secret");
+            self.fields
+                .report
+                .error("secrets", "this scheme needs at least one secret");
         }
     }
 }
 
 /// The key path of one of `count` secrets.
 pub(crate) fn secret_key(number: usize, count: usize) -> String {
-    if count == 1 { "secret".to_owned() } else { format!("secrets[{number}]") }
+    if count == 1 {
+        "secret".to_owned()
+    } else {
+        format!("secrets[{number}]")
+    }
 }
 
 /// The `timestamp` key of a table.

@@ -26,7 +26,11 @@ impl TypeFrom {
             Some(("member", rest)) => {
                 let (path, except) = rest.split_once(" except ").unwrap_or((rest, ""));
                 Ok(Self::Member {
-                    of: if path == "/" { Pointer::ROOT } else { Pointer::parse(path)? },
+                    of: if path == "/" {
+                        Pointer::ROOT
+                    } else {
+                        Pointer::parse(path)?
+                    },
                     except: except.split_whitespace().map(str::to_owned).collect(),
                     spelling: text.to_owned(),
                 })
@@ -82,9 +86,19 @@ impl TypeFrom {
 pub(super) fn read(places: &[TypeFrom], view: &View<'_>) -> Option<String> {
     let (at, first) = places.iter().enumerate().find_map(|(at, place)| {
         let types = place.types(view);
-        types.iter().any(|text| !text.is_empty()).then_some((at, types))
+        types
+            .iter()
+            .any(|text| !text.is_empty())
+            .then_some((at, types))
     })?;
     // The items of a batch can have their types in different members.
-    let others = places[at + 1..].iter().filter(|other| other.is_list() && places[at].is_list());
-    types_text(&first.into_iter().chain(others.flat_map(|other| other.types(view))).collect::<Vec<_>>())
+    let others = places[at + 1..]
+        .iter()
+        .filter(|other| other.is_list() && places[at].is_list());
+    types_text(
+        &first
+            .into_iter()
+            .chain(others.flat_map(|other| other.types(view)))
+            .collect::<Vec<_>>(),
+    )
 }

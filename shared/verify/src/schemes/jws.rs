@@ -60,20 +60,34 @@ pub(crate) fn compile(context: &Context<'_>) -> Option<Box<dyn Check>> {
     let spec = KeySpec::read(fields);
     let account = plaid_account(context);
     let keys = match fields.text("algorithm") {
-        Some("HS256") => JwsKeys::Hs256(context.keys(&spec, |key| Ok(MacKey::new(Hash::Sha256, &key)))),
+        Some("HS256") => {
+            JwsKeys::Hs256(context.keys(&spec, |key| Ok(MacKey::new(Hash::Sha256, &key))))
+        }
         Some("ES256") if spec.encoding == KeyEncoding::Jwk => {
-            let parse =
-                |key: Zeroizing<Vec<u8>>| Jwk::parse(&key).ok_or_else(|| "is not a P-256 key as JWK".into());
+            let parse = |key: Zeroizing<Vec<u8>>| {
+                Jwk::parse(&key).ok_or_else(|| "is not a P-256 key as JWK".into())
+            };
             let has_others = account.is_some() && context.secrets.is_empty();
-            let known = if has_others { Vec::new() } else { context.keys(&spec, parse) };
-            JwsKeys::Es256 { known, account, store: context.settings.keys.clone() }
+            let known = if has_others {
+                Vec::new()
+            } else {
+                context.keys(&spec, parse)
+            };
+            JwsKeys::Es256 {
+                known,
+                account,
+                store: context.settings.keys.clone(),
+            }
         }
         Some("ES256") => {
             fields.error("key.encoding", "ES256 needs `jwk`");
             return None;
         }
         _ => {
-            fields.error("algorithm", "must be HS256 or ES256; it is never taken from the request");
+            fields.error(
+                "algorithm",
+                "must be HS256 or ES256; it is never taken from the request",
+            );
             return None;
         }
     };
@@ -108,7 +122,11 @@ fn plaid_account(context: &Context<'_>) -> Option<PlaidAccount> {
         }
     }
     table.finish();
-    Some(PlaidAccount { host, client_id: client_id?.to_owned(), client_secret: Secret::from(client_secret?) })
+    Some(PlaidAccount {
+        host,
+        client_id: client_id?.to_owned(),
+        client_secret: Secret::from(client_secret?),
+    })
 }
 
 fn body_hash(context: &Context<'_>) -> Option<BodyHash> {
@@ -117,28 +135,43 @@ fn body_hash(context: &Context<'_>) -> Option<BodyHash> {
     if claim.is_none() && !table.has("claim") {
         table.error("claim", "must name the claim with the digest of the body");
     }
-    let hash = table.named("algorithm", &Hash::NAMES).unwrap_or(Hash::Sha256);
-    let encoding = table.named("encoding", &Encoding::NAMES).unwrap_or(Encoding::Hex);
+    let hash = table
+        .named("algorithm", &Hash::NAMES)
+        .unwrap_or(Hash::Sha256);
+    let encoding = table
+        .named("encoding", &Encoding::NAMES)
+        .unwrap_or(Encoding::Hex);
     table.finish();
-    Some(BodyHash { claim: claim?, hash, encoding })
+    Some(BodyHash {
+        claim: claim?,
+        hash,
+        encoding,
+    })
 }
 
 fn time_claim(context: &Context<'_>) -> Option<String> {
     match &context.time.from {
         TimeFrom::Nowhere if context.fields.has("timestamp") => {
-            context.fields.error("timestamp.from", "must say which claim holds the time");
+            context
+                .fields
+                .error("timestamp.from", "must say which claim holds the time");
             None
         }
         TimeFrom::Nowhere => None,
         TimeFrom::Selectors(selectors) => match selectors.as_slice() {
             [Selector::Claim(name)] => Some(name.clone()),
             _ => {
-                context.fields.error("timestamp.from", "must be one claim: only claims are signed");
+                context.fields.error(
+                    "timestamp.from",
+                    "must be one claim: only claims are signed",
+                );
                 None
             }
         },
         TimeFrom::Signature => {
-            context.fields.error("timestamp.from", "must be a claim for type jws");
+            context
+                .fields
+                .error("timestamp.from", "must be a claim for type jws");
             None
         }
     }
@@ -194,52 +227,81 @@ impl Jws {
             JwsKeys::Hs256(keys) => Ok(algorithm == Some("HS256") && hmac_matches(keys, token)),
             JwsKeys::Es256 { known, .. } => {
                 let signature = p256::ecdsa::Signature::from_slice(&token.signature);
-                let (Some("ES256"), Ok(signature)) = (algorithm, signature) else { return Ok(false) };
+                let (Some("ES256"), Ok(signature)) = (algorithm, signature) else {
+                    return Ok(false);
+                };
                 let fetched = self.fetched(token)?;
                 let mut keys = known.iter().chain(fetched.as_deref());
                 let kid = token.kid();
-                Ok(keys
-                    .any(|key| key.is_valid_for(kid, now) && key.verifies(&token.signing_input, &signature)))
+                Ok(keys.any(|key| {
+                    key.is_valid_for(kid, now) && key.verifies(&token.signing_input, &signature)
+                }))
             }
         }
     }
 
     /// The key to fetch for a token: the one it names, unless that one is configured.
     fn wanted_key(&self, token: &Token) -> Option<KeyRequest> {
-        let JwsKeys::Es256 { known, account: Some(account), .. } = &self.keys else { return None };
-        let kid = token.kid().filter(|kid| !known.iter().any(|key| key.has_id(kid)))?;
+        let JwsKeys::Es256 {
+            known,
+            account: Some(account),
+            ..
+        } = &self.keys
+        else {
+            return None;
+        };
+        let kid = token
+            .kid()
+            .filter(|kid| !known.iter().any(|key| key.has_id(kid)))?;
         // Ids are UUIDs. The id comes from an unverified request, so do not fetch anything that looks different.
         let plain = kid.len() <= 100 && kid.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
-        plain.then(|| KeyRequest::PlaidKey { kid: kid.to_owned(), account: account.clone() })
+        plain.then(|| KeyRequest::PlaidKey {
+            kid: kid.to_owned(),
+            account: account.clone(),
+        })
     }
 
     fn fetched(&self, token: &Token) -> Result<Option<Arc<Jwk>>, Rejection> {
-        let Some(wanted) = self.wanted_key(token) else { return Ok(None) };
-        let JwsKeys::Es256 { store, .. } = &self.keys else { return Ok(None) };
+        let Some(wanted) = self.wanted_key(token) else {
+            return Ok(None);
+        };
+        let JwsKeys::Es256 { store, .. } = &self.keys else {
+            return Ok(None);
+        };
         let found = store.as_ref().and_then(|store| store.jwk(&wanted));
-        let missing = || Rejection::new(Reason::ConfigError, "the provider's key could not be fetched");
+        let missing = || {
+            Rejection::new(
+                Reason::ConfigError,
+                "the provider's key could not be fetched",
+            )
+        };
         found.map(Some).ok_or_else(missing)
     }
 
     fn body_matches(&self, token: &Token, view: &View<'_>) -> bool {
-        let Some(rule) = &self.body_hash else { return true };
+        let Some(rule) = &self.body_hash else {
+            return true;
+        };
         let claimed = token.claims.get(&rule.claim).and_then(Value::as_str);
         let claimed = claimed.and_then(|text| rule.encoding.decode(text.as_bytes()));
         claimed.is_some_and(|claimed| claimed.ct_eq(&rule.hash.digest(view.request.body)).into())
     }
 
     fn time_in(&self, token: &Token) -> Result<Option<Duration>, Rejection> {
-        let Some(claim) = &self.time else { return Ok(None) };
+        let Some(claim) = &self.time else {
+            return Ok(None);
+        };
         let text = token.claims.get(claim).and_then(selector::scalar);
         let time = text.and_then(|text: Cow<'_, [u8]>| self.unit.read(&text));
-        time.map(Some).ok_or_else(|| Rejection::malformed(format!("claim {claim} is not a time")))
+        time.map(Some)
+            .ok_or_else(|| Rejection::malformed(format!("claim {claim} is not a time")))
     }
 }
 
 fn hmac_matches(keys: &[MacKey], token: &Token) -> bool {
-    let found = keys
-        .iter()
-        .fold(Choice::from(0), |found, key| found | key.digest(&token.signing_input).ct_eq(&token.signature));
+    let found = keys.iter().fold(Choice::from(0), |found, key| {
+        found | key.digest(&token.signing_input).ct_eq(&token.signature)
+    });
     found.into()
 }
 
@@ -260,18 +322,28 @@ impl Check for Jws {
         let token = self.token(view)?;
         let time = self.time_in(&token)?;
         if !self.signed(&token, now)? {
-            return Err(Rejection::bad_signature("the token's signature does not match"));
+            return Err(Rejection::bad_signature(
+                "the token's signature does not match",
+            ));
         }
         for (name, wanted) in &self.claims {
             if token.claims.get(name) != Some(wanted) {
-                return Err(Rejection::bad_signature(format!("claim {name} has an unexpected value")));
+                return Err(Rejection::bad_signature(format!(
+                    "claim {name} has an unexpected value"
+                )));
             }
         }
         if !self.body_matches(&token, view) {
-            return Err(Rejection::bad_signature("the digest in the token does not match the body"));
+            return Err(Rejection::bad_signature(
+                "the digest in the token does not match the body",
+            ));
         }
-        if let (Some(wanted), JwsKeys::Es256 { store: Some(store), .. }) =
-            (self.wanted_key(&token), &self.keys)
+        if let (
+            Some(wanted),
+            JwsKeys::Es256 {
+                store: Some(store), ..
+            },
+        ) = (self.wanted_key(&token), &self.keys)
         {
             store.keep(&wanted, now);
         }
@@ -280,11 +352,15 @@ impl Check for Jws {
 
     fn signs_any_of(&self, open: &OpenTexts, view: &View<'_>) -> bool {
         matches!(self.keys, JwsKeys::Hs256(_))
-            && self.token(view).is_ok_and(|token| open.contains(|sink| sink(&token.signing_input)))
+            && self
+                .token(view)
+                .is_ok_and(|token| open.contains(|sink| sink(&token.signing_input)))
     }
 
     fn sign(&self, message: &Message<'_>, changes: &mut Signed) -> Result<(), SignError> {
-        let JwsKeys::Hs256(keys) = &self.keys else { return Err(SignError::ProviderOnly) };
+        let JwsKeys::Hs256(keys) = &self.keys else {
+            return Err(SignError::ProviderOnly);
+        };
         let mut claims: Map<String, Value> = self.claims.iter().cloned().collect();
         if let Some(rule) = &self.body_hash {
             let digest = rule.encoding.encode(&rule.hash.digest(message.body));
@@ -320,12 +396,18 @@ impl Check for Jws {
         Coverage {
             what: format!(
                 "{} token in {}",
-                if matches!(self.keys, JwsKeys::Hs256(_)) { "HS256" } else { "ES256" },
+                if matches!(self.keys, JwsKeys::Hs256(_)) {
+                    "HS256"
+                } else {
+                    "ES256"
+                },
                 self.credential_name()
             ),
             exposed: match self.body_hash {
                 Some(_) => None,
-                None => Some("the token does not cover the body, which could be changed in transit"),
+                None => {
+                    Some("the token does not cover the body, which could be changed in transit")
+                }
             },
             time: self.time.is_some(),
         }

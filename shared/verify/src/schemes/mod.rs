@@ -70,7 +70,10 @@ impl Scheme {
     pub(crate) fn compile(fields: Fields<'_>, settings: &Settings) -> Option<Self> {
         let secrets = secrets(&fields, settings);
         if secrets.len() > MAX_SECRETS {
-            fields.report.error("secrets", format!("must have at most {MAX_SECRETS} entries"));
+            fields.report.error(
+                "secrets",
+                format!("must have at most {MAX_SECRETS} entries"),
+            );
         }
         let address = address(&fields, settings);
         let time = time_rule(&fields, settings);
@@ -88,12 +91,21 @@ impl Scheme {
         };
         let check = check(&context);
         if secrets.is_empty() && awaits_secret {
-            fields.report.warn("no secret yet: the source waits for the provider's handshake");
+            fields
+                .report
+                .warn("no secret yet: the source waits for the provider's handshake");
         }
-        let signs_body = check.as_ref().is_none_or(|check| check.coverage().exposed.is_none());
-        let open_texts = challenges.iter().flat_map(|rule| rule.open_texts(signs_body, fields.report));
-        let open_texts =
-            OpenTexts(open_texts.chain(check.as_ref().and_then(|check| check.open_text())).collect());
+        let signs_body = check
+            .as_ref()
+            .is_none_or(|check| check.coverage().exposed.is_none());
+        let open_texts = challenges
+            .iter()
+            .flat_map(|rule| rule.open_texts(signs_body, fields.report));
+        let open_texts = OpenTexts(
+            open_texts
+                .chain(check.as_ref().and_then(|check| check.open_text()))
+                .collect(),
+        );
         let duplicate_policy = fields.named("duplicates", &DuplicatePolicy::NAMES);
         let scheme = check.map(|check| Self {
             has_one_time_token: has_one_time_token(check.as_ref(), duplicate_policy),
@@ -104,7 +116,11 @@ impl Scheme {
             renewal: check.coverage().time.then(|| {
                 let SignsUrl(signs_url) = check.renewable()?;
                 let tolerance = time.sdk_max_age.map(Duration::unsigned_abs);
-                Ok(Renewable::new(&fields, signs_url.then(|| address.url("")), tolerance))
+                Ok(Renewable::new(
+                    &fields,
+                    signs_url.then(|| address.url("")),
+                    tolerance,
+                ))
             }),
             address: address.clone(),
             check,
@@ -134,14 +150,17 @@ impl Scheme {
     }
 
     pub(crate) fn stores_secret(&self) -> bool {
-        self.challenges.iter().any(|rule| rule.store_secret.is_some())
+        self.challenges
+            .iter()
+            .any(|rule| rule.store_secret.is_some())
     }
 
     pub(crate) fn applies(&self, view: &View<'_>) -> Result<bool, Rejection> {
         for (selector, wanted) in &self.only_if {
-            let Some(value) = selector.get(view)? else { return Ok(false) };
-            let is_type =
-                matches!(selector, Selector::Header(name) if name.eq_ignore_ascii_case("content-type"));
+            let Some(value) = selector.get(view)? else {
+                return Ok(false);
+            };
+            let is_type = matches!(selector, Selector::Header(name) if name.eq_ignore_ascii_case("content-type"));
             let same = if is_type {
                 media_type(&value).eq_ignore_ascii_case(wanted.as_bytes())
             } else {
@@ -155,7 +174,11 @@ impl Scheme {
     }
 
     /// Responds to unsigned handshakes. Called before any other check.
-    pub(crate) fn unsigned_challenge(&self, view: &View<'_>, now: OffsetDateTime) -> Option<Verdict> {
+    pub(crate) fn unsigned_challenge(
+        &self,
+        view: &View<'_>,
+        now: OffsetDateTime,
+    ) -> Option<Verdict> {
         if let Some(verdict) = self.check.challenge(view) {
             return Some(verdict);
         }
@@ -172,9 +195,15 @@ impl Scheme {
         match self.genuine(view, now) {
             Err(rejection) => Verdict::Rejected(rejection),
             Ok(timestamp) => {
-                let rule = self.challenges.iter().find(|rule| rule.signed && rule.matches(view));
-                let response = rule.map(|rule| rule.respond(view)).or_else(|| self.check.respond(view));
-                response.unwrap_or_else(|| Verdict::Ok(self.use_once(view, self.read(view, timestamp))))
+                let rule = self
+                    .challenges
+                    .iter()
+                    .find(|rule| rule.signed && rule.matches(view));
+                let response = rule
+                    .map(|rule| rule.respond(view))
+                    .or_else(|| self.check.respond(view));
+                response
+                    .unwrap_or_else(|| Verdict::Ok(self.use_once(view, self.read(view, timestamp))))
             }
         }
     }
@@ -184,7 +213,10 @@ impl Scheme {
     fn use_once(&self, view: &View<'_>, verified: Verified) -> Verified {
         if let Some(time) = &self.time_in_body {
             // The window starts at the stored event. A retry may be signed anew while that event's signature is valid.
-            let validity = self.limits.validity().map_or(MAX_VALIDITY, |one| MAX_VALIDITY.min(one + one));
+            let validity = self
+                .limits
+                .validity()
+                .map_or(MAX_VALIDITY, |one| MAX_VALIDITY.min(one + one));
             return Verified {
                 dedupe: Some(Dedupe::Ids(vec![digest_without(time, view)])),
                 min_dedupe_window: Some((validity + VALIDITY_MARGIN).unsigned_abs()),
@@ -200,24 +232,39 @@ impl Scheme {
                 .signed_token(view, SignedTime::Omitted)
                 .map(|token| Dedupe::Ids(vec![hex::encode(token)]))
         } else {
-            self.check.signed_token(view, SignedTime::Included).map(Dedupe::SignedContent)
+            self.check
+                .signed_token(view, SignedTime::Included)
+                .map(Dedupe::SignedContent)
         };
         let window = (validity.unwrap_or(MAX_VALIDITY) + VALIDITY_MARGIN).unsigned_abs();
         match dedupe {
-            Some(_) => Verified { dedupe, min_dedupe_window: Some(window), ..verified },
+            Some(_) => Verified {
+                dedupe,
+                min_dedupe_window: Some(window),
+                ..verified
+            },
             None => verified,
         }
     }
 
-    fn genuine(&self, view: &View<'_>, now: OffsetDateTime) -> Result<Option<OffsetDateTime>, Rejection> {
-        let proved = self.check.prove(view, now).map_err(|rejection| self.explain_missing_secret(rejection));
+    fn genuine(
+        &self,
+        view: &View<'_>,
+        now: OffsetDateTime,
+    ) -> Result<Option<OffsetDateTime>, Rejection> {
+        let proved = self
+            .check
+            .prove(view, now)
+            .map_err(|rejection| self.explain_missing_secret(rejection));
         let signed_at = proved?;
         if self.signs_open_text(view) {
             return Err(Rejection::bad_signature(
                 "the signature proves nothing, because a handshake of this source signs the same text for anybody",
             ));
         }
-        let Some(signed_at) = signed_at else { return Ok(None) };
+        let Some(signed_at) = signed_at else {
+            return Ok(None);
+        };
         self.limits.check(signed_at, now)?;
         // Without time limits the time may be too far away to be stored. The event then has none.
         Ok(timestamp::storable(signed_at))
@@ -234,8 +281,7 @@ impl Scheme {
         if !waits || rejection.reason != Reason::BadSignature {
             return rejection;
         }
-        let detail =
-            "no secret is known yet: the source waits for the handshake in which the provider sends it";
+        let detail = "no secret is known yet: the source waits for the handshake in which the provider sends it";
         Rejection::new(Reason::ConfigError, detail)
     }
 
@@ -268,11 +314,16 @@ impl Scheme {
     pub(crate) fn read(&self, view: &View<'_>, timestamp: Option<OffsetDateTime>) -> Verified {
         let event_type = self.event_type(view);
         let join = |parts: &[Selector]| -> Vec<String> {
-            let parts = parts.iter().map(|selector| selector.peek(view).map(|id| id_text(&id)));
+            let parts = parts
+                .iter()
+                .map(|selector| selector.peek(view).map(|id| id_text(&id)));
             parts.collect::<Option<_>>().unwrap_or_default()
         };
         let mut ids: Vec<String> = if self.id_join.is_empty() {
-            selector::peek_first(&self.id, view).iter().map(|id| id_text(id)).collect()
+            selector::peek_first(&self.id, view)
+                .iter()
+                .map(|id| id_text(id))
+                .collect()
         } else {
             join(&self.id_join)
         };
@@ -281,7 +332,10 @@ impl Scheme {
         }
         let delivery_id = (!ids.is_empty()).then(|| ids.join("/"));
         let dedupe = if !ids.is_empty() {
-            ids.extend(self.id_with_event_type.then(|| event_type.clone().unwrap_or_default()));
+            ids.extend(
+                self.id_with_event_type
+                    .then(|| event_type.clone().unwrap_or_default()),
+            );
             if view.is_query_only() && self.duplicate_policy.compares_content() {
                 // Contentful signs neither an empty query nor what follows a second `?`.
                 let query = view.request.target.split('?').nth(1);
@@ -289,9 +343,12 @@ impl Scheme {
             }
             Some(Dedupe::Ids(ids))
         } else {
-            let content =
-                timestamp.filter(|_| !self.check.is_reusable()).and_then(|_| self.check.content(view));
-            content.map(Dedupe::SignedContent).or(self.unique_bodies.then_some(Dedupe::Body))
+            let content = timestamp
+                .filter(|_| !self.check.is_reusable())
+                .and_then(|_| self.check.content(view));
+            content
+                .map(Dedupe::SignedContent)
+                .or(self.unique_bodies.then_some(Dedupe::Body))
         };
         let scheme = self.renewable().map(|scheme| scheme.id);
         Verified {
@@ -308,8 +365,16 @@ impl Scheme {
 
     pub(crate) fn summary(&self) -> Summary {
         let coverage = self.check.coverage();
-        let max_age = self.limits.max_age.filter(|_| coverage.time).map(Duration::whole_seconds);
-        let id = if self.id_join.is_empty() { &self.id } else { &self.id_join };
+        let max_age = self
+            .limits
+            .max_age
+            .filter(|_| coverage.time)
+            .map(Duration::whole_seconds);
+        let id = if self.id_join.is_empty() {
+            &self.id
+        } else {
+            &self.id_join
+        };
         Summary {
             what: coverage.what,
             body_protected: coverage.exposed.is_none(),
@@ -328,7 +393,12 @@ impl Scheme {
             unique_bodies: self.unique_bodies,
             has_one_time_token: self.has_one_time_token,
             is_interactive: self.is_interactive,
-            handshakes: self.challenges.iter().map(|rule| rule.kind).chain(self.check.handshake()).collect(),
+            handshakes: self
+                .challenges
+                .iter()
+                .map(|rule| rule.kind)
+                .chain(self.check.handshake())
+                .collect(),
         }
     }
 }
@@ -341,9 +411,11 @@ fn has_one_time_token(check: &dyn Check, duplicates: Option<DuplicatePolicy>) ->
         && match duplicates {
             None => check.coverage().time,
             Some(DuplicatePolicy::AnyBody) => true,
-            Some(DuplicatePolicy::SameBody | DuplicatePolicy::Redelivery | DuplicatePolicy::SignedBody) => {
-                false
-            }
+            Some(
+                DuplicatePolicy::SameBody
+                | DuplicatePolicy::Redelivery
+                | DuplicatePolicy::SignedBody,
+            ) => false,
         }
 }
 
@@ -367,7 +439,12 @@ fn digest_without(selector: &Selector, view: &View<'_>) -> String {
         body.get(..start).zip(body.get(start + value.len()..))
     });
     let (before, after) = around.unwrap_or((body, &[]));
-    hex::encode(Sha256::new().chain_update(before).chain_update(after).finalize())
+    hex::encode(
+        Sha256::new()
+            .chain_update(before)
+            .chain_update(after)
+            .finalize(),
+    )
 }
 
 fn check(context: &Context<'_>) -> Option<Box<dyn Check>> {
@@ -389,8 +466,16 @@ fn check(context: &Context<'_>) -> Option<Box<dyn Check>> {
 
 /// The table's own secrets, or else the source's.
 pub(crate) fn secrets(fields: &Fields<'_>, settings: &Settings) -> Vec<Secret> {
-    let own = ["secret", "secrets"].iter().flat_map(|key| fields.texts(key)).map(Secret::from).collect();
-    if fields.has("secret") || fields.has("secrets") { own } else { settings.secrets.clone() }
+    let own = ["secret", "secrets"]
+        .iter()
+        .flat_map(|key| fields.texts(key))
+        .map(Secret::from)
+        .collect();
+    if fields.has("secret") || fields.has("secrets") {
+        own
+    } else {
+        settings.secrets.clone()
+    }
 }
 
 /// The public URL: the table's own, or else the source's, or else one derived from the relay's.
@@ -407,11 +492,18 @@ pub(crate) fn address(fields: &Fields<'_>, settings: &Settings) -> Address {
 }
 
 fn only_if(fields: &Fields<'_>) -> Vec<(Selector, String)> {
-    fields.entries("only_if", "must map selectors to values", |selector, wanted| {
-        let text =
-            selector::scalar(wanted).ok_or_else(|| format!("the value of `{selector}` must be a string"))?;
-        Ok((Selector::parse(selector)?, String::from_utf8_lossy(&text).into_owned()))
-    })
+    fields.entries(
+        "only_if",
+        "must map selectors to values",
+        |selector, wanted| {
+            let text = selector::scalar(wanted)
+                .ok_or_else(|| format!("the value of `{selector}` must be a string"))?;
+            Ok((
+                Selector::parse(selector)?,
+                String::from_utf8_lossy(&text).into_owned(),
+            ))
+        },
+    )
 }
 
 /// The tolerance of the libraries of Stripe and Standard Webhooks.
@@ -428,7 +520,10 @@ pub(crate) fn reads_time(table: &Map<String, Value>) -> bool {
 
 pub(crate) fn time_rule(fields: &Fields<'_>, settings: &Settings) -> TimeRule {
     let Some(table) = fields.table("timestamp") else {
-        let limits = Limits { max_age: None, max_future: None };
+        let limits = Limits {
+            max_age: None,
+            max_future: None,
+        };
         return TimeRule {
             from: TimeFrom::Nowhere,
             unit: Unit::Seconds,
@@ -443,7 +538,9 @@ pub(crate) fn time_rule(fields: &Fields<'_>, settings: &Settings) -> TimeRule {
         ["signature"] => TimeFrom::Signature,
         _ => TimeFrom::Selectors(table.parsed("from", Selector::parse)),
     };
-    let default_age = settings.default_skew.and_then(|window| Duration::try_from(window).ok());
+    let default_age = settings
+        .default_skew
+        .and_then(|window| Duration::try_from(window).ok());
     let written_age = seconds(&table, "max_age");
     let own_age = written_age.unwrap_or(Some(default_age.unwrap_or(DEFAULT_MAX_AGE)));
     let own_future = seconds(&table, "max_future");
@@ -463,16 +560,30 @@ pub(crate) fn time_rule(fields: &Fields<'_>, settings: &Settings) -> TimeRule {
         ));
     }
     let max_age = window.map_or(own_age, Some);
-    let limits = Limits { max_age, max_future: own_future.unwrap_or(max_age) };
+    let limits = Limits {
+        max_age,
+        max_future: own_future.unwrap_or(max_age),
+    };
     match max_age {
-        None => fields.report.warn("the age of a request is not limited, so it can be replayed at any time"),
+        None => fields
+            .report
+            .warn("the age of a request is not limited, so it can be replayed at any time"),
         Some(age) if age > LONG_AGE => {
-            fields.report.warn(format!("requests are accepted for {} hours", age.whole_hours()));
+            fields.report.warn(format!(
+                "requests are accepted for {} hours",
+                age.whole_hours()
+            ));
         }
         Some(_) => {}
     }
     let stale_after = window.or(own_stale.into_iter().chain(max_age).min());
-    TimeRule { from, unit, limits, sdk_max_age, stale_after }
+    TimeRule {
+        from,
+        unit,
+        limits,
+        sdk_max_age,
+        stale_after,
+    }
 }
 
 /// Reads a number of seconds. The inner `None` (`null`) means no limit, the outer one a missing or invalid key.

@@ -9,8 +9,17 @@ use std::time::Duration;
 const RENEW_AFTER: Duration = Duration::from_secs(60);
 
 /// The keys of a table that decide what a signature covers.
-const SIGNING_KEYS: [&str; 9] =
-    ["type", "algorithm", "signature", "split", "format", "encoding", "signed", "key", "require"];
+const SIGNING_KEYS: [&str; 9] = [
+    "type",
+    "algorithm",
+    "signature",
+    "split",
+    "format",
+    "encoding",
+    "signed",
+    "key",
+    "require",
+];
 
 type Header = (Vec<u8>, Vec<u8>);
 
@@ -42,12 +51,26 @@ pub struct Renewable {
 
 impl Renewable {
     /// `signed_url` is the scheme's public URL if it signs that. `tolerance` is the age that the provider's SDK allows.
-    pub(super) fn new(fields: &Fields<'_>, signed_url: Option<String>, tolerance: Option<Duration>) -> Self {
-        let time = fields.raw("timestamp").map(|time| [&time["from"], &time["unit"]]);
-        let signs_id = fields.raw("signed").is_some_and(|signed| signed.to_string().contains("{id}"));
+    pub(super) fn new(
+        fields: &Fields<'_>,
+        signed_url: Option<String>,
+        tolerance: Option<Duration>,
+    ) -> Self {
+        let time = fields
+            .raw("timestamp")
+            .map(|time| [&time["from"], &time["unit"]]);
+        let signs_id = fields
+            .raw("signed")
+            .is_some_and(|signed| signed.to_string().contains("{id}"));
         let id = fields.raw("id").filter(|_| signs_id);
         let hash = Sha256::digest(
-            json!([SIGNING_KEYS.map(|key| fields.raw(key)), time, id, signed_url]).to_string(),
+            json!([
+                SIGNING_KEYS.map(|key| fields.raw(key)),
+                time,
+                id,
+                signed_url
+            ])
+            .to_string(),
         );
         Self {
             id: i64::from_be_bytes(std::array::from_fn(|at| hash[at])),
@@ -67,7 +90,10 @@ pub struct Renewed {
 
 /// Replaces the value of each header with this name.
 pub(super) fn replace(headers: &mut [Header], name: &str, value: &str) {
-    for (_, old) in headers.iter_mut().filter(|(known, _)| known.eq_ignore_ascii_case(name.as_bytes())) {
+    for (_, old) in headers
+        .iter_mut()
+        .filter(|(known, _)| known.eq_ignore_ascii_case(name.as_bytes()))
+    {
         *old = value.into();
     }
 }

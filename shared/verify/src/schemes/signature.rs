@@ -39,13 +39,22 @@ pub(crate) fn compile(context: &Context<'_>, kind: &str) -> Option<Box<dyn Check
     let fields = context.fields;
     let signature = fields.parsed("signature", Selector::parse);
     if signature.is_empty() {
-        fields.error("signature", "must name at least one selector for the signature");
+        fields.error(
+            "signature",
+            "must name at least one selector for the signature",
+        );
     }
-    let split = fields.typed("split", "must be \" \", \",\" or \";\"", |value| match value.as_str()? {
-        text @ (" " | "," | ";") => text.chars().next(),
-        _ => None,
-    });
-    let encoding = fields.named("encoding", &Encoding::NAMES).unwrap_or(Encoding::Hex);
+    let split = fields.typed(
+        "split",
+        "must be \" \", \",\" or \";\"",
+        |value| match value.as_str()? {
+            text @ (" " | "," | ";") => text.chars().next(),
+            _ => None,
+        },
+    );
+    let encoding = fields
+        .named("encoding", &Encoding::NAMES)
+        .unwrap_or(Encoding::Hex);
     let format = Format::parse(fields.text("format").unwrap_or("{sig}"), split, encoding)
         .map_err(|message| fields.error("format", message))
         .ok();
@@ -55,8 +64,15 @@ pub(crate) fn compile(context: &Context<'_>, kind: &str) -> Option<Box<dyn Check
     let algorithm = Algorithm::compile(kind, context)?;
     check_templates(context, kind, &templates);
     check_time(context, &templates, format.as_ref());
-    if context.id.is_empty() && templates.iter().any(|template| template.contains(&Piece::Id)) {
-        fields.error("id", "`signed` contains {id}, so `id` must say where to find it");
+    if context.id.is_empty()
+        && templates
+            .iter()
+            .any(|template| template.contains(&Piece::Id))
+    {
+        fields.error(
+            "id",
+            "`signed` contains {id}, so `id` must say where to find it",
+        );
     }
     Some(Box::new(SignatureCheck {
         algorithm,
@@ -97,9 +113,9 @@ fn check_templates(context: &Context<'_>, kind: &str, templates: &[Template]) {
         if template.needs_url() && !context.address.is_known() {
             // Schemes with `only_if` have several versions. The others work without the URL.
             if fields.has("only_if") {
-                fields
-                    .report
-                    .warn(format!("public_url: {UNKNOWN_URL}; requests of this version are rejected"));
+                fields.report.warn(format!(
+                    "public_url: {UNKNOWN_URL}; requests of this version are rejected"
+                ));
             } else {
                 fields.report.error("public_url", UNKNOWN_URL);
             }
@@ -124,29 +140,38 @@ fn check_time(context: &Context<'_>, templates: &[Template], format: Option<&For
         }
         TimeFrom::Signature => {
             if format.is_some_and(|format| !format.has_time()) {
-                fields.error("timestamp.from", "`signature` needs {timestamp} in `format`");
+                fields.error(
+                    "timestamp.from",
+                    "`signature` needs {timestamp} in `format`",
+                );
             }
             if !templates.iter().all(has_timestamp) {
                 fields.error("timestamp", UNSIGNED_TIME);
             }
         }
         TimeFrom::Selectors(selectors) => {
-            if !templates.iter().all(|template| has_timestamp(template) || covers(template, selectors)) {
+            if !templates
+                .iter()
+                .all(|template| has_timestamp(template) || covers(template, selectors))
+            {
                 fields.error("timestamp", UNSIGNED_TIME);
             }
         }
     }
 }
 
-const UNKNOWN_URL: &str = "this scheme signs the URL: set `public_url` to the one entered at the provider";
+const UNKNOWN_URL: &str =
+    "this scheme signs the URL: set `public_url` to the one entered at the provider";
 
-const UNSIGNED_TIME: &str = "the timestamp is not signed, so anyone could forge it: add it to `signed`";
+const UNSIGNED_TIME: &str =
+    "the timestamp is not signed, so anyone could forge it: add it to `signed`";
 
 /// Whether the signed text contains these selectors of the timestamp, even without `{timestamp}`.
 fn covers(template: &Template, selectors: &[Selector]) -> bool {
     !selectors.is_empty()
         && selectors.iter().all(|selector| {
-            (selector.in_body() && template.covers_body()) || template.fields().any(|field| field == selector)
+            (selector.in_body() && template.covers_body())
+                || template.fields().any(|field| field == selector)
         })
 }
 
@@ -188,26 +213,51 @@ impl SignatureCheck {
             TimeFrom::Selectors(selectors) => {
                 Some(selector::required(selectors, view).map_err(|rejection| {
                     // A time missing from the body means a malformed body, not a missing header.
-                    let in_body =
-                        rejection.reason == Reason::MissingHeader && selectors.iter().all(Selector::in_body);
-                    if in_body { Rejection::malformed(rejection.detail) } else { rejection }
+                    let in_body = rejection.reason == Reason::MissingHeader
+                        && selectors.iter().all(Selector::in_body);
+                    if in_body {
+                        Rejection::malformed(rejection.detail)
+                    } else {
+                        rejection
+                    }
                 })?)
             }
             TimeFrom::Nowhere | TimeFrom::Signature => None,
         };
-        let signs_id = self.templates.iter().any(|template| template.contains(&Piece::Id));
-        let id = if signs_id { Some(selector::required(&self.id, view)?) } else { None };
+        let signs_id = self
+            .templates
+            .iter()
+            .any(|template| template.contains(&Piece::Id));
+        let id = if signs_id {
+            Some(selector::required(&self.id, view)?)
+        } else {
+            None
+        };
         let mut offered = Offered::default();
-        signatures.iter().try_for_each(|value| self.format.read(value, &mut offered))?;
+        signatures
+            .iter()
+            .try_for_each(|value| self.format.read(value, &mut offered))?;
         if self.format.has_time() && offered.time.is_none() {
-            return Err(Rejection::malformed("the signature header has no timestamp"));
+            return Err(Rejection::malformed(
+                "the signature header has no timestamp",
+            ));
         }
         let timestamp = separate_time.or(offered.time.map(Cow::Owned));
-        let time =
-            timestamp.as_deref().map(|text| self.unit.read(text).ok_or_else(|| self.unreadable_time()));
+        let time = timestamp
+            .as_deref()
+            .map(|text| self.unit.read(text).ok_or_else(|| self.unreadable_time()));
         let time = time.transpose()?;
-        let fill = Fill { view, timestamp, id, address: &self.address };
-        Ok(SignatureInput { candidates: offered.candidates, time, fill })
+        let fill = Fill {
+            view,
+            timestamp,
+            id,
+            address: &self.address,
+        };
+        Ok(SignatureInput {
+            candidates: offered.candidates,
+            time,
+            fill,
+        })
     }
 
     fn time_selectors(&self) -> &[Selector] {
@@ -219,20 +269,32 @@ impl SignatureCheck {
 
     /// The signature for each template and, within that, for each secret.
     fn all_signatures(&self, fill: &Fill<'_, '_>) -> Option<Vec<Vec<u8>>> {
-        let sign =
-            |template: &Template| self.algorithm.sign(|secret, sink| template.feed(fill, secret, sink)).ok();
-        Some(self.templates.iter().map(sign).collect::<Option<Vec<_>>>()?.concat())
+        let sign = |template: &Template| {
+            self.algorithm
+                .sign(|secret, sink| template.feed(fill, secret, sink))
+                .ok()
+        };
+        Some(
+            self.templates
+                .iter()
+                .map(sign)
+                .collect::<Option<Vec<_>>>()?
+                .concat(),
+        )
     }
 
     fn has_id_without_body(&self, template: &Template) -> bool {
-        let has_id = template.contains(&Piece::Id) || template.fields().any(|field| self.id.contains(field));
+        let has_id =
+            template.contains(&Piece::Id) || template.fields().any(|field| self.id.contains(field));
         has_id && !template.covers_body()
     }
 
     fn unreadable_time(&self) -> Rejection {
         let place = match &self.time {
             TimeFrom::Selectors(selectors) => selector::describe(selectors),
-            TimeFrom::Nowhere | TimeFrom::Signature => "the timestamp in the signature header".into(),
+            TimeFrom::Nowhere | TimeFrom::Signature => {
+                "the timestamp in the signature header".into()
+            }
         };
         Rejection::malformed(format!("{place} is not in this scheme's time format"))
     }
@@ -241,11 +303,18 @@ impl SignatureCheck {
     /// header was probably lost in transit.
     fn missing_signed_header(&self, view: &View<'_>) -> Option<Rejection> {
         let absent = |template: &Template| {
-            let headers = template.fields().filter(|selector| matches!(selector, Selector::Header(_)));
-            headers.filter(|selector| matches!(selector.get(view), Ok(None))).map(Selector::to_string).next()
+            let headers = template
+                .fields()
+                .filter(|selector| matches!(selector, Selector::Header(_)));
+            headers
+                .filter(|selector| matches!(selector.get(view), Ok(None)))
+                .map(Selector::to_string)
+                .next()
         };
         let absent: Option<Vec<String>> = self.templates.iter().map(absent).collect();
-        absent?.first().map(|name| Rejection::missing(format!("{name}, which is part of the signed text,")))
+        absent?
+            .first()
+            .map(|name| Rejection::missing(format!("{name}, which is part of the signed text,")))
     }
 }
 
@@ -254,9 +323,14 @@ fn reject_empty_signed_text(template: &Template, view: &View<'_>) -> Option<Reje
     if template.covers_body() {
         return None;
     }
-    let mut fields = template.fields().filter(|selector| selector.in_body()).peekable();
+    let mut fields = template
+        .fields()
+        .filter(|selector| selector.in_body())
+        .peekable();
     let first = *fields.peek()?;
-    fields.all(|selector| matches!(selector.get(view), Ok(None))).then(|| Rejection::missing(first))
+    fields
+        .all(|selector| matches!(selector.get(view), Ok(None)))
+        .then(|| Rejection::missing(first))
 }
 
 impl Check for SignatureCheck {
@@ -269,10 +343,16 @@ impl Check for SignatureCheck {
     }
 
     fn prove(&self, view: &View<'_>, _now: OffsetDateTime) -> Result<Option<Duration>, Rejection> {
-        let SignatureInput { candidates, time, fill } = self.read(view)?;
+        let SignatureInput {
+            candidates,
+            time,
+            fill,
+        } = self.read(view)?;
         for (selector, wanted) in &self.require {
             if selector.get(view)?.as_deref() != Some(wanted.as_bytes()) {
-                return Err(Rejection::bad_signature(format!("{selector} is not `{wanted}`")));
+                return Err(Rejection::bad_signature(format!(
+                    "{selector} is not `{wanted}`"
+                )));
             }
         }
         if candidates.is_empty() {
@@ -289,7 +369,11 @@ impl Check for SignatureCheck {
                 return Err(rejection);
             }
             let feed = |secret: &[u8], sink: &mut Sink<'_>| template.feed(&fill, secret, sink);
-            let length = if template.covers_body() { view.request.body.len() } else { 0 };
+            let length = if template.covers_body() {
+                view.request.body.len()
+            } else {
+                0
+            };
             if self.algorithm.matches(&candidates, length, feed)? {
                 return Ok(time);
             }
@@ -300,15 +384,26 @@ impl Check for SignatureCheck {
     }
 
     fn signs_any_of(&self, open: &OpenTexts, view: &View<'_>) -> bool {
-        let Ok(SignatureInput { fill, .. }) = self.read(view) else { return false };
-        let is_hmac = |template: &&Template| self.algorithm.is_shared() && !template.contains(&Piece::Secret);
-        let is_open = |template: &Template| open.contains(|sink| drop(template.feed(&fill, b"", sink)));
+        let Ok(SignatureInput { fill, .. }) = self.read(view) else {
+            return false;
+        };
+        let is_hmac =
+            |template: &&Template| self.algorithm.is_shared() && !template.contains(&Piece::Secret);
+        let is_open =
+            |template: &Template| open.contains(|sink| drop(template.feed(&fill, b"", sink)));
         self.templates.iter().filter(is_hmac).any(is_open)
     }
 
     fn sign(&self, message: &Message<'_>, changes: &mut Signed) -> Result<(), SignError> {
-        let template = self.templates.first().ok_or(SignError::UnsupportedScheme("nothing is signed"))?;
-        let count = if self.signature_any { 1 } else { self.signature.len() };
+        let template = self
+            .templates
+            .first()
+            .ok_or(SignError::UnsupportedScheme("nothing is signed"))?;
+        let count = if self.signature_any {
+            1
+        } else {
+            self.signature.len()
+        };
         let signature = &self.signature[..count];
         if signature.iter().any(Selector::in_body) && template.covers_body() {
             return Err(SignError::UnsupportedScheme(
@@ -322,12 +417,17 @@ impl Check for SignatureCheck {
         if let TimeFrom::Selectors(selectors) = &self.time {
             changes.put_all(selectors, &time, message)?;
         }
-        if template.contains(&Piece::Id) || template.fields().any(|field| self.id.first() == Some(field)) {
+        if template.contains(&Piece::Id)
+            || template
+                .fields()
+                .any(|field| self.id.first() == Some(field))
+        {
             changes.put_all(&self.id, message.id, message)?;
         }
         let headers = changes.headers.iter().chain(&changes.defaults);
-        let headers: Vec<(Vec<u8>, Vec<u8>)> =
-            headers.map(|(name, value)| (name.as_bytes().to_vec(), value.as_bytes().to_vec())).collect();
+        let headers: Vec<(Vec<u8>, Vec<u8>)> = headers
+            .map(|(name, value)| (name.as_bytes().to_vec(), value.as_bytes().to_vec()))
+            .collect();
         let view = View::new(Request {
             method: message.method,
             target: address::path_and_query(message.url),
@@ -336,14 +436,28 @@ impl Check for SignatureCheck {
             remote_addr: None,
         });
         let address = Address::new(Some(message.url), None).map_err(SignError::InvalidUrl)?;
-        let (timestamp, id) = (Some(time.as_bytes().into()), Some(message.id.as_bytes().into()));
-        let fill = Fill { view: &view, timestamp, id, address: &address };
-        let signatures = self.algorithm.sign(|secret, sink| template.feed(&fill, secret, sink));
-        let value = self.format.write(&time, &signatures.map_err(SignError::Malformed)?);
+        let (timestamp, id) = (
+            Some(time.as_bytes().into()),
+            Some(message.id.as_bytes().into()),
+        );
+        let fill = Fill {
+            view: &view,
+            timestamp,
+            id,
+            address: &address,
+        };
+        let signatures = self
+            .algorithm
+            .sign(|secret, sink| template.feed(&fill, secret, sink));
+        let value = self
+            .format
+            .write(&time, &signatures.map_err(SignError::Malformed)?);
         // A receiver may prefer another signature that the body already has, such as Mailgun's `parent-signature`.
         let is_present = |other: &&Selector| other.in_body() && !other.all(&view).is_empty();
         let others: Vec<&Selector> = self.signature[count..].iter().filter(is_present).collect();
-        others.into_iter().try_for_each(|other| changes.put(other, &value, message))?;
+        others
+            .into_iter()
+            .try_for_each(|other| changes.put(other, &value, message))?;
         changes.put_all(signature, &value, message)
     }
 
@@ -355,7 +469,12 @@ impl Check for SignatureCheck {
             Err(NotRenewable::BodyNotSigned)
         } else if self.time_selectors().iter().any(Selector::in_body) {
             Err(NotRenewable::TimeInBody)
-        } else if !self.signature.iter().chain(self.time_selectors()).all(is_header) {
+        } else if !self
+            .signature
+            .iter()
+            .chain(self.time_selectors())
+            .all(is_header)
+        {
             Err(NotRenewable::Format)
         } else {
             Ok(SignsUrl(self.templates.iter().any(Template::covers_url)))
@@ -363,18 +482,30 @@ impl Check for SignatureCheck {
     }
 
     fn renew(&self, view: &View<'_>, now: OffsetDateTime) -> Option<Renewed> {
-        let SignatureInput { candidates, fill, .. } = self.read(view).ok()?;
+        let SignatureInput {
+            candidates, fill, ..
+        } = self.read(view).ok()?;
         let (time, mut headers) = (self.unit.write(now), view.request.headers.to_vec());
         for name in self.time_selectors().iter().filter_map(Selector::header) {
             renewable::replace(&mut headers, name, &time);
         }
         let old = self.all_signatures(&fill)?;
-        let changed = View::new(Request { headers: &headers, ..view.request });
+        let changed = View::new(Request {
+            headers: &headers,
+            ..view.request
+        });
         let timestamp = Some(time.as_bytes().into());
-        let new =
-            self.all_signatures(&Fill { view: &changed, timestamp, id: fill.id, address: &self.address })?;
+        let new = self.all_signatures(&Fill {
+            view: &changed,
+            timestamp,
+            id: fill.id,
+            address: &self.address,
+        })?;
         let successors = |candidates: &[Vec<u8>]| {
-            let offered = old.iter().zip(&new).filter(|(old, _)| equal(candidates, old).into());
+            let offered = old
+                .iter()
+                .zip(&new)
+                .filter(|(old, _)| equal(candidates, old).into());
             let mut found: Vec<Vec<u8>> = offered.map(|(_, new)| new.clone()).collect();
             found.dedup();
             Some(found).filter(|found| !found.is_empty())
@@ -385,20 +516,28 @@ impl Check for SignatureCheck {
         for name in self.signature.iter().filter_map(Selector::header) {
             // Box has a header for each of its two keys.
             let mut offered = Offered::default();
-            view.header_lines(name).for_each(|line| drop(self.format.read(line, &mut offered)));
+            view.header_lines(name)
+                .for_each(|line| drop(self.format.read(line, &mut offered)));
             let own = successors(&offered.candidates);
             renewable::replace(
                 &mut headers,
                 name,
-                &self.format.write(&time, own.as_ref().unwrap_or(&for_request)),
+                &self
+                    .format
+                    .write(&time, own.as_ref().unwrap_or(&for_request)),
             );
         }
-        Some(Renewed { headers, has_same_secret })
+        Some(Renewed {
+            headers,
+            has_same_secret,
+        })
     }
 
     fn content(&self, view: &View<'_>) -> Option<[u8; 32]> {
         let mut hash = Sha256::new();
-        let SignatureInput { candidates, fill, .. } = self.read(view).ok()?;
+        let SignatureInput {
+            candidates, fill, ..
+        } = self.read(view).ok()?;
         // What was signed counts. Otherwise another spelling of HubSpot's URL would make a new event.
         let is_signed = |template: &&Template| {
             let feed = |secret: &[u8], sink: &mut Sink<'_>| template.feed(&fill, secret, sink);
@@ -406,7 +545,9 @@ impl Check for SignatureCheck {
         };
         let (first, others) = self.templates.split_first()?;
         let template = others.iter().find(is_signed).unwrap_or(first);
-        template.feed(&fill, b"", &mut |bytes| hash.update(bytes)).ok()?;
+        template
+            .feed(&fill, b"", &mut |bytes| hash.update(bytes))
+            .ok()?;
         Some(hash.finalize().into())
     }
 
@@ -415,25 +556,41 @@ impl Check for SignatureCheck {
     }
 
     fn signs_id_without_body(&self) -> bool {
-        self.templates.iter().any(|template| self.has_id_without_body(template))
+        self.templates
+            .iter()
+            .any(|template| self.has_id_without_body(template))
     }
 
     fn signed_token(&self, view: &View<'_>, time: SignedTime) -> Option<[u8; 32]> {
-        let SignatureInput { candidates, mut fill, .. } = self.read(view).ok()?;
+        let SignatureInput {
+            candidates,
+            mut fill,
+            ..
+        } = self.read(view).ok()?;
         let is_signed = |template: &&Template| {
             let feed = |secret: &[u8], sink: &mut Sink<'_>| template.feed(&fill, secret, sink);
-            self.has_id_without_body(template) && self.algorithm.matches(&candidates, 0, feed) == Ok(true)
+            self.has_id_without_body(template)
+                && self.algorithm.matches(&candidates, 0, feed) == Ok(true)
         };
-        let template = self.templates.iter().find(is_signed)?.with_timestamp_for(self.time_selectors());
+        let template = self
+            .templates
+            .iter()
+            .find(is_signed)?
+            .with_timestamp_for(self.time_selectors());
         if time == SignedTime::Omitted {
             // Leading zeros stay, because they may have been moved from the end of the token.
             let zeros = |text: Cow<'_, [u8]>| {
-                text.iter().copied().take_while(|byte| *byte == b'0').collect::<Vec<u8>>()
+                text.iter()
+                    .copied()
+                    .take_while(|byte| *byte == b'0')
+                    .collect::<Vec<u8>>()
             };
             fill.timestamp = fill.timestamp.map(zeros).map(Cow::Owned);
         }
         let mut hash = Sha256::new();
-        template.feed(&fill, b"", &mut |bytes| hash.update(bytes)).ok()?;
+        template
+            .feed(&fill, b"", &mut |bytes| hash.update(bytes))
+            .ok()?;
         Some(hash.finalize().into())
     }
 
@@ -442,7 +599,9 @@ impl Check for SignatureCheck {
             what: format!("{} in {}", self.algorithm.name(), self.credential_name()),
             exposed: match self.templates.iter().all(Template::covers_body) {
                 true => None,
-                false => Some("the signature does not cover the body, which could be changed in transit"),
+                false => {
+                    Some("the signature does not cover the body, which could be changed in transit")
+                }
             },
             time: self.time != TimeFrom::Nowhere,
         }

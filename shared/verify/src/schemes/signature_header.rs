@@ -28,27 +28,48 @@ pub(crate) struct Offered {
 }
 
 impl Format {
-    pub(crate) fn parse(text: &str, split: Option<char>, encoding: Encoding) -> Result<Self, SettingsError> {
+    pub(crate) fn parse(
+        text: &str,
+        split: Option<char>,
+        encoding: Encoding,
+    ) -> Result<Self, SettingsError> {
         if text.contains("{timestamp}") {
             let separator = split.ok_or("a format with {timestamp} needs `split`")?;
             let entries: Vec<&str> = text.split(separator).map(str::trim).collect();
-            let named = |value| entries.iter().find_map(|entry| entry.strip_suffix(value)?.strip_suffix('='));
+            let named = |value| {
+                entries
+                    .iter()
+                    .find_map(|entry| entry.strip_suffix(value)?.strip_suffix('='))
+            };
             return match (named("{timestamp}"), named("{sig}")) {
-                (Some(time), Some(signature)) if time != signature && entries.len() == 2 => Ok(Self {
-                    split,
-                    time: Some(format!("{time}=")),
-                    before: format!("{signature}="),
-                    after: String::new(),
-                    encoding,
-                }),
-                _ => Err("a format with {timestamp} must be name={timestamp} and another name={sig}".into()),
+                (Some(time), Some(signature)) if time != signature && entries.len() == 2 => {
+                    Ok(Self {
+                        split,
+                        time: Some(format!("{time}=")),
+                        before: format!("{signature}="),
+                        after: String::new(),
+                        encoding,
+                    })
+                }
+                _ => Err(
+                    "a format with {timestamp} must be name={timestamp} and another name={sig}"
+                        .into(),
+                ),
             };
         }
-        let (before, after) = text.split_once("{sig}").ok_or("the format must contain {sig}")?;
+        let (before, after) = text
+            .split_once("{sig}")
+            .ok_or("the format must contain {sig}")?;
         if before.contains(['{', '}']) || after.contains(['{', '}']) {
             return Err("a format can contain only {sig} and {timestamp}".into());
         }
-        Ok(Self { split, time: None, before: before.to_owned(), after: after.to_owned(), encoding })
+        Ok(Self {
+            split,
+            time: None,
+            before: before.to_owned(),
+            after: after.to_owned(),
+            encoding,
+        })
     }
 
     pub(crate) fn has_time(&self) -> bool {
@@ -62,13 +83,25 @@ impl Format {
 
     /// Builds the header's value. Without `split`, it has only the first signature.
     pub(crate) fn write(&self, time: &str, signatures: &[Vec<u8>]) -> String {
-        let count = if self.has_several() { signatures.len() } else { 1 };
-        let signed = signatures
+        let count = if self.has_several() {
+            signatures.len()
+        } else {
+            1
+        };
+        let signed = signatures.iter().take(count).map(|signature| {
+            format!(
+                "{}{}{}",
+                self.before,
+                self.encoding.encode(signature),
+                self.after
+            )
+        });
+        let entries: Vec<String> = self
+            .time
             .iter()
-            .take(count)
-            .map(|signature| format!("{}{}{}", self.before, self.encoding.encode(signature), self.after));
-        let entries: Vec<String> =
-            self.time.iter().map(|name| format!("{name}{time}")).chain(signed).collect();
+            .map(|name| format!("{name}{time}"))
+            .chain(signed)
+            .collect();
         entries.join(&self.split.map(String::from).unwrap_or_default())
     }
 
@@ -80,16 +113,23 @@ impl Format {
             split => split == Some(char::from(*byte)),
         };
         for entry in value.split(ends).map(<[u8]>::trim_ascii) {
-            if let Some(time) = self.time.as_ref().and_then(|name| entry.strip_prefix(name.as_bytes()))
+            if let Some(time) = self
+                .time
+                .as_ref()
+                .and_then(|name| entry.strip_prefix(name.as_bytes()))
                 && offered.time.replace(time.to_vec()).is_some()
             {
-                return Err(Rejection::malformed("the signature header has two timestamps"));
+                return Err(Rejection::malformed(
+                    "the signature header has two timestamps",
+                ));
             }
             let signature = entry
                 .strip_prefix(self.before.as_bytes())
                 .and_then(|rest| rest.strip_suffix(self.after.as_bytes()))
                 .filter(|text| !text.is_empty() && offered.candidates.len() < MAX_CANDIDATES);
-            offered.candidates.extend(signature.and_then(|text| self.encoding.decode(text)));
+            offered
+                .candidates
+                .extend(signature.and_then(|text| self.encoding.decode(text)));
         }
         Ok(())
     }
@@ -102,7 +142,9 @@ mod tests {
     /// The candidates and the timestamp.
     fn read(format: &Format, values: &[&str]) -> Result<Offered, Rejection> {
         let mut offered = Offered::default();
-        values.iter().try_for_each(|value| format.read(value.as_bytes(), &mut offered))?;
+        values
+            .iter()
+            .try_for_each(|value| format.read(value.as_bytes(), &mut offered))?;
         Ok(offered)
     }
 
@@ -110,7 +152,10 @@ mod tests {
     fn keyed_format_skips_unknown_keys_and_reads_all_signatures() {
         let stripe = Format::parse("t={timestamp},v1={sig}", Some(','), Encoding::Hex).unwrap();
         let got = read(&stripe, &["v1=0a, t=12 ,v0=ff,v1=0b,junk,v1=zz"]).unwrap();
-        assert_eq!((got.candidates, got.time), (vec![vec![0x0a], vec![0x0b]], Some(b"12".to_vec())));
+        assert_eq!(
+            (got.candidates, got.time),
+            (vec![vec![0x0a], vec![0x0b]], Some(b"12".to_vec()))
+        );
         assert!(read(&stripe, &["t=1,t=1,v1=0a"]).is_err());
     }
 
@@ -124,7 +169,13 @@ mod tests {
     #[test]
     fn at_most_twenty_candidates_are_read() {
         let format = Format::parse("{sig}", Some(','), Encoding::Hex).unwrap();
-        assert_eq!(read(&format, &[&["0a"; 30].join(",")]).unwrap().candidates.len(), 20);
+        assert_eq!(
+            read(&format, &[&["0a"; 30].join(",")])
+                .unwrap()
+                .candidates
+                .len(),
+            20
+        );
     }
 
     #[test]

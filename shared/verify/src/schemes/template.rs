@@ -42,8 +42,9 @@ impl Template {
         let mut pieces = Vec::new();
         let mut rest = text;
         while let Some((before, after)) = rest.split_once('{') {
-            let (name, after) =
-                after.split_once('}').ok_or_else(|| format!("a {{ is not closed in `{text}`"))?;
+            let (name, after) = after
+                .split_once('}')
+                .ok_or_else(|| format!("a {{ is not closed in `{text}`"))?;
             pieces.push(Piece::Literal(before.into()));
             pieces.push(placeholder(name)?);
             rest = after;
@@ -57,7 +58,9 @@ impl Template {
     }
 
     pub(crate) fn covers_body(&self) -> bool {
-        self.0.iter().any(|piece| matches!(piece, Piece::Body | Piece::BodyEscaped))
+        self.0
+            .iter()
+            .any(|piece| matches!(piece, Piece::Body | Piece::BodyEscaped))
     }
 
     /// Whether the signed text has no part of the body, so that its signature is valid for every body.
@@ -66,7 +69,9 @@ impl Template {
     }
 
     pub(crate) fn needs_url(&self) -> bool {
-        self.0.iter().any(|piece| matches!(piece, Piece::Url | Piece::UrlDecoded))
+        self.0
+            .iter()
+            .any(|piece| matches!(piece, Piece::Url | Piece::UrlDecoded))
     }
 
     pub(crate) fn covers_url(&self) -> bool {
@@ -74,18 +79,29 @@ impl Template {
     }
 
     pub(crate) fn fields(&self) -> impl Iterator<Item = &Selector> {
-        self.0
-            .iter()
-            .filter_map(|piece| if let Piece::Field(selector) = piece { Some(selector) } else { None })
+        self.0.iter().filter_map(|piece| {
+            if let Piece::Field(selector) = piece {
+                Some(selector)
+            } else {
+                None
+            }
+        })
     }
 
     /// This template with `{timestamp}` in place of the field that holds the time.
     pub(crate) fn with_timestamp_for(&self, time: &[Selector]) -> Self {
-        let is_time = |piece: &Piece| matches!((piece, time), (Piece::Field(field), [only]) if field == only);
+        let is_time =
+            |piece: &Piece| matches!((piece, time), (Piece::Field(field), [only]) if field == only);
         Self(
             self.0
                 .iter()
-                .map(|piece| if is_time(piece) { Piece::Timestamp } else { piece.clone() })
+                .map(|piece| {
+                    if is_time(piece) {
+                        Piece::Timestamp
+                    } else {
+                        piece.clone()
+                    }
+                })
                 .collect(),
         )
     }
@@ -130,7 +146,8 @@ fn placeholder(name: &str) -> Result<Piece, SettingsError> {
         "method" => Piece::Method,
         "secret" => Piece::Secret,
         other => Piece::Field(
-            Selector::parse(other).map_err(|_| format!("`{{{other}}}` is not a known placeholder"))?,
+            Selector::parse(other)
+                .map_err(|_| format!("`{{{other}}}` is not a known placeholder"))?,
         ),
     })
 }
@@ -142,23 +159,41 @@ mod tests {
 
     fn filled(template: &str, body: &[u8]) -> Vec<u8> {
         let headers = vec![(b"X-A".to_vec(), b"{body}".to_vec())];
-        let request =
-            Request { method: "POST", target: "/in?q=1", headers: &headers, body, remote_addr: None };
+        let request = Request {
+            method: "POST",
+            target: "/in?q=1",
+            headers: &headers,
+            body,
+            remote_addr: None,
+        };
         let view = View::new(request);
         let address = Address::new(None, Some("https://r.example")).unwrap();
         let (timestamp, id) = (Some(b"1".into()), Some(b"{timestamp}".into()));
-        let fill = Fill { view: &view, timestamp, id, address: &address };
+        let fill = Fill {
+            view: &view,
+            timestamp,
+            id,
+            address: &address,
+        };
         let mut out = Vec::new();
         let template = Template::parse(template).unwrap();
-        template.feed(&fill, b"s", &mut |bytes| out.extend_from_slice(bytes)).unwrap();
+        template
+            .feed(&fill, b"s", &mut |bytes| out.extend_from_slice(bytes))
+            .unwrap();
         out
     }
 
     #[test]
     fn placeholders_in_filled_in_values_have_no_effect() {
-        assert_eq!(filled("{id}.{timestamp}.{body}", b"{id}"), b"{timestamp}.1.{id}");
+        assert_eq!(
+            filled("{id}.{timestamp}.{body}", b"{id}"),
+            b"{timestamp}.1.{id}"
+        );
         assert_eq!(filled("v0:{header:x-a}|{query:q}", b""), b"v0:{body}|1");
-        assert_eq!(filled("{method} {path} {url}{secret}", b""), b"POST /in?q=1 https://r.example/in?q=1s");
+        assert_eq!(
+            filled("{method} {path} {url}{secret}", b""),
+            b"POST /in?q=1 https://r.example/in?q=1s"
+        );
     }
 
     #[test]

@@ -8,8 +8,9 @@ use time::{Duration, OffsetDateTime, PrimitiveDateTime, macros::format_descripti
 const MAX_DIGITS: usize = 20;
 
 /// The preferred format of RFC 9110 section 5.6.7, the only one that senders may generate.
-const HTTP_DATE: &[BorrowedFormatItem<'_>] =
-    format_description!("[weekday repr:short], [day] [month repr:short] [year] [hour]:[minute]:[second] GMT");
+const HTTP_DATE: &[BorrowedFormatItem<'_>] = format_description!(
+    "[weekday repr:short], [day] [month repr:short] [year] [hour]:[minute]:[second] GMT"
+);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Unit {
@@ -66,7 +67,9 @@ fn digits(text: &str) -> Option<i64> {
 /// The time, if it is in the years 1970 to 9999. Other times cannot be stored.
 pub(crate) fn storable(since_1970: Duration) -> Option<OffsetDateTime> {
     // Without its `large-dates` feature, the `time` crate ends with the year 9999.
-    OffsetDateTime::UNIX_EPOCH.checked_add(since_1970).filter(|_| !since_1970.is_negative())
+    OffsetDateTime::UNIX_EPOCH
+        .checked_add(since_1970)
+        .filter(|_| !since_1970.is_negative())
 }
 
 /// How old and how far in the future a signed time may be. `None` means no limit. Limits are inclusive.
@@ -82,14 +85,19 @@ pub(crate) const MAX_VALIDITY: Duration = Duration::days(366);
 impl Limits {
     /// For how long one signature passes these limits. `None` if that is longer than [`MAX_VALIDITY`].
     pub(crate) fn validity(&self) -> Option<Duration> {
-        self.max_age?.checked_add(self.max_future?).filter(|validity| *validity <= MAX_VALIDITY)
+        self.max_age?
+            .checked_add(self.max_future?)
+            .filter(|validity| *validity <= MAX_VALIDITY)
     }
 
     pub(crate) fn check(&self, signed_at: Duration, now: OffsetDateTime) -> Result<(), Rejection> {
         let now = now - OffsetDateTime::UNIX_EPOCH;
         let (age, ahead) = (now.saturating_sub(signed_at), signed_at.saturating_sub(now));
         if self.max_age.is_some_and(|limit| age > limit) {
-            return Err(Rejection::new(Reason::Stale, format!("signed {} ago", span(age))));
+            return Err(Rejection::new(
+                Reason::Stale,
+                format!("signed {} ago", span(age)),
+            ));
         }
         if self.max_future.is_some_and(|limit| ahead > limit) {
             return Err(Rejection::new(
@@ -121,8 +129,19 @@ mod tests {
 
     #[test]
     fn seconds_are_plain_digits() {
-        assert_eq!(Unit::Seconds.read(b"1700000000"), Some(Duration::seconds(1_700_000_000)));
-        for bad in ["", "-", "+1700000000", "1700000000.0", "1.7e9", " 1700000000", "123456789012345678901"] {
+        assert_eq!(
+            Unit::Seconds.read(b"1700000000"),
+            Some(Duration::seconds(1_700_000_000))
+        );
+        for bad in [
+            "",
+            "-",
+            "+1700000000",
+            "1700000000.0",
+            "1.7e9",
+            " 1700000000",
+            "123456789012345678901",
+        ] {
             assert_eq!(Unit::Seconds.read(bad.as_bytes()), None, "{bad}");
         }
     }
@@ -136,10 +155,17 @@ mod tests {
             (Unit::Rfc3339, "1969-12-31T23:59:59Z"),
             (Unit::Seconds, "253402300800"),
         ] {
-            assert_eq!(storable(unit.read(text.as_bytes()).unwrap()), None, "{text}");
+            assert_eq!(
+                storable(unit.read(text.as_bytes()).unwrap()),
+                None,
+                "{text}"
+            );
         }
         for text in ["0", "-0", "253402300799"] {
-            assert!(storable(Unit::Seconds.read(text.as_bytes()).unwrap()).is_some(), "{text}");
+            assert!(
+                storable(Unit::Seconds.read(text.as_bytes()).unwrap()).is_some(),
+                "{text}"
+            );
         }
         for (text, seconds) in [
             ("9223372036854775807", i64::MAX),
@@ -148,9 +174,12 @@ mod tests {
         ] {
             assert_eq!(digits(text), Some(seconds), "{text}");
         }
-        for text in
-            ["9223372036854775808", "-9223372036854775809", "99999999999999999999", "18446744073709551617"]
-        {
+        for text in [
+            "9223372036854775808",
+            "-9223372036854775809",
+            "99999999999999999999",
+            "18446744073709551617",
+        ] {
             assert_eq!(digits(text), None, "{text}");
         }
     }
@@ -169,33 +198,54 @@ mod tests {
     }
 
     fn rejected(limits: &Limits, signed_at: Duration, now: OffsetDateTime) -> Option<String> {
-        limits.check(signed_at, now).err().map(|rejection| rejection.detail)
+        limits
+            .check(signed_at, now)
+            .err()
+            .map(|rejection| rejection.detail)
     }
 
     #[test]
     fn limits_are_inclusive() {
-        let limits = Limits { max_age: Some(Duration::seconds(300)), max_future: None };
+        let limits = Limits {
+            max_age: Some(Duration::seconds(300)),
+            max_future: None,
+        };
         let now = datetime!(2023-11-14 22:13:20 UTC);
         let at = now - OffsetDateTime::UNIX_EPOCH;
         assert_eq!(rejected(&limits, at - Duration::seconds(300), now), None);
         assert!(rejected(&limits, at - Duration::milliseconds(300_001), now).is_some());
         assert_eq!(rejected(&limits, at + Duration::days(900), now), None);
         // Half a second too old, and half a second too far ahead.
-        let narrow = Limits { max_age: Some(Duration::ZERO), max_future: Some(Duration::ZERO) };
+        let narrow = Limits {
+            max_age: Some(Duration::ZERO),
+            max_future: Some(Duration::ZERO),
+        };
         let half = Duration::milliseconds(500);
         assert_eq!(rejected(&narrow, at - half, now).unwrap(), "signed 0 s ago");
-        assert_eq!(rejected(&narrow, at + half, now).unwrap(), "signed 0 s ahead of this clock");
+        assert_eq!(
+            rejected(&narrow, at + half, now).unwrap(),
+            "signed 0 s ahead of this clock"
+        );
     }
 
     #[test]
     fn extreme_times_are_outside_every_limit() {
         let year = Some(Duration::days(365));
-        let limits = Limits { max_age: year, max_future: year };
+        let limits = Limits {
+            max_age: year,
+            max_future: year,
+        };
         let now = datetime!(2023-11-14 22:13:20 UTC);
         let read = |text: &str| Unit::Seconds.read(text.as_bytes()).unwrap();
         let (oldest, latest) = (read("-9223372036854775808"), read("9223372036854775807"));
-        assert_eq!(rejected(&limits, oldest, now).unwrap(), format!("signed {} s ago", i64::MAX));
+        assert_eq!(
+            rejected(&limits, oldest, now).unwrap(),
+            format!("signed {} s ago", i64::MAX)
+        );
         let ahead = i64::MAX - now.unix_timestamp();
-        assert_eq!(rejected(&limits, latest, now).unwrap(), format!("signed {ahead} s ahead of this clock"));
+        assert_eq!(
+            rejected(&limits, latest, now).unwrap(),
+            format!("signed {ahead} s ahead of this clock")
+        );
     }
 }

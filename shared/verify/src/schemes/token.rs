@@ -28,7 +28,11 @@ pub(crate) fn compile(context: &Context<'_>) -> Option<Box<dyn Check>> {
     }
     let prefix = fields.text("prefix").map(str::to_owned);
     let secrets = context.keys(&KeySpec::read(fields), Ok);
-    Some(Box::new(Token { from, prefix, secrets }))
+    Some(Box::new(Token {
+        from,
+        prefix,
+        secrets,
+    }))
 }
 
 impl Token {
@@ -39,13 +43,17 @@ impl Token {
             let (mut is_present, mut is_right) = (false, true);
             let mut check = |value: Option<Cow<'_, [u8]>>| {
                 is_present |= value.is_some();
-                let token = value.and_then(|value| self.strip_prefix(value, from.header().is_some()));
+                let token =
+                    value.and_then(|value| self.strip_prefix(value, from.header().is_some()));
                 is_right &= token.is_some_and(|token| self.matches(&token));
             };
             match from {
                 Selector::Json(pointer) if pointer.is_list() => {
                     pointer.for_each_in(view.json(), &mut |item| {
-                        check(item.and_then(|item| item.scalar().ok()?).filter(|value| !value.is_empty()));
+                        check(
+                            item.and_then(|item| item.scalar().ok()?)
+                                .filter(|value| !value.is_empty()),
+                        );
                     })
                 }
                 other => check(other.get(view)?),
@@ -61,7 +69,8 @@ impl Token {
         match &self.prefix {
             Some(prefix) if in_header => {
                 let (word, rest) = value.split_at_checked(prefix.len())?;
-                word.eq_ignore_ascii_case(prefix.as_bytes()).then(|| Cow::Owned(rest.trim_ascii().to_vec()))
+                word.eq_ignore_ascii_case(prefix.as_bytes())
+                    .then(|| Cow::Owned(rest.trim_ascii().to_vec()))
             }
             _ => Some(value),
         }
@@ -85,16 +94,20 @@ impl Check for Token {
         match self.is_right(view)? {
             None => Err(Rejection::missing(self.credential_name())),
             Some(true) => Ok(None),
-            Some(false) => {
-                Err(Rejection::bad_signature(format!("the token in {} is wrong", self.credential_name())))
-            }
+            Some(false) => Err(Rejection::bad_signature(format!(
+                "the token in {} is wrong",
+                self.credential_name()
+            ))),
         }
     }
 
     fn sign(&self, message: &Message<'_>, changes: &mut Signed) -> Result<(), SignError> {
         let from = first(&self.from)?;
-        let prefix =
-            self.prefix.as_deref().filter(|_| matches!(from, Selector::Header(_))).unwrap_or_default();
+        let prefix = self
+            .prefix
+            .as_deref()
+            .filter(|_| matches!(from, Selector::Header(_)))
+            .unwrap_or_default();
         let secret = std::str::from_utf8(first(&self.secrets)?)
             .map_err(|_| SignError::UnsupportedScheme("the token is not a text"))?;
         changes.put(from, &format!("{prefix}{secret}"), message)
@@ -108,7 +121,9 @@ impl Check for Token {
     fn coverage(&self) -> Coverage {
         Coverage {
             what: format!("token in {}", self.credential_name()),
-            exposed: Some("a token does not protect the body: anyone who sees one request can forge others"),
+            exposed: Some(
+                "a token does not protect the body: anyone who sees one request can forge others",
+            ),
             time: false,
         }
     }

@@ -23,8 +23,9 @@ const HUBSPOT_CODES: [(&str, &str); 12] = [
 
 /// Decodes HubSpot's twelve codes. Hex digits may be in either case.
 pub(crate) fn hubspot_decode(url: &str) -> String {
-    let decode =
-        |url: String, (code, c): &(&str, &str)| url.replace(code, c).replace(&code.to_lowercase(), c);
+    let decode = |url: String, (code, c): &(&str, &str)| {
+        url.replace(code, c).replace(&code.to_lowercase(), c)
+    };
     // No replacement can create another code.
     HUBSPOT_CODES.iter().fold(url.to_owned(), decode)
 }
@@ -44,7 +45,9 @@ pub(crate) fn replace(text: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
 
 /// As [`escape_unicode`], but in pieces, because the result can be three times as long as the body.
 pub(crate) fn feed_escaped(body: &[u8], sink: &mut Sink<'_>) {
-    let Ok(mut rest) = std::str::from_utf8(body) else { return sink(body) };
+    let Ok(mut rest) = std::str::from_utf8(body) else {
+        return sink(body);
+    };
     while !rest.is_empty() {
         let (piece, after) = rest.split_at(rest.floor_char_boundary(16 << 10));
         sink(&escape_unicode(piece.as_bytes()));
@@ -58,7 +61,9 @@ pub(crate) fn escape_unicode(body: &[u8]) -> Cow<'_, [u8]> {
     if body.is_ascii() {
         return Cow::Borrowed(body);
     }
-    let Ok(text) = std::str::from_utf8(body) else { return Cow::Borrowed(body) };
+    let Ok(text) = std::str::from_utf8(body) else {
+        return Cow::Borrowed(body);
+    };
     let mut out = String::with_capacity(text.len() * 2);
     for c in text.chars() {
         if c.is_ascii() {
@@ -78,7 +83,10 @@ mod tests {
 
     #[test]
     fn hubspot_decodes_its_twelve_codes_once() {
-        assert_eq!(hubspot_decode("https://e/?a=b%40c%2fd%20%2540%"), "https://e/?a=b@c/d%20%2540%");
+        assert_eq!(
+            hubspot_decode("https://e/?a=b%40c%2fd%20%2540%"),
+            "https://e/?a=b@c/d%20%2540%"
+        );
         assert_eq!(hubspot_decode("%é%3a"), "%é:");
     }
 

@@ -9,12 +9,16 @@ fn token(header: &str, secret: &str) -> Value {
 }
 
 fn compiled(combine: &str, of: &[Value]) -> Verifier {
-    let settings = Settings { verifier: json!({"combine": combine, "of": of}), ..Settings::default() };
+    let settings = Settings {
+        verifier: json!({"combine": combine, "of": of}),
+        ..Settings::default()
+    };
     Verifier::compile(&settings).unwrap().verifier
 }
 
 fn verdict(verifier: &Verifier, headers: &[(&str, &str)]) -> Verdict {
-    let bytes = |(name, value): &(&str, &str)| (name.as_bytes().to_vec(), value.as_bytes().to_vec());
+    let bytes =
+        |(name, value): &(&str, &str)| (name.as_bytes().to_vec(), value.as_bytes().to_vec());
     let parts = OwnedRequest {
         method: "POST".into(),
         target: "/".into(),
@@ -36,12 +40,26 @@ fn rejected(verdict: Verdict) -> Reason {
 fn all_needs_every_part_and_takes_the_id_from_the_first() {
     let all = compiled("all", &[token("A", "one"), token("B", "two")]);
     let good = [("A", "one"), ("B", "two"), ("Id-A", "a"), ("Id-B", "b")];
-    let Verdict::Ok(verified) = verdict(&all, &good) else { panic!("rejected") };
+    let Verdict::Ok(verified) = verdict(&all, &good) else {
+        panic!("rejected")
+    };
     assert_eq!(verified.delivery_id.as_deref(), Some("a"));
-    assert_eq!(rejected(verdict(&all, &[("A", "one"), ("B", "x")])), Reason::BadSignature);
-    assert_eq!(rejected(verdict(&all, &[("A", "x"), ("B", "two")])), Reason::BadSignature);
-    assert_eq!(rejected(verdict(&all, &[("A", "one")])), Reason::MissingHeader);
-    assert_eq!(rejected(verdict(&all, &[("B", "two")])), Reason::MissingHeader);
+    assert_eq!(
+        rejected(verdict(&all, &[("A", "one"), ("B", "x")])),
+        Reason::BadSignature
+    );
+    assert_eq!(
+        rejected(verdict(&all, &[("A", "x"), ("B", "two")])),
+        Reason::BadSignature
+    );
+    assert_eq!(
+        rejected(verdict(&all, &[("A", "one")])),
+        Reason::MissingHeader
+    );
+    assert_eq!(
+        rejected(verdict(&all, &[("B", "two")])),
+        Reason::MissingHeader
+    );
 }
 
 #[test]
@@ -50,10 +68,18 @@ fn any_needs_one_part_and_takes_the_id_from_it() {
     for (headers, id) in [
         (&[("A", "one"), ("Id-A", "a")][..], "a"),
         (&[("B", "two"), ("Id-B", "b")], "b"),
-        (&[("A", "x"), ("B", "two"), ("Id-A", "a"), ("Id-B", "b")], "b"),
-        (&[("A", "one"), ("B", "two"), ("Id-A", "a"), ("Id-B", "b")], "a"),
+        (
+            &[("A", "x"), ("B", "two"), ("Id-A", "a"), ("Id-B", "b")],
+            "b",
+        ),
+        (
+            &[("A", "one"), ("B", "two"), ("Id-A", "a"), ("Id-B", "b")],
+            "a",
+        ),
     ] {
-        let Verdict::Ok(verified) = verdict(&any, headers) else { panic!("rejected: {headers:?}") };
+        let Verdict::Ok(verified) = verdict(&any, headers) else {
+            panic!("rejected: {headers:?}")
+        };
         assert_eq!(verified.delivery_id.as_deref(), Some(id), "{headers:?}");
     }
     // A wrong signature is reported rather than a missing one.
@@ -67,8 +93,14 @@ fn combinations_nest_and_use_the_sources_secrets() {
     let both = json!({"combine": "all", "of": [token("A", "one"), token("B", "two")]});
     let nested = compiled("any", &[both, token("C", "three")]);
     assert_eq!(verdict(&nested, &[("C", "three")]).as_str(), "ok");
-    assert_eq!(verdict(&nested, &[("A", "one"), ("B", "two")]).as_str(), "ok");
-    assert_eq!(rejected(verdict(&nested, &[("A", "one")])), Reason::MissingHeader);
+    assert_eq!(
+        verdict(&nested, &[("A", "one"), ("B", "two")]).as_str(),
+        "ok"
+    );
+    assert_eq!(
+        rejected(verdict(&nested, &[("A", "one")])),
+        Reason::MissingHeader
+    );
     let bare = |header: &str| json!({"type": "token", "from": format!("header:{header}")});
     let settings = Settings {
         verifier: json!({"combine": "all", "of": [bare("A"), bare("B")]}),
@@ -76,11 +108,20 @@ fn combinations_nest_and_use_the_sources_secrets() {
         ..Settings::default()
     };
     let shared = Verifier::compile(&settings).unwrap().verifier;
-    assert_eq!(verdict(&shared, &[("A", "shared"), ("B", "shared")]).as_str(), "ok");
-    assert_eq!(crate::credentials(&settings.verifier), ["header:A", "header:B"]);
+    assert_eq!(
+        verdict(&shared, &[("A", "shared"), ("B", "shared")]).as_str(),
+        "ok"
+    );
+    assert_eq!(
+        crate::credentials(&settings.verifier),
+        ["header:A", "header:B"]
+    );
     assert_eq!(shared.summary().len(), 2);
     assert_eq!(shared.rule().as_deref(), Some("all 2 must hold"));
-    assert_eq!(nested.rule().as_deref(), Some("any one of 2 is enough; in part 1: all 2 must hold"));
+    assert_eq!(
+        nested.rule().as_deref(),
+        Some("any one of 2 is enough; in part 1: all 2 must hold")
+    );
 }
 
 #[test]
@@ -91,7 +132,10 @@ fn preset_is_that_of_the_first_part() {
     ];
     let any = compiled("any", &of);
     assert_eq!(any.preset(), Some("standard_webhooks"));
-    assert_eq!(rejected(verdict(&any, &[("X-Hub-Signature-256", "sha256=00")])), Reason::BadSignature);
+    assert_eq!(
+        rejected(verdict(&any, &[("X-Hub-Signature-256", "sha256=00")])),
+        Reason::BadSignature
+    );
 }
 
 #[test]
@@ -102,6 +146,11 @@ fn fault_in_any_part_is_reported() {
             ..Settings::default()
         };
         let errors = Verifier::compile(&settings).unwrap_err();
-        assert!(errors.iter().any(|error| error.key == "verifier.of[1].from"), "{errors:?}");
+        assert!(
+            errors
+                .iter()
+                .any(|error| error.key == "verifier.of[1].from"),
+            "{errors:?}"
+        );
     }
 }

@@ -4,7 +4,8 @@ use crate::Secret;
 use crate::keys::mac::{Hash, MacKey};
 use crate::request::recorded::OwnedRequest;
 use crate::{
-    ChallengeResponse, ExposeSecret as _, Message, Reason, Renewer, Settings, Signer, Verdict, Verifier,
+    ChallengeResponse, ExposeSecret as _, Message, Reason, Renewer, Settings, Signer, Verdict,
+    Verifier,
 };
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -40,7 +41,10 @@ fn settings(verifier: Value, secrets: &[&str]) -> Settings {
 }
 
 fn verdict(settings: &Settings, parts: &OwnedRequest) -> Verdict {
-    Verifier::compile(settings).unwrap().verifier.verify(&parts.request(), NOW)
+    Verifier::compile(settings)
+        .unwrap()
+        .verifier
+        .verify(&parts.request(), NOW)
 }
 
 fn response(settings: &Settings, parts: &OwnedRequest) -> ChallengeResponse {
@@ -58,7 +62,13 @@ fn rejected(settings: &Settings, parts: &OwnedRequest) -> Reason {
 }
 
 const ECHOES: [(&str, &str, &str, &str, usize); 3] = [
-    ("meta", "GET", "hub.challenge", "&hub.verify_token=verify-me", 500),
+    (
+        "meta",
+        "GET",
+        "hub.challenge",
+        "&hub.verify_token=verify-me",
+        500,
+    ),
     ("dropbox", "GET", "challenge", "", 500),
     ("microsoft_graph", "POST", "validationToken", "", 2000),
 ];
@@ -70,7 +80,10 @@ fn echoes_are_plain_text_and_forbid_sniffing() {
         let response = response(&settings(json!(preset), &["secret"]), &parts);
         assert_eq!(response.body, b"abc<b>", "{preset}");
         assert_eq!(response.kind, "echo");
-        for line in [("content-type", "text/plain"), ("x-content-type-options", "nosniff")] {
+        for line in [
+            ("content-type", "text/plain"),
+            ("x-content-type-options", "nosniff"),
+        ] {
             assert!(
                 response.headers.contains(&(line.0.into(), line.1.into())),
                 "{preset}: {:?}",
@@ -85,9 +98,17 @@ fn long_values_and_control_characters_are_not_echoed() {
     for (preset, method, name, more, max_length) in ECHOES {
         let settings = settings(json!(preset), &["secret"]);
         let at = |value: &str| request(method, &format!("/in?{name}={value}{more}"), &[], "");
-        assert_eq!(response(&settings, &at(&"a".repeat(max_length))).body.len(), max_length, "{preset}");
+        assert_eq!(
+            response(&settings, &at(&"a".repeat(max_length))).body.len(),
+            max_length,
+            "{preset}"
+        );
         for bad in ["", "a%0D%0Ab", "a%00b", "%ff", &"a".repeat(max_length + 1)] {
-            assert_eq!(rejected(&settings, &at(bad)), Reason::Malformed, "{preset} {bad}");
+            assert_eq!(
+                rejected(&settings, &at(bad)),
+                Reason::Malformed,
+                "{preset} {bad}"
+            );
         }
     }
 }
@@ -104,20 +125,39 @@ fn echoes_need_the_right_method() {
         );
     }
     let crc = request("POST", "/in?crc_token=abc", &[], "");
-    assert_eq!(rejected(&settings(json!("x_twitter"), &["secret"]), &crc), Reason::MissingHeader);
+    assert_eq!(
+        rejected(&settings(json!("x_twitter"), &["secret"]), &crc),
+        Reason::MissingHeader
+    );
 }
 
 #[test]
 fn meta_handshake_needs_the_verify_token() {
     let mut settings = settings(json!("meta"), &["secret"]);
-    let at = |token: &str| request("GET", &format!("/in?hub.challenge=1&hub.verify_token={token}"), &[], "");
+    let at = |token: &str| {
+        request(
+            "GET",
+            &format!("/in?hub.challenge=1&hub.verify_token={token}"),
+            &[],
+            "",
+        )
+    };
     assert_eq!(response(&settings, &at("verify-me")).body, b"1");
     for wrong in ["verify-mf", "verify-me2", "", "Verify-Me"] {
-        assert_eq!(rejected(&settings, &at(wrong)), Reason::BadSignature, "{wrong}");
+        assert_eq!(
+            rejected(&settings, &at(wrong)),
+            Reason::BadSignature,
+            "{wrong}"
+        );
     }
     settings.verify_token = None;
     let compiled = Verifier::compile(&settings).unwrap();
-    assert!(compiled.warnings.iter().any(|warning| warning.contains("verify_token")));
+    assert!(
+        compiled
+            .warnings
+            .iter()
+            .any(|warning| warning.contains("verify_token"))
+    );
     assert_eq!(rejected(&settings, &at("")), Reason::BadSignature);
 }
 
@@ -127,9 +167,22 @@ fn x_handshake_does_not_sign_possible_events() {
     let settings = settings(json!("x_twitter"), &["secret"]);
     let at = |token: &str| request("GET", &format!("/in?crc_token={token}"), &[], "");
     assert_eq!(response(&settings, &at("abc-123_x")).kind, "hmac");
-    assert!(response(&settings, &at(&"a".repeat(500))).body.starts_with(b"{\"response_token\":\"sha256="));
-    for bad in ["%7B%22a%22%3A1%7D", "%5B1%5D", "a%20b", "a%22", "a%5Cb", "%7D", "%5D", "", &"a".repeat(501)]
-    {
+    assert!(
+        response(&settings, &at(&"a".repeat(500)))
+            .body
+            .starts_with(b"{\"response_token\":\"sha256=")
+    );
+    for bad in [
+        "%7B%22a%22%3A1%7D",
+        "%5B1%5D",
+        "a%20b",
+        "a%22",
+        "a%5Cb",
+        "%7D",
+        "%5D",
+        "",
+        &"a".repeat(501),
+    ] {
         assert_eq!(rejected(&settings, &at(bad)), Reason::Malformed, "{bad}");
     }
     // Frameworks read a form into the same object as JSON.
@@ -145,7 +198,8 @@ fn zoom_handshake_does_not_sign_possible_events() {
     let settings = settings(json!("zoom"), &["new", "old"]);
     let signer = Signer::new(&json!("zoom"), &Secret::from("old")).unwrap();
     let with = |token: &str| {
-        let body = json!({"event": "endpoint.url_validation", "payload": {"plainToken": token}}).to_string();
+        let body = json!({"event": "endpoint.url_validation", "payload": {"plainToken": token}})
+            .to_string();
         let message = Message {
             method: "POST",
             url: "https://relay.example/in",
@@ -155,19 +209,36 @@ fn zoom_handshake_does_not_sign_possible_events() {
             now: NOW,
         };
         let headers = signer.sign(&message).unwrap().headers.into_iter();
-        let headers = headers.map(|(name, value)| (name.into(), value.into())).collect();
-        OwnedRequest { headers, ..request("POST", "/in", &[], &body) }
+        let headers = headers
+            .map(|(name, value)| (name.into(), value.into()))
+            .collect();
+        OwnedRequest {
+            headers,
+            ..request("POST", "/in", &[], &body)
+        }
     };
-    assert_eq!(response(&settings, &with("qgg8vlvZRS6UYooatFL8Aw")).kind, "hmac");
-    assert_eq!(rejected(&settings, &with(r#"v0:1800000000:{"event":"forged"}"#)), Reason::Malformed);
+    assert_eq!(
+        response(&settings, &with("qgg8vlvZRS6UYooatFL8Aw")).kind,
+        "hmac"
+    );
+    assert_eq!(
+        rejected(&settings, &with(r#"v0:1800000000:{"event":"forged"}"#)),
+        Reason::Malformed
+    );
 }
 
 #[test]
 fn braintree_handshake_signs_only_20_to_32_hex_digits() {
-    let settings = settings(json!({"preset": "braintree", "public_key": "pub"}), &["private"]);
+    let settings = settings(
+        json!({"preset": "braintree", "public_key": "pub"}),
+        &["private"],
+    );
     let at = |text: &str| request("GET", &format!("/in?bt_challenge={text}"), &[], "");
     for good in ["0123456789abcdef0123", "0123456789abcdef0123456789abcdef"] {
-        assert!(response(&settings, &at(good)).body.starts_with(b"pub|"), "{good}");
+        assert!(
+            response(&settings, &at(good)).body.starts_with(b"pub|"),
+            "{good}"
+        );
     }
     for bad in [
         "0123456789abcdef012",
@@ -183,11 +254,26 @@ fn braintree_handshake_signs_only_20_to_32_hex_digits() {
 
 #[test]
 fn zoom_and_slack_handshakes_need_a_signature() {
-    let zoom =
-        request("POST", "/in", &[], r#"{"event":"endpoint.url_validation","payload":{"plainToken":"x"}}"#);
-    assert_eq!(rejected(&settings(json!("zoom"), &["secret"]), &zoom), Reason::MissingHeader);
-    let slack = request("POST", "/in", &[], r#"{"type":"url_verification","challenge":"x"}"#);
-    assert_eq!(rejected(&settings(json!("slack"), &["secret"]), &slack), Reason::MissingHeader);
+    let zoom = request(
+        "POST",
+        "/in",
+        &[],
+        r#"{"event":"endpoint.url_validation","payload":{"plainToken":"x"}}"#,
+    );
+    assert_eq!(
+        rejected(&settings(json!("zoom"), &["secret"]), &zoom),
+        Reason::MissingHeader
+    );
+    let slack = request(
+        "POST",
+        "/in",
+        &[],
+        r#"{"type":"url_verification","challenge":"x"}"#,
+    );
+    assert_eq!(
+        rejected(&settings(json!("slack"), &["secret"]), &slack),
+        Reason::MissingHeader
+    );
 }
 
 #[test]
@@ -212,15 +298,25 @@ fn secret_is_accepted_only_while_there_is_none() {
     for (preset, parts) in [("asana", &asana), ("notion", &notion)] {
         let response = response(&settings(json!(preset), &[]), parts);
         assert_eq!(
-            response.store_secret.as_ref().map(|secret| secret.expose_secret()),
+            response
+                .store_secret
+                .as_ref()
+                .map(|secret| secret.expose_secret()),
             Some("captured"),
             "{preset}"
         );
         assert_eq!(response.kind, "store_secret");
-        assert_eq!(rejected(&settings(json!(preset), &["known"]), parts), Reason::MissingHeader, "{preset}");
+        assert_eq!(
+            rejected(&settings(json!(preset), &["known"]), parts),
+            Reason::MissingHeader,
+            "{preset}"
+        );
     }
     let echoed = response(&settings(json!("asana"), &[]), &asana);
-    assert_eq!((echoed.status, echoed.headers), (204, vec![("X-Hook-Secret".into(), "captured".into())]));
+    assert_eq!(
+        (echoed.status, echoed.headers),
+        (204, vec![("X-Hook-Secret".into(), "captured".into())])
+    );
 }
 
 #[test]
@@ -229,7 +325,10 @@ fn new_secret_is_accepted_until_handshake_until() {
     let mut settings = settings(json!("asana"), &["first"]);
     settings.handshake_until = Some(NOW + time::Duration::minutes(10));
     let stored = response(&settings, &parts).store_secret;
-    assert_eq!(stored.as_ref().map(|secret| secret.expose_secret()), Some("second"));
+    assert_eq!(
+        stored.as_ref().map(|secret| secret.expose_secret()),
+        Some("second")
+    );
     settings.handshake_until = Some(NOW);
     assert_eq!(rejected(&settings, &parts), Reason::MissingHeader);
 }
@@ -237,12 +336,24 @@ fn new_secret_is_accepted_until_handshake_until() {
 #[test]
 fn source_without_a_secret_accepts_no_events_and_says_why() {
     let settings = settings(json!("notion"), &[]);
-    assert!(Verifier::compile(&settings).unwrap().warnings.iter().any(|w| w.contains("handshake")));
+    assert!(
+        Verifier::compile(&settings)
+            .unwrap()
+            .warnings
+            .iter()
+            .any(|w| w.contains("handshake"))
+    );
     let signature = format!("X-Notion-Signature: sha256={}", "00".repeat(32));
     let event = request("POST", "/in", &[&signature], "{}");
-    let Verdict::Rejected(rejection) = verdict(&settings, &event) else { panic!("not rejected") };
+    let Verdict::Rejected(rejection) = verdict(&settings, &event) else {
+        panic!("not rejected")
+    };
     assert_eq!(rejection.reason, Reason::ConfigError);
-    assert!(rejection.detail.contains("waits for the handshake"), "{}", rejection.detail);
+    assert!(
+        rejection.detail.contains("waits for the handshake"),
+        "{}",
+        rejection.detail
+    );
 }
 
 #[test]
@@ -255,13 +366,22 @@ fn cloud_events_senders_are_accepted_by_origin() {
     assert!(has("WebHook-Allowed-Origin", "sender.example") && has("WebHook-Allowed-Rate", "120"));
     assert!(has("Allow", "POST"));
     assert_eq!(got.kind, "origin");
-    for other in ["WebHook-Request-Origin: sender.example.evil", "WebHook-Request-Origin: SENDER.example"] {
+    for other in [
+        "WebHook-Request-Origin: sender.example.evil",
+        "WebHook-Request-Origin: SENDER.example",
+    ] {
         assert_eq!(rejected(&settings, &ask(&[other])), Reason::BadSignature);
     }
     assert_eq!(rejected(&settings, &ask(&[])), Reason::MissingHeader);
-    assert_eq!(rejected(&settings, &request("POST", "/in", &[origin], "")), Reason::MissingHeader);
+    assert_eq!(
+        rejected(&settings, &request("POST", "/in", &[origin], "")),
+        Reason::MissingHeader
+    );
     settings.allowed_origins = vec!["*".into()];
-    assert_eq!(response(&settings, &ask(&["WebHook-Request-Origin: anyone.example"])).status, 200);
+    assert_eq!(
+        response(&settings, &ask(&["WebHook-Request-Origin: anyone.example"])).status,
+        200
+    );
 }
 
 #[test]
@@ -290,26 +410,47 @@ fn custom(signed: bool, accept: &Value) -> Value {
 /// A signature of the body does not cover the query, so a signed handshake is no better.
 #[test]
 fn accept_must_keep_json_objects_out_of_the_signed_value() {
-    let patterns = [".+", r"\S{1,50}", "[^:]+", r#"\{"id":\d+\}"#, "[ -~]+", "a)|(?:b"];
+    let patterns = [
+        ".+",
+        r"\S{1,50}",
+        "[^:]+",
+        r#"\{"id":\d+\}"#,
+        "[ -~]+",
+        "a)|(?:b",
+    ];
     let wrong = patterns.map(|pattern| json!({"query:ask": pattern}));
     for accept in wrong.iter().chain([&json!({"query:other": "[a-z]+"})]) {
         for signed in [false, true] {
-            let errors = Verifier::compile(&settings(custom(signed, accept), &["secret"])).unwrap_err();
+            let errors =
+                Verifier::compile(&settings(custom(signed, accept), &["secret"])).unwrap_err();
             assert_eq!(errors[0].key, "verifier.challenge[0].accept", "{accept}");
         }
     }
     assert!(
-        Verifier::compile(&settings(custom(false, &json!({"query:ask": r"\w{1,50}"})), &["secret"])).is_ok()
+        Verifier::compile(&settings(
+            custom(false, &json!({"query:ask": r"\w{1,50}"})),
+            &["secret"]
+        ))
+        .is_ok()
     );
 }
 
 /// The hex HMAC that the handshake of [`custom`] returns.
 fn obtained(settings: &Settings, text: &str) -> String {
-    String::from_utf8(response(settings, &request("GET", &format!("/in?ask={text}"), &[], "")).body).unwrap()
+    String::from_utf8(
+        response(
+            settings,
+            &request("GET", &format!("/in?ask={text}"), &[], ""),
+        )
+        .body,
+    )
+    .unwrap()
 }
 
 fn assert_proves_nothing(settings: &Settings, forged: &OwnedRequest) {
-    let Verdict::Rejected(rejection) = verdict(settings, forged) else { panic!("{forged:?} is accepted") };
+    let Verdict::Rejected(rejection) = verdict(settings, forged) else {
+        panic!("{forged:?} is accepted")
+    };
     assert!(rejection.detail.contains("proves nothing"), "{rejection:?}");
 }
 
@@ -320,28 +461,43 @@ fn no_verifier_of_a_source_accepts_what_its_handshake_has_signed() {
     let settings = settings(json!([own, "stripe", jws]), &["secret"]);
     let header = format!("X-Sig: {}", obtained(&settings, "word"));
     assert_proves_nothing(&settings, &request("POST", "/in", &[&header], "word"));
-    let header = format!("Stripe-Signature: t=1700000000,v1={}", obtained(&settings, "1700000000.word"));
+    let header = format!(
+        "Stripe-Signature: t=1700000000,v1={}",
+        obtained(&settings, "1700000000.word")
+    );
     assert_proves_nothing(&settings, &request("POST", "/in", &[&header], "word"));
     // `{"alg":"HS256"}` and `{}`.
     let input = "eyJhbGciOiJIUzI1NiJ9.e30";
     let signature = URL_SAFE_NO_PAD.encode(hex::decode(obtained(&settings, input)).unwrap());
     assert_proves_nothing(
         &settings,
-        &request("POST", "/in", &[&format!("X-Token: {input}.{signature}")], "{}"),
+        &request(
+            "POST",
+            "/in",
+            &[&format!("X-Token: {input}.{signature}")],
+            "{}",
+        ),
     );
 }
 
 /// A process that does not have the handshake yet could have stored such an event.
 #[test]
 fn signature_from_a_handshake_is_not_renewed() {
-    let settings =
-        settings(json!([custom(false, &json!({"query:ask": "[a-z0-9.]+"})), "stripe"]), &["secret"]);
-    let id = Verifier::compile(&settings).unwrap().verifier.renewals()[0].unwrap().id;
+    let settings = settings(
+        json!([custom(false, &json!({"query:ask": "[a-z0-9.]+"})), "stripe"]),
+        &["secret"],
+    );
+    let id = Verifier::compile(&settings).unwrap().verifier.renewals()[0]
+        .unwrap()
+        .id;
     let renewer = Renewer::read(&Renewer::export(&settings).unwrap());
     let is_renewed = |body: &str| {
-        let digest = MacKey::new(Hash::Sha256, b"secret").digest(format!("1700000000.{body}").as_bytes());
+        let digest =
+            MacKey::new(Hash::Sha256, b"secret").digest(format!("1700000000.{body}").as_bytes());
         let header = format!("Stripe-Signature: t=1700000000,v1={}", hex::encode(digest));
-        renewer.renew(id, &request("POST", "/in", &[&header], body).request(), NOW).is_some()
+        renewer
+            .renew(id, &request("POST", "/in", &[&header], body).request(), NOW)
+            .is_some()
     };
     assert!(is_renewed("{}") && !is_renewed("word"));
 }
@@ -350,8 +506,17 @@ fn signature_from_a_handshake_is_not_renewed() {
 fn slack_ssl_check_must_be_a_form() {
     let settings = settings(json!("slack"), &["secret"]);
     let form = "Content-Type: application/x-www-form-urlencoded";
-    assert_eq!(response(&settings, &request("POST", "/in", &[form], "ssl_check=1")).status, 200);
-    assert_eq!(rejected(&settings, &request("POST", "/in", &[form], "ssl_check=2")), Reason::MissingHeader);
+    assert_eq!(
+        response(&settings, &request("POST", "/in", &[form], "ssl_check=1")).status,
+        200
+    );
+    assert_eq!(
+        rejected(&settings, &request("POST", "/in", &[form], "ssl_check=2")),
+        Reason::MissingHeader
+    );
     let json = "Content-Type: application/json";
-    assert_eq!(rejected(&settings, &request("POST", "/in", &[json], "ssl_check=1")), Reason::MissingHeader);
+    assert_eq!(
+        rejected(&settings, &request("POST", "/in", &[json], "ssl_check=1")),
+        Reason::MissingHeader
+    );
 }

@@ -28,7 +28,11 @@ fn mutants(value: &Value) -> Vec<Mutant> {
                     let mut with = map.clone();
                     with.insert(key.clone(), mutant.value);
                     let at = format!("{key}{}", mutant.at);
-                    found.push(Mutant { at, value: Value::Object(with), was: mutant.was });
+                    found.push(Mutant {
+                        at,
+                        value: Value::Object(with),
+                        was: mutant.was,
+                    });
                 }
             }
         }
@@ -45,7 +49,11 @@ fn mutants(value: &Value) -> Vec<Mutant> {
                     let mut with = list.clone();
                     with[index] = mutant.value;
                     let at = format!("[{index}]{}", mutant.at);
-                    found.push(Mutant { at, value: Value::Array(with), was: mutant.was });
+                    found.push(Mutant {
+                        at,
+                        value: Value::Array(with),
+                        was: mutant.was,
+                    });
                 }
             }
         }
@@ -56,13 +64,24 @@ fn mutants(value: &Value) -> Vec<Mutant> {
 
 fn changed(key: &str, value: &Value) -> Vec<Mutant> {
     let plain = |values: Vec<Value>| {
-        let mutant = |to: Value| Mutant { at: format!("={to}"), value: to, was: value.clone() };
-        values.into_iter().filter(|to| to != value).map(mutant).collect::<Vec<Mutant>>()
+        let mutant = |to: Value| Mutant {
+            at: format!("={to}"),
+            value: to,
+            was: value.clone(),
+        };
+        values
+            .into_iter()
+            .filter(|to| to != value)
+            .map(mutant)
+            .collect::<Vec<Mutant>>()
     };
     match value {
         Value::Object(_) | Value::Array(_) => mutants(value)
             .into_iter()
-            .map(|mutant| Mutant { at: format!(".{}", mutant.at), ..mutant })
+            .map(|mutant| Mutant {
+                at: format!(".{}", mutant.at),
+                ..mutant
+            })
             .collect(),
         Value::Bool(flag) => plain(vec![json!(!flag)]),
         Value::Null => plain(vec![json!(7)]),
@@ -73,7 +92,13 @@ fn changed(key: &str, value: &Value) -> Vec<Mutant> {
 
 /// Other values for the same key.
 fn other_texts(key: &str, text: &str) -> Vec<Value> {
-    let among = |choices: &[&str]| choices.iter().filter(|c| **c != text).map(|c| json!(c)).collect();
+    let among = |choices: &[&str]| {
+        choices
+            .iter()
+            .filter(|c| **c != text)
+            .map(|c| json!(c))
+            .collect()
+    };
     match key {
         "encoding" => among(&["hex", "base64", "base64url", "utf8"]),
         "algorithm" if text.starts_with("sha") => among(&["sha1", "sha256", "sha512"]),
@@ -82,7 +107,11 @@ fn other_texts(key: &str, text: &str) -> Vec<Value> {
         "split" => among(&[" ", ",", ";"]),
         "method" => among(&["GET", "POST", "OPTIONS"]),
         "body_size_limit" => among(&["1MiB"]),
-        _ => vec![json!(format!("{text}x")), json!(format!("x{text}")), json!("")],
+        _ => vec![
+            json!(format!("{text}x")),
+            json!(format!("x{text}")),
+            json!(""),
+        ],
     }
 }
 
@@ -94,7 +123,9 @@ fn is_harmless(preset: &Value, mutant: &Mutant) -> Option<&'static str> {
     let is_signature_key = !at.contains("key.");
     Some(match () {
         () if ends("timestamp.-unit") && was == "s" => "seconds are the default",
-        () if ends("-encoding") && is_signature_key && was == "hex" => "hexadecimal digits are the default",
+        () if ends("-encoding") && is_signature_key && was == "hex" => {
+            "hexadecimal digits are the default"
+        }
         () if ends("encoding=\"base64url\"") && is_signature_key && was == "base64" => {
             "takes the standard alphabet too"
         }
@@ -110,7 +141,9 @@ fn is_harmless(preset: &Value, mutant: &Mutant) -> Option<&'static str> {
 }
 
 fn is_noticed(preset: &str, vectors: &[vectors::Vector], mutant: &Value) -> bool {
-    vectors.iter().any(|vector| vector.complaint_under(mutant).is_some())
+    vectors
+        .iter()
+        .any(|vector| vector.complaint_under(mutant).is_some())
         || !presets::complaints(preset, mutant).is_empty()
 }
 
@@ -125,7 +158,11 @@ fn every_change_to_a_preset_fails_a_test() {
             .map(|other| other.name)
             .collect();
         let own = |vector: &&vectors::Vector| {
-            vector.recorded.provider.as_deref().is_some_and(|provider| names.contains(&provider))
+            vector
+                .recorded
+                .provider
+                .as_deref()
+                .is_some_and(|provider| names.contains(&provider))
         };
         let own: Vec<vectors::Vector> = vectors.iter().filter(own).cloned().collect();
         for mutant in mutants(preset.verifier) {
@@ -139,7 +176,10 @@ fn every_change_to_a_preset_fails_a_test() {
         }
     }
     assert!(tried > 1000, "only {tried} changes were tried");
-    assert!(harmless < tried / 20, "{harmless} of {tried} changes have no effect");
+    assert!(
+        harmless < tried / 20,
+        "{harmless} of {tried} changes have no effect"
+    );
     assert!(
         survivors.is_empty(),
         "{} of {tried} changes are not noticed:\n{}",

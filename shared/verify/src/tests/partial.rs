@@ -13,24 +13,44 @@ const SECRET: &str = "0123456789abcdef0123";
 fn signed(verifier: &Value) -> OwnedRequest {
     let signer = Signer::new(verifier, &Secret::from(SECRET)).unwrap();
     let (url, body) = ("https://r.example/in", b"{\"id\":1}");
-    let message = Message { method: "POST", url, body, id: "one", event_type: None, now: NOW };
+    let message = Message {
+        method: "POST",
+        url,
+        body,
+        id: "one",
+        event_type: None,
+        now: NOW,
+    };
     let signed = signer.sign(&message).unwrap();
-    let bytes = |(name, value): &(String, String)| (name.clone().into_bytes(), value.clone().into_bytes());
+    let bytes =
+        |(name, value): &(String, String)| (name.clone().into_bytes(), value.clone().into_bytes());
     OwnedRequest {
         method: "POST".into(),
         target: "/in".into(),
-        headers: signed.headers.iter().chain(&signed.defaults).map(bytes).collect(),
+        headers: signed
+            .headers
+            .iter()
+            .chain(&signed.defaults)
+            .map(bytes)
+            .collect(),
         body: signed.body.unwrap_or_else(|| body.to_vec()),
         remote_addr: None,
     }
 }
 
 fn settings(verifier: Value) -> Settings {
-    Settings { verifier, secrets: vec![Secret::from(SECRET)], ..Settings::default() }
+    Settings {
+        verifier,
+        secrets: vec![Secret::from(SECRET)],
+        ..Settings::default()
+    }
 }
 
 fn verdict(settings: &Settings, parts: &OwnedRequest) -> Verdict {
-    Verifier::compile(settings).unwrap().verifier.verify(&parts.request(), NOW)
+    Verifier::compile(settings)
+        .unwrap()
+        .verifier
+        .verify(&parts.request(), NOW)
 }
 
 #[test]
@@ -41,12 +61,28 @@ fn missing_signed_header_is_named() {
     let empty = signed(&json!({"type": "hmac", "signature": "header:X-Sig", "signed": ".{body}"}));
     // If the sender left the header out, it signed an empty value.
     assert_eq!(verdict(&settings, &empty).as_str(), "ok");
-    let mut lost = signed(&json!({"type": "hmac", "signature": "header:X-Sig", "signed": "push.{body}"}));
-    let Verdict::Rejected(rejection) = verdict(&settings, &lost) else { panic!("accepted") };
+    let mut lost =
+        signed(&json!({"type": "hmac", "signature": "header:X-Sig", "signed": "push.{body}"}));
+    let Verdict::Rejected(rejection) = verdict(&settings, &lost) else {
+        panic!("accepted")
+    };
     assert_eq!(rejection.reason.as_str(), "missing_header");
-    assert!(rejection.detail.contains("header X-Kind"), "{}", rejection.detail);
-    let found = doctor::examine(&Case { settings: &settings, request: &lost, now: NOW, others: &[] });
-    assert!(found.reasons.iter().any(|reason| reason.contains("X-Kind")), "{:?}", found.reasons);
+    assert!(
+        rejection.detail.contains("header X-Kind"),
+        "{}",
+        rejection.detail
+    );
+    let found = doctor::examine(&Case {
+        settings: &settings,
+        request: &lost,
+        now: NOW,
+        others: &[],
+    });
+    assert!(
+        found.reasons.iter().any(|reason| reason.contains("X-Kind")),
+        "{:?}",
+        found.reasons
+    );
     lost.headers.push((b"x-kind".to_vec(), b"pull".to_vec()));
     assert_eq!(verdict(&settings, &lost).as_str(), "bad_signature");
     lost.headers.last_mut().unwrap().1 = b"push".to_vec();
@@ -58,10 +94,24 @@ fn signed_over(text: &[u8], body: &[u8]) -> OwnedRequest {
     let scheme = json!({"type": "hmac", "signature": "header:X-Sig", "signed": "{body}"});
     let signer = Signer::new(&scheme, &Secret::from(SECRET)).unwrap();
     let url = "https://r.example/in";
-    let message = Message { method: "POST", url, body: text, id: "one", event_type: None, now: NOW };
+    let message = Message {
+        method: "POST",
+        url,
+        body: text,
+        id: "one",
+        event_type: None,
+        now: NOW,
+    };
     let signature = signer.sign(&message).unwrap();
-    let headers = signature.headers.iter().map(|(n, v)| (n.clone().into_bytes(), v.clone().into_bytes()));
-    OwnedRequest { headers: headers.collect(), body: body.to_vec(), ..signed(&scheme) }
+    let headers = signature
+        .headers
+        .iter()
+        .map(|(n, v)| (n.clone().into_bytes(), v.clone().into_bytes()));
+    OwnedRequest {
+        headers: headers.collect(),
+        body: body.to_vec(),
+        ..signed(&scheme)
+    }
 }
 
 fn signs(what: &str) -> Settings {
@@ -73,7 +123,11 @@ fn numbers_in_the_body_are_signed_as_written() {
     for number in ["1.50", "1E5", "12345678901234567890123", "-0.0", "7"] {
         let body = format!("{{\"a\":{{\"n\": {number} }},\"b\":1}}");
         let parts = signed_over(number.as_bytes(), body.as_bytes());
-        assert_eq!(verdict(&signs("{json:/a/n}"), &parts).as_str(), "ok", "{number}");
+        assert_eq!(
+            verdict(&signs("{json:/a/n}"), &parts).as_str(),
+            "ok",
+            "{number}"
+        );
     }
 }
 
@@ -85,30 +139,53 @@ fn signature_of_an_empty_text_is_rejected() {
         let Verdict::Rejected(rejection) = verdict(&settings, &signed_over(b"", body)) else {
             panic!("accepted")
         };
-        assert_eq!(rejection.reason.as_str(), "missing_header", "{}", body.escape_ascii());
-        assert!(rejection.detail.contains("form field payload"), "{}", rejection.detail);
+        assert_eq!(
+            rejection.reason.as_str(),
+            "missing_header",
+            "{}",
+            body.escape_ascii()
+        );
+        assert!(
+            rejection.detail.contains("form field payload"),
+            "{}",
+            rejection.detail
+        );
     }
     // One of the two fields is enough.
-    assert_eq!(verdict(&settings, &signed_over(b"push", b"kind=push")).as_str(), "ok");
+    assert_eq!(
+        verdict(&settings, &signed_over(b"push", b"kind=push")).as_str(),
+        "ok"
+    );
 }
 
 #[test]
 fn only_the_version_that_signs_the_url_needs_a_url() {
     let at = |version: &str| {
-        let (_, table) = [("v1", "{secret}{body}"), ("v2", "{secret}{method}{url}{body}")]
-            .into_iter()
-            .find(|(name, _)| *name == version)
-            .unwrap();
+        let (_, table) = [
+            ("v1", "{secret}{body}"),
+            ("v2", "{secret}{method}{url}{body}"),
+        ]
+        .into_iter()
+        .find(|(name, _)| *name == version)
+        .unwrap();
         let mut parts = signed(&json!({
             "type": "hash", "signature": "header:X-HubSpot-Signature", "signed": table,
             "url": "https://r.example/in",
         }));
-        parts.headers.push((b"x-hubspot-signature-version".to_vec(), version.as_bytes().to_vec()));
+        parts.headers.push((
+            b"x-hubspot-signature-version".to_vec(),
+            version.as_bytes().to_vec(),
+        ));
         parts
     };
     let mut settings = settings("hubspot_legacy".into());
     let warnings = Verifier::compile(&settings).unwrap().warnings;
-    assert!(warnings.iter().any(|warning| warning.contains("public_url")), "{warnings:?}");
+    assert!(
+        warnings
+            .iter()
+            .any(|warning| warning.contains("public_url")),
+        "{warnings:?}"
+    );
     assert_eq!(verdict(&settings, &at("v1")).as_str(), "ok");
     assert_eq!(verdict(&settings, &at("v2")).as_str(), "config_error");
     settings.public_url = Some("https://r.example/in".into());
@@ -128,7 +205,11 @@ fn token_that_is_valid_for_every_body_identifies_no_event() {
         let Verdict::Ok(verified) = verdict(&settings(verifier.clone()), &signed(&verifier)) else {
             panic!("{verifier} is rejected")
         };
-        assert_eq!((verified.timestamp, verified.dedupe), (Some(NOW), None), "{verifier}");
+        assert_eq!(
+            (verified.timestamp, verified.dedupe),
+            (Some(NOW), None),
+            "{verifier}"
+        );
     }
 }
 
@@ -138,9 +219,10 @@ fn token_is_added_to_a_form_body() {
     let mut parts = signed(&verifier);
     let settings = settings(verifier);
     assert_eq!(verdict(&settings, &parts).as_str(), "ok");
-    assert!(
-        parts.headers.contains(&(b"content-type".to_vec(), b"application/x-www-form-urlencoded".to_vec()))
-    );
+    assert!(parts.headers.contains(&(
+        b"content-type".to_vec(),
+        b"application/x-www-form-urlencoded".to_vec()
+    )));
     parts.headers[0].1 = b"application/json".to_vec();
     assert_eq!(verdict(&settings, &parts).as_str(), "missing_header");
 }
@@ -151,23 +233,39 @@ fn time_beyond_64_bits_is_malformed() {
         "type": "hmac", "signature": "header:X-Sig", "signed": "{timestamp}.{body}",
         "timestamp": {"from": "header:X-Time", "max_future": null},
     });
-    for (time, word) in [("99999999999999999999", "malformed"), ("9404976600000", "ok")] {
+    for (time, word) in [
+        ("99999999999999999999", "malformed"),
+        ("9404976600000", "ok"),
+    ] {
         let mut parts = signed(
             &json!({"type": "hmac", "signature": "header:X-Sig", "signed": format!("{time}.{{body}}")}),
         );
-        parts.headers.push((b"x-time".to_vec(), time.as_bytes().to_vec()));
-        assert_eq!(verdict(&settings(verifier.clone()), &parts).as_str(), word, "{time}");
+        parts
+            .headers
+            .push((b"x-time".to_vec(), time.as_bytes().to_vec()));
+        assert_eq!(
+            verdict(&settings(verifier.clone()), &parts).as_str(),
+            word,
+            "{time}"
+        );
     }
 }
 
 /// Providers disable an endpoint that responds with such a status.
 #[test]
 fn rejected_requests_never_get_404_410_or_a_redirect() {
-    let with =
-        |status: Value| Settings { reject: Some(json!({"status": status})), ..settings(json!("github")) };
+    let with = |status: Value| Settings {
+        reject: Some(json!({"status": status})),
+        ..settings(json!("github"))
+    };
     for status in [200, 301, 302, 399, 404, 410, 600] {
-        let errors = Verifier::compile(&with(json!(status))).map(|_| ()).unwrap_err();
-        assert!(errors.iter().any(|error| error.key == "reject.status"), "{status}: {errors:?}");
+        let errors = Verifier::compile(&with(json!(status)))
+            .map(|_| ())
+            .unwrap_err();
+        assert!(
+            errors.iter().any(|error| error.key == "reject.status"),
+            "{status}: {errors:?}"
+        );
     }
     for status in [400, 401, 403, 409, 599] {
         let verifier = Verifier::compile(&with(json!(status))).unwrap().verifier;

@@ -49,18 +49,31 @@ struct Read {
 }
 
 static EXPECTED: LazyLock<Expected> = LazyLock::new(|| {
-    serde_json::from_str(include_str!("../../../../tests/vectors/preset_expectations.json")).unwrap()
+    serde_json::from_str(include_str!(
+        "../../../../tests/vectors/preset_expectations.json"
+    ))
+    .unwrap()
 });
 
 impl Read {
     fn parts(&self) -> OwnedRequest {
         let bytes = |text: &str| text.as_bytes().to_vec();
-        let mut headers: Vec<(Vec<u8>, Vec<u8>)> =
-            self.headers.iter().map(|(n, v)| (bytes(n), bytes(v))).collect();
+        let mut headers: Vec<(Vec<u8>, Vec<u8>)> = self
+            .headers
+            .iter()
+            .map(|(n, v)| (bytes(n), bytes(v)))
+            .collect();
         let mut body = self.json.as_ref().map(Value::to_string).unwrap_or_default();
         if let Some(form) = &self.form {
-            headers.push((bytes("content-type"), bytes("application/x-www-form-urlencoded")));
-            body = form.iter().map(|(n, v)| format!("{n}={v}")).collect::<Vec<_>>().join("&");
+            headers.push((
+                bytes("content-type"),
+                bytes("application/x-www-form-urlencoded"),
+            ));
+            body = form
+                .iter()
+                .map(|(n, v)| format!("{n}={v}"))
+                .collect::<Vec<_>>()
+                .join("&");
         }
         OwnedRequest {
             method: "POST".into(),
@@ -134,7 +147,9 @@ fn compile_verifier(value: &Value) -> Result<Verifier, String> {
     if settings.verifier["type"] == "basic" {
         settings.secrets = vec![Secret::from("user:password-long-enough")];
     }
-    Verifier::compile(&settings).map(|compiled| compiled.verifier).map_err(|errors| format!("{errors:?}"))
+    Verifier::compile(&settings)
+        .map(|compiled| compiled.verifier)
+        .map_err(|errors| format!("{errors:?}"))
 }
 
 /// All differences from the expected behaviour of a preset, if `value` replaces it.
@@ -151,9 +166,16 @@ pub(super) fn complaints(name: &str, value: &Value) -> Vec<String> {
         .collect();
     let expected = &EXPECTED.presets[name];
     let ack = verifier.ack();
-    let body = ack.body.as_deref().map(|body| String::from_utf8_lossy(body).into_owned());
+    let body = ack
+        .body
+        .as_deref()
+        .map(|body| String::from_utf8_lossy(body).into_owned());
     // `value` compiles as a custom scheme, whose default status is 202, not 200.
-    let status = if value["ack"]["status"].is_null() { 200 } else { ack.status };
+    let status = if value["ack"]["status"].is_null() {
+        200
+    } else {
+        ack.status
+    };
     let got = (status, ack.content_type.clone(), body);
     if got != expected.ack {
         complaints.push(format!("ack {got:?}, not {:?}", expected.ack));
@@ -161,30 +183,52 @@ pub(super) fn complaints(name: &str, value: &Value) -> Vec<String> {
     if verifier.body_size_limit() != expected.body_size_limit {
         complaints.push(format!("body_size_limit {:?}", verifier.body_size_limit()));
     }
-    let renew_after =
-        verifier.renewals().into_iter().flatten().next().map(|renewable| renewable.after.as_secs_f64());
+    let renew_after = verifier
+        .renewals()
+        .into_iter()
+        .flatten()
+        .next()
+        .map(|renewable| renewable.after.as_secs_f64());
     if expected.renew_after.is_some() && renew_after != expected.renew_after {
         complaints.push(format!("renews after {renew_after:?} s"));
     }
     let duplicates = expected.duplicates.as_deref().unwrap_or("same_body");
-    if verifier.summary().iter().any(|alternative| alternative.duplicate_policy.as_str() != duplicates) {
+    if verifier
+        .summary()
+        .iter()
+        .any(|alternative| alternative.duplicate_policy.as_str() != duplicates)
+    {
         complaints.push(format!("duplicates are not {duplicates}"));
     }
-    if verifier.summary().iter().any(|alternative| alternative.unique_bodies != expected.unique_bodies) {
+    if verifier
+        .summary()
+        .iter()
+        .any(|alternative| alternative.unique_bodies != expected.unique_bodies)
+    {
         complaints.push(format!("unique_bodies is not {}", expected.unique_bodies));
     }
-    if verifier.summary().iter().any(|alternative| alternative.is_interactive != expected.interactive) {
+    if verifier
+        .summary()
+        .iter()
+        .any(|alternative| alternative.is_interactive != expected.interactive)
+    {
         complaints.push(format!("interactive is not {}", expected.interactive));
     }
     if let Some(wanted) = expected.stale_after {
-        let age = stale_after(&Settings { verifier: value.clone(), ..Settings::default() });
+        let age = stale_after(&Settings {
+            verifier: value.clone(),
+            ..Settings::default()
+        });
         if age.ok().flatten().map(|age| age.as_secs() as i64) != Some(wanted) {
             complaints.push(format!("not stale after {wanted} s"));
         }
     }
     let limits = verifier.limits();
-    let wanted: Vec<(Option<i64>, Option<i64>)> =
-        expected.limits.iter().map(|limits| limits.unwrap_or_default()).collect();
+    let wanted: Vec<(Option<i64>, Option<i64>)> = expected
+        .limits
+        .iter()
+        .map(|limits| limits.unwrap_or_default())
+        .collect();
     if limits != wanted {
         complaints.push(format!("limits {limits:?}, not {wanted:?}"));
     }
@@ -195,7 +239,12 @@ pub(super) fn complaints(name: &str, value: &Value) -> Vec<String> {
 fn every_preset_matches_the_providers_documentation() {
     for preset in presets().filter(|preset| preset.alias_of.is_none()) {
         let complaints = complaints(preset.name, preset.verifier);
-        assert!(complaints.is_empty(), "{}:\n{}", preset.name, complaints.join("\n"));
+        assert!(
+            complaints.is_empty(),
+            "{}:\n{}",
+            preset.name,
+            complaints.join("\n")
+        );
     }
 }
 
@@ -205,10 +254,14 @@ fn max_age_is_the_limit_that_each_preset_enforces() {
     for preset in presets() {
         let settings = preset_settings(preset.name);
         let enforced = Verifier::compile(&settings).unwrap().verifier.limits();
-        let reported = stale_after(&settings).unwrap().map(|age| age.as_secs() as i64);
+        let reported = stale_after(&settings)
+            .unwrap()
+            .map(|age| age.as_secs() as i64);
         let own = EXPECTED.presets[preset.alias_of.unwrap_or(preset.name)].stale_after;
         assert!(
-            enforced.iter().all(|(oldest, _)| own.or(*oldest) == reported),
+            enforced
+                .iter()
+                .all(|(oldest, _)| own.or(*oldest) == reported),
             "{}: {reported:?}, {enforced:?}",
             preset.name
         );
@@ -224,15 +277,37 @@ fn max_age_of_combined_verifiers_is_that_of_the_whole() {
         // A scheme without a timestamp does not affect the limit.
         (json!([stripe(json!(60)), "github"]), Some(60)),
         (json!([stripe(json!(60)), "sns"]), None),
-        (json!({"combine": "all", "of": [stripe(json!(60)), stripe(json!(90)), "github"]}), Some(60)),
-        (json!({"combine": "all", "of": [stripe(json!(60)), stripe(json!(null))]}), Some(60)),
-        (json!({"combine": "any", "of": [stripe(json!(60)), stripe(json!(90))]}), Some(90)),
+        (
+            json!({"combine": "all", "of": [stripe(json!(60)), stripe(json!(90)), "github"]}),
+            Some(60),
+        ),
+        (
+            json!({"combine": "all", "of": [stripe(json!(60)), stripe(json!(null))]}),
+            Some(60),
+        ),
+        (
+            json!({"combine": "any", "of": [stripe(json!(60)), stripe(json!(90))]}),
+            Some(90),
+        ),
     ] {
-        let settings = Settings { verifier: verifier.clone(), ..Settings::default() };
-        assert_eq!(stale_after(&settings).unwrap().map(|age| age.as_secs()), seconds, "{verifier}");
+        let settings = Settings {
+            verifier: verifier.clone(),
+            ..Settings::default()
+        };
+        assert_eq!(
+            stale_after(&settings).unwrap().map(|age| age.as_secs()),
+            seconds,
+            "{verifier}"
+        );
     }
-    let wrong = Settings { verifier: stripe(json!("soon")), ..Settings::default() };
-    assert_eq!(stale_after(&wrong).unwrap_err().key, "verifier.timestamp.max_age");
+    let wrong = Settings {
+        verifier: stripe(json!("soon")),
+        ..Settings::default()
+    };
+    assert_eq!(
+        stale_after(&wrong).unwrap_err().key,
+        "verifier.timestamp.max_age"
+    );
 }
 
 #[test]
@@ -241,7 +316,12 @@ fn every_preset_responds_with_the_documented_status() {
         let name = preset.alias_of.unwrap_or(preset.name);
         let settings = preset_settings(preset.name);
         let verifier = Verifier::compile(&settings).unwrap().verifier;
-        assert_eq!(verifier.ack().status, EXPECTED.presets[name].ack.0, "{}", preset.name);
+        assert_eq!(
+            verifier.ack().status,
+            EXPECTED.presets[name].ack.0,
+            "{}",
+            preset.name
+        );
         assert_eq!(verifier.preset(), Some(preset.name));
     }
     assert!(preset("nobody").is_none());
@@ -249,8 +329,8 @@ fn every_preset_responds_with_the_documented_status() {
 
 #[test]
 fn every_provider_has_event_types() {
-    for preset in
-        presets().filter(|preset| preset.alias_of.is_none() && !preset.title.starts_with("Any sender"))
+    for preset in presets()
+        .filter(|preset| preset.alias_of.is_none() && !preset.title.starts_with("Any sender"))
     {
         let has_type = |read: &Read| read.preset == preset.name && read.event_type.is_some();
         assert!(EXPECTED.reads.iter().any(has_type), "{}", preset.name);
@@ -260,7 +340,8 @@ fn every_provider_has_event_types() {
 #[test]
 fn signed_body_needs_a_time_in_a_signed_body() {
     for name in ["github", "stripe", "mailgun"] {
-        let errors = compile_verifier(&json!({"preset": name, "duplicates": "signed_body"})).unwrap_err();
+        let errors =
+            compile_verifier(&json!({"preset": name, "duplicates": "signed_body"})).unwrap_err();
         assert!(errors.contains("`signed_body` needs"), "{name}: {errors}");
     }
 }

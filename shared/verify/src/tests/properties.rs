@@ -19,21 +19,43 @@ const URL: &str = "https://relay.example/ingest/test?x=1";
 
 /// The compiled verifiers of all presets.
 static ALL: LazyLock<Vec<(&'static str, Verifier)>> = LazyLock::new(|| {
-    let compile = |name: &'static str| (name, Verifier::compile(&preset_settings(name)).unwrap().verifier);
-    presets().filter(|preset| preset.alias_of.is_none()).map(|preset| compile(preset.name)).collect()
+    let compile = |name: &'static str| {
+        (
+            name,
+            Verifier::compile(&preset_settings(name)).unwrap().verifier,
+        )
+    };
+    presets()
+        .filter(|preset| preset.alias_of.is_none())
+        .map(|preset| compile(preset.name))
+        .collect()
 });
 
 /// The names of all headers, parameters and fields in presets, so that random requests look similar to real ones.
 static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
-    let mut names = vec!["Content-Type".to_owned(), "X-Twilio-Webhooks-Signature-Settings".to_owned()];
+    let mut names = vec![
+        "Content-Type".to_owned(),
+        "X-Twilio-Webhooks-Signature-Settings".to_owned(),
+    ];
     for preset in presets() {
         let text = preset.verifier.to_string();
         for kind in ["header:", "query:", "form:"] {
-            let found = text.split(kind).skip(1).filter_map(|rest| rest.split(['"', '}', '|']).next());
+            let found = text
+                .split(kind)
+                .skip(1)
+                .filter_map(|rest| rest.split(['"', '}', '|']).next());
             names.extend(found.map(|name| name.replace("{n", "1")));
         }
     }
-    names.extend(["bt_signature", "bt_payload", "bodySHA256", "PAYPAL-TRANSMISSION-SIG"].map(str::to_owned));
+    names.extend(
+        [
+            "bt_signature",
+            "bt_payload",
+            "bodySHA256",
+            "PAYPAL-TRANSMISSION-SIG",
+        ]
+        .map(str::to_owned),
+    );
     names
 });
 
@@ -44,7 +66,8 @@ fn value() -> impl Strategy<Value = Vec<u8>> {
         "(t=|ts=|v1=|v0=|v1,|sha256=|h1=|Basic |Bearer )?[0-9a-f]{0,64}([,; ]v1=[0-9a-f]{0,8})?"
             .prop_map(String::into_bytes),
         "-?[0-9]{0,21}".prop_map(String::into_bytes),
-        "[A-Za-z0-9_-]{0,40}\\.[A-Za-z0-9_-]{0,40}\\.[A-Za-z0-9_-]{0,40}".prop_map(String::into_bytes),
+        "[A-Za-z0-9_-]{0,40}\\.[A-Za-z0-9_-]{0,40}\\.[A-Za-z0-9_-]{0,40}"
+            .prop_map(String::into_bytes),
         Just(b"application/x-www-form-urlencoded".to_vec()),
     ]
 }
@@ -62,7 +85,9 @@ fn body() -> impl Strategy<Value = Vec<u8>> {
         Just(
             json!({"notificationItems": [{"NotificationRequestItem": {"additionalData": {"hmacSignature": "AA=="}}}]})
         ),
-        Just(json!({"Type": "Notification", "Signature": "AA==", "SignatureVersion": "1", "Timestamp": "x"})),
+        Just(
+            json!({"Type": "Notification", "Signature": "AA==", "SignatureVersion": "1", "Timestamp": "x"})
+        ),
         Just(json!({"value": [{"clientState": 1}, null, 7], "webhookTimestamp": 1.5e300})),
         any::<f64>().prop_map(|number| json!([number, {"a": [[[]]]}])),
     ];
@@ -175,7 +200,12 @@ fn configured() -> impl Strategy<Value = Value> {
         prop_oneof![
             vec(inner.clone(), 0..4).prop_map(Value::Array),
             vec((key.clone(), inner), 0..8).prop_map(|pairs| {
-                Value::Object(pairs.into_iter().map(|(key, value)| (key.to_owned(), value)).collect())
+                Value::Object(
+                    pairs
+                        .into_iter()
+                        .map(|(key, value)| (key.to_owned(), value))
+                        .collect(),
+                )
             }),
         ]
     })
@@ -185,19 +215,46 @@ fn configured() -> impl Strategy<Value = Value> {
 fn signed(name: &str, secret: &Secret, text: &str, now: OffsetDateTime) -> OwnedRequest {
     let verifier = settings_for(name).verifier;
     let body = super::signing::body(text);
-    let message =
-        Message { method: "POST", url: URL, body: &body, id: "msg_1", event_type: Some("x.y"), now };
-    super::signing::to_request(Signer::new(&verifier, secret).unwrap().sign(&message).unwrap(), &body)
+    let message = Message {
+        method: "POST",
+        url: URL,
+        body: &body,
+        id: "msg_1",
+        event_type: Some("x.y"),
+        now,
+    };
+    super::signing::to_request(
+        Signer::new(&verifier, secret)
+            .unwrap()
+            .sign(&message)
+            .unwrap(),
+        &body,
+    )
 }
 
-fn verdict(name: &str, secret: Secret, parts: &OwnedRequest, now: OffsetDateTime) -> Option<Verdict> {
-    let settings = Settings { secrets: vec![secret], ..settings_for(name) };
-    Some(Verifier::compile(&settings).ok()?.verifier.verify(&parts.request(), now))
+fn verdict(
+    name: &str,
+    secret: Secret,
+    parts: &OwnedRequest,
+    now: OffsetDateTime,
+) -> Option<Verdict> {
+    let settings = Settings {
+        secrets: vec![secret],
+        ..settings_for(name)
+    };
+    Some(
+        Verifier::compile(&settings)
+            .ok()?
+            .verifier
+            .verify(&parts.request(), now),
+    )
 }
 
 /// A different printable character. Never the same letter in another case.
 fn other(byte: u8, salt: u8) -> u8 {
-    let choices: Vec<u8> = (b'!'..=b'~').filter(|c| !c.eq_ignore_ascii_case(&byte)).collect();
+    let choices: Vec<u8> = (b'!'..=b'~')
+        .filter(|c| !c.eq_ignore_ascii_case(&byte))
+        .collect();
     choices[usize::from(salt) % choices.len()]
 }
 
@@ -205,15 +262,29 @@ fn other(byte: u8, salt: u8) -> u8 {
 /// which can be written in several ways.
 fn signs_every_byte(name: &str) -> bool {
     let verifier = Verifier::compile(&settings_for(name)).unwrap().verifier;
-    verifier.summary().iter().all(|summary| summary.body_protected) && !matches!(name, "twilio" | "braintree")
+    verifier
+        .summary()
+        .iter()
+        .all(|summary| summary.body_protected)
+        && !matches!(name, "twilio" | "braintree")
 }
 
 /// The index of the header with the signature.
 fn signature_header(name: &str, parts: &OwnedRequest) -> Option<usize> {
     let tables = preset(name)?.verifier;
-    let table = if tables.is_array() { &tables[1] } else { tables };
-    let source = table["signature"][0].as_str()?.strip_prefix("header:")?.replace("{n}", "1");
-    parts.headers.iter().position(|(header, _)| header.eq_ignore_ascii_case(source.as_bytes()))
+    let table = if tables.is_array() {
+        &tables[1]
+    } else {
+        tables
+    };
+    let source = table["signature"][0]
+        .as_str()?
+        .strip_prefix("header:")?
+        .replace("{n}", "1");
+    parts
+        .headers
+        .iter()
+        .position(|(header, _)| header.eq_ignore_ascii_case(source.as_bytes()))
 }
 
 proptest! {

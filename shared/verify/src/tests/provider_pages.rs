@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/providers");
-const GENERATED: &str = "<!-- `cargo generate` writes this file from shared/verify/src/presets.json. -->";
+const GENERATED: &str =
+    "<!-- `cargo generate` writes this file from shared/verify/src/presets.json. -->";
 /// The line length of the other documents.
 const WIDTH: usize = 120;
 
@@ -26,7 +27,11 @@ fn secret_file(preset: &Preset, setup: &Setup) -> Option<String> {
 }
 
 fn signs_url(preset: &Preset) -> bool {
-    Verifier::compile(&Settings { base_url: None, ..preset_settings(preset.name) }).is_err()
+    Verifier::compile(&Settings {
+        base_url: None,
+        ..preset_settings(preset.name)
+    })
+    .is_err()
 }
 
 /// Breaks lines between words, but never inside code or a link's text, or before a `>`, which would start a quote.
@@ -34,7 +39,8 @@ fn wrapped(text: &str, indent: &str) -> String {
     let mut pieces: Vec<String> = Vec::new();
     for word in text.split(' ') {
         let is_open = |piece: &str| {
-            piece.matches('`').count() % 2 == 1 || piece.matches('[').count() > piece.matches(']').count()
+            piece.matches('`').count() % 2 == 1
+                || piece.matches('[').count() > piece.matches(']').count()
         };
         match pieces.last_mut() {
             Some(last) if is_open(last) || word == ">" => *last = format!("{last} {word}"),
@@ -57,7 +63,11 @@ fn paragraph(text: &str) -> String {
 }
 
 fn list(items: impl IntoIterator<Item = String>) -> String {
-    items.into_iter().map(|item| wrapped(&format!("- {item}"), "  ")).collect::<Vec<_>>().join("\n")
+    items
+        .into_iter()
+        .map(|item| wrapped(&format!("- {item}"), "  "))
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 /// The blocks need an account at the provider, so CI must not run them.
@@ -74,32 +84,47 @@ fn url_step(preset: &Preset, setup: &Setup) -> Section {
          [tunnel](../guides/develop-locally.md#get-a-public-url-with-a-tunnel).",
         source_name(preset)
     );
-    ("Enter the URL", vec![paragraph(&own), paragraph(&setup.url)])
+    (
+        "Enter the URL",
+        vec![paragraph(&own), paragraph(&setup.url)],
+    )
 }
 
 /// Whether the user gets the secret from the provider, and only after entering the URL.
 fn secret_comes_later(setup: &Setup) -> bool {
-    setup.url_first && setup.secret.as_ref().is_some_and(|secret| secret.origin == SecretOrigin::Provider)
+    setup.url_first
+        && setup
+            .secret
+            .as_ref()
+            .is_some_and(|secret| secret.origin == SecretOrigin::Provider)
 }
 
 fn add_command(preset: &Preset, setup: &Setup) -> String {
     let name = source_name(preset);
     let mut options = preset.source_options();
-    options
-        .extend(signs_url(preset).then(|| format!("--public-url https://hooks.example.com/ingest/{name}")));
+    options.extend(
+        signs_url(preset).then(|| format!("--public-url https://hooks.example.com/ingest/{name}")),
+    );
     options.extend(match setup.secret.as_ref().map(|secret| secret.origin) {
         Some(SecretOrigin::Chosen) => Some("--generate-secret".to_owned()),
         Some(SecretOrigin::Provider) if !setup.url_first => Some("--secret-file -".to_owned()),
         _ => None,
     });
-    let separator = if options.join(" ").len() > WIDTH / 2 { " \\\n  " } else { " " };
+    let separator = if options.join(" ").len() > WIDTH / 2 {
+        " \\\n  "
+    } else {
+        " "
+    };
     format!("hooksctl sources add {name} {}", options.join(separator))
 }
 
 fn source_step(preset: &Preset, setup: &Setup) -> Section {
     let title = preset.title;
     let secret = setup.secret.iter().map(|secret| match secret.origin {
-        SecretOrigin::Chosen => format!("{} The command generates one and prints it once.", secret.text),
+        SecretOrigin::Chosen => format!(
+            "{} The command generates one and prints it once.",
+            secret.text
+        ),
         SecretOrigin::Provider if setup.url_first => {
             "The source responds with 503 until it has a secret.".into()
         }
@@ -114,15 +139,29 @@ fn source_step(preset: &Preset, setup: &Setup) -> Section {
         )),
         example("sh", &add_command(preset, setup)),
         paragraph(&secret.chain(url).collect::<Vec<_>>().join(" ")),
-        list(setup.keys.iter().map(|key| format!("`{}`: {}", key.name, key.text))),
+        list(
+            setup
+                .keys
+                .iter()
+                .map(|key| format!("`{}`: {}", key.name, key.text)),
+        ),
     ];
     ("Add the source", blocks)
 }
 
 fn secret_step(preset: &Preset, setup: &Setup) -> Option<Section> {
-    let secret = setup.secret.as_ref().filter(|_| secret_comes_later(setup))?;
-    let text = paragraph(&format!("{} Paste it on the source's page, or into this command:", secret.text));
-    let command = format!("hooksctl sources set-secret {} --secret-file -", source_name(preset));
+    let secret = setup
+        .secret
+        .as_ref()
+        .filter(|_| secret_comes_later(setup))?;
+    let text = paragraph(&format!(
+        "{} Paste it on the source's page, or into this command:",
+        secret.text
+    ));
+    let command = format!(
+        "hooksctl sources set-secret {} --secret-file -",
+        source_name(preset)
+    );
     Some(("Set the secret", vec![text, example("sh", &command)]))
 }
 
@@ -130,7 +169,9 @@ fn secret_step(preset: &Preset, setup: &Setup) -> Option<Section> {
 fn file_section(preset: &Preset, setup: &Setup) -> Vec<String> {
     let file = secret_file(preset, setup);
     let yaml = preset.source_yaml(&source_name(preset), file.as_deref());
-    let secret = file.map(|file| format!(" Save the secret in `{file}` first.")).unwrap_or_default();
+    let secret = file
+        .map(|file| format!(" Save the secret in `{file}` first."))
+        .unwrap_or_default();
     let text = format!(
         "You can [define the source in the file](../guides/connect-a-provider.md#define-a-source-in-hooksyaml) \
          instead.{secret}"
@@ -140,9 +181,12 @@ fn file_section(preset: &Preset, setup: &Setup) -> Vec<String> {
         paragraph(&text),
         example("yaml", &format!("# hooks.yaml, under sources:\n{yaml}")),
     ];
-    blocks.extend(
-        signs_url(preset).then(|| example("yaml", "# hooks.yaml\npublic_url: https://hooks.example.com")),
-    );
+    blocks.extend(signs_url(preset).then(|| {
+        example(
+            "yaml",
+            "# hooks.yaml\npublic_url: https://hooks.example.com",
+        )
+    }));
     blocks
 }
 
@@ -166,10 +210,21 @@ fn ordering_section(preset: &Preset, ordering: &OrderingSetup) -> [String; 3] {
          their arrival. {}",
         ordering.text
     );
-    let mut lines =
-        vec![format!("hooksctl push add {} https://app.example.com/webhooks", source_name(preset))];
-    lines.extend(ordering.fields.iter().map(|field| format!("--ordering-key {field}")));
-    ["## Deliver in order".to_owned(), paragraph(&text), example("sh", &lines.join(" \\\n  "))]
+    let mut lines = vec![format!(
+        "hooksctl push add {} https://app.example.com/webhooks",
+        source_name(preset)
+    )];
+    lines.extend(
+        ordering
+            .fields
+            .iter()
+            .map(|field| format!("--ordering-key {field}")),
+    );
+    [
+        "## Deliver in order".to_owned(),
+        paragraph(&text),
+        example("sh", &lines.join(" \\\n  ")),
+    ]
 }
 
 fn page(preset: &Preset, setup: &Setup) -> String {
@@ -184,16 +239,28 @@ fn page(preset: &Preset, setup: &Setup) -> String {
         "Receive and verify webhooks from {title}. The commands assume the folder of a running \
          [`hooksctl dev`](../guides/develop-locally.md)."
     );
-    let mut blocks = vec![format!("# Connect {title}"), GENERATED.to_owned(), paragraph(&purpose)];
+    let mut blocks = vec![
+        format!("# Connect {title}"),
+        GENERATED.to_owned(),
+        paragraph(&purpose),
+    ];
     for (number, (heading, body)) in (1..).zip(steps) {
         blocks.push(format!("## {number}. {heading}"));
         blocks.extend(body);
     }
     blocks.extend(file_section(preset, setup));
-    blocks.extend(setup.ordering.iter().flat_map(|ordering| ordering_section(preset, ordering)));
+    blocks.extend(
+        setup
+            .ordering
+            .iter()
+            .flat_map(|ordering| ordering_section(preset, ordering)),
+    );
     if let Some(retries) = &setup.retries {
         let outage = "See also [Handle an outage](../guides/outage.md).";
-        blocks.extend(["## Retries".to_owned(), paragraph(&format!("{retries} {outage}"))]);
+        blocks.extend([
+            "## Retries".to_owned(),
+            paragraph(&format!("{retries} {outage}")),
+        ]);
     }
     if !setup.notes.is_empty() {
         blocks.extend(["## Notes".to_owned(), list(setup.notes.clone())]);
@@ -209,7 +276,8 @@ fn page(preset: &Preset, setup: &Setup) -> String {
 }
 
 fn index() -> String {
-    let mut table = String::from("| provider | `verifier` | secret | also needs |\n|---|---|---|---|");
+    let mut table =
+        String::from("| provider | `verifier` | secret | also needs |\n|---|---|---|---|");
     let mut others = Vec::new();
     for preset in by_title() {
         let Preset { name, title, .. } = preset;
@@ -224,9 +292,13 @@ fn index() -> String {
             None => "none",
         };
         let keys = setup.keys.iter().map(|key| key.name.as_str());
-        let keys = keys.chain(signs_url(&preset).then_some("public_url")).map(|key| format!("`{key}`"));
+        let keys = keys
+            .chain(signs_url(&preset).then_some("public_url"))
+            .map(|key| format!("`{key}`"));
         let keys = keys.collect::<Vec<_>>().join(", ");
-        table.push_str(&format!("\n| [{title}]({name}.md) | `{name}` | {secret} | {keys} |"));
+        table.push_str(&format!(
+            "\n| [{title}]({name}.md) | `{name}` | {secret} | {keys} |"
+        ));
     }
     let blocks = [
         "# Providers".to_owned(),
@@ -248,7 +320,12 @@ fn index() -> String {
 fn checked_in(folder: &Path) -> BTreeMap<String, String> {
     let files = std::fs::read_dir(folder).unwrap().map(Result::unwrap);
     files
-        .map(|file| (file.file_name().into_string().unwrap(), std::fs::read_to_string(file.path()).unwrap()))
+        .map(|file| {
+            (
+                file.file_name().into_string().unwrap(),
+                std::fs::read_to_string(file.path()).unwrap(),
+            )
+        })
         .collect()
 }
 
@@ -258,10 +335,14 @@ fn every_provider_page_is_current() {
     let pages = by_title()
         .into_iter()
         .filter_map(|preset| Some((format!("{}.md", preset.name), page(&preset, preset.setup?))));
-    let wanted: BTreeMap<String, String> = pages.chain([("README.md".to_owned(), index())]).collect();
+    let wanted: BTreeMap<String, String> =
+        pages.chain([("README.md".to_owned(), index())]).collect();
     if std::env::var_os("HOOKS_GENERATE").is_some() {
         std::fs::create_dir_all(folder).unwrap();
-        for stale in checked_in(folder).keys().filter(|name| !wanted.contains_key(*name)) {
+        for stale in checked_in(folder)
+            .keys()
+            .filter(|name| !wanted.contains_key(*name))
+        {
             std::fs::remove_file(folder.join(stale)).unwrap();
         }
         for (name, text) in &wanted {
@@ -270,6 +351,9 @@ fn every_provider_page_is_current() {
     }
     let found = checked_in(folder);
     for name in wanted.keys().chain(found.keys()) {
-        assert!(found.get(name) == wanted.get(name), "{FOLDER}/{name} is out of date: run `cargo generate`");
+        assert!(
+            found.get(name) == wanted.get(name),
+            "{FOLDER}/{name} is out of date: run `cargo generate`"
+        );
     }
 }

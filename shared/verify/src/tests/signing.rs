@@ -2,7 +2,9 @@
 
 use crate::Secret;
 use crate::request::recorded::OwnedRequest;
-use crate::{Message, Reason, Settings, Signed, Signer, Verdict, Verifier, presets, public_address};
+use crate::{
+    Message, Reason, Settings, Signed, Signer, Verdict, Verifier, presets, public_address,
+};
 use serde_json::{Value, json};
 use time::macros::datetime;
 use time::{Duration, OffsetDateTime};
@@ -13,7 +15,9 @@ const URL: &str = "https://relay.example/ingest/test?x=1";
 /// A valid secret for a preset.
 pub(super) fn secret_for(preset: &str) -> Secret {
     Secret::from(match preset {
-        "adyen" | "adyen_platform" => "44782DEF547AAA06C910C43932B1EB0C71FC68D9D0C057550C48EC2ACF6BA056",
+        "adyen" | "adyen_platform" => {
+            "44782DEF547AAA06C910C43932B1EB0C71FC68D9D0C057550C48EC2ACF6BA056"
+        }
         "contentful" => "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef",
         "postmark" | "generic_basic" => "hook:a-long-enough-password",
         _ => "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
@@ -22,8 +26,7 @@ pub(super) fn secret_for(preset: &str) -> Secret {
 
 /// A body that every scheme can sign, even schemes that put the signature into it.
 pub(super) fn body(text: &str) -> Vec<u8> {
-    let item =
-        json!({"NotificationRequestItem": {"pspReference": text, "amount": {"currency": "EUR", "value": 5}}});
+    let item = json!({"NotificationRequestItem": {"pspReference": text, "amount": {"currency": "EUR", "value": 5}}});
     json!({"id": "evt_1", "type": "x.y", "value": [{"n": 1}, {"n": 2}], "notificationItems": [item], "name": text})
         .to_string()
         .into_bytes()
@@ -46,8 +49,14 @@ pub(super) fn settings_for(preset: &str) -> Settings {
 pub(super) fn signed_request(preset: &str) -> Option<OwnedRequest> {
     let signer = Signer::new(&settings_for(preset).verifier, &secret_for(preset)).ok()?;
     let body = body("Zoë");
-    let message =
-        Message { method: "POST", url: URL, body: &body, id: "msg_1", event_type: Some("x.y"), now: NOW };
+    let message = Message {
+        method: "POST",
+        url: URL,
+        body: &body,
+        id: "msg_1",
+        event_type: Some("x.y"),
+        now: NOW,
+    };
     Some(to_request(signer.sign(&message).unwrap(), &body))
 }
 
@@ -61,7 +70,9 @@ pub(super) fn to_request(signed: Signed, body: &[u8]) -> OwnedRequest {
     OwnedRequest {
         method: "POST".into(),
         target,
-        headers: headers.map(|(n, v)| (n.as_bytes().to_vec(), v.as_bytes().to_vec())).collect(),
+        headers: headers
+            .map(|(n, v)| (n.as_bytes().to_vec(), v.as_bytes().to_vec()))
+            .collect(),
         body: signed.body.unwrap_or_else(|| body.to_vec()),
         remote_addr: None,
     }
@@ -69,7 +80,10 @@ pub(super) fn to_request(signed: Signed, body: &[u8]) -> OwnedRequest {
 
 /// The presets that the relay can sign for.
 pub(super) fn signable() -> Vec<&'static str> {
-    presets().map(|preset| preset.name).filter(|name| !NOT_SIGNABLE.contains(name)).collect()
+    presets()
+        .map(|preset| preset.name)
+        .filter(|name| !NOT_SIGNABLE.contains(name))
+        .collect()
 }
 
 /// Presets that use a private key or no signature.
@@ -90,23 +104,42 @@ const NOT_SIGNABLE: [&str; 10] = [
 fn every_preset_with_a_shared_secret_can_be_signed_for() {
     for preset in presets() {
         let Some(parts) = signed_request(preset.name) else {
-            assert!(NOT_SIGNABLE.contains(&preset.name), "{} cannot be signed for", preset.name);
+            assert!(
+                NOT_SIGNABLE.contains(&preset.name),
+                "{} cannot be signed for",
+                preset.name
+            );
             continue;
         };
-        let verifier = Verifier::compile(&settings_for(preset.name)).unwrap().verifier;
+        let verifier = Verifier::compile(&settings_for(preset.name))
+            .unwrap()
+            .verifier;
         let verdict = verifier.verify(&parts.request(), NOW);
-        assert!(matches!(verdict, Verdict::Ok(_)), "{}: {verdict:?} for {parts:?}", preset.name);
+        assert!(
+            matches!(verdict, Verdict::Ok(_)),
+            "{}: {verdict:?} for {parts:?}",
+            preset.name
+        );
     }
 }
 
 #[test]
 fn signed_time_is_returned_and_limited() {
-    for preset in
-        ["standard_webhooks", "stripe", "slack", "linear", "box", "zendesk", "mailgun", "contentful"]
-    {
+    for preset in [
+        "standard_webhooks",
+        "stripe",
+        "slack",
+        "linear",
+        "box",
+        "zendesk",
+        "mailgun",
+        "contentful",
+    ] {
         let parts = signed_request(preset).unwrap();
         let verifier = Verifier::compile(&settings_for(preset)).unwrap().verifier;
-        let Verdict::Ok(verified) = verifier.verify(&parts.request(), NOW) else { panic!("{preset}") };
+        let Verdict::Ok(verified) = verifier.verify(&parts.request(), NOW) else {
+            panic!("{preset}")
+        };
         assert_eq!(verified.timestamp, Some(NOW), "{preset}");
         let late = verifier.verify(&parts.request(), NOW + Duration::days(2));
         assert!(
@@ -118,8 +151,11 @@ fn signed_time_is_returned_and_limited() {
 
 #[test]
 fn signing_fails_with_an_unsuitable_secret() {
-    let error =
-        |verifier: Value, secret: &str| Signer::new(&verifier, &Secret::from(secret)).unwrap_err().remove(0);
+    let error = |verifier: Value, secret: &str| {
+        Signer::new(&verifier, &Secret::from(secret))
+            .unwrap_err()
+            .remove(0)
+    };
     assert_eq!(error(json!("adyen_platform"), "not hex").key, "secret");
     assert_eq!(error(json!("discord"), "00").key, "verifier.type");
     assert_eq!(error(json!("nobody"), "x").key, "verifier");
@@ -127,21 +163,48 @@ fn signing_fails_with_an_unsuitable_secret() {
 
 #[test]
 fn old_secret_stays_valid_during_a_rotation() {
-    let (new, old) =
-        (Secret::from("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSx"), Secret::from("whsec_aGVsbG8gd29ybGQhIQ=="));
-    for preset in ["stripe", "svix", "paddle", "standard_webhooks", "github", "slack", "shopify"] {
+    let (new, old) = (
+        Secret::from("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSx"),
+        Secret::from("whsec_aGVsbG8gd29ybGQhIQ=="),
+    );
+    for preset in [
+        "stripe",
+        "svix",
+        "paddle",
+        "standard_webhooks",
+        "github",
+        "slack",
+        "shopify",
+    ] {
         let several = crate::carries_several(&json!(preset));
-        assert_eq!(several, !matches!(preset, "github" | "slack" | "shopify"), "{preset}");
+        assert_eq!(
+            several,
+            !matches!(preset, "github" | "slack" | "shopify"),
+            "{preset}"
+        );
         let signer = Signer::rotating(&json!(preset), &[new.clone(), old.clone()]).unwrap();
-        let message =
-            Message { method: "POST", url: URL, body: b"{}", id: "msg_1", event_type: Some("x.y"), now: NOW };
+        let message = Message {
+            method: "POST",
+            url: URL,
+            body: b"{}",
+            id: "msg_1",
+            event_type: Some("x.y"),
+            now: NOW,
+        };
         let parts = to_request(signer.sign(&message).unwrap(), b"{}");
         let accepts = |secret: &Secret| {
-            let settings = Settings { secrets: vec![secret.clone()], ..settings_for(preset) };
+            let settings = Settings {
+                secrets: vec![secret.clone()],
+                ..settings_for(preset)
+            };
             let verifier = Verifier::compile(&settings).unwrap().verifier;
             matches!(verifier.verify(&parts.request(), NOW), Verdict::Ok(_))
         };
-        assert_eq!((accepts(&old), accepts(&new)), (true, several), "{preset}: {parts:?}");
+        assert_eq!(
+            (accepts(&old), accepts(&new)),
+            (true, several),
+            "{preset}: {parts:?}"
+        );
     }
 }
 
@@ -154,22 +217,47 @@ fn signer_uses_the_secret_and_the_url_of_its_verifier() {
         ..settings_for("square")
     };
     for (settings, address) in [
-        (settings(own, Some("https://source.example/in")), "https://own.example/in?a=1"),
-        (settings(json!("square"), Some("https://source.example/in")), "https://source.example/in"),
-        (settings(json!("square"), None), "https://relay.example/ingest/test"),
+        (
+            settings(own, Some("https://source.example/in")),
+            "https://own.example/in?a=1",
+        ),
+        (
+            settings(json!("square"), Some("https://source.example/in")),
+            "https://source.example/in",
+        ),
+        (
+            settings(json!("square"), None),
+            "https://relay.example/ingest/test",
+        ),
     ] {
         let signer = Signer::from_settings(&settings).unwrap();
         let url = public_address(&settings, "/ingest/test").unwrap();
         assert_eq!(url, address);
         let body = body("x");
-        let message =
-            Message { method: "POST", url: &url, body: &body, id: "msg_1", event_type: None, now: NOW };
+        let message = Message {
+            method: "POST",
+            url: &url,
+            body: &body,
+            id: "msg_1",
+            event_type: None,
+            now: NOW,
+        };
         let signed = signer.sign(&message).unwrap();
-        let request = OwnedRequest { target: "/ingest/test".into(), ..to_request(signed, &body) };
+        let request = OwnedRequest {
+            target: "/ingest/test".into(),
+            ..to_request(signed, &body)
+        };
         let verifier = Verifier::compile(&settings).unwrap().verifier;
-        assert_eq!(verifier.verify(&request.request(), NOW).as_str(), "ok", "{address}");
+        assert_eq!(
+            verifier.verify(&request.request(), NOW).as_str(),
+            "ok",
+            "{address}"
+        );
     }
-    let none = Settings { secrets: Vec::new(), ..settings_for("square") };
+    let none = Settings {
+        secrets: Vec::new(),
+        ..settings_for("square")
+    };
     assert_eq!(Signer::from_settings(&none).unwrap_err()[0].key, "secrets");
 }
 
@@ -177,7 +265,14 @@ fn signer_uses_the_secret_and_the_url_of_its_verifier() {
 fn parent_signature_is_replaced_but_not_added() {
     let signer = Signer::from_settings(&settings_for("mailgun")).unwrap();
     let sign = |body: &[u8]| {
-        let message = Message { method: "POST", url: URL, body, id: "1", event_type: None, now: NOW };
+        let message = Message {
+            method: "POST",
+            url: URL,
+            body,
+            id: "1",
+            event_type: None,
+            now: NOW,
+        };
         serde_json::from_slice::<Value>(&signer.sign(&message).unwrap().body.unwrap()).unwrap()["signature"]
             .take()
     };

@@ -5,7 +5,10 @@ use crate::{DuplicatePolicy, Preset, Summary, Verifier, presets};
 
 const BEGIN: &str = "<!-- presets: begin -->\n";
 const END: &str = "<!-- presets: end -->";
-const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/verifiers.md");
+const FILE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../docs/reference/verifiers.md"
+);
 
 fn table() -> String {
     let mut out = String::from(
@@ -19,12 +22,21 @@ fn table() -> String {
 
 fn row(preset: &Preset) -> String {
     if let Some(target) = preset.alias_of {
-        return format!("| `{}` | {} | as `{target}` | | | | | | |\n", preset.name, preset.title);
+        return format!(
+            "| `{}` | {} | as `{target}` | | | | | | |\n",
+            preset.name, preset.title
+        );
     }
-    let verifier = Verifier::compile(&preset_settings(preset.name)).unwrap().verifier;
+    let verifier = Verifier::compile(&preset_settings(preset.name))
+        .unwrap()
+        .verifier;
     let summaries = verifier.summary();
     let all = |column: fn(&Summary) -> String| {
-        let mut cells: Vec<String> = summaries.iter().map(column).filter(|cell| !cell.is_empty()).collect();
+        let mut cells: Vec<String> = summaries
+            .iter()
+            .map(column)
+            .filter(|cell| !cell.is_empty())
+            .collect();
         cells.dedup();
         cells.join("; ")
     };
@@ -33,8 +45,16 @@ fn row(preset: &Preset) -> String {
         preset.name,
         preset.title,
         all(|summary| summary.what.clone()),
-        all(|summary| summary.max_age.map(|age| format!("{age} s")).unwrap_or_default()),
-        all(|summary| summary.id.iter().map(|id| format!("`{id}`")).collect::<Vec<_>>().join(", ")),
+        all(|summary| summary
+            .max_age
+            .map(|age| format!("{age} s"))
+            .unwrap_or_default()),
+        all(|summary| summary
+            .id
+            .iter()
+            .map(|id| format!("`{id}`"))
+            .collect::<Vec<_>>()
+            .join(", ")),
         duplicate_policy(preset, &summaries),
         all(|summary| summary.handshakes.join(", ")),
         verifier.ack().status,
@@ -49,9 +69,13 @@ fn duplicate_policy(preset: &Preset, summaries: &[Summary]) -> String {
         .map(|summary| summary.duplicate_policy)
         .find(|duplicate_policy| *duplicate_policy != DuplicatePolicy::SameBody);
     match (special, preset.duplicates_reference) {
-        (None, None) if summaries.iter().any(|summary| summary.unique_bodies) => "`unique_bodies`".to_owned(),
+        (None, None) if summaries.iter().any(|summary| summary.unique_bodies) => {
+            "`unique_bodies`".to_owned()
+        }
         (None, None) => String::new(),
-        (Some(duplicate_policy), Some(source)) => format!("[`{}`]({source})", duplicate_policy.as_str()),
+        (Some(duplicate_policy), Some(source)) => {
+            format!("[`{}`]({source})", duplicate_policy.as_str())
+        }
         unfounded => panic!("{}: {unfounded:?}", preset.name),
     }
 }
@@ -76,5 +100,8 @@ fn presets_table_is_current() {
         std::fs::write(FILE, format!("{before}{BEGIN}{wanted}{END}{after}")).unwrap();
         return;
     }
-    assert!(found == wanted, "{FILE} is out of date: run `cargo generate`");
+    assert!(
+        found == wanted,
+        "{FILE} is out of date: run `cargo generate`"
+    );
 }

@@ -78,13 +78,17 @@ impl Vector {
             return Some(format!("expected {want}, got {response:?}"));
         }
         for (name, value) in want["headers"].as_object().into_iter().flatten() {
-            let has =
-                |(n, v): &(String, String)| n.eq_ignore_ascii_case(name) && v == value.as_str().unwrap();
+            let has = |(n, v): &(String, String)| {
+                n.eq_ignore_ascii_case(name) && v == value.as_str().unwrap()
+            };
             if !response.headers.iter().any(has) {
                 return Some(format!("no header {name}: {value} in {response:?}"));
             }
         }
-        let stored = response.store_secret.as_ref().map(|secret| secret.expose_secret().to_owned());
+        let stored = response
+            .store_secret
+            .as_ref()
+            .map(|secret| secret.expose_secret().to_owned());
         (stored != self.stores_secret).then(|| "another secret is stored".to_owned())
     }
 }
@@ -103,5 +107,11 @@ fn every_vector_gets_the_expected_verdict() {
             ))
         })
         .collect();
-    assert!(wrong.is_empty(), "{} of {} vectors:\n{}", wrong.len(), vectors.len(), wrong.join("\n"));
+    assert!(
+        wrong.is_empty(),
+        "{} of {} vectors:\n{}",
+        wrong.len(),
+        vectors.len(),
+        wrong.join("\n")
+    );
 }

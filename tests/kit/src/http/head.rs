@@ -14,26 +14,41 @@ pub struct Head {
 impl Head {
     /// Parses `raw`, which ends with an empty line. Lines without a colon are left out of `headers`.
     pub fn parse(raw: Vec<u8>) -> Self {
-        let mut lines = raw.split(|&byte| byte == b'\n').map(|line| line.strip_suffix(b"\r").unwrap_or(line));
+        let mut lines = raw
+            .split(|&byte| byte == b'\n')
+            .map(|line| line.strip_suffix(b"\r").unwrap_or(line));
         let start_line = String::from_utf8_lossy(lines.next().unwrap_or_default()).into_owned();
         let headers = lines.filter_map(|line| {
             let colon = line.iter().position(|&byte| byte == b':')?;
             let (name, value) = line.split_at(colon);
-            Some((String::from_utf8_lossy(name).into_owned(), value[1..].trim_ascii().to_vec()))
+            Some((
+                String::from_utf8_lossy(name).into_owned(),
+                value[1..].trim_ascii().to_vec(),
+            ))
         });
         let headers = headers.collect();
-        Self { raw, start_line, headers }
+        Self {
+            raw,
+            start_line,
+            headers,
+        }
     }
 
     /// The first value of the header `name` (case-insensitive), if it is UTF-8.
     pub fn header(&self, name: &str) -> Option<&str> {
-        let (_, value) = self.headers.iter().find(|(known, _)| known.eq_ignore_ascii_case(name))?;
+        let (_, value) = self
+            .headers
+            .iter()
+            .find(|(known, _)| known.eq_ignore_ascii_case(name))?;
         std::str::from_utf8(value).ok()
     }
 
     /// All values of the header `name` (case-insensitive), in order.
     pub fn header_all(&self, name: &str) -> Vec<&[u8]> {
-        let same = self.headers.iter().filter(|(known, _)| known.eq_ignore_ascii_case(name));
+        let same = self
+            .headers
+            .iter()
+            .filter(|(known, _)| known.eq_ignore_ascii_case(name));
         same.map(|(_, value)| value.as_slice()).collect()
     }
 
@@ -44,7 +59,8 @@ impl Head {
 
     /// True if the body is chunked.
     pub(crate) fn is_chunked(&self) -> bool {
-        self.header("transfer-encoding").is_some_and(|value| value.to_ascii_lowercase().contains("chunked"))
+        self.header("transfer-encoding")
+            .is_some_and(|value| value.to_ascii_lowercase().contains("chunked"))
     }
 
     /// The value of `Content-Length`.

@@ -32,7 +32,13 @@ pub struct RawResponse {
 impl RawResponse {
     fn without_body(head: Head) -> Self {
         let status = head.word(1).parse().unwrap_or(0);
-        Self { status, head, body: Vec::new(), chunks: Vec::new(), complete: true }
+        Self {
+            status,
+            head,
+            body: Vec::new(),
+            chunks: Vec::new(),
+            complete: true,
+        }
     }
 
     /// The first value of a header.
@@ -47,7 +53,8 @@ impl RawResponse {
 
     /// Parses the body as JSON; panics if it is not JSON.
     pub fn json(&self) -> serde_json::Value {
-        serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("{error} in: {}", self.text()))
+        serde_json::from_slice(&self.body)
+            .unwrap_or_else(|error| panic!("{error} in: {}", self.text()))
     }
 }
 
@@ -69,14 +76,18 @@ pub struct RawConnection {
 impl RawConnection {
     /// Connects; panics if that fails.
     pub async fn connect(address: SocketAddr) -> Self {
-        Self::try_connect(address).await.unwrap_or_else(|error| panic!("connect to {address}: {error}"))
+        Self::try_connect(address)
+            .await
+            .unwrap_or_else(|error| panic!("connect to {address}: {error}"))
     }
 
     /// Connects, or returns the error.
     pub async fn try_connect(address: SocketAddr) -> io::Result<Self> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
-        Ok(Self { wire: Wire::new(stream) })
+        Ok(Self {
+            wire: Wire::new(stream),
+        })
     }
 
     /// Sends exactly these bytes.
@@ -96,15 +107,28 @@ impl RawConnection {
 
     /// Reads one response. Fails with `TimedOut` after `deadline`.
     pub async fn recv_within(&mut self, deadline: Duration, body: Body) -> io::Result<RawResponse> {
-        let timed_out =
-            |_| io::Error::new(io::ErrorKind::TimedOut, format!("no complete response within {deadline:?}"));
-        timeout(deadline, self.read_response(body)).await.map_err(timed_out)?
+        let timed_out = |_| {
+            io::Error::new(
+                io::ErrorKind::TimedOut,
+                format!("no complete response within {deadline:?}"),
+            )
+        };
+        timeout(deadline, self.read_response(body))
+            .await
+            .map_err(timed_out)?
     }
 
     /// Reads only the head of a response, for streams.
     pub async fn recv_head(&mut self, deadline: Duration) -> io::Result<Head> {
-        let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, format!("no head within {deadline:?}"));
-        timeout(deadline, self.read_head()).await.map_err(timed_out)?
+        let timed_out = |_| {
+            io::Error::new(
+                io::ErrorKind::TimedOut,
+                format!("no head within {deadline:?}"),
+            )
+        };
+        timeout(deadline, self.read_head())
+            .await
+            .map_err(timed_out)?
     }
 
     /// Reads one chunk of the body after [`Self::recv_head`]. An empty chunk is the end of the body.
@@ -114,7 +138,10 @@ impl RawConnection {
 
     /// True if the peer closes or resets the connection within `deadline` without sending more data.
     pub async fn closed_within(&mut self, deadline: Duration) -> bool {
-        matches!(timeout(deadline, self.wire.fill()).await, Ok(Ok(0) | Err(_)))
+        matches!(
+            timeout(deadline, self.wire.fill()).await,
+            Ok(Ok(0) | Err(_))
+        )
     }
 
     /// Resets the connection instead of closing it.
@@ -125,19 +152,29 @@ impl RawConnection {
 
     /// The local address, which the server sees as the client's.
     pub fn local_addr(&self) -> SocketAddr {
-        self.wire.stream.local_addr().expect("a connected socket has an address")
+        self.wire
+            .stream
+            .local_addr()
+            .expect("a connected socket has an address")
     }
 
     async fn read_head(&mut self) -> io::Result<Head> {
         let raw = self.wire.until(b"\r\n\r\n").await?;
-        raw.map(Head::parse)
-            .ok_or_else(|| io::Error::new(io::ErrorKind::ConnectionAborted, "closed without a response"))
+        raw.map(Head::parse).ok_or_else(|| {
+            io::Error::new(
+                io::ErrorKind::ConnectionAborted,
+                "closed without a response",
+            )
+        })
     }
 
     /// Reads the body after [`Self::recv_head`]. At the deadline, returns the part that has arrived.
     pub(crate) async fn recv_body(&mut self, head: Head, deadline: Duration) -> RawResponse {
         let mut response = RawResponse::without_body(head);
-        if timeout(deadline, self.read_body(&mut response)).await.is_err() {
+        if timeout(deadline, self.read_body(&mut response))
+            .await
+            .is_err()
+        {
             response.complete = false;
         }
         response
@@ -165,7 +202,12 @@ impl RawConnection {
             }
         } else {
             response.body = self.wire.take_buffered();
-            response.complete = self.wire.stream.read_to_end(&mut response.body).await.is_ok();
+            response.complete = self
+                .wire
+                .stream
+                .read_to_end(&mut response.body)
+                .await
+                .is_ok();
         }
     }
 }
@@ -189,7 +231,11 @@ pub async fn get(address: SocketAddr, path: &str, headers: &[(&str, &str)]) -> R
 /// Builds the bytes of a request. Adds `Host` if it is missing, and also `Content-Length` if there is a body or the
 /// method is POST, PUT or PATCH.
 pub fn request(method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Vec<u8> {
-    let given = |name: &str| headers.iter().any(|(known, _)| known.eq_ignore_ascii_case(name));
+    let given = |name: &str| {
+        headers
+            .iter()
+            .any(|(known, _)| known.eq_ignore_ascii_case(name))
+    };
     let mut bytes = format!("{method} {path} HTTP/1.1\r\n").into_bytes();
     if !given("host") {
         bytes.extend_from_slice(b"Host: localhost\r\n");

@@ -14,7 +14,10 @@ pub(crate) struct Wire<S> {
 
 impl<S: AsyncRead + Unpin> Wire<S> {
     pub fn new(stream: S) -> Self {
-        Self { stream, buffer: Vec::new() }
+        Self {
+            stream,
+            buffer: Vec::new(),
+        }
     }
 
     /// Reads more bytes into the buffer and returns their number, which is 0 at the end of the stream.
@@ -32,7 +35,11 @@ impl<S: AsyncRead + Unpin> Wire<S> {
             }
             searched = self.buffer.len().saturating_sub(mark.len() - 1);
             if self.fill().await? == 0 {
-                return if self.buffer.is_empty() { Ok(None) } else { Err(cut_short()) };
+                return if self.buffer.is_empty() {
+                    Ok(None)
+                } else {
+                    Err(cut_short())
+                };
             }
         }
     }
@@ -71,10 +78,13 @@ impl<S: AsyncRead + Unpin> Wire<S> {
 
 /// The range of the data of the first chunk in `buffer`, and the end of that chunk. `None` if it is incomplete.
 fn first_chunk(buffer: &[u8]) -> io::Result<Option<(Range<usize>, usize)>> {
-    let Some(line) = find(buffer, b"\r\n") else { return Ok(None) };
+    let Some(line) = find(buffer, b"\r\n") else {
+        return Ok(None);
+    };
     let text = String::from_utf8_lossy(&buffer[..line]);
     let size = text.split(';').next().unwrap_or_default().trim();
-    let invalid = |what: &str| io::Error::new(io::ErrorKind::InvalidData, format!("{what} {text:?}"));
+    let invalid =
+        |what: &str| io::Error::new(io::ErrorKind::InvalidData, format!("{what} {text:?}"));
     let size = usize::from_str_radix(size, 16).map_err(|_| invalid("bad chunk size"))?;
     let start = line + 2;
     if size == 0 {
@@ -111,7 +121,10 @@ pub(crate) async fn dechunk<S: AsyncRead + Unpin>(
 }
 
 fn cut_short() -> io::Error {
-    io::Error::new(io::ErrorKind::UnexpectedEof, "the stream ended in the middle of a message")
+    io::Error::new(
+        io::ErrorKind::UnexpectedEof,
+        "the stream ended in the middle of a message",
+    )
 }
 
 #[cfg(test)]
@@ -125,9 +138,15 @@ mod tests {
         dechunk(&mut wire, &mut chunks).await.expect("a whole body");
         assert_eq!(chunks, [b"a\r\n".to_vec(), b"bc".to_vec()]);
         assert_eq!(wire.exactly(4).await.expect("what follows"), b"rest");
-        let cut = Wire::new(&b"5\r\nabc"[..]).chunk().await.expect_err("half a chunk");
+        let cut = Wire::new(&b"5\r\nabc"[..])
+            .chunk()
+            .await
+            .expect_err("half a chunk");
         assert_eq!(cut.kind(), io::ErrorKind::UnexpectedEof);
-        let bad = Wire::new(&b"1\r\nabc\r\n"[..]).chunk().await.expect_err("a wrong size");
+        let bad = Wire::new(&b"1\r\nabc\r\n"[..])
+            .chunk()
+            .await
+            .expect_err("a wrong size");
         assert_eq!(bad.kind(), io::ErrorKind::InvalidData);
     }
 }

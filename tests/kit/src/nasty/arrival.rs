@@ -30,14 +30,20 @@ impl Nasty {
 /// The headers of `request`, without those that the relay adds.
 fn received(request: &Request) -> Vec<(String, Vec<u8>)> {
     let mut headers = request.head.headers.clone();
-    headers.retain(|(name, _)| !is_hop_by_hop(name) && !name.to_lowercase().starts_with("x-hooks-"));
+    headers
+        .retain(|(name, _)| !is_hop_by_hop(name) && !name.to_lowercase().starts_with("x-hooks-"));
     headers
 }
 
 fn expected(nasty: &Nasty) -> Vec<(String, Vec<u8>)> {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let pairs = nasty.headers.iter().map(|(name, value)| (text(name), value.clone()));
-    pairs.filter(|(name, _)| !is_hop_by_hop(name) && !is_removed(nasty, name)).collect()
+    let pairs = nasty
+        .headers
+        .iter()
+        .map(|(name, value)| (text(name), value.clone()));
+    pairs
+        .filter(|(name, _)| !is_hop_by_hop(name) && !is_removed(nasty, name))
+        .collect()
 }
 
 fn is_hop_by_hop(name: &str) -> bool {
@@ -52,7 +58,10 @@ fn is_removed(nasty: &Nasty, name: &str) -> bool {
     if name == "forwarded" || name.starts_with("x-forwarded-") {
         return true;
     }
-    let connection = nasty.headers.iter().filter(|(known, _)| known.eq_ignore_ascii_case(b"connection"));
+    let connection = nasty
+        .headers
+        .iter()
+        .filter(|(known, _)| known.eq_ignore_ascii_case(b"connection"));
     let mut names = connection.flat_map(|(_, value)| value.split(|byte| *byte == b','));
     name.starts_with("x-hooks-")
         || names.any(|listed| listed.trim_ascii().eq_ignore_ascii_case(name.as_bytes()))

@@ -10,7 +10,11 @@ pub(super) enum Framing {
     Length,
     /// Chunks of these sizes in turn. `extension` follows the size in each size line, and `trailer` follows the last
     /// chunk.
-    Chunks { sizes: &'static [usize], extension: &'static str, trailer: &'static str },
+    Chunks {
+        sizes: &'static [usize],
+        extension: &'static str,
+        trailer: &'static str,
+    },
     /// No header about a body. The request has none.
     NoBody,
 }
@@ -43,7 +47,10 @@ pub(super) struct Draft {
 impl Draft {
     /// A POST request with `Host` and `Content-Length`.
     pub fn new(name: &'static str, body: impl Into<Vec<u8>>) -> Self {
-        Self { lines: vec![line("Host", b" ", b"localhost", b"")], ..Self::bare(name, body) }
+        Self {
+            lines: vec![line("Host", b" ", b"localhost", b"")],
+            ..Self::bare(name, body)
+        }
     }
 
     /// A POST request without `Host`: only the provider's headers and `Content-Length`.
@@ -119,7 +126,11 @@ impl Draft {
     }
 
     pub fn chunks(self, sizes: &'static [usize]) -> Self {
-        self.framing(Framing::Chunks { sizes, extension: "", trailer: "" })
+        self.framing(Framing::Chunks {
+            sizes,
+            extension: "",
+            trailer: "",
+        })
     }
 
     /// Sends the body only after `100 Continue`.
@@ -133,13 +144,29 @@ impl Draft {
         let mut lines = self.lines.clone();
         let id = format!("nasty {}", self.name);
         lines.extend(
-            sign(&id, &self.body).iter().map(|(name, value)| line(name, b" ", value.as_bytes(), b"")),
+            sign(&id, &self.body)
+                .iter()
+                .map(|(name, value)| line(name, b" ", value.as_bytes(), b"")),
         );
         lines.extend(self.framing_line());
         lines.extend(self.late_lines.clone());
         let end = self.line_end.as_bytes();
-        let mut head = [self.method.as_bytes(), b" ", &target, b" ", self.version.as_bytes(), end].concat();
-        for Line { name, before, value, after } in &lines {
+        let mut head = [
+            self.method.as_bytes(),
+            b" ",
+            &target,
+            b" ",
+            self.version.as_bytes(),
+            end,
+        ]
+        .concat();
+        for Line {
+            name,
+            before,
+            value,
+            after,
+        } in &lines
+        {
             head.extend([name, b":".as_slice(), before, value, after, end].concat());
         }
         head.extend(end);
@@ -147,7 +174,10 @@ impl Draft {
             name: self.name,
             method: self.method,
             target,
-            headers: lines.into_iter().map(|line| (line.name, line.value)).collect(),
+            headers: lines
+                .into_iter()
+                .map(|line| (line.name, line.value))
+                .collect(),
             framed: self.framed(),
             body: self.body,
             head,
@@ -157,16 +187,26 @@ impl Draft {
 
     fn framing_line(&self) -> Option<Line> {
         match &self.framing {
-            Framing::Length => {
-                Some(line("Content-Length", b" ", self.body.len().to_string().as_bytes(), b""))
-            }
+            Framing::Length => Some(line(
+                "Content-Length",
+                b" ",
+                self.body.len().to_string().as_bytes(),
+                b"",
+            )),
             Framing::Chunks { .. } => Some(line("Transfer-Encoding", b" ", b"chunked", b"")),
             Framing::NoBody => None,
         }
     }
 
     fn framed(&self) -> Vec<u8> {
-        let Framing::Chunks { sizes, extension, trailer } = &self.framing else { return self.body.clone() };
+        let Framing::Chunks {
+            sizes,
+            extension,
+            trailer,
+        } = &self.framing
+        else {
+            return self.body.clone();
+        };
         let mut framed = Vec::with_capacity(self.body.len() + 64);
         let mut rest = &self.body[..];
         for size in sizes.iter().cycle() {
@@ -184,5 +224,10 @@ impl Draft {
 }
 
 fn line(name: &str, before: &'static [u8], value: &[u8], after: &'static [u8]) -> Line {
-    Line { name: name.into(), before, value: value.into(), after }
+    Line {
+        name: name.into(),
+        before,
+        value: value.into(),
+        after,
+    }
 }

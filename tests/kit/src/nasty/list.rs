@@ -18,12 +18,18 @@ fn texts() -> Vec<Draft> {
     let json = |name, body: &str| Draft::new(name, body).header("Content-Type", "application/json");
     vec![
         json("odd white space", "{ \"b\" :\t1 ,\n\n  \"a\":[ ] }"),
-        json("key order and a key twice", r#"{"z":1,"a":2,"z":3,"10":1,"9":2}"#),
+        json(
+            "key order and a key twice",
+            r#"{"z":1,"a":2,"z":3,"10":1,"9":2}"#,
+        ),
         json(
             "numbers that a parser rounds",
             r#"{"a":1.0,"b":1e400,"c":-0,"d":123456789012345678901234567890}"#,
         ),
-        json("escapes that need not be", r#"{"a":"\u002f\/\u0041","b":"\u00e9"}"#),
+        json(
+            "escapes that need not be",
+            r#"{"a":"\u002f\/\u0041","b":"\u00e9"}"#,
+        ),
         json("half a surrogate pair", r#"{"a":"\ud800"}"#),
         json("an escaped nul", r#"{"a":"\u0000"}"#),
         json("byte order mark", "\u{feff}{\"a\":1}"),
@@ -31,7 +37,10 @@ fn texts() -> Vec<Draft> {
         json("a line feed at the end", "{\"a\":1}\n"),
         json("white space around", " \r\n\t{\"a\":1} \t\r\n"),
         json("not json at all", "{'a': undefined,}"),
-        json("text beyond the basic plane", "{\"a\":\"\u{1F4A9}e\u{301}\u{200B}\u{202E}\"}"),
+        json(
+            "text beyond the basic plane",
+            "{\"a\":\"\u{1F4A9}e\u{301}\u{200B}\u{202E}\"}",
+        ),
         Draft::new("form", "a=1+2&b=%2B%zz&&c&payload=%7B%22a%22%3A1%7D")
             .header("Content-Type", "application/x-www-form-urlencoded"),
         Draft::new(
@@ -39,10 +48,20 @@ fn texts() -> Vec<Draft> {
             "--x\r\nContent-Disposition: form-data; name=\"f\"\r\n\r\n\0\u{ff}\r\n--x--\r\n",
         )
         .header("Content-Type", "multipart/form-data; boundary=x"),
-        Draft::new("lines", "{\"n\":1}\n{\"n\":2}\n").header("Content-Type", "application/x-ndjson"),
-        Draft::new("looks like an event stream", "id:7\nevent:x\ndata:{}\n\n: comment\n\ndata:@ref\n\n"),
-        Draft::new("looks like a request", "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"),
-        Draft::new("looks like sql", "'); drop table events; -- \\x00 \\\\ $1 $$ %s {} E'\\n'"),
+        Draft::new("lines", "{\"n\":1}\n{\"n\":2}\n")
+            .header("Content-Type", "application/x-ndjson"),
+        Draft::new(
+            "looks like an event stream",
+            "id:7\nevent:x\ndata:{}\n\n: comment\n\ndata:@ref\n\n",
+        ),
+        Draft::new(
+            "looks like a request",
+            "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n",
+        ),
+        Draft::new(
+            "looks like sql",
+            "'); drop table events; -- \\x00 \\\\ $1 $$ %s {} E'\\n'",
+        ),
     ]
 }
 
@@ -79,23 +98,33 @@ fn framings() -> Vec<Draft> {
             extension: ";name=\"a;b\"",
             trailer: "",
         }),
-        Draft::new("chunks with trailers", body).header("Trailer", "X-Sum").framing(Framing::Chunks {
-            sizes: &[4],
-            extension: "",
-            trailer: "X-Sum: 1\r\nX-Other: 2\r\n",
-        }),
-        Draft::new("asks before the body", body).header("Expect", "100-continue").waits(),
+        Draft::new("chunks with trailers", body)
+            .header("Trailer", "X-Sum")
+            .framing(Framing::Chunks {
+                sizes: &[4],
+                extension: "",
+                trailer: "X-Sum: 1\r\nX-Other: 2\r\n",
+            }),
+        Draft::new("asks before the body", body)
+            .header("Expect", "100-continue")
+            .waits(),
         Draft::new("asks and does not wait", body).header("Expect", "100-continue"),
-        Draft::new("asks before chunks", body).header("Expect", "100-Continue").chunks(&[7]).waits(),
+        Draft::new("asks before chunks", body)
+            .header("Expect", "100-Continue")
+            .chunks(&[7])
+            .waits(),
         Draft::new("put", body).method("PUT"),
-        Draft::bare("http 1.0", body).http_1_0().header("Connection", "keep-alive"),
+        Draft::bare("http 1.0", body)
+            .http_1_0()
+            .header("Connection", "keep-alive"),
         Draft::new("bare line feeds", body).line_end("\n"),
     ]
 }
 
 fn headers() -> Vec<Draft> {
     let high: Vec<u8> = (0x80..=0xff).collect();
-    let many = |draft: Draft, n| (0..n).fold(draft, |draft, i| draft.header(&format!("X-Many-{i}"), "v"));
+    let many =
+        |draft: Draft, n| (0..n).fold(draft, |draft, i| draft.header(&format!("X-Many-{i}"), "v"));
     vec![
         Draft::new("the same header again and again", "r")
             .header("X-Twice", "1")
@@ -106,7 +135,9 @@ fn headers() -> Vec<Draft> {
             .spaced("X-Empty", b"", "", b"")
             .spaced("X-Blank", b" \t ", "", b"")
             .header("X-Empty", ""),
-        Draft::new("header bytes above ascii", "h").header("X-High", high).header("x-high", b"\xe9"),
+        Draft::new("header bytes above ascii", "h")
+            .header("X-High", high)
+            .header("x-high", b"\xe9"),
         Draft::new("headers in utf-8", "u").header("X-Name", "Gr\u{fc}\u{df}e \u{1F4A9}"),
         Draft::new("spelling of names", "s")
             .header("x-lower", "1")
@@ -159,8 +190,13 @@ fn targets() -> Vec<Draft> {
         to("signs in a path", b"/;v=1/@:!$'()*,=~+-._"),
         to("braces, bars and quotes", b"?a={b}|c^`\\[d]"),
         to("a long query", &[b"?q=".as_slice(), &[b'q'; 8000]].concat()),
-        to("whole address in the query", b"?to=http://example.com:80/a?b"),
-        Draft::new("absolute target", "abs").prefix("http://localhost:1").suffix("/x?y"),
+        to(
+            "whole address in the query",
+            b"?to=http://example.com:80/a?b",
+        ),
+        Draft::new("absolute target", "abs")
+            .prefix("http://localhost:1")
+            .suffix("/x?y"),
     ]
 }
 

@@ -36,7 +36,10 @@ impl Nasty {
     /// All requests, for a source at `path` (such as `/ingest/name`). `sign` returns the provider's headers for an id
     /// and a body. The id is different for each request.
     pub fn all(path: &str, sign: impl Fn(&str, &[u8]) -> Headers) -> Vec<Self> {
-        list::drafts().into_iter().map(|draft| draft.finish(path, &sign)).collect()
+        list::drafts()
+            .into_iter()
+            .map(|draft| draft.finish(path, &sign))
+            .collect()
     }
 
     /// Sends the request and reads the response. Some requests wait for `100 Continue` before they send the body.

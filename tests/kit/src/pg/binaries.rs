@@ -17,16 +17,29 @@ pub fn bindir() -> &'static Path {
 
 fn find() -> Result<PathBuf, String> {
     let mut command = Command::new(crate::process::binary("hooksctl"));
-    command.args(["dev", "--find-postgresql", "--yes"]).stdin(Stdio::null()).stderr(Stdio::inherit());
-    let output = command.output().map_err(|error| format!("cannot start hooksctl: {error}"))?;
+    command
+        .args(["dev", "--find-postgresql", "--yes"])
+        .stdin(Stdio::null())
+        .stderr(Stdio::inherit());
+    let output = command
+        .output()
+        .map_err(|error| format!("cannot start hooksctl: {error}"))?;
     let text = String::from_utf8_lossy(&output.stdout);
-    let (messages, folder) = text.trim_end().rsplit_once('\n').unwrap_or(("", text.trim_end()));
+    let (messages, folder) = text
+        .trim_end()
+        .rsplit_once('\n')
+        .unwrap_or(("", text.trim_end()));
     if !messages.is_empty() {
         // Not `eprintln!`, which the test runner hides.
         let _ = writeln!(std::io::stderr(), "{messages}");
     }
-    let help = "the tests need PostgreSQL 15 or later: install it, or micromamba or pip to download it";
-    output.status.success().then(|| folder.into()).ok_or_else(|| help.to_owned())
+    let help =
+        "the tests need PostgreSQL 15 or later: install it, or micromamba or pip to download it";
+    output
+        .status
+        .success()
+        .then(|| folder.into())
+        .ok_or_else(|| help.to_owned())
 }
 
 /// The account that the server runs as when the test runs as root, because postgres does not start as root.
@@ -41,12 +54,17 @@ pub fn account() -> Option<Account> {
     if !rustix::process::geteuid().is_root() {
         return None;
     }
-    let passwd =
-        std::fs::read_to_string("/etc/passwd").expect("read /etc/passwd to find an account for postgres");
+    let passwd = std::fs::read_to_string("/etc/passwd")
+        .expect("read /etc/passwd to find an account for postgres");
     let lookup = |name: &str| {
-        let line = passwd.lines().find(|line| line.split(':').next() == Some(name))?;
+        let line = passwd
+            .lines()
+            .find(|line| line.split(':').next() == Some(name))?;
         let mut fields = line.split(':').skip(2);
-        Some(Account { uid: fields.next()?.parse().ok()?, gid: fields.next()?.parse().ok()? })
+        Some(Account {
+            uid: fields.next()?.parse().ok()?,
+            gid: fields.next()?.parse().ok()?,
+        })
     };
     Some(
         lookup("postgres")

@@ -27,7 +27,10 @@ impl Options {
 
     /// The default options, but with `fsync`.
     pub fn durable() -> Self {
-        Self { fsync: true, ..Self::default() }
+        Self {
+            fsync: true,
+            ..Self::default()
+        }
     }
 
     fn to_conf(&self) -> String {
@@ -77,7 +80,10 @@ impl Cluster {
     /// The cluster that all tests of this process share. Never stop, freeze or reconfigure it.
     pub async fn shared() -> Self {
         static SHARED: OnceCell<Cluster> = OnceCell::const_new();
-        SHARED.get_or_init(|| Self::start(Options::default())).await.clone()
+        SHARED
+            .get_or_init(|| Self::start(Options::default()))
+            .await
+            .clone()
     }
 
     /// Starts a separate cluster for one test.
@@ -91,7 +97,9 @@ impl Cluster {
     }
 
     pub(super) fn from_server(server: Server) -> Self {
-        Self { server: Arc::new(server) }
+        Self {
+            server: Arc::new(server),
+        }
     }
 
     /// The TCP port on 127.0.0.1. It stays the same after a restart.
@@ -107,7 +115,9 @@ impl Cluster {
     /// Connects to `database` as the superuser.
     pub async fn superuser_client(&self, database: &str) -> tokio_postgres::Client {
         let url = self.url(database);
-        connect(&url).await.unwrap_or_else(|error| panic!("connect to {url}: {error}"))
+        connect(&url)
+            .await
+            .unwrap_or_else(|error| panic!("connect to {url}: {error}"))
     }
 
     /// Stops the server. [`Self::start_again`] starts it on the same port.

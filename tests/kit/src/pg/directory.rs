@@ -18,7 +18,11 @@ pub fn parent(durable: bool) -> PathBuf {
         return dir.into();
     }
     let memory = Path::new(MEMORY);
-    if !durable && free_bytes(memory) >= MIN_FREE_BYTES { memory.into() } else { std::env::temp_dir() }
+    if !durable && free_bytes(memory) >= MIN_FREE_BYTES {
+        memory.into()
+    } else {
+        std::env::temp_dir()
+    }
 }
 
 fn free_bytes(path: &Path) -> u64 {

@@ -24,6 +24,8 @@ pub const SUPERUSER_PASSWORD: &str = "kit-superuser";
 pub async fn connect(url: &str) -> Result<tokio_postgres::Client, tokio_postgres::Error> {
     let (client, connection) = tokio_postgres::connect(url, tokio_postgres::NoTls).await?;
     tokio::spawn(connection);
-    client.batch_execute("set search_path = public, hooks_relay").await?;
+    client
+        .batch_execute("set search_path = public, hooks_relay")
+        .await?;
     Ok(client)
 }

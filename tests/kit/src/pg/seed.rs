@@ -18,13 +18,25 @@ pub(crate) const TEMPLATE: &str = "hooks_template";
 /// The password of every login role in test clusters.
 pub const ROLE_PASSWORD: &str = "kit-role";
 /// The login roles, without their prefix `hooks_`.
-pub const ROLES: [&str; 6] = ["ingest", "subscribe", "push_worker", "inspector", "maintenance", "reports"];
+pub const ROLES: [&str; 6] = [
+    "ingest",
+    "subscribe",
+    "push_worker",
+    "inspector",
+    "maintenance",
+    "reports",
+];
 
 /// The environment variables from which `hooksctl migrate` reads the passwords of [`ROLES`].
 pub fn role_password_env() -> Vec<(String, String)> {
     ROLES
         .iter()
-        .map(|role| (format!("HOOKS_{}_PASSWORD", role.to_uppercase()), ROLE_PASSWORD.into()))
+        .map(|role| {
+            (
+                format!("HOOKS_{}_PASSWORD", role.to_uppercase()),
+                ROLE_PASSWORD.into(),
+            )
+        })
         .collect()
 }
 
@@ -42,9 +54,21 @@ async fn make() -> Result<Server, String> {
     let password_file = server.dir.join("password");
     server.write(&password_file, SUPERUSER_PASSWORD);
     let mut initdb = server.command("initdb");
-    initdb.args(["--no-sync", "--encoding=UTF8", "--locale=C", "--auth-local=trust"]);
-    initdb.args(["--auth-host=scram-sha-256", &format!("--username={SUPERUSER}")]);
-    initdb.arg("--pwfile").arg(&password_file).arg("-D").arg(server.data());
+    initdb.args([
+        "--no-sync",
+        "--encoding=UTF8",
+        "--locale=C",
+        "--auth-local=trust",
+    ]);
+    initdb.args([
+        "--auth-host=scram-sha-256",
+        &format!("--username={SUPERUSER}"),
+    ]);
+    initdb
+        .arg("--pwfile")
+        .arg(&password_file)
+        .arg("-D")
+        .arg(server.data());
     server.run(&mut initdb);
     server.append_conf("listen_addresses = '127.0.0.1'\nfsync = off\n");
     server.start_first().await;
@@ -57,16 +81,28 @@ async fn make() -> Result<Server, String> {
 async fn migrate(server: &Server) -> Result<(), String> {
     let text = |error: tokio_postgres::Error| format!("{error:?}");
     let admin = connect(&server.url("postgres")).await.map_err(text)?;
-    admin.batch_execute(&format!("create database {TEMPLATE} template template0")).await.map_err(text)?;
+    admin
+        .batch_execute(&format!("create database {TEMPLATE} template template0"))
+        .await
+        .map_err(text)?;
     let mut env = role_password_env();
     env.push(("HOOKS_DATABASE_URL".into(), server.url(TEMPLATE)));
-    let env: Vec<(&str, &str)> = env.iter().map(|(name, value)| (&**name, &**value)).collect();
+    let env: Vec<(&str, &str)> = env
+        .iter()
+        .map(|(name, value)| (&**name, &**value))
+        .collect();
     let output = process::run("hooksctl", &["migrate"], &env, b"").await;
     if !output.status.success() {
-        return Err(format!("hooksctl migrate: {}\n{}{}", output.status, output.stdout, output.stderr));
+        return Err(format!(
+            "hooksctl migrate: {}\n{}{}",
+            output.status, output.stdout, output.stderr
+        ));
     }
     let roles = ROLES.map(|role| (format!("hooks_{role}"), ROLE_PASSWORD));
-    for (role, password) in roles.into_iter().chain([(SUPERUSER.to_owned(), SUPERUSER_PASSWORD)]) {
+    for (role, password) in roles
+        .into_iter()
+        .chain([(SUPERUSER.to_owned(), SUPERUSER_PASSWORD)])
+    {
         let change = format!("alter role {role} password '{}'", cheap_verifier(password));
         admin.batch_execute(&change).await.map_err(text)?;
     }
@@ -80,7 +116,10 @@ fn cheap_verifier(password: &str) -> String {
     let salted = hmac_sha256(password.as_bytes(), b"salt\0\0\0\x01");
     let stored_key = STANDARD.encode(Sha256::digest(hmac_sha256(&salted, b"Client Key")));
     let server_key = STANDARD.encode(hmac_sha256(&salted, b"Server Key"));
-    format!("SCRAM-SHA-256$1:{}${stored_key}:{server_key}", STANDARD.encode("salt"))
+    format!(
+        "SCRAM-SHA-256$1:{}${stored_key}:{server_key}",
+        STANDARD.encode("salt")
+    )
 }
 
 /// Copies the data into the data directory of `server`.

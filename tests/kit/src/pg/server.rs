@@ -44,7 +44,14 @@ impl Server {
             std::os::unix::fs::chown(&dir, Some(account.uid), Some(account.gid))
                 .expect("chown the cluster's dir");
         }
-        Self { dir, port: port::free(), durable, account, child: Mutex::new(None), _watchdog: watchdog }
+        Self {
+            dir,
+            port: port::free(),
+            durable,
+            account,
+            child: Mutex::new(None),
+            _watchdog: watchdog,
+        }
     }
 
     pub fn data(&self) -> PathBuf {
@@ -52,13 +59,20 @@ impl Server {
     }
 
     pub fn url(&self, database: &str) -> String {
-        format!("postgres://{SUPERUSER}:{SUPERUSER_PASSWORD}@127.0.0.1:{}/{database}", self.port)
+        format!(
+            "postgres://{SUPERUSER}:{SUPERUSER_PASSWORD}@127.0.0.1:{}/{database}",
+            self.port
+        )
     }
 
     /// A command for one of PostgreSQL's programs, run by the account that owns the data.
     pub fn command(&self, program: &str) -> Command {
         let mut command = Command::new(binaries::bindir().join(program));
-        command.current_dir(&self.dir).stdin(Stdio::null()).env("LC_ALL", "C").process_group(0);
+        command
+            .current_dir(&self.dir)
+            .stdin(Stdio::null())
+            .env("LC_ALL", "C")
+            .process_group(0);
         if let Some(account) = self.account {
             command.uid(account.uid).gid(account.gid);
         }
@@ -67,14 +81,21 @@ impl Server {
 
     /// Runs a command to completion; panics with its standard error if it fails.
     pub fn run(&self, command: &mut Command) {
-        let output = command.output().unwrap_or_else(|error| panic!("start {command:?}: {error}"));
+        let output = command
+            .output()
+            .unwrap_or_else(|error| panic!("start {command:?}: {error}"));
         let stderr = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{command:?}: {}\n{stderr}", output.status);
+        assert!(
+            output.status.success(),
+            "{command:?}: {}\n{stderr}",
+            output.status
+        );
     }
 
     /// Writes a file that is owned by the server's account.
     pub fn write(&self, path: &Path, text: &str) {
-        std::fs::write(path, text).unwrap_or_else(|error| panic!("write {}: {error}", path.display()));
+        std::fs::write(path, text)
+            .unwrap_or_else(|error| panic!("write {}: {error}", path.display()));
         if let Some(account) = self.account {
             std::os::unix::fs::chown(path, Some(account.uid), Some(account.gid))
                 .expect("chown a cluster's file");
@@ -108,10 +129,15 @@ impl Server {
             .arg("-D")
             .arg(self.data())
             .args(["-c", &format!("port={}", self.port)])
-            .args(["-c", &format!("unix_socket_directories={}", self.dir.display())])
+            .args([
+                "-c",
+                &format!("unix_socket_directories={}", self.dir.display()),
+            ])
             .stdout(log.try_clone().expect("share the log file"))
             .stderr(log);
-        let child = command.spawn().unwrap_or_else(|error| panic!("start {command:?}: {error}"));
+        let child = command
+            .spawn()
+            .unwrap_or_else(|error| panic!("start {command:?}: {error}"));
         let earlier = self.child().replace(child);
         assert!(earlier.is_none(), "the test cluster runs already");
         let url = self.url("postgres");
@@ -128,12 +154,17 @@ impl Server {
 
     fn log_file(&self) -> File {
         let path = self.dir.join("log");
-        OpenOptions::new().create(true).append(true).open(path).expect("open the cluster's log")
+        OpenOptions::new()
+            .create(true)
+            .append(true)
+            .open(path)
+            .expect("open the cluster's log")
     }
 
     /// The server's log so far.
     pub fn log(&self) -> String {
-        String::from_utf8_lossy(&std::fs::read(self.dir.join("log")).unwrap_or_default()).into_owned()
+        String::from_utf8_lossy(&std::fs::read(self.dir.join("log")).unwrap_or_default())
+            .into_owned()
     }
 
     pub fn child(&self) -> MutexGuard<'_, Option<Child>> {
@@ -143,7 +174,10 @@ impl Server {
     /// True if no server process is running. Reaps the process if it has exited.
     fn exited(&self) -> bool {
         let mut child = self.child();
-        match child.as_mut().map(|child| child.try_wait().expect("wait for postgres")) {
+        match child
+            .as_mut()
+            .map(|child| child.try_wait().expect("wait for postgres"))
+        {
             Some(None) => false,
             Some(Some(_)) => {
                 *child = None;
@@ -178,8 +212,11 @@ impl Server {
 
 fn children(pid: Pid) -> Vec<Pid> {
     let pid = pid.as_raw_nonzero();
-    let list = std::fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
-    list.split_whitespace().filter_map(|word| Pid::from_raw(word.parse().ok()?)).collect()
+    let list =
+        std::fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
+    list.split_whitespace()
+        .filter_map(|word| Pid::from_raw(word.parse().ok()?))
+        .collect()
 }
 
 impl Drop for Server {

@@ -29,8 +29,16 @@ impl Cluster {
             address.port()
         );
         let mut backup = server.command("pg_basebackup");
-        backup.args(["--dbname", &source, "--checkpoint=fast", "--wal-method=stream", "--no-sync"]);
-        backup.args(["--write-recovery-conf", "-D"]).arg(server.data());
+        backup.args([
+            "--dbname",
+            &source,
+            "--checkpoint=fast",
+            "--wal-method=stream",
+            "--no-sync",
+        ]);
+        backup
+            .args(["--write-recovery-conf", "-D"])
+            .arg(server.data());
         // Do not block the runtime: the proxy to the primary may run on it.
         let server = tokio::task::spawn_blocking(move || {
             server.run(&mut backup);
@@ -51,19 +59,38 @@ impl Cluster {
             .expect("read the primary's WAL position")
             .get(0);
         let url = self.url("postgres");
-        let sql = "select pg_last_wal_replay_lsn()::text, pg_last_wal_replay_lsn() >= $1::text::pg_lsn";
-        until(deadline, &format!("the standby to replay {target}"), async || {
-            let client = connect(&url).await.map_err(|error| error.to_string())?;
-            let row = client.query_one(sql, &[&target]).await.map_err(|error| error.to_string())?;
-            if row.get(1) { Ok(()) } else { Err(format!("replayed {}", row.get::<_, String>(0))) }
-        })
+        let sql =
+            "select pg_last_wal_replay_lsn()::text, pg_last_wal_replay_lsn() >= $1::text::pg_lsn";
+        until(
+            deadline,
+            &format!("the standby to replay {target}"),
+            async || {
+                let client = connect(&url).await.map_err(|error| error.to_string())?;
+                let row = client
+                    .query_one(sql, &[&target])
+                    .await
+                    .map_err(|error| error.to_string())?;
+                if row.get(1) {
+                    Ok(())
+                } else {
+                    Err(format!("replayed {}", row.get::<_, String>(0)))
+                }
+            },
+        )
         .await;
     }
 
     /// Promotes this standby to primary and waits until it accepts writes.
     pub async fn promote(&self) {
         let client = self.superuser_client("postgres").await;
-        let row = client.query_one("select pg_promote(true, 60)", &[]).await.expect("promote the standby");
-        assert!(row.get::<_, bool>(0), "the standby was not promoted within a minute:\n{}", self.log());
+        let row = client
+            .query_one("select pg_promote(true, 60)", &[])
+            .await
+            .expect("promote the standby");
+        assert!(
+            row.get::<_, bool>(0),
+            "the standby was not promoted within a minute:\n{}",
+            self.log()
+        );
     }
 }

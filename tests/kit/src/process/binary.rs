@@ -11,8 +11,15 @@ pub const BIN_DIR_VARIABLE: &str = "HOOKS_TEST_BIN_DIR";
 
 /// The variables that child processes inherit. `HOOKS_*` is not among them, so that the machine's settings cannot
 /// influence a test.
-const INHERITED_VARIABLES: [&str; 7] =
-    ["PATH", "TMPDIR", "LANG", "TERM", "RUST_BACKTRACE", "LLVM_PROFILE_FILE", "SSL_CERT_FILE"];
+const INHERITED_VARIABLES: [&str; 7] = [
+    "PATH",
+    "TMPDIR",
+    "LANG",
+    "TERM",
+    "RUST_BACKTRACE",
+    "LLVM_PROFILE_FILE",
+    "SSL_CERT_FILE",
+];
 
 /// The path of one of this workspace's binaries, built with the same profile as the running test. If the binary is
 /// missing or older than its sources, panics with the command that builds it. A name with a slash is returned as a
@@ -26,14 +33,22 @@ pub fn binary(name: &str) -> PathBuf {
         None => profile_dir(),
     };
     let candidates = [dir.join(name), dir.join("examples").join(name)];
-    let release = if dir.ends_with("release") { " --release" } else { "" };
+    let release = if dir.ends_with("release") {
+        " --release"
+    } else {
+        ""
+    };
     let build = format!("run `cargo build --workspace --bins --examples{release}`");
     let Some(path) = candidates.into_iter().find(|path| path.is_file()) else {
         panic!("{name} is missing in {}: {build}", dir.display());
     };
     // `cargo generate` has just built the programs, and then rewrites files that they embed.
     if let Some(source) = newer_source(&path).filter(|_| !crate::generated::is_generating()) {
-        panic!("{} is older than {}: {build}", path.display(), source.display());
+        panic!(
+            "{} is older than {}: {build}",
+            path.display(),
+            source.display()
+        );
     }
     path
 }
@@ -43,7 +58,10 @@ pub fn binary(name: &str) -> PathBuf {
 fn newer_source(binary: &Path) -> Option<PathBuf> {
     static KNOWN: Mutex<BTreeMap<PathBuf, Option<PathBuf>>> = Mutex::new(BTreeMap::new());
     let mut known = KNOWN.lock();
-    known.entry(binary.to_owned()).or_insert_with(|| find_newer_source(binary)).clone()
+    known
+        .entry(binary.to_owned())
+        .or_insert_with(|| find_newer_source(binary))
+        .clone()
 }
 
 fn find_newer_source(binary: &Path) -> Option<PathBuf> {
@@ -52,7 +70,9 @@ fn find_newer_source(binary: &Path) -> Option<PathBuf> {
     let (_, sources) = list.split_once(": ")?;
     // Cargo escapes the spaces within a path.
     let sources = sources.trim_end().replace("\\ ", "\0");
-    let sources = sources.split(' ').map(|source| PathBuf::from(source.replace('\0', " ")));
+    let sources = sources
+        .split(' ')
+        .map(|source| PathBuf::from(source.replace('\0', " ")));
     // A commit changes only the version that the binary prints, so files in .git do not make it outdated.
     let mut sources = sources.filter(|source| source.iter().all(|part| part != ".git"));
     let built = changed(binary);
@@ -64,7 +84,11 @@ fn profile_dir() -> PathBuf {
     let exe = std::env::current_exe().expect("the path of the running test");
     let dir = exe.parent().expect("a directory above the running test");
     let inner = dir.ends_with("deps") || dir.ends_with("examples");
-    let dir = if inner { dir.parent().expect("the profile's directory") } else { dir };
+    let dir = if inner {
+        dir.parent().expect("the profile's directory")
+    } else {
+        dir
+    };
     dir.to_owned()
 }
 
@@ -95,12 +119,20 @@ pub struct Output {
 impl Output {
     /// The exit code; panics if a signal ended the program.
     pub fn code(&self) -> i32 {
-        self.status.code().unwrap_or_else(|| panic!("ended by a signal: {self:?}"))
+        self.status
+            .code()
+            .unwrap_or_else(|| panic!("ended by a signal: {self:?}"))
     }
 
     /// Returns itself if the program succeeded; otherwise panics with the whole output.
     pub fn expect_success(self) -> Self {
-        assert!(self.status.success(), "{}\nstdout:\n{}\nstderr:\n{}", self.status, self.stdout, self.stderr);
+        assert!(
+            self.status.success(),
+            "{}\nstdout:\n{}\nstderr:\n{}",
+            self.status,
+            self.stdout,
+            self.stderr
+        );
         self
     }
 }
@@ -120,8 +152,13 @@ pub async fn run(binary: &str, args: &[&str], env: &[(&str, &str)], stdin: &[u8]
 }
 
 fn run_to_end(command: &mut Command, stdin: &[u8]) -> Output {
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn().unwrap_or_else(|error| panic!("start {command:?}: {error}"));
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
+    let mut child = command
+        .spawn()
+        .unwrap_or_else(|error| panic!("start {command:?}: {error}"));
     let mut pipe = child.stdin.take().expect("the pipe just asked for");
     let output = std::thread::scope(|scope| {
         scope.spawn(move || {

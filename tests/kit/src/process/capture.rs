@@ -38,7 +38,9 @@ impl Capture {
             let mut pipe = BufReader::new(Lagging(pipe));
             let mut line = Vec::new();
             while matches!(pipe.read_until(b'\n', &mut line), Ok(n) if n > 0) {
-                let text = String::from_utf8_lossy(&line).trim_end_matches('\n').to_owned();
+                let text = String::from_utf8_lossy(&line)
+                    .trim_end_matches('\n')
+                    .to_owned();
                 let mut lines = capture.lines();
                 if is_stdout {
                     lines.stdout.push(text.clone());
@@ -77,7 +79,10 @@ impl Capture {
     }
 
     pub fn find(&self, substring: &str) -> Option<String> {
-        self.all().lines().find(|line| line.contains(substring)).map(str::to_owned)
+        self.all()
+            .lines()
+            .find(|line| line.contains(substring))
+            .map(str::to_owned)
     }
 }
 
@@ -86,6 +91,8 @@ struct Lagging<R>(R);
 
 impl<R: Read> Read for Lagging<R> {
     fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
-        self.0.read(buffer).inspect(|_| std::thread::sleep(crate::lag().unwrap_or_default()))
+        self.0
+            .read(buffer)
+            .inspect(|_| std::thread::sleep(crate::lag().unwrap_or_default()))
     }
 }

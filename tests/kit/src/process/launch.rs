@@ -48,7 +48,8 @@ impl Launch {
 
     /// Adds `--config path`.
     pub fn config(self, path: impl AsRef<Path>) -> Self {
-        self.arg("--config").arg(path.as_ref().display().to_string())
+        self.arg("--config")
+            .arg(path.as_ref().display().to_string())
     }
 
     /// Sets an environment variable. A later value replaces an earlier one.
@@ -58,8 +59,14 @@ impl Launch {
     }
 
     /// Sets several environment variables.
-    pub fn envs<N: Into<String>, V: Into<String>>(mut self, env: impl IntoIterator<Item = (N, V)>) -> Self {
-        self.env.extend(env.into_iter().map(|(name, value)| (name.into(), value.into())));
+    pub fn envs<N: Into<String>, V: Into<String>>(
+        mut self,
+        env: impl IntoIterator<Item = (N, V)>,
+    ) -> Self {
+        self.env.extend(
+            env.into_iter()
+                .map(|(name, value)| (name.into(), value.into())),
+        );
         self
     }
 
@@ -80,8 +87,12 @@ impl Launch {
     pub fn terminal(mut self, columns: u16) -> Self {
         let usual = [("TERM", "xterm-256color"), ("LANG", "C.UTF-8")];
         // A variable that was set already comes later, and so takes precedence.
-        self.env.splice(0..0, usual.map(|(name, value)| (name.into(), value.into())));
-        Self { columns: Some(columns), ..self }
+        self.env
+            .splice(0..0, usual.map(|(name, value)| (name.into(), value.into())));
+        Self {
+            columns: Some(columns),
+            ..self
+        }
     }
 
     /// Starts the process.

@@ -74,18 +74,30 @@ pub struct Service {
 impl Service {
     /// Starts what `launch` describes.
     pub fn start(launch: &Launch) -> Self {
-        let home = launch.home.is_none().then(|| tempfile::tempdir().expect("make a home directory"));
+        let home = launch
+            .home
+            .is_none()
+            .then(|| tempfile::tempdir().expect("make a home directory"));
         let home_path = launch.home.as_deref().or(home.as_ref().map(TempDir::path));
-        let mut env: Vec<_> =
-            home_path.map(|path| ("HOME".into(), path.display().to_string())).into_iter().collect();
+        let mut env: Vec<_> = home_path
+            .map(|path| ("HOME".into(), path.display().to_string()))
+            .into_iter()
+            .collect();
         env.extend(launch.env.iter().cloned());
         let mut command = binary::command(&launch.binary, &launch.args, &env);
         if let Some(dir) = launch.dir.as_deref().or(home_path) {
             command.current_dir(dir);
         }
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let terminal = launch.columns.map(|columns| (terminal::attach(&mut command, columns), columns));
-        let mut child = command.spawn().unwrap_or_else(|error| panic!("start {command:?}: {error}"));
+        command
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let terminal = launch
+            .columns
+            .map(|columns| (terminal::attach(&mut command, columns), columns));
+        let mut child = command
+            .spawn()
+            .unwrap_or_else(|error| panic!("start {command:?}: {error}"));
         reaper::watch(child.id());
         let capture = Capture::default();
         let readers = match &terminal {
@@ -126,7 +138,10 @@ impl Service {
 
     async fn bound(&self, key: &str) -> SocketAddr {
         self.wait("the log line with its address", BIND_TIMEOUT, async || {
-            let line = self.capture.find("listening address=").ok_or("no such line yet".to_owned())?;
+            let line = self
+                .capture
+                .find("listening address=")
+                .ok_or("no such line yet".to_owned())?;
             address_after(&line, key).ok_or(format!("no `{key}<ip:port>` in: {line}"))
         })
         .await
@@ -141,10 +156,14 @@ impl Service {
     pub async fn wait_ready(&self, deadline: Duration) {
         let admin = self.admin().await;
         self.wait("/readyz to return 200", deadline, async || {
-            let mut connection =
-                RawConnection::try_connect(admin).await.map_err(|error| error.to_string())?;
+            let mut connection = RawConnection::try_connect(admin)
+                .await
+                .map_err(|error| error.to_string())?;
             let get = http::request("GET", "/readyz", &[("Connection", "close")], b"");
-            connection.send(&get).await.map_err(|error| error.to_string())?;
+            connection
+                .send(&get)
+                .await
+                .map_err(|error| error.to_string())?;
             let response = connection.recv().await.map_err(|error| error.to_string())?;
             if response.status == 200 {
                 Ok(())
@@ -157,7 +176,12 @@ impl Service {
 
     /// Sends a signal; panics if the process has already ended.
     pub fn signal(&self, signal: Signal) {
-        assert!(self.try_status().is_none(), "{} has ended already:\n{}", self.name, self.logs());
+        assert!(
+            self.try_status().is_none(),
+            "{} has ended already:\n{}",
+            self.name,
+            self.logs()
+        );
         kill_process(self.rustix_pid(), signal.into())
             .unwrap_or_else(|error| panic!("signal {}: {error}", self.name));
     }
@@ -188,7 +212,11 @@ impl Service {
         until(deadline, &what, async || {
             let status = self.try_status().ok_or_else(|| Verbatim(self.logs()))?;
             let read = self.readers.iter().all(JoinHandle::is_finished);
-            if read { Ok(status) } else { Err(Verbatim("its output is still being read".into())) }
+            if read {
+                Ok(status)
+            } else {
+                Err(Verbatim("its output is still being read".into()))
+            }
         })
         .await
     }
@@ -196,7 +224,9 @@ impl Service {
     /// Types text on the terminal of the process.
     pub fn write(&self, text: &str) {
         let mut keyboard = self.keyboard.as_ref().expect("a process in a terminal");
-        keyboard.write_all(text.as_bytes()).expect("type on the terminal");
+        keyboard
+            .write_all(text.as_bytes())
+            .expect("type on the terminal");
     }
 
     /// Everything that the process has written to standard output and standard error.
@@ -212,7 +242,9 @@ impl Service {
     /// Waits for a line that contains `substring` and returns the first one. Lines from before the call count too.
     pub async fn wait_log(&self, substring: &str, deadline: Duration) -> String {
         self.wait(&format!("the line {substring:?}"), deadline, async || {
-            self.capture.find(substring).ok_or("no such line".to_owned())
+            self.capture
+                .find(substring)
+                .ok_or("no such line".to_owned())
         })
         .await
     }
@@ -234,7 +266,11 @@ impl Service {
         })
         .await;
         outcome.unwrap_or_else(|seen| {
-            panic!("{}: waited for {what}: {seen}\noutput:\n{}", self.name, self.logs())
+            panic!(
+                "{}: waited for {what}: {seen}\noutput:\n{}",
+                self.name,
+                self.logs()
+            )
         })
     }
 
@@ -265,7 +301,9 @@ impl std::fmt::Debug for Verbatim {
 
 fn address_after(line: &str, key: &str) -> Option<SocketAddr> {
     let rest = line.split_once(key)?.1;
-    let end = rest.find(|c: char| !(c.is_ascii_hexdigit() || ".:[]".contains(c))).unwrap_or(rest.len());
+    let end = rest
+        .find(|c: char| !(c.is_ascii_hexdigit() || ".:[]".contains(c)))
+        .unwrap_or(rest.len());
     rest[..end].parse().ok()
 }
 
@@ -278,7 +316,12 @@ impl Drop for Service {
             reaper::forget(self.pid);
         }
         if std::thread::panicking() {
-            eprintln!("---- output of {} (pid {}):\n{}\n----", self.name, self.pid, self.logs());
+            eprintln!(
+                "---- output of {} (pid {}):\n{}\n----",
+                self.name,
+                self.pid,
+                self.logs()
+            );
         }
     }
 }
@@ -290,8 +333,14 @@ mod tests {
     #[test]
     fn addresses_are_parsed_from_the_log_line() {
         let line = "[2026-01-01T00:00:00Z INFO  hooks] listening address=127.0.0.1:4321 admin=[::1]:9, more";
-        assert_eq!(address_after(line, "listening address="), Some(([127, 0, 0, 1], 4321).into()));
+        assert_eq!(
+            address_after(line, "listening address="),
+            Some(([127, 0, 0, 1], 4321).into())
+        );
         assert_eq!(address_after(line, " admin=").map(|a| a.port()), Some(9));
-        assert_eq!(address_after("listening address=nowhere", "listening address="), None);
+        assert_eq!(
+            address_after("listening address=nowhere", "listening address="),
+            None
+        );
     }
 }

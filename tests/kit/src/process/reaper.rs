@@ -37,7 +37,10 @@ fn reaper() -> &'static Mutex<Child> {
 
 fn send(sign: char, pid: u32) {
     let mut reaper = reaper().lock();
-    let pipe = reaper.stdin.as_mut().expect("the reaper's pipe is never closed");
+    let pipe = reaper
+        .stdin
+        .as_mut()
+        .expect("the reaper's pipe is never closed");
     writeln!(pipe, "{sign} {pid}").expect("the reaper lives as long as the test process");
 }
 

@@ -9,15 +9,31 @@ use rustix::termios::{Winsize, tcsetwinsize};
 
 /// Connects the standard streams of `command` to a new terminal. Returns the user's end.
 pub(super) fn attach(command: &mut Command, columns: u16) -> File {
-    let controller = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).expect("open a pseudo-terminal");
+    let controller =
+        openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).expect("open a pseudo-terminal");
     grantpt(&controller).expect("own the terminal");
     unlockpt(&controller).expect("unlock the terminal");
-    let size = Winsize { ws_row: 24, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 };
+    let size = Winsize {
+        ws_row: 24,
+        ws_col: columns,
+        ws_xpixel: 0,
+        ws_ypixel: 0,
+    };
     tcsetwinsize(&controller, size).expect("set the size of the terminal");
     let name = ptsname(&controller, Vec::new()).expect("the name of the terminal");
-    let program = open(name, OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC, Mode::empty())
-        .expect("open the terminal");
-    let stream = || Stdio::from(program.try_clone().expect("use the terminal for another stream"));
+    let program = open(
+        name,
+        OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC,
+        Mode::empty(),
+    )
+    .expect("open the terminal");
+    let stream = || {
+        Stdio::from(
+            program
+                .try_clone()
+                .expect("use the terminal for another stream"),
+        )
+    };
     command.stdin(stream()).stdout(stream()).stderr(stream());
     controller.into()
 }

@@ -3,7 +3,9 @@
 /// A line of `status` about memory, such as `VmRSS`, in KiB.
 pub(super) fn memory_kib(pid: u32, name: &str) -> u64 {
     let status = read(pid, "status");
-    let line = status.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+    let line = status
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
     let number = line.and_then(|line| line.split_whitespace().next()?.parse().ok());
     number.unwrap_or_else(|| panic!("no {name} for process {pid}: it has ended"))
 }
@@ -13,8 +15,12 @@ pub(super) fn memory_kib(pid: u32, name: &str) -> u64 {
 pub(super) fn cpu_seconds(pid: u32) -> f64 {
     let stat = read(pid, "stat");
     let after_name = stat.rsplit_once(')').map_or("", |(_, rest)| rest);
-    let ticks: u64 =
-        after_name.split_whitespace().skip(11).take(2).filter_map(|n| n.parse::<u64>().ok()).sum();
+    let ticks: u64 = after_name
+        .split_whitespace()
+        .skip(11)
+        .take(2)
+        .filter_map(|n| n.parse::<u64>().ok())
+        .sum();
     ticks as f64 / rustix::param::clock_ticks_per_second() as f64
 }
 

@@ -17,13 +17,24 @@ impl DeadHost {
     /// Takes a free port of 127.0.0.1.
     pub fn start() -> Self {
         let listener = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
-        listener.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into()).expect("a free port");
+        listener
+            .bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into())
+            .expect("a free port");
         listener.listen(1).expect("listen");
-        let address = listener.local_addr().ok().and_then(|address| address.as_socket()).expect("an address");
-        let queued =
-            std::iter::from_fn(|| TcpStream::connect_timeout(&address, Duration::from_millis(300)).ok())
-                .collect();
-        Self { address, _listener: listener, _queued: queued }
+        let address = listener
+            .local_addr()
+            .ok()
+            .and_then(|address| address.as_socket())
+            .expect("an address");
+        let queued = std::iter::from_fn(|| {
+            TcpStream::connect_timeout(&address, Duration::from_millis(300)).ok()
+        })
+        .collect();
+        Self {
+            address,
+            _listener: listener,
+            _queued: queued,
+        }
     }
 
     /// The address that does not respond.

@@ -30,7 +30,12 @@ struct Frame {
 
 impl Splitter {
     fn new(typed: bool) -> Self {
-        Self { header: Vec::new(), typed, body: Vec::new(), missing: 0 }
+        Self {
+            header: Vec::new(),
+            typed,
+            body: Vec::new(),
+            missing: 0,
+        }
     }
 
     fn header_length(&self) -> usize {
@@ -49,7 +54,9 @@ impl Splitter {
                 at += 1;
                 if self.header.len() == self.header_length() {
                     let length = &self.header[self.header.len() - 4..];
-                    let length = length.iter().fold(0, |sum, &byte| sum << 8 | usize::from(byte));
+                    let length = length
+                        .iter()
+                        .fold(0, |sum, &byte| sum << 8 | usize::from(byte));
                     self.missing = length.saturating_sub(4);
                 }
             }
@@ -74,7 +81,12 @@ impl Splitter {
         // The startup message begins with protocol version 3. Before it come only requests for encryption.
         self.typed |= body.starts_with(&[0, 3]);
         self.header.clear();
-        Frame { kind, body, start, end }
+        Frame {
+            kind,
+            body,
+            start,
+            end,
+        }
     }
 }
 
@@ -104,7 +116,12 @@ pub(super) struct ClientSide {
 impl ClientSide {
     pub fn new() -> Self {
         let (prepared, portals) = (HashMap::new(), HashMap::new());
-        Self { splitter: Splitter::new(false), prepared, portals, requests: 0 }
+        Self {
+            splitter: Splitter::new(false),
+            prepared,
+            portals,
+            requests: 0,
+        }
     }
 
     /// Returns the statements whose execution begins in `piece`, and the end of the first Sync in it. That Sync
@@ -120,7 +137,12 @@ impl ClientSide {
                 b'Q' => {
                     self.requests += 1;
                     let (sql, after) = (text(word()), Some(frame.end));
-                    statements.push(Statement { sql, response: self.requests, before: frame.start, after });
+                    statements.push(Statement {
+                        sql,
+                        response: self.requests,
+                        before: frame.start,
+                        after,
+                    });
                 }
                 b'P' => {
                     let name = word();
@@ -134,12 +156,19 @@ impl ClientSide {
                 b'E' => {
                     let sql = self.portals.get(&word()).cloned().unwrap_or_default();
                     let response = self.requests + 1;
-                    statements.push(Statement { sql, response, before: frame.start, after: None });
+                    statements.push(Statement {
+                        sql,
+                        response,
+                        before: frame.start,
+                        after: None,
+                    });
                 }
                 b'S' => {
                     self.requests += 1;
                     first_sync = first_sync.or(Some(frame.end));
-                    let open = statements.iter_mut().filter(|statement| statement.after.is_none());
+                    let open = statements
+                        .iter_mut()
+                        .filter(|statement| statement.after.is_none());
                     open.for_each(|statement| statement.after = Some(frame.end));
                 }
                 _ => {}
@@ -158,13 +187,21 @@ pub(super) struct ServerSide {
 
 impl ServerSide {
     pub fn new() -> Self {
-        Self { splitter: Splitter::new(true), ready: 0 }
+        Self {
+            splitter: Splitter::new(true),
+            ready: 0,
+        }
     }
 
     /// Returns the number and end offset of each response that ends in `piece`. The login has number 0.
     pub fn feed(&mut self, piece: &[u8]) -> Vec<(u64, usize)> {
         let mut ends = Vec::new();
-        for frame in self.splitter.feed(piece).iter().filter(|frame| frame.kind == b'Z') {
+        for frame in self
+            .splitter
+            .feed(piece)
+            .iter()
+            .filter(|frame| frame.kind == b'Z')
+        {
             ends.push((self.ready, frame.end));
             self.ready += 1;
         }
@@ -199,16 +236,29 @@ mod tests {
     #[test]
     fn statements_are_found_in_pieces_of_any_size() {
         let prepare = [message(b'P', b"s1\0commit\0\0\0"), message(b'S', b"")].concat();
-        let execute =
-            [message(b'B', b"\0s1\0\0\0"), message(b'E', b"\0\0\0\0\0"), message(b'S', b"")].concat();
+        let execute = [
+            message(b'B', b"\0s1\0\0\0"),
+            message(b'E', b"\0\0\0\0\0"),
+            message(b'S', b""),
+        ]
+        .concat();
         let simple = message(b'Q', b"select 1\0");
         let all = [startup(), prepare, simple, execute].concat();
         for size in 1..all.len() {
             let mut client = ClientSide::new();
-            let found: Vec<_> = all.chunks(size).flat_map(|piece| client.feed(piece).0).collect();
-            let found: Vec<_> =
-                found.iter().map(|statement| (statement.sql.as_str(), statement.response)).collect();
-            assert_eq!(found, [("select 1", 2), ("commit", 3)], "in pieces of {size}");
+            let found: Vec<_> = all
+                .chunks(size)
+                .flat_map(|piece| client.feed(piece).0)
+                .collect();
+            let found: Vec<_> = found
+                .iter()
+                .map(|statement| (statement.sql.as_str(), statement.response))
+                .collect();
+            assert_eq!(
+                found,
+                [("select 1", 2), ("commit", 3)],
+                "in pieces of {size}"
+            );
         }
         let mut client = ClientSide::new();
         let (found, _) = client.feed(&all);

@@ -42,7 +42,10 @@ pub(super) async fn serve(
     mut cuts: watch::Receiver<u64>,
     shared: Arc<Shared>,
 ) {
-    let open = Open { number, shared: &shared };
+    let open = Open {
+        number,
+        shared: &shared,
+    };
     let Some(server) = (tokio::select! {
         server = connect(&shared) => server,
         _ = cuts.changed() => None,
@@ -90,7 +93,11 @@ async fn connect(shared: &Shared) -> Option<TcpStream> {
 /// Waits until the proxy is no longer a black hole. [`Mode::Refuse`] does not affect open connections.
 async fn blackhole_over(shared: &Shared) {
     let mut mode = shared.mode.subscribe();
-    if mode.wait_for(|mode| *mode != Mode::Blackhole).await.is_err() {
+    if mode
+        .wait_for(|mode| *mode != Mode::Blackhole)
+        .await
+        .is_err()
+    {
         pending::<()>().await;
     }
 }
@@ -100,13 +107,22 @@ fn reset(stream: TcpStream) {
     let _ = socket2::SockRef::from(&stream).set_linger(Some(Duration::ZERO));
 }
 
-async fn pump(client: &mut TcpStream, server: &mut TcpStream, shared: &Shared) -> Result<(), Broken> {
+async fn pump(
+    client: &mut TcpStream,
+    server: &mut TcpStream,
+    shared: &Shared,
+) -> Result<(), Broken> {
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
     let (client_read, client_write) = client.split();
     let (server_read, server_write) = server.split();
     let withheld = AtomicU64::new(NONE_WITHHELD);
-    let up = Upstream { shared, withheld: &withheld, watch: ClientSide::new(), pending_cut: None };
+    let up = Upstream {
+        shared,
+        withheld: &withheld,
+        watch: ClientSide::new(),
+        pending_cut: None,
+    };
     tokio::try_join!(
         up.pump(client_read, server_write),
         pump_down(server_read, client_write, shared, &withheld),
@@ -150,7 +166,9 @@ impl Upstream<'_> {
         mut write: impl AsyncWrite + Unpin,
     ) -> Result<(), Broken> {
         let mut buffer = vec![0; PIECE];
-        while let Some(piece) = piece(&mut read, &mut buffer, self.shared, Direction::ToServer).await? {
+        while let Some(piece) =
+            piece(&mut read, &mut buffer, self.shared, Direction::ToServer).await?
+        {
             let mut sent = 0;
             for (at, action) in self.actions(piece) {
                 write.write_all(&piece[sent..at]).await?;
@@ -181,10 +199,14 @@ impl Upstream<'_> {
                 actions.push((if action.is_before() { 0 } else { piece.len() }, action));
             }
             for statement in &statements {
-                let Some(action) = tripwire.on_sql(&statement.sql) else { continue };
+                let Some(action) = tripwire.on_sql(&statement.sql) else {
+                    continue;
+                };
                 self.withhold(&action, statement.response);
                 match (&action, statement.after) {
-                    (action, _) if action.is_before() => actions.push((statement.before, action.clone())),
+                    (action, _) if action.is_before() => {
+                        actions.push((statement.before, action.clone()))
+                    }
                     (_, Some(after)) => actions.push((after, action)),
                     (Action::Cut(cut), None) => self.pending_cut = Some(*cut),
                     (Action::Hold(_), None) => {}

@@ -81,7 +81,11 @@ impl Proxy {
             accepted: AtomicU64::new(0),
         });
         let accepting = tokio::spawn(accept(address, shared.clone()));
-        let proxy = Self { address, shared, accepting };
+        let proxy = Self {
+            address,
+            shared,
+            accepting,
+        };
         proxy.set(Mode::Pass).await;
         proxy
     }
@@ -92,7 +96,9 @@ impl Proxy {
         let host = parsed.host_str().expect("a database URL with a host");
         let target = format!("{host}:{}", parsed.port().unwrap_or(5432));
         Self::to(
-            target.parse().unwrap_or_else(|error| panic!("{target} is not an IP address and port: {error}")),
+            target
+                .parse()
+                .unwrap_or_else(|error| panic!("{target} is not an IP address and port: {error}")),
         )
         .await
     }
@@ -105,8 +111,12 @@ impl Proxy {
     /// Returns `url` (of a database or a service) with the proxy's host and port.
     pub fn url(&self, url: &str) -> String {
         let mut parsed = parse(url);
-        parsed.set_ip_host(self.address.ip()).expect("a URL with a host");
-        parsed.set_port(Some(self.address.port())).expect("a URL with a port");
+        parsed
+            .set_ip_host(self.address.ip())
+            .expect("a URL with a host");
+        parsed
+            .set_port(Some(self.address.port()))
+            .expect("a URL with a port");
         parsed.into()
     }
 
@@ -136,7 +146,11 @@ impl Proxy {
         let mut listening = self.shared.listening.subscribe();
         let wanted = mode != Mode::Refuse;
         let changed = tokio::time::timeout(TIMEOUT, listening.wait_for(|now| *now == wanted)).await;
-        assert!(matches!(changed, Ok(Ok(_))), "the proxy on {} did not become {mode:?}", self.address);
+        assert!(
+            matches!(changed, Ok(Ok(_))),
+            "the proxy on {} did not become {mode:?}",
+            self.address
+        );
     }
 
     /// Resets both sides of every open connection and waits until that is done.
@@ -222,7 +236,10 @@ impl Drop for Proxy {
 impl fmt::Debug for Shared {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (target, mode) = (self.target.lock(), self.mode.borrow());
-        f.debug_struct("Shared").field("target", &target).field("mode", &mode).finish_non_exhaustive()
+        f.debug_struct("Shared")
+            .field("target", &target)
+            .field("mode", &mode)
+            .finish_non_exhaustive()
     }
 }
 
@@ -262,5 +279,8 @@ async fn accept(address: SocketAddr, shared: Arc<Shared>) {
 /// Binds the proxy's port, for the first time or again. [`port::free`] reserves it for the proxy.
 async fn bind(address: SocketAddr) -> TcpListener {
     // A process that another test is starting may still have a copy of the previous listener.
-    crate::until(Duration::from_secs(5), "the proxy's own port", || TcpListener::bind(address)).await
+    crate::until(Duration::from_secs(5), "the proxy's own port", || {
+        TcpListener::bind(address)
+    })
+    .await
 }

@@ -38,14 +38,24 @@ pub struct At {
 
 /// Whether a statement ends with COMMIT, or is the one with which ingest stores a whole batch.
 pub fn is_commit(sql: &str) -> bool {
-    let last = sql.trim().trim_end_matches(';').rsplit(';').next().unwrap_or_default();
-    last.trim().eq_ignore_ascii_case("commit") || sql.contains("This one statement is the whole transaction")
+    let last = sql
+        .trim()
+        .trim_end_matches(';')
+        .rsplit(';')
+        .next()
+        .unwrap_or_default();
+    last.trim().eq_ignore_ascii_case("commit")
+        || sql.contains("This one statement is the whole transaction")
 }
 
 impl At {
     /// The execution of a statement whose text passes `test`, as a simple query or a prepared statement.
     pub fn sql(test: impl Fn(&str) -> bool + Send + Sync + 'static) -> Self {
-        Self { test: Test::Sql(Arc::new(test)), skip: 0, times: 1 }
+        Self {
+            test: Test::Sql(Arc::new(test)),
+            skip: 0,
+            times: 1,
+        }
     }
 
     /// The execution of a statement that contains `text` (case-insensitive).
@@ -61,7 +71,11 @@ impl At {
 
     /// A piece of data, as read from the socket, that passes `test`. For protocols other than PostgreSQL's.
     pub fn bytes(test: impl Fn(&[u8]) -> bool + Send + Sync + 'static) -> Self {
-        Self { test: Test::Bytes(Arc::new(test)), skip: 0, times: 1 }
+        Self {
+            test: Test::Bytes(Arc::new(test)),
+            skip: 0,
+            times: 1,
+        }
     }
 
     /// Starts at the `n`th occurrence instead of the first, counted from 1 over all connections.
@@ -84,7 +98,10 @@ impl At {
 
 impl fmt::Debug for At {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("At").field("skip", &self.skip).field("times", &self.times).finish_non_exhaustive()
+        f.debug_struct("At")
+            .field("skip", &self.skip)
+            .field("times", &self.times)
+            .finish_non_exhaustive()
     }
 }
 
@@ -102,7 +119,10 @@ impl Trip {
 
     /// Waits until it has happened at least once.
     pub async fn wait(&self, deadline: Duration) {
-        until(deadline, "the proxy's cut or hold", async || self.fired() > 0).await;
+        until(deadline, "the proxy's cut or hold", async || {
+            self.fired() > 0
+        })
+        .await;
     }
 }
 
@@ -131,7 +151,14 @@ pub(super) struct Tripwire {
 impl Tripwire {
     pub fn new(at: At, action: Action) -> (Self, Trip) {
         let fired = Arc::<AtomicUsize>::default();
-        (Self { at, action, fired: fired.clone() }, Trip { fired })
+        (
+            Self {
+                at,
+                action,
+                fired: fired.clone(),
+            },
+            Trip { fired },
+        )
     }
 
     /// Returns the action if this statement triggers it. Call this once per statement, because it counts occurrences.

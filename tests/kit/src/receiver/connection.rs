@@ -20,21 +20,39 @@ trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
 
 /// Serves one accepted connection to its end.
-pub(super) async fn serve(tcp: TcpStream, acceptor: Option<TlsAcceptor>, number: usize, state: Arc<State>) {
+pub(super) async fn serve(
+    tcp: TcpStream,
+    acceptor: Option<TlsAcceptor>,
+    number: usize,
+    state: Arc<State>,
+) {
     let _ = tcp.set_nodelay(true);
     // Keep a second handle on the socket, because TLS takes the stream. It is needed to reset the connection.
-    let Ok(socket) = SockRef::from(&tcp).try_clone() else { return };
+    let Ok(socket) = SockRef::from(&tcp).try_clone() else {
+        return;
+    };
     let (client_certificate, stream): (_, Box<dyn Io>) = match acceptor {
         None => (None, Box::new(tcp)),
         Some(acceptor) => match acceptor.accept(tcp).await {
-            Ok(stream) => {
-                (stream.get_ref().1.peer_certificates().and_then(<[_]>::first).cloned(), Box::new(stream))
-            }
+            Ok(stream) => (
+                stream
+                    .get_ref()
+                    .1
+                    .peer_certificates()
+                    .and_then(<[_]>::first)
+                    .cloned(),
+                Box::new(stream),
+            ),
             // The client does not trust the certificate. Tests notice it by the missing request.
             Err(_) => return,
         },
     };
-    let mut connection = Connection { wire: Wire::new(stream), number, client_certificate, state: &state };
+    let mut connection = Connection {
+        wire: Wire::new(stream),
+        number,
+        client_certificate,
+        state: &state,
+    };
     if let Ok(End::Reset) = connection.run().await {
         let _ = socket.set_linger(Some(Duration::ZERO));
     }
@@ -100,10 +118,14 @@ impl Connection<'_> {
             Selection::Later(_) => true,
         };
         if reads {
-            let waits =
-                request.header("expect").is_some_and(|value| value.eq_ignore_ascii_case("100-continue"));
+            let waits = request
+                .header("expect")
+                .is_some_and(|value| value.eq_ignore_ascii_case("100-continue"));
             if waits {
-                self.wire.stream.write_all(b"HTTP/1.1 100 Continue\r\n\r\n").await?;
+                self.wire
+                    .stream
+                    .write_all(b"HTTP/1.1 100 Continue\r\n\r\n")
+                    .await?;
                 self.wire.stream.flush().await?;
             }
             request.complete = self.read_body(&mut request).await.is_ok();
@@ -122,7 +144,11 @@ impl Connection<'_> {
             request.body = request.chunks.concat();
             return outcome;
         }
-        match self.wire.exactly(request.head.content_length().unwrap_or(0)).await {
+        match self
+            .wire
+            .exactly(request.head.content_length().unwrap_or(0))
+            .await
+        {
             Ok(body) => request.body = body,
             Err(error) => {
                 request.body = self.wire.take_buffered();

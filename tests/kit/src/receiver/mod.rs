@@ -48,11 +48,18 @@ impl Receiver {
 
     async fn listen(address: SocketAddr, certificate: Option<Certificate>) -> Self {
         let listener = TcpListener::bind(address).await.expect("bind a receiver");
-        let address = listener.local_addr().expect("a bound socket has an address");
+        let address = listener
+            .local_addr()
+            .expect("a bound socket has an address");
         let state = Arc::<State>::default();
         let acceptor = certificate.as_ref().map(Certificate::acceptor);
         let accepting = tokio::spawn(accept(listener, acceptor, state.clone()));
-        Self { address, certificate, state, accepting }
+        Self {
+            address,
+            certificate,
+            state,
+            accepting,
+        }
     }
 
     /// The address that it listens on.
@@ -79,7 +86,11 @@ impl Receiver {
     }
 
     /// Responds to each request to `path` with the script that `choose` returns for it. `choose` sees the whole body.
-    pub fn respond_with(&self, path: &str, choose: impl Fn(&Request) -> Script + Send + Sync + 'static) {
+    pub fn respond_with(
+        &self,
+        path: &str,
+        choose: impl Fn(&Request) -> Script + Send + Sync + 'static,
+    ) {
         self.state.plan(Some(path), Plan::computed(choose));
     }
 
@@ -89,7 +100,10 @@ impl Receiver {
     }
 
     /// Responds to each request to a path without its own script with the script that `choose` returns for it.
-    pub fn respond_elsewhere_with(&self, choose: impl Fn(&Request) -> Script + Send + Sync + 'static) {
+    pub fn respond_elsewhere_with(
+        &self,
+        choose: impl Fn(&Request) -> Script + Send + Sync + 'static,
+    ) {
         self.state.plan(None, Plan::computed(choose));
     }
 
@@ -100,7 +114,12 @@ impl Receiver {
 
     /// The requests to `path`, whatever their query.
     pub fn requests_to(&self, path: &str) -> Vec<Request> {
-        self.state.requests().iter().filter(|request| request.path() == path).cloned().collect()
+        self.state
+            .requests()
+            .iter()
+            .filter(|request| request.path() == path)
+            .cloned()
+            .collect()
     }
 
     /// Deletes the recorded requests.
@@ -110,11 +129,19 @@ impl Receiver {
 
     /// Waits for at least `n` requests and returns all requests.
     pub async fn wait_for(&self, n: usize, deadline: Duration) -> Vec<Request> {
-        until(deadline, &format!("{n} requests at the receiver"), async || {
-            let requests = self.requests();
-            let seen = format!("{} requests: {}", requests.len(), first_lines(&requests));
-            if requests.len() >= n { Ok(requests) } else { Err(seen) }
-        })
+        until(
+            deadline,
+            &format!("{n} requests at the receiver"),
+            async || {
+                let requests = self.requests();
+                let seen = format!("{} requests: {}", requests.len(), first_lines(&requests));
+                if requests.len() >= n {
+                    Ok(requests)
+                } else {
+                    Err(seen)
+                }
+            },
+        )
         .await
     }
 
@@ -147,7 +174,11 @@ impl Drop for Receiver {
 
 /// The request lines of the last five requests, for error messages.
 fn first_lines(requests: &[Request]) -> String {
-    let lines = requests.iter().rev().take(5).map(|request| request.head.start_line.as_str());
+    let lines = requests
+        .iter()
+        .rev()
+        .take(5)
+        .map(|request| request.head.start_line.as_str());
     lines.collect::<Vec<_>>().join(", ")
 }
 
@@ -155,8 +186,15 @@ async fn accept(listener: TcpListener, acceptor: Option<TlsAcceptor>, state: Arc
     let mut connections = JoinSet::new();
     loop {
         while connections.try_join_next().is_some() {}
-        let Ok((stream, _)) = listener.accept().await else { continue };
+        let Ok((stream, _)) = listener.accept().await else {
+            continue;
+        };
         let number = state.connection();
-        connections.spawn(connection::serve(stream, acceptor.clone(), number, state.clone()));
+        connections.spawn(connection::serve(
+            stream,
+            acceptor.clone(),
+            number,
+            state.clone(),
+        ));
     }
 }

@@ -19,9 +19,17 @@ pub struct Script {
 /// What the receiver sends.
 #[derive(Debug, Clone)]
 pub(super) enum Response {
-    Status { status: u16, headers: Vec<(String, String)>, body: Vec<u8>, declared: Option<usize> },
+    Status {
+        status: u16,
+        headers: Vec<(String, String)>,
+        body: Vec<u8>,
+        declared: Option<usize>,
+    },
     Bytes(Vec<u8>),
-    Endless { chunk: Vec<u8>, pause: Duration },
+    Endless {
+        chunk: Vec<u8>,
+        pause: Duration,
+    },
     Silence,
     Reset,
 }
@@ -35,12 +43,24 @@ impl Default for Script {
 impl Script {
     fn new(response: Response) -> Self {
         let closes = !matches!(response, Response::Status { .. });
-        Self { reads_body: true, gate: None, delay: None, response, drip: None, closes }
+        Self {
+            reads_body: true,
+            gate: None,
+            delay: None,
+            response,
+            drip: None,
+            closes,
+        }
     }
 
     /// Sends this status with `Content-Length` and an empty body.
     pub fn status(status: u16) -> Self {
-        Self::new(Response::Status { status, headers: Vec::new(), body: Vec::new(), declared: None })
+        Self::new(Response::Status {
+            status,
+            headers: Vec::new(),
+            body: Vec::new(),
+            declared: None,
+        })
     }
 
     /// Redirects to `location` with 302. For other redirects, use [`Self::status`] and [`Self::header`].
@@ -70,7 +90,10 @@ impl Script {
 
     /// Sends 200, then repeats `chunk` as an HTTP chunk, with `pause` in between, until the client disconnects.
     pub fn endless(chunk: impl Into<Vec<u8>>, pause: Duration) -> Self {
-        Self::new(Response::Endless { chunk: chunk.into(), pause })
+        Self::new(Response::Endless {
+            chunk: chunk.into(),
+            pause,
+        })
     }
 
     /// Adds a header to the response. `Content-Length` or `Transfer-Encoding` replaces the automatic `Content-Length`.
@@ -134,15 +157,27 @@ impl Response {
     /// The bytes to send. For an endless response, only its head.
     pub fn to_bytes(&self, closes: bool) -> Vec<u8> {
         match self {
-            Self::Status { status, headers, body, declared } => {
-                let given = |name: &str| headers.iter().any(|(known, _)| known.eq_ignore_ascii_case(name));
+            Self::Status {
+                status,
+                headers,
+                body,
+                declared,
+            } => {
+                let given = |name: &str| {
+                    headers
+                        .iter()
+                        .any(|(known, _)| known.eq_ignore_ascii_case(name))
+                };
                 let mut text = format!("HTTP/1.1 {status} Scripted\r\n");
                 for (name, value) in headers {
                     text.push_str(&format!("{name}: {value}\r\n"));
                 }
                 let bodiless = *status / 100 == 1 || *status == 204 || *status == 304;
                 if !bodiless && !given("content-length") && !given("transfer-encoding") {
-                    text.push_str(&format!("Content-Length: {}\r\n", declared.unwrap_or(body.len())));
+                    text.push_str(&format!(
+                        "Content-Length: {}\r\n",
+                        declared.unwrap_or(body.len())
+                    ));
                 }
                 if closes && !given("connection") {
                     text.push_str("Connection: close\r\n");
@@ -151,7 +186,9 @@ impl Response {
                 [text.as_bytes(), body].concat()
             }
             Self::Bytes(bytes) => bytes.clone(),
-            Self::Endless { .. } => b"HTTP/1.1 200 Scripted\r\nTransfer-Encoding: chunked\r\n\r\n".to_vec(),
+            Self::Endless { .. } => {
+                b"HTTP/1.1 200 Scripted\r\nTransfer-Encoding: chunked\r\n\r\n".to_vec()
+            }
             Self::Silence | Self::Reset => Vec::new(),
         }
     }

@@ -128,7 +128,9 @@ impl State {
         let mut plans = self.plans.lock();
         let own = Some(path.to_owned());
         let key = if plans.contains_key(&own) { own } else { None };
-        plans.get_mut(&key).map_or_else(|| Selection::Now(Script::default()), Plan::next)
+        plans
+            .get_mut(&key)
+            .map_or_else(|| Selection::Now(Script::default()), Plan::next)
     }
 
     pub fn requests(&self) -> MutexGuard<'_, Vec<Request>> {

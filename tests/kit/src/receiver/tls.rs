@@ -34,7 +34,9 @@ impl Certificate {
     /// A certificate like that of `openssl req -x509 -subj /CN=localhost`: a CA without subject alternative names.
     pub fn from_openssl() -> Self {
         Self::signed(&[], |params| {
-            params.distinguished_name.push(DnType::CommonName, "localhost");
+            params
+                .distinguished_name
+                .push(DnType::CommonName, "localhost");
             params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         })
     }
@@ -45,17 +47,30 @@ impl Certificate {
         change(&mut params);
         let key = KeyPair::generate().expect("make a key");
         let certificate = params.self_signed(&key).expect("sign a certificate");
-        Self { certificate, key, clients: WebPkiClientVerifier::no_client_auth() }
+        Self {
+            certificate,
+            key,
+            clients: WebPkiClientVerifier::no_client_auth(),
+        }
     }
 
     /// A receiver with this certificate asks for a client certificate. It accepts these, or none.
     pub fn accepting_clients(self, clients: &[&Certificate]) -> Self {
-        Self { clients: verifier(clients).allow_unauthenticated().build().expect("a verifier"), ..self }
+        Self {
+            clients: verifier(clients)
+                .allow_unauthenticated()
+                .build()
+                .expect("a verifier"),
+            ..self
+        }
     }
 
     /// A receiver with this certificate accepts only clients with one of these certificates.
     pub fn requiring_clients(self, clients: &[&Certificate]) -> Self {
-        Self { clients: verifier(clients).build().expect("a verifier"), ..self }
+        Self {
+            clients: verifier(clients).build().expect("a verifier"),
+            ..self
+        }
     }
 
     /// The private key in PEM, for a client that presents this certificate.
@@ -89,5 +104,8 @@ impl Certificate {
 fn verifier(clients: &[&Certificate]) -> ClientCertVerifierBuilder {
     let mut roots = rustls::RootCertStore::empty();
     roots.add_parsable_certificates(clients.iter().map(|client| client.der()));
-    WebPkiClientVerifier::builder_with_provider(roots.into(), rustls::crypto::ring::default_provider().into())
+    WebPkiClientVerifier::builder_with_provider(
+        roots.into(),
+        rustls::crypto::ring::default_provider().into(),
+    )
 }

@@ -8,8 +8,15 @@ use std::collections::BTreeSet;
 /// Only cargo and the tests use these.
 const OF_THE_BUILD: [&str; 3] = ["CARGO", "CARGO_MANIFEST_DIR", "HOOKS_GENERATE"];
 /// Dependencies read these, so our sources need not name them.
-const OF_LIBRARIES: [&str; 7] =
-    ["OTEL_", "SSL_CERT_", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY", "TMPDIR"];
+const OF_LIBRARIES: [&str; 7] = [
+    "OTEL_",
+    "SSL_CERT_",
+    "HTTP_PROXY",
+    "HTTPS_PROXY",
+    "ALL_PROXY",
+    "NO_PROXY",
+    "TMPDIR",
+];
 
 fn variables() -> impl Iterator<Item = &'static Variable> {
     GROUPS.iter().flat_map(|(_, variables)| *variables)
@@ -17,38 +24,58 @@ fn variables() -> impl Iterator<Item = &'static Variable> {
 
 /// The code of all programs and shared crates.
 fn code() -> String {
-    let folders = ["services", "shared"].map(|name| std::fs::read_dir(root().join(name)).expect("a folder"));
-    let crates = folders.into_iter().flatten().map(|entry| entry.expect("an entry").path().join("src"));
-    crates.filter(|folder| folder.is_dir()).map(|folder| sources(&folder)).collect()
+    let folders =
+        ["services", "shared"].map(|name| std::fs::read_dir(root().join(name)).expect("a folder"));
+    let crates = folders
+        .into_iter()
+        .flatten()
+        .map(|entry| entry.expect("an entry").path().join("src"));
+    crates
+        .filter(|folder| folder.is_dir())
+        .map(|folder| sources(&folder))
+        .collect()
 }
 
 /// The string literals that name a variable, by their prefix or by the call around them. `{}` stands for any text.
 fn names_in(code: &str) -> BTreeSet<&str> {
     let is_name = |text: &str| {
         text.starts_with(|c: char| c.is_ascii_uppercase())
-            && text.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || "_{}".contains(c))
+            && text
+                .chars()
+                .all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || "_{}".contains(c))
     };
     let pieces: Vec<&str> = code.split('"').collect();
     let variables = pieces.windows(2).filter(|pair| {
         let (before, text) = (pair[0], pair[1]);
-        let has_prefix = ["HOOKS_", "OTEL_", "XDG_"].iter().any(|prefix| text.starts_with(prefix));
-        let is_read = ["var(", "var_os(", "env(", "set(", "env = "].iter().any(|call| before.ends_with(call));
+        let has_prefix = ["HOOKS_", "OTEL_", "XDG_"]
+            .iter()
+            .any(|prefix| text.starts_with(prefix));
+        let is_read = ["var(", "var_os(", "env(", "set(", "env = "]
+            .iter()
+            .any(|call| before.ends_with(call));
         is_name(text) && (has_prefix || is_read) && !before.ends_with("env!(")
     });
-    variables.map(|pair| pair[1]).filter(|name| !OF_THE_BUILD.contains(name)).collect()
+    variables
+        .map(|pair| pair[1])
+        .filter(|name| !OF_THE_BUILD.contains(name))
+        .collect()
 }
 
 fn is_match(pattern: &str, name: &str) -> bool {
     pattern
         .split_once("{}")
-        .map_or(pattern == name, |(start, end)| name.starts_with(start) && name.ends_with(end))
+        .map_or(pattern == name, |(start, end)| {
+            name.starts_with(start) && name.ends_with(end)
+        })
 }
 
 #[test]
 fn names_are_found_by_prefix_and_by_call() {
-    let code =
-        r#"const A: &str = "HOOKS_A"; var_os("EDITOR"); format!("HOOKS_{}_B"); env!("HOOKS_C"); f("POST")"#;
-    assert_eq!(names_in(code), BTreeSet::from(["EDITOR", "HOOKS_A", "HOOKS_{}_B"]));
+    let code = r#"const A: &str = "HOOKS_A"; var_os("EDITOR"); format!("HOOKS_{}_B"); env!("HOOKS_C"); f("POST")"#;
+    assert_eq!(
+        names_in(code),
+        BTreeSet::from(["EDITOR", "HOOKS_A", "HOOKS_{}_B"])
+    );
 }
 
 #[test]
@@ -57,7 +84,10 @@ fn every_variable_in_the_code_is_documented() {
     let code = code();
     let mut missing = names_in(&code);
     missing.retain(|pattern| !documented.iter().any(|name| is_match(pattern, name)));
-    assert!(missing.is_empty(), "add {missing:?} to variables.rs, then run `cargo generate`");
+    assert!(
+        missing.is_empty(),
+        "add {missing:?} to variables.rs, then run `cargo generate`"
+    );
 }
 
 #[test]
@@ -69,8 +99,10 @@ fn every_documented_variable_is_in_the_code() {
             || patterns.iter().any(|pattern| is_match(pattern, name))
             || OF_LIBRARIES.iter().any(|prefix| name.starts_with(prefix))
     };
-    let unused: Vec<_> =
-        variables().flat_map(|variable| variable.names).filter(|name| !is_read(name)).collect();
+    let unused: Vec<_> = variables()
+        .flat_map(|variable| variable.names)
+        .filter(|name| !is_read(name))
+        .collect();
     assert!(unused.is_empty(), "no program reads {unused:?}");
 }
 
@@ -78,11 +110,23 @@ fn every_documented_variable_is_in_the_code() {
 fn environment_reference_is_current() {
     let row = |variable: &Variable| {
         let names = format!("`{}`", variable.all_names().join("`, `"));
-        [names, variable.read_by.to_owned(), variable.default.to_owned(), variable.meaning.to_owned()]
+        [
+            names,
+            variable.read_by.to_owned(),
+            variable.default.to_owned(),
+            variable.meaning.to_owned(),
+        ]
     };
     let section = |(title, variables): &(&str, &[Variable])| {
-        let rows = table(["variable", "read by", "default", "meaning"], variables.iter().map(row));
+        let rows = table(
+            ["variable", "read by", "default", "meaning"],
+            variables.iter().map(row),
+        );
         format!("## {title}\n\n{rows}\n")
     };
-    assert_section_current("environment.md", "variables", &GROUPS.iter().map(section).collect::<String>());
+    assert_section_current(
+        "environment.md",
+        "variables",
+        &GROUPS.iter().map(section).collect::<String>(),
+    );
 }

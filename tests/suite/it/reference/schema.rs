@@ -17,24 +17,44 @@ const FUNCTIONS: &str = "select proname::text as name, pg_get_function_identity_
 async fn schema_reference_is_current() {
     let db = TestDb::create().await;
     let client = db.client().await;
-    client.batch_execute("set search_path = hooks_relay; set timezone = 'UTC'").await.expect("settings");
+    client
+        .batch_execute("set search_path = hooks_relay; set timezone = 'UTC'")
+        .await
+        .expect("settings");
     let files = migrations::all();
     let relations = client.query(RELATIONS, &[]).await.expect("the relations");
     let (views, tables): (Vec<_>, Vec<_>) = relations.iter().partition(|row| row.get("is_view"));
-    assert_section_current("schema.md", "tables", &tables.into_iter().map(table_section).collect::<String>());
+    assert_section_current(
+        "schema.md",
+        "tables",
+        &tables.into_iter().map(table_section).collect::<String>(),
+    );
 
     let views = views.into_iter().map(|row| {
         let (name, grants): (&str, Vec<&str>) = (row.get("name"), row.get("grants"));
-        [format!("`{name}`"), grants.join("; "), defined_in(&files, "view", name)]
+        [
+            format!("`{name}`"),
+            grants.join("; "),
+            defined_in(&files, "view", name),
+        ]
     });
-    assert_section_current("schema.md", "views", &table(["view", "granted to", "defined in"], views));
+    assert_section_current(
+        "schema.md",
+        "views",
+        &table(["view", "granted to", "defined in"], views),
+    );
 
     let functions = client.query(FUNCTIONS, &[]).await.expect("the functions");
     let functions = functions.iter().map(|row| {
         let (name, arguments): (&str, &str) = (row.get("name"), row.get("arguments"));
         [
             format!("`{name}({arguments})`"),
-            if row.get("prosecdef") { "owner" } else { "caller" }.to_owned(),
+            if row.get("prosecdef") {
+                "owner"
+            } else {
+                "caller"
+            }
+            .to_owned(),
             row.get("callers"),
             defined_in(&files, "function", name),
         ]
@@ -46,13 +66,22 @@ async fn schema_reference_is_current() {
 fn table_section(row: &Row) -> String {
     let parts = ["columns", "rules", "grants"].map(|part| row.get::<_, Vec<&str>>(part).join("\n"));
     let parts: Vec<_> = parts.into_iter().filter(|part| !part.is_empty()).collect();
-    format!("### {}\n\n```text\n{}\n```\n\n", row.get::<_, &str>("name"), parts.join("\n\n"))
+    format!(
+        "### {}\n\n```text\n{}\n```\n\n",
+        row.get::<_, &str>("name"),
+        parts.join("\n\n")
+    )
 }
 
 /// A link to the file that defines a view or a function.
 fn defined_in(files: &[SqlFile], kind: &str, name: &str) -> String {
     let object = (kind, format!("hooks_relay.{name}"));
     let found = files.iter().find(|file| file.objects().contains(&object));
-    let path = &found.unwrap_or_else(|| panic!("no file defines the {kind} {name}")).path;
-    format!("[{}](../../../migrations/{path})", path.trim_start_matches("repeatable/"))
+    let path = &found
+        .unwrap_or_else(|| panic!("no file defines the {kind} {name}"))
+        .path;
+    format!(
+        "[{}](../../../migrations/{path})",
+        path.trim_start_matches("repeatable/")
+    )
 }

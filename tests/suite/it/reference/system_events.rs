@@ -173,8 +173,13 @@ async fn example(db: &TestDb, event: &SystemEvent) -> String {
     let store = "select store_system_event($1, $2, $2,
         jsonb_set($3::text::jsonb, '{since}', to_jsonb(now() - interval '5 minutes'), false),
         $4, 'https://hooks.example.com')";
-    let sequence: i64 =
-        db.query_one(store, &[&event.subject, &event.kind, &event.data, &event.count]).await.get(0);
+    let sequence: i64 = db
+        .query_one(
+            store,
+            &[&event.subject, &event.kind, &event.data, &event.count],
+        )
+        .await
+        .get(0);
     let read = r#"select jsonb_pretty(jsonb_set(jsonb_set(convert_from(body, 'UTF8')::jsonb,
             '{at}', '"2026-01-15T09:05:00.123456Z"', false),
             '{data,since}', '"2026-01-15T09:00:00.123456+00:00"', false))
@@ -189,15 +194,20 @@ async fn every_type_with_a_message_is_documented() {
         where proname = 'system_event_text'";
     let rows = db.query(types, &[]).await;
     let types: BTreeSet<&str> = rows.iter().map(|row| row.get(0)).collect();
-    assert_eq!(types, EVENTS.iter().map(|event| event.kind).collect::<BTreeSet<_>>());
+    assert_eq!(
+        types,
+        EVENTS
+            .iter()
+            .map(|event| event.kind)
+            .collect::<BTreeSet<_>>()
+    );
 }
 
 #[tokio::test]
 async fn system_events_reference_is_current() {
     let db = TestDb::create().await;
     // Tomorrow's partition too, in case the test runs at midnight.
-    let partitions =
-        "select ensure_events_partition((now() at time zone 'UTC')::date + n) from generate_series(0, 1) n";
+    let partitions = "select ensure_events_partition((now() at time zone 'UTC')::date + n) from generate_series(0, 1) n";
     db.execute(partitions, &[]).await;
     let subscription = "insert into push_subscriptions (id, name, source, url, secret, created_by)
         values ($1, 'shop', 'github', 'https://shop.example.com/webhooks', '', 'test')";
@@ -205,7 +215,10 @@ async fn system_events_reference_is_current() {
     let mut text = String::new();
     for event in EVENTS {
         let body = example(&db, event).await;
-        text += &format!("### `{}`\n\n{}\n\n```json\n{body}\n```\n\n", event.kind, event.when);
+        text += &format!(
+            "### `{}`\n\n{}\n\n```json\n{body}\n```\n\n",
+            event.kind, event.when
+        );
     }
     assert_section_current("system-events.md", "events", &text);
 }

@@ -13,14 +13,29 @@ pub struct Variable {
 impl Variable {
     /// The names, each followed by its `_FILE` form if it has one.
     pub fn all_names(&self) -> Vec<String> {
-        let suffixes: &[&str] = if self.has_file_form { &["", "_FILE"] } else { &[""] };
-        self.names.iter().flat_map(|name| suffixes.iter().map(move |end| format!("{name}{end}"))).collect()
+        let suffixes: &[&str] = if self.has_file_form {
+            &["", "_FILE"]
+        } else {
+            &[""]
+        };
+        self.names
+            .iter()
+            .flat_map(|name| suffixes.iter().map(move |end| format!("{name}{end}")))
+            .collect()
     }
 }
 
-const PLAIN: Variable =
-    Variable { names: &[], has_file_form: false, read_by: "all", default: "", meaning: "" };
-const TRACING: Variable = Variable { read_by: "ingest, push-worker", ..PLAIN };
+const PLAIN: Variable = Variable {
+    names: &[],
+    has_file_form: false,
+    read_by: "all",
+    default: "",
+    meaning: "",
+};
+const TRACING: Variable = Variable {
+    read_by: "ingest, push-worker",
+    ..PLAIN
+};
 
 /// The sections of the reference, each with its title.
 pub const GROUPS: &[(&str, &[Variable])] = &[
@@ -54,7 +69,10 @@ const DATABASE: &[Variable] = &[
         ..PLAIN
     },
     Variable {
-        names: &["HOOKS_SUBSCRIBE_READ_DATABASE_URL", "HOOKS_INSPECTOR_READ_DATABASE_URL"],
+        names: &[
+            "HOOKS_SUBSCRIBE_READ_DATABASE_URL",
+            "HOOKS_INSPECTOR_READ_DATABASE_URL",
+        ],
         read_by: "that service",
         default: "`read_database_url`",
         meaning: "A streaming standby from which the service reads stored events.",
@@ -259,25 +277,37 @@ const NETWORK: &[Variable] = &[
 
 const TRACES: &[Variable] = &[
     Variable {
-        names: &["OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"],
+        names: &[
+            "OTEL_EXPORTER_OTLP_ENDPOINT",
+            "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT",
+        ],
         default: "no traces",
         meaning: "The collector, such as `http://collector:4318`. The second variable is the complete URL, \
             with `/v1/traces`, and takes precedence.",
         ..TRACING
     },
     Variable {
-        names: &["OTEL_EXPORTER_OTLP_PROTOCOL", "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"],
+        names: &[
+            "OTEL_EXPORTER_OTLP_PROTOCOL",
+            "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL",
+        ],
         default: "`http/protobuf`",
         meaning: "No other protocol is supported.",
         ..TRACING
     },
     Variable {
-        names: &["OTEL_EXPORTER_OTLP_HEADERS", "OTEL_EXPORTER_OTLP_TRACES_HEADERS"],
+        names: &[
+            "OTEL_EXPORTER_OTLP_HEADERS",
+            "OTEL_EXPORTER_OTLP_TRACES_HEADERS",
+        ],
         meaning: "Headers for the collector, such as credentials: `name=value,name=value`.",
         ..TRACING
     },
     Variable {
-        names: &["OTEL_EXPORTER_OTLP_TIMEOUT", "OTEL_EXPORTER_OTLP_TRACES_TIMEOUT"],
+        names: &[
+            "OTEL_EXPORTER_OTLP_TIMEOUT",
+            "OTEL_EXPORTER_OTLP_TRACES_TIMEOUT",
+        ],
         default: "`10000`",
         meaning: "The time limit of an export, in milliseconds. A request never takes more than 10 \
             seconds.",
@@ -295,7 +325,11 @@ const TRACES: &[Variable] = &[
         ..TRACING
     },
     Variable {
-        names: &["OTEL_BSP_SCHEDULE_DELAY", "OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_BSP_MAX_EXPORT_BATCH_SIZE"],
+        names: &[
+            "OTEL_BSP_SCHEDULE_DELAY",
+            "OTEL_BSP_MAX_QUEUE_SIZE",
+            "OTEL_BSP_MAX_EXPORT_BATCH_SIZE",
+        ],
         default: "`5000`, `2048`, `512`",
         meaning: "The milliseconds between exports, the spans that may wait, and the spans per export.",
         ..TRACING

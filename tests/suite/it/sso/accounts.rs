@@ -13,7 +13,15 @@ const CONNECTED: &str = "users where oidc_subject is not null";
 
 async fn with_password(setup: &Setup, name: &str) -> Browser {
     let mut browser = setup.browser().await;
-    browser.post("/login", &[("email", &format!("{name}@example.com")), ("password", PASSWORD)]).await;
+    browser
+        .post(
+            "/login",
+            &[
+                ("email", &format!("{name}@example.com")),
+                ("password", PASSWORD),
+            ],
+        )
+        .await;
     browser
 }
 
@@ -38,15 +46,28 @@ async fn address_of_an_administrator_selects_no_account() {
         for (path, advice) in [("/login", "You have no account here"), (&invite, "onnect")] {
             let mut browser = setup.browser().await;
             let started = browser.start(path, &[]).await;
-            setup
-                .provider
-                .issue(&started, &json!({"sub": "mallory", "email": email, "email_verified": true}));
-            let page = setup.assert_rejected(email, &mut browser, &started.callback()).await;
+            setup.provider.issue(
+                &started,
+                &json!({"sub": "mallory", "email": email, "email_verified": true}),
+            );
+            let page = setup
+                .assert_rejected(email, &mut browser, &started.callback())
+                .await;
             assert!(page.contains(advice), "{page}");
         }
     }
-    setup.sign_in(&invite, &json!({"sub": "mallory", "email": "mallory@example.com"})).await;
-    let mut mallory = setup.sign_in("/login", &json!({"sub": "mallory", "email": "ada@example.com"})).await;
+    setup
+        .sign_in(
+            &invite,
+            &json!({"sub": "mallory", "email": "mallory@example.com"}),
+        )
+        .await;
+    let mut mallory = setup
+        .sign_in(
+            "/login",
+            &json!({"sub": "mallory", "email": "ada@example.com"}),
+        )
+        .await;
     assert_eq!(mallory.get("/api/users").await.status, 403);
 }
 
@@ -55,9 +76,15 @@ async fn same_subject_of_another_issuer_selects_no_account() {
     let mut setup = Setup::start().await;
     setup.ada().await;
     let old = std::mem::replace(&mut setup.provider, Provider::on(Receiver::start().await));
-    setup.reload(&old.server.url(""), &setup.provider.server.url("")).await;
+    setup
+        .reload(&old.server.url(""), &setup.provider.server.url(""))
+        .await;
     let (_, page) = setup.visit("/login", &json!({})).await;
-    assert!(page.text().contains("You have no account here"), "{}", page.text());
+    assert!(
+        page.text().contains("You have no account here"),
+        "{}",
+        page.text()
+    );
 }
 
 #[tokio::test]
@@ -66,22 +93,42 @@ async fn invite_admits_only_the_first_who_returns() {
     let (invite, mut late) = (setup.invite(ADMIN, "admin").await, setup.browser().await);
     let started = late.start(&invite, &[]).await;
     setup.sign_in(&invite, &json!({})).await;
-    setup.provider.issue(&started, &json!({"sub": "mallory", "email": "mallory@example.com"}));
-    setup.assert_rejected("used invite", &mut late, &started.callback()).await;
+    setup.provider.issue(
+        &started,
+        &json!({"sub": "mallory", "email": "mallory@example.com"}),
+    );
+    setup
+        .assert_rejected("used invite", &mut late, &started.callback())
+        .await;
 }
 
 #[tokio::test]
 async fn address_comes_from_userinfo_of_the_same_subject_or_from_the_user() {
     let setup = Setup::start().await;
-    setup.provider.server.respond("/userinfo", document(&json!({"sub": "bob", "email": "bob@example.com"})));
-    let (mut ada, page) = setup.visit(&setup.invite(ADMIN, "admin").await, &json!({"email": null})).await;
+    setup.provider.server.respond(
+        "/userinfo",
+        document(&json!({"sub": "bob", "email": "bob@example.com"})),
+    );
+    let (mut ada, page) = setup
+        .visit(&setup.invite(ADMIN, "admin").await, &json!({"email": null}))
+        .await;
     assert_eq!(setup.count("users").await, 0);
     let page = ada.submit(&page, &[("email", "ada@example.com")]).await;
     let started = authorization(&page).unwrap_or_else(|| panic!("{}", page.text()));
     setup.provider.issue(&started, &json!({"email": null}));
     ada.get(&started.callback()).await;
-    setup.sign_in(&setup.invite(ADMIN, "member").await, &json!({"sub": "bob", "email": null})).await;
-    assert_eq!(setup.count("users where email = oidc_subject || '@example.com'").await, 2);
+    setup
+        .sign_in(
+            &setup.invite(ADMIN, "member").await,
+            &json!({"sub": "bob", "email": null}),
+        )
+        .await;
+    assert_eq!(
+        setup
+            .count("users where email = oidc_subject || '@example.com'")
+            .await,
+        2
+    );
 }
 
 #[tokio::test]
@@ -89,18 +136,38 @@ async fn connecting_needs_the_password_the_same_session_and_an_unused_identity()
     let setup = Setup::start().await;
     setup.ada().await;
     setup.relay.user("grace", "admin", &[]).await;
-    let (mut grace, mut other) = (with_password(&setup, "grace").await, with_password(&setup, "grace").await);
-    assert!(authorization(&grace.press("/me", &[("password", "a wrong password")]).await).is_none());
+    let (mut grace, mut other) = (
+        with_password(&setup, "grace").await,
+        with_password(&setup, "grace").await,
+    );
     assert!(
-        authorization(&grace.press("/me", &[("password", PASSWORD), ("csrf_token", "x")]).await).is_none()
+        authorization(
+            &grace
+                .press("/me", &[("password", "a wrong password")])
+                .await
+        )
+        .is_none()
+    );
+    assert!(
+        authorization(
+            &grace
+                .press("/me", &[("password", PASSWORD), ("csrf_token", "x")])
+                .await
+        )
+        .is_none()
     );
 
-    for (case, session, subject) in [("another session", &other, "grace"), ("used identity", &grace, "ada")] {
+    for (case, session, subject) in [
+        ("another session", &other, "grace"),
+        ("used identity", &grace, "ada"),
+    ] {
         let mut browser = grace.clone();
         let started = browser.start("/me", &[("password", PASSWORD)]).await;
         setup.provider.issue(&started, &json!({"sub": subject}));
         browser.cookies.extend(session.cookies.clone());
-        setup.assert_rejected(case, &mut browser, &started.callback()).await;
+        setup
+            .assert_rejected(case, &mut browser, &started.callback())
+            .await;
         assert_eq!(setup.count(CONNECTED).await, 1, "{case}");
     }
 
@@ -109,8 +176,16 @@ async fn connecting_needs_the_password_the_same_session_and_an_unused_identity()
     grace.get(&started.callback()).await;
     assert!(grace.is_signed_in().await && !other.is_signed_in().await);
     let csrf = grace.csrf_token().await;
-    let set = grace.post("/me/password", &[("csrf_token", &csrf), ("new_password", PASSWORD)]).await;
-    assert!(set.status >= 400, "a password would outlast the removal at the provider");
+    let set = grace
+        .post(
+            "/me/password",
+            &[("csrf_token", &csrf), ("new_password", PASSWORD)],
+        )
+        .await;
+    assert!(
+        set.status >= 400,
+        "a password would outlast the removal at the provider"
+    );
     assert!(!with_password(&setup, "grace").await.is_signed_in().await);
 }
 
@@ -120,15 +195,26 @@ async fn access_ends_without_a_recent_sign_in_at_the_provider() {
     let relay = &setup.relay;
     let (mut ada, _, token) = connected_ada(&setup).await;
     assert_eq!(
-        setup.count("users where verified_until - now() between '167 hours' and '168 hours'").await,
+        setup
+            .count("users where verified_until - now() between '167 hours' and '168 hours'")
+            .await,
         1
     );
     let unowned = json!({"name": "ci", "kind": "pat", "scopes": ["admin"]});
-    let unowned = relay.call(&token, "POST", "/api/tokens", unowned).await.json();
-    let invite = relay.call(&token, "POST", "/api/invites", json!({"role": "admin"})).await.json();
+    let unowned = relay
+        .call(&token, "POST", "/api/tokens", unowned)
+        .await
+        .json();
+    let invite = relay
+        .call(&token, "POST", "/api/invites", json!({"role": "admin"}))
+        .await
+        .json();
     let mut stream = relay.listen(&token, "one").await;
 
-    relay.db.execute("update users set verified_until = now() + '1 hour'", &[]).await;
+    relay
+        .db
+        .execute("update users set verified_until = now() + '1 hour'", &[])
+        .await;
     relay
         .db
         .execute(
@@ -138,20 +224,40 @@ async fn access_ends_without_a_recent_sign_in_at_the_provider() {
         .await;
     assert!(ada.is_signed_in().await);
     assert_eq!(
-        setup.count("users where verified_until > now() + '1 hour'").await,
+        setup
+            .count("users where verified_until > now() + '1 hour'")
+            .await,
         0,
         "a session prolongs only itself"
     );
 
     // In reality only time passes, so no trigger may announce the change.
     let expire = "set session_replication_role = replica; update users set verified_until = now()";
-    relay.db.client().await.batch_execute(expire).await.expect("updated");
+    relay
+        .db
+        .client()
+        .await
+        .batch_execute(expire)
+        .await
+        .expect("updated");
     assert!(!ada.is_signed_in().await);
     assert_eq!(relay.get(&token, "/api/me").await.status, 401);
-    let said = relay.ctl_with(&["whoami"], &[("HOOKS_TOKEN", &token)]).await.stderr;
+    let said = relay
+        .ctl_with(&["whoami"], &[("HOOKS_TOKEN", &token)])
+        .await
+        .stderr;
     assert!(said.contains("https://hooks.example.com"), "{said}");
     assert_eq!(relay.sign_up(&invite["code"], "mallory").await, 410);
-    assert_eq!(relay.get(unowned["plaintext"].as_str().expect("a token"), "/api/users").await.status, 200);
+    assert_eq!(
+        relay
+            .get(
+                unowned["plaintext"].as_str().expect("a token"),
+                "/api/users"
+            )
+            .await
+            .status,
+        200
+    );
     stream.to_end(TIMEOUT).await;
 
     setup.sign_in("/login", &json!({})).await;
@@ -164,17 +270,28 @@ async fn deactivation_and_a_reset_of_the_password_overrule_the_provider() {
     let relay = &setup.relay;
     relay.user("grace", "admin", &[]).await;
     let (_, id, _) = connected_ada(&setup).await;
-    relay.ctl(&["users", "deactivate", "ada@example.com", "--yes"]).await;
+    relay
+        .ctl(&["users", "deactivate", "ada@example.com", "--yes"])
+        .await;
     let mut browser = setup.browser().await;
     let started = browser.start("/login", &[]).await;
     setup.provider.issue(&started, &json!({}));
-    setup.assert_rejected("deactivated", &mut browser, &started.callback()).await;
+    setup
+        .assert_rejected("deactivated", &mut browser, &started.callback())
+        .await;
 
     let reset = relay
-        .call(ADMIN, "POST", &format!("/api/users/{id}/reset-password"), json!({"new_password": PASSWORD}))
+        .call(
+            ADMIN,
+            "POST",
+            &format!("/api/users/{id}/reset-password"),
+            json!({"new_password": PASSWORD}),
+        )
         .await;
     assert_eq!(
-        setup.count("users where oidc_subject is null and verified_until is null").await,
+        setup
+            .count("users where oidc_subject is null and verified_until is null")
+            .await,
         2,
         "{}",
         reset.text()
@@ -201,38 +318,100 @@ async fn required_rejects_passwords_until_the_recovery() {
         "{}",
         rejected.text()
     );
-    setup.provider.issue(&started, &json!({"sub": "bob", "email": "bob@example.com"}));
-    setup.assert_rejected("invite of an unconnected user", &mut invited, &started.callback()).await;
+    setup
+        .provider
+        .issue(&started, &json!({"sub": "bob", "email": "bob@example.com"}));
+    setup
+        .assert_rejected(
+            "invite of an unconnected user",
+            &mut invited,
+            &started.callback(),
+        )
+        .await;
 
     let invite = setup.invite(ADMIN, "admin").await;
     let code = invite.split_once('=').expect("a code").1;
     let login = [("email", "grace@example.com"), ("password", PASSWORD)];
-    let signup = [("code", code), ("email", "bob@example.com"), ("name", "Bob"), ("password", PASSWORD)];
+    let signup = [
+        ("code", code),
+        ("email", "bob@example.com"),
+        ("name", "Bob"),
+        ("password", PASSWORD),
+    ];
     for (path, fields) in [("/login", &login[..]), ("/signup", &signup)] {
-        assert_eq!(setup.browser().await.post(path, fields).await.status, 403, "{path}");
+        assert_eq!(
+            setup.browser().await.post(path, fields).await.status,
+            403,
+            "{path}"
+        );
         let body = fields.iter().copied().collect();
-        assert_eq!(relay.call(ADMIN, "POST", &format!("/api/auth{path}"), body).await.status, 403, "{path}");
+        assert_eq!(
+            relay
+                .call(ADMIN, "POST", &format!("/api/auth{path}"), body)
+                .await
+                .status,
+            403,
+            "{path}"
+        );
     }
     let reset = format!("/api/users/{id}/reset-password");
-    assert_eq!(relay.call(ADMIN, "POST", &reset, json!({"new_password": PASSWORD})).await.status, 403);
+    assert_eq!(
+        relay
+            .call(ADMIN, "POST", &reset, json!({"new_password": PASSWORD}))
+            .await
+            .status,
+        403
+    );
     let csrf = ada.csrf_token().await;
     assert_eq!(
-        ada.post("/me/password", &[("csrf_token", &csrf), ("new_password", PASSWORD)]).await.status,
+        ada.post(
+            "/me/password",
+            &[("csrf_token", &csrf), ("new_password", PASSWORD)]
+        )
+        .await
+        .status,
         403
     );
 
     setup.provider.server.clear();
     setup.reload("required: true", "required: false").await;
-    let link = relay.ctl_on_database(&["admin", "init", "--force"]).await.expect_success().stdout;
+    let link = relay
+        .ctl_on_database(&["admin", "init", "--force"])
+        .await
+        .expect_success()
+        .stdout;
     assert_eq!(
-        relay.sign_up(&json!(link.trim().split_once("code=").expect("a link").1), "rescue").await,
+        relay
+            .sign_up(
+                &json!(link.trim().split_once("code=").expect("a link").1),
+                "rescue"
+            )
+            .await,
         201
     );
-    assert_eq!(with_password(&setup, "rescue").await.get("/api/users").await.status, 200);
+    assert_eq!(
+        with_password(&setup, "rescue")
+            .await
+            .get("/api/users")
+            .await
+            .status,
+        200
+    );
     assert!(ada.is_signed_in().await && !grace.is_signed_in().await);
-    assert_eq!(relay.sign_up(&json!(her_invite.split_once('=').expect("a code").1), "mallory").await, 410);
+    assert_eq!(
+        relay
+            .sign_up(
+                &json!(her_invite.split_once('=').expect("a code").1),
+                "mallory"
+            )
+            .await,
+        410
+    );
     assert!(with_password(&setup, "grace").await.is_signed_in().await);
-    assert!(setup.provider.server.requests().is_empty(), "the recovery does not need the provider");
+    assert!(
+        setup.provider.server.requests().is_empty(),
+        "the recovery does not need the provider"
+    );
 }
 
 #[tokio::test]
@@ -242,9 +421,20 @@ async fn link_of_an_administrator_connects_an_account_once() {
     let (_, token) = relay.user("grace", "admin", &[]).await;
     let doctor = relay.ctl_with(&["doctor"], &[]).await.stdout;
     assert!(doctor.contains("grace@example.com"), "{doctor}");
-    let link = relay.ctl(&["users", "connect", "grace@example.com"]).await.stdout;
-    let path = link.trim().strip_prefix("https://hooks.example.com").expect("a link");
-    relay.sign_up(&json!(path.split_once("code=").expect("a code").1), "mallory").await;
+    let link = relay
+        .ctl(&["users", "connect", "grace@example.com"])
+        .await
+        .stdout;
+    let path = link
+        .trim()
+        .strip_prefix("https://hooks.example.com")
+        .expect("a link");
+    relay
+        .sign_up(
+            &json!(path.split_once("code=").expect("a code").1),
+            "mallory",
+        )
+        .await;
 
     setup.reload("required: false", "required: true").await;
     setup.sign_in(path, &json!({"sub": "grace"})).await;
@@ -260,7 +450,11 @@ async fn required_returns_after_an_inspector_with_an_outdated_file() {
     let is_rejected = async || setup.relay.get(&token, "/api/me").await.status == 401;
     setup.reload("required: false", "required: true").await;
     until(TIMEOUT, "the policy", is_rejected).await;
-    setup.relay.db.execute("update oidc_policy set required_issuer = null", &[]).await;
+    setup
+        .relay
+        .db
+        .execute("update oidc_policy set required_issuer = null", &[])
+        .await;
     until(TIMEOUT * 2, "the restored policy", is_rejected).await;
 }
 
@@ -269,10 +463,25 @@ async fn reset_of_a_password_needs_another_administrator_and_revives_no_invite()
     let setup = Setup::start().await;
     let relay = &setup.relay;
     let (_, id, token) = connected_ada(&setup).await;
-    let invite = relay.call(&token, "POST", "/api/invites", json!({"role": "admin"})).await.json();
-    let (reset, body) = (format!("/api/users/{id}/reset-password"), json!({"new_password": PASSWORD}));
-    assert_eq!(relay.call(&token, "POST", &reset, body.clone()).await.status, 403);
-    relay.db.execute("update users set verified_until = now()", &[]).await;
+    let invite = relay
+        .call(&token, "POST", "/api/invites", json!({"role": "admin"}))
+        .await
+        .json();
+    let (reset, body) = (
+        format!("/api/users/{id}/reset-password"),
+        json!({"new_password": PASSWORD}),
+    );
+    assert_eq!(
+        relay
+            .call(&token, "POST", &reset, body.clone())
+            .await
+            .status,
+        403
+    );
+    relay
+        .db
+        .execute("update users set verified_until = now()", &[])
+        .await;
     assert_eq!(relay.call(ADMIN, "POST", &reset, body).await.status, 204);
     assert_eq!(relay.sign_up(&invite["code"], "mallory").await, 410);
 }
@@ -282,13 +491,27 @@ async fn another_identity_ends_the_tokens_and_invites_of_the_previous_one() {
     let setup = Setup::start().await;
     let relay = &setup.relay;
     let (_, id, token) = connected_ada(&setup).await;
-    let invite = relay.call(&token, "POST", "/api/invites", json!({"role": "admin"})).await.json();
+    let invite = relay
+        .call(&token, "POST", "/api/invites", json!({"role": "admin"}))
+        .await
+        .json();
     for (subject, status) in [("ada", 200), ("another", 401)] {
-        let link =
-            relay.call(ADMIN, "POST", &format!("/api/users/{id}/connect-link"), json!({})).await.json();
+        let link = relay
+            .call(
+                ADMIN,
+                "POST",
+                &format!("/api/users/{id}/connect-link"),
+                json!({}),
+            )
+            .await
+            .json();
         let path = format!("/signup?code={}", link["code"].as_str().expect("a code"));
         setup.sign_in(&path, &json!({"sub": subject})).await;
-        assert_eq!(relay.get(&token, "/api/me").await.status, status, "{subject}");
+        assert_eq!(
+            relay.get(&token, "/api/me").await.status,
+            status,
+            "{subject}"
+        );
     }
     assert_eq!(relay.sign_up(&invite["code"], "mallory").await, 410);
 }
@@ -297,7 +520,12 @@ async fn another_identity_ends_the_tokens_and_invites_of_the_previous_one() {
 async fn doctor_suggests_no_connecting_while_the_issuer_is_wrong() {
     let setup = Setup::start().await;
     setup.relay.user("grace", "admin", &[]).await;
-    setup.provider.describe(&json!({"issuer": "https://other.example.com"}));
+    setup
+        .provider
+        .describe(&json!({"issuer": "https://other.example.com"}));
     let doctor = setup.relay.ctl_with(&["doctor"], &[]).await.stdout;
-    assert!(doctor.contains("deactivate EMAIL") && !doctor.contains("connect EMAIL"), "{doctor}");
+    assert!(
+        doctor.contains("deactivate EMAIL") && !doctor.contains("connect EMAIL"),
+        "{doctor}"
+    );
 }

@@ -19,19 +19,29 @@ fn attribute<'a>(tag: &'a str, name: &str) -> Option<&'a str> {
 /// Where a page sends the browser, if that is the provider.
 pub fn authorization(page: &RawResponse) -> Option<Authorization> {
     let text = page.text();
-    let link =
-        text.split('<').filter_map(|tag| attribute(tag, "href")).find(|link| link.contains("/authorize?"))?;
-    Some(Authorization(link.replace("&amp;", "&").parse().expect("a URL")))
+    let link = text
+        .split('<')
+        .filter_map(|tag| attribute(tag, "href"))
+        .find(|link| link.contains("/authorize?"))?;
+    Some(Authorization(
+        link.replace("&amp;", "&").parse().expect("a URL"),
+    ))
 }
 
 impl Browser {
     pub fn new(inspector: SocketAddr) -> Self {
-        Self { inspector, cookies: BTreeMap::new() }
+        Self {
+            inspector,
+            cookies: BTreeMap::new(),
+        }
     }
 
     async fn send(&mut self, method: &str, path: &str, body: &str) -> RawResponse {
-        let cookies: Vec<String> =
-            self.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        let cookies: Vec<String> = self
+            .cookies
+            .iter()
+            .map(|(name, value)| format!("{name}={value}"))
+            .collect();
         let headers = [
             ("Host", "hooks.example.com"),
             ("Origin", "https://hooks.example.com"),
@@ -40,12 +50,21 @@ impl Browser {
             ("Cookie", &cookies.join("; ")),
         ];
         let mut connection = RawConnection::connect(self.inspector).await;
-        connection.send(&request(method, path, &headers, body.as_bytes())).await.expect("sent");
-        let response = connection.recv_within(TIMEOUT, Body::Declared).await.expect("a response");
+        connection
+            .send(&request(method, path, &headers, body.as_bytes()))
+            .await
+            .expect("sent");
+        let response = connection
+            .recv_within(TIMEOUT, Body::Declared)
+            .await
+            .expect("a response");
         for cookie in response.head.header_all("set-cookie") {
             let cookie = String::from_utf8_lossy(cookie);
-            let (name, value) =
-                cookie.split(';').next().and_then(|pair| pair.split_once('=')).expect("a cookie");
+            let (name, value) = cookie
+                .split(';')
+                .next()
+                .and_then(|pair| pair.split_once('='))
+                .expect("a cookie");
             self.cookies.insert(name.to_owned(), value.to_owned());
         }
         self.cookies.retain(|_, value| !value.is_empty());
@@ -57,15 +76,20 @@ impl Browser {
     }
 
     pub async fn post(&mut self, path: &str, fields: &[(&str, &str)]) -> RawResponse {
-        let body = url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
+        let body = url::form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(fields)
+            .finish();
         self.send("POST", path, &body).await
     }
 
     pub async fn csrf_token(&mut self) -> String {
         let page = self.get("/me").await.text();
-        attribute(page.split_once("name=\"csrf_token\"").expect("a form").1, "value")
-            .expect("a token")
-            .to_owned()
+        attribute(
+            page.split_once("name=\"csrf_token\"").expect("a form").1,
+            "value",
+        )
+        .expect("a token")
+        .to_owned()
     }
 
     /// Submits a page's form for single sign-on, with its own values and those that the user has `typed`.
@@ -75,11 +99,18 @@ impl Browser {
             .split("<form")
             .skip(1)
             .filter_map(|rest| Some((attribute(rest, "action")?, rest.split_once("</form>")?.0)));
-        let (action, form) =
-            forms.find(|(action, _)| action.contains("oidc")).unwrap_or_else(|| panic!("no form in {text}"));
-        let own = form.split('<').filter_map(|tag| attribute(tag, "name").zip(attribute(tag, "value")));
+        let (action, form) = forms
+            .find(|(action, _)| action.contains("oidc"))
+            .unwrap_or_else(|| panic!("no form in {text}"));
+        let own = form
+            .split('<')
+            .filter_map(|tag| attribute(tag, "name").zip(attribute(tag, "value")));
         let fields: BTreeMap<_, _> = own.chain(typed.iter().copied()).collect();
-        self.post(action.split('#').next().unwrap_or(action), &Vec::from_iter(fields)).await
+        self.post(
+            action.split('#').next().unwrap_or(action),
+            &Vec::from_iter(fields),
+        )
+        .await
     }
 
     /// Opens a page, and submits its form for single sign-on.

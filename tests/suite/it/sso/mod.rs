@@ -42,15 +42,24 @@ inspector:
 ",
             server.url("")
         );
-        Self { relay: Relay::start(&settings).await, provider: Provider::on(server) }
+        Self {
+            relay: Relay::start(&settings).await,
+            provider: Provider::on(server),
+        }
     }
 
     /// Replaces a text in `hooks.yaml`, and reloads the inspector.
     async fn reload(&self, old: &str, new: &str) {
-        let Relay { config, inspector, .. } = &self.relay;
+        let Relay {
+            config, inspector, ..
+        } = &self.relay;
         let reloads = || inspector.logs().matches("configuration read again").count();
         let before = reloads();
-        config.rewrite(&std::fs::read_to_string(config.path()).expect("the file").replace(old, new));
+        config.rewrite(
+            &std::fs::read_to_string(config.path())
+                .expect("the file")
+                .replace(old, new),
+        );
         inspector.signal(Signal::Hup);
         until(TIMEOUT, "the reload", async || reloads() > before).await;
     }
@@ -63,8 +72,14 @@ inspector:
 
     /// Returns the path of a new invite.
     async fn invite(&self, token: &str, role: &str) -> String {
-        let invite = self.relay.call(token, "POST", "/api/invites", json!({"role": role})).await;
-        format!("/signup?code={}", invite.json()["code"].as_str().expect("a code"))
+        let invite = self
+            .relay
+            .call(token, "POST", "/api/invites", json!({"role": role}))
+            .await;
+        format!(
+            "/signup?code={}",
+            invite.json()["code"].as_str().expect("a code")
+        )
     }
 
     /// Goes from a page to the provider and back, in a new browser. `changes` apply to Ada's claims.
@@ -79,17 +94,26 @@ inspector:
     /// As [`Self::visit`], where that must succeed.
     async fn sign_in(&self, path: &str, changes: &Value) -> Browser {
         let (mut browser, response) = self.visit(path, changes).await;
-        assert!(browser.is_signed_in().await, "{changes}: {}", response.text());
+        assert!(
+            browser.is_signed_in().await,
+            "{changes}: {}",
+            response.text()
+        );
         browser
     }
 
     /// Ada joins as an administrator.
     async fn ada(&self) -> Browser {
-        self.sign_in(&self.invite(ADMIN, "admin").await, &json!({})).await
+        self.sign_in(&self.invite(ADMIN, "admin").await, &json!({}))
+            .await
     }
 
     async fn count(&self, rows: &str) -> i64 {
-        self.relay.db.query_one(&format!("select count(*) from {rows}"), &[]).await.get(0)
+        self.relay
+            .db
+            .query_one(&format!("select count(*) from {rows}"), &[])
+            .await
+            .get(0)
     }
 
     /// The callback creates no session, and the audit log records why. Returns the page.
@@ -103,7 +127,11 @@ inspector:
             response.status
         );
         assert_eq!(self.count("sessions").await, before.0, "{case}: sessions");
-        assert_eq!(self.count(rejections).await, before.1 + 1, "{case}: audit entries");
+        assert_eq!(
+            self.count(rejections).await,
+            before.1 + 1,
+            "{case}: audit entries"
+        );
         response.text()
     }
 }

@@ -31,7 +31,9 @@ async fn invalid_id_token_creates_no_session() {
         let mut browser = setup.browser().await;
         let started = browser.start("/login", &[]).await;
         provider.issue(&started, &changes);
-        setup.assert_rejected(&changes.to_string(), &mut browser, &started.callback()).await;
+        setup
+            .assert_rejected(&changes.to_string(), &mut browser, &started.callback())
+            .await;
     }
     for case in ["another key", "none", "EdDSA"] {
         let mut browser = setup.browser().await;
@@ -42,10 +44,17 @@ async fn invalid_id_token_creates_no_session() {
             algorithm => format!("{}.", unsigned(algorithm, "first", &claims)),
         };
         provider.server.respond("/token", tokens(&token));
-        setup.assert_rejected(case, &mut browser, &started.callback()).await;
+        setup
+            .assert_rejected(case, &mut browser, &started.callback())
+            .await;
     }
     setup.sign_in("/login", &json!({"exp": now() - 1})).await;
-    setup.sign_in("/login", &json!({"aud": ["another", "hooks"], "azp": "hooks"})).await;
+    setup
+        .sign_in(
+            "/login",
+            &json!({"aud": ["another", "hooks"], "azp": "hooks"}),
+        )
+        .await;
 }
 
 #[tokio::test]
@@ -64,25 +73,41 @@ async fn callback_works_once_and_only_in_the_browser_that_started() {
     ] {
         let mut browser = setup.browser().await;
         let started = browser.start("/login", &[]).await;
-        let (token, state) = (setup.provider.issue(&started, &json!({})), started.get("state"));
+        let (token, state) = (
+            setup.provider.issue(&started, &json!({})),
+            started.get("state"),
+        );
         let mut callback = started.callback();
         match case {
             "no cookie" => browser.cookies.clear(),
             "another cookie" => _ = browser.start("/login", &[]).await,
             "wrong state" => callback.push('0'),
             "no state" => callback = format!("/login/oidc?code={CODE}"),
-            "token in the query" => callback = format!("/login/oidc?state={state}&id_token={token}"),
-            "late" => _ = setup.relay.db.execute("update oidc_requests set expires_at = now()", &[]).await,
+            "token in the query" => {
+                callback = format!("/login/oidc?state={state}&id_token={token}")
+            }
+            "late" => {
+                _ = setup
+                    .relay
+                    .db
+                    .execute("update oidc_requests set expires_at = now()", &[])
+                    .await
+            }
             "second use" => assert!(browser.clone().get(&callback).await.status < 400),
             _ => {
-                callback =
-                    format!("/login/oidc?state={state}&error=access_denied&error_description=call-mallory")
+                callback = format!(
+                    "/login/oidc?state={state}&error=access_denied&error_description=call-mallory"
+                )
             }
         }
         let page = setup.assert_rejected(case, &mut browser, &callback).await;
         assert_eq!(page.contains("access_denied"), case == "error");
-        let audit: String =
-            setup.relay.db.query_one("select json_agg(audit)::text from audit", &[]).await.get(0);
+        let audit: String = setup
+            .relay
+            .db
+            .query_one("select json_agg(audit)::text from audit", &[])
+            .await
+            .get(0);
         let written = page + &audit + &setup.relay.inspector.logs();
         for hidden in [CODE, CLIENT_SECRET, &state, &token, "call-mallory"] {
             assert!(!written.contains(hidden), "{case}: {hidden}");
@@ -94,17 +119,34 @@ async fn callback_works_once_and_only_in_the_browser_that_started() {
 async fn exchange_proves_the_client_and_leads_only_to_our_pages() {
     let setup = Setup::start().await;
     setup.ada().await;
-    for (next, expected) in [("/events?source=one", "/events?source=one"), ("//evil.example", "/")] {
+    for (next, expected) in [
+        ("/events?source=one", "/events?source=one"),
+        ("//evil.example", "/"),
+    ] {
         let mut browser = setup.browser().await;
         let started = browser.start("/login", &[("next", next)]).await;
         setup.provider.issue(&started, &json!({}));
-        assert_eq!(browser.get(&started.callback()).await.header("location"), Some(expected));
+        assert_eq!(
+            browser.get(&started.callback()).await.header("location"),
+            Some(expected)
+        );
 
-        let exchange = setup.provider.server.requests_to("/token").pop().expect("an exchange");
+        let exchange = setup
+            .provider
+            .server
+            .requests_to("/token")
+            .pop()
+            .expect("an exchange");
         let verifier = parameter(&exchange.body, "code_verifier");
-        assert_eq!(started.get("code_challenge"), encode(Sha256::digest(&verifier)));
+        assert_eq!(
+            started.get("code_challenge"),
+            encode(Sha256::digest(&verifier))
+        );
         assert!(!started.0.as_str().contains(&verifier));
-        let basic = format!("Basic {}", BASE64_STANDARD.encode("hooks:secret%3Aof%2Bthe%2Fclient"));
+        let basic = format!(
+            "Basic {}",
+            BASE64_STANDARD.encode("hooks:secret%3Aof%2Bthe%2Fclient")
+        );
         assert_eq!(exchange.header("authorization"), Some(basic.as_str()));
     }
     assert_eq!(setup.provider.server.requests_to(DISCOVERY).len(), 1);
@@ -113,10 +155,15 @@ async fn exchange_proves_the_client_and_leads_only_to_our_pages() {
 #[tokio::test]
 async fn client_secret_is_in_the_body_if_the_provider_accepts_only_that() {
     let setup = Setup::start().await;
-    setup.provider.describe(&json!({"token_endpoint_auth_methods_supported": ["client_secret_post"]}));
+    setup
+        .provider
+        .describe(&json!({"token_endpoint_auth_methods_supported": ["client_secret_post"]}));
     setup.ada().await;
     assert_eq!(
-        parameter(&setup.provider.server.requests_to("/token")[0].body, "client_secret"),
+        parameter(
+            &setup.provider.server.requests_to("/token")[0].body,
+            "client_secret"
+        ),
         CLIENT_SECRET
     );
 }
@@ -130,7 +177,10 @@ async fn new_key_is_fetched_but_not_for_every_token() {
     for id in ["second", "invented"] {
         let mut browser = setup.browser().await;
         let started = browser.start("/login", &[]).await;
-        provider.server.respond("/token", tokens(&signed(&key, id, &provider.claims(&started, &json!({})))));
+        provider.server.respond(
+            "/token",
+            tokens(&signed(&key, id, &provider.claims(&started, &json!({})))),
+        );
         browser.get(&started.callback()).await;
         assert_eq!(browser.is_signed_in().await, id == "second", "{id}");
     }
@@ -154,15 +204,24 @@ async fn token_endpoint_can_neither_redirect_nor_send_too_much() {
     for status in [302, 307] {
         let mut browser = setup.browser().await;
         let started = browser.start("/login", &[]).await;
-        server.respond("/token", Script::status(status).header("Location", server.url("/elsewhere")));
-        setup.assert_rejected("redirect", &mut browser, &started.callback()).await;
+        server.respond(
+            "/token",
+            Script::status(status).header("Location", server.url("/elsewhere")),
+        );
+        setup
+            .assert_rejected("redirect", &mut browser, &started.callback())
+            .await;
     }
     assert!(server.requests_to("/elsewhere").is_empty());
 
     let mut browser = setup.browser().await;
     let started = browser.start("/login", &[]).await;
-    setup.provider.issue(&started, &json!({"padding": "x".repeat(1 << 20)}));
-    setup.assert_rejected("too large", &mut browser, &started.callback()).await;
+    setup
+        .provider
+        .issue(&started, &json!({"padding": "x".repeat(1 << 20)}));
+    setup
+        .assert_rejected("too large", &mut browser, &started.callback())
+        .await;
 }
 
 #[tokio::test]
@@ -173,7 +232,11 @@ async fn discovery_needs_a_trusted_certificate_the_same_issuer_and_https() {
     let invite = setup.invite(ADMIN, "admin").await;
     let assert_stops = async |mut browser: Browser, reason: &str| {
         let page = browser.press(&invite, &[]).await;
-        assert!(authorization(&page).is_none() && page.text().contains(reason), "{reason}: {}", page.text());
+        assert!(
+            authorization(&page).is_none() && page.text().contains(reason),
+            "{reason}: {}",
+            page.text()
+        );
     };
     assert_stops(setup.browser().await, "certificate").await;
     assert!(setup.provider.server.requests().is_empty());
@@ -182,8 +245,19 @@ async fn discovery_needs_a_trusted_certificate_the_same_issuer_and_https() {
         .config(setup.relay.config.path())
         .envs([setup.relay.db.env_for("inspector")])
         .env("HOOKS_SECRET_KEYS", KEYS)
-        .env("SSL_CERT_FILE", setup.relay.config.add_file("ca.pem", pem).display().to_string());
-    let (with_slash, plain) = (setup.provider.server.url("/"), "http://id.example.com/authorize");
+        .env(
+            "SSL_CERT_FILE",
+            setup
+                .relay
+                .config
+                .add_file("ca.pem", pem)
+                .display()
+                .to_string(),
+        );
+    let (with_slash, plain) = (
+        setup.provider.server.url("/"),
+        "http://id.example.com/authorize",
+    );
     for (changes, reason) in [
         (json!({"issuer": with_slash}), with_slash.as_str()),
         (json!({"authorization_endpoint": plain}), "HTTPS"),
@@ -210,7 +284,10 @@ async fn silent_provider_delays_only_those_who_sign_in() {
     server.respond(DISCOVERY, Script::hang());
     server.clear();
     let second = relay.another("inspector", KEYS).await;
-    assert!(server.requests().is_empty(), "the start does not need the provider");
+    assert!(
+        server.requests().is_empty(),
+        "the start does not need the provider"
+    );
 
     let mut waiting = tokio::task::JoinSet::new();
     for _ in 0..12 {
@@ -227,7 +304,10 @@ async fn silent_provider_delays_only_those_who_sign_in() {
     assert!(ada.is_signed_in().await);
     relay.store("one", &[], b"{}").await;
     for inspector in [&relay.inspector, &second] {
-        assert_eq!(get(inspector.admin().await, "/readyz", &[]).await.status, 200);
+        assert_eq!(
+            get(inspector.admin().await, "/readyz", &[]).await.status,
+            200
+        );
     }
     for page in waiting.join_all().await {
         assert!(

@@ -24,26 +24,40 @@ pub fn new_key() -> KeyPair {
 
 /// The header and the claims of a token.
 pub fn unsigned(algorithm: &str, key_id: &str, claims: &Value) -> String {
-    format!("{}.{}", encode(json!({"alg": algorithm, "kid": key_id}).to_string()), encode(claims.to_string()))
+    format!(
+        "{}.{}",
+        encode(json!({"alg": algorithm, "kid": key_id}).to_string()),
+        encode(claims.to_string())
+    )
 }
 
 pub fn signed(key: &KeyPair, key_id: &str, claims: &Value) -> String {
     let text = unsigned("EdDSA", key_id, claims);
-    format!("{text}.{}", encode(key.sign(text.as_bytes()).expect("a signature")))
+    format!(
+        "{text}.{}",
+        encode(key.sign(text.as_bytes()).expect("a signature"))
+    )
 }
 
 pub fn document(value: &Value) -> Script {
-    Script::status(200).header("Content-Type", "application/json").body(value.to_string())
+    Script::status(200)
+        .header("Content-Type", "application/json")
+        .body(value.to_string())
 }
 
 /// A response of the token endpoint.
 pub fn tokens(id_token: &str) -> Script {
-    document(&json!({"access_token": "access-of-the-provider", "token_type": "Bearer", "id_token": id_token}))
+    document(
+        &json!({"access_token": "access-of-the-provider", "token_type": "Bearer", "id_token": id_token}),
+    )
 }
 
 pub fn parameter(encoded: impl AsRef<[u8]>, name: &str) -> String {
     let found = url::form_urlencoded::parse(encoded.as_ref()).find(|(key, _)| key == name);
-    found.unwrap_or_else(|| panic!("no parameter {name}")).1.into_owned()
+    found
+        .unwrap_or_else(|| panic!("no parameter {name}"))
+        .1
+        .into_owned()
 }
 
 pub fn now() -> i64 {
@@ -74,7 +88,10 @@ impl Authorization {
 
 impl Provider {
     pub fn on(server: Receiver) -> Self {
-        let provider = Self { server, key: new_key() };
+        let provider = Self {
+            server,
+            key: new_key(),
+        };
         provider.describe(&json!({}));
         provider.publish(&provider.key, "first");
         provider
@@ -92,12 +109,14 @@ impl Provider {
             "subject_types_supported": ["public"],
             "id_token_signing_alg_values_supported": ["EdDSA", "none"],
         });
-        self.server.respond(DISCOVERY, document(&changed(usual, changes)));
+        self.server
+            .respond(DISCOVERY, document(&changed(usual, changes)));
     }
 
     pub fn publish(&self, key: &KeyPair, id: &str) {
         let key = json!({"kty": "OKP", "crv": "Ed25519", "use": "sig", "kid": id, "x": encode(key.public_key_raw())});
-        self.server.respond("/keys", document(&json!({"keys": [key]})));
+        self.server
+            .respond("/keys", document(&json!({"keys": [key]})));
     }
 
     /// Ada's valid claims, with these changes.

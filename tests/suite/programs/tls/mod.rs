@@ -12,7 +12,10 @@ struct Files(TempDir);
 impl Files {
     async fn create() -> Self {
         let files = Self(tempfile::tempdir().expect("a folder"));
-        files.shell(include_str!("certificates.sh")).await.expect_success();
+        files
+            .shell(include_str!("certificates.sh"))
+            .await
+            .expect_success();
         files
     }
 
@@ -22,7 +25,13 @@ impl Files {
 
     async fn shell(&self, script: &str) -> Output {
         let script = format!("cd '{}'\n{script}", self.path(""));
-        run("/bin/sh", &["-c", &script], &[("PATH", &search_path())], b"").await
+        run(
+            "/bin/sh",
+            &["-c", &script],
+            &[("PATH", &search_path())],
+            b"",
+        )
+        .await
     }
 }
 
@@ -35,7 +44,11 @@ type Expected<'a> = Result<(), &'a str>;
 
 #[track_caller]
 fn assert_outcome(output: &Output, expected: Expected<'_>, case: &str) {
-    let words: Vec<_> = output.stdout.split_whitespace().chain(output.stderr.split_whitespace()).collect();
+    let words: Vec<_> = output
+        .stdout
+        .split_whitespace()
+        .chain(output.stderr.split_whitespace())
+        .collect();
     let says_why = words.join(" ").contains(expected.err().unwrap_or_default());
     assert!(
         output.status.success() == expected.is_ok() && says_why,

@@ -10,27 +10,81 @@ const UNTRUSTED: Expected<'_> = Err("not signed by a trusted authority");
 /// The server's certificate, the modes, `sslrootcert`, whether psql connects, and what hooks does. `-` means none.
 const CASES: &[(&str, &str, &str, bool, Expected<'_>)] = &[
     ("-", "- disable allow prefer", "-", true, Ok(())),
-    ("-", "require verify-ca verify-full", "ca", false, Err("does not support TLS")),
+    (
+        "-",
+        "require verify-ca verify-full",
+        "ca",
+        false,
+        Err("does not support TLS"),
+    ),
     ("good", "- disable allow prefer require", "-", true, Ok(())),
-    ("good", "verify-ca verify-full", "-", false, Err("sslrootcert")),
-    ("good", "- allow prefer require verify-ca verify-full", "ca", true, Ok(())),
+    (
+        "good",
+        "verify-ca verify-full",
+        "-",
+        false,
+        Err("sslrootcert"),
+    ),
+    (
+        "good",
+        "- allow prefer require verify-ca verify-full",
+        "ca",
+        true,
+        Ok(()),
+    ),
     ("good", "disable", "ca", true, Err("has no effect")),
-    ("good", "require verify-ca verify-full", "self", false, UNTRUSTED),
+    (
+        "good",
+        "require verify-ca verify-full",
+        "self",
+        false,
+        UNTRUSTED,
+    ),
     // psql uses plain text here.
     ("good", "- allow prefer", "self", true, UNTRUSTED),
     ("elsewhere", "require verify-ca", "ca", true, Ok(())),
     ("elsewhere", "verify-ca", "self", false, UNTRUSTED),
-    ("elsewhere", "verify-full", "ca", false, Err("is not for this host")),
-    ("elsewhere", "verify-full", "elsewhere", false, Err("is not for this host")),
+    (
+        "elsewhere",
+        "verify-full",
+        "ca",
+        false,
+        Err("is not for this host"),
+    ),
+    (
+        "elsewhere",
+        "verify-full",
+        "elsewhere",
+        false,
+        Err("is not for this host"),
+    ),
     ("expired", "verify-ca", "ca", false, Err("has expired")),
     ("expired", "verify-ca", "expired", false, Err("has expired")),
-    ("self", "require verify-ca verify-full", "self", true, Ok(())),
+    (
+        "self",
+        "require verify-ca verify-full",
+        "self",
+        true,
+        Ok(()),
+    ),
     ("self", "require", "ca", false, Err("self-signed")),
     ("v1rsa", "- require", "-", true, Ok(())),
-    ("v1rsa", "require verify-ca verify-full", "ca", true, Err("reissue it by adding `-extfile")),
+    (
+        "v1rsa",
+        "require verify-ca verify-full",
+        "ca",
+        true,
+        Err("reissue it by adding `-extfile"),
+    ),
     ("v1rsa", "verify-ca", "v1rsa", false, Ok(())),
     ("v1rsa", "verify-ca", "v1", false, Err("version 1")),
-    ("nameless", "verify-full", "ca", true, Err("has no subject alternative name")),
+    (
+        "nameless",
+        "verify-full",
+        "ca",
+        true,
+        Err("has no subject alternative name"),
+    ),
     ("p521", "require", "-", true, Ok(())),
     ("p521", "verify-full", "ca521", true, Err("a P-521 key")),
 ];
@@ -38,8 +92,9 @@ const CASES: &[(&str, &str, &str, bool, Expected<'_>)] = &[
 async fn present(cluster: &Cluster, pem: &str) {
     let client = cluster.superuser_client("postgres").await;
     // The server copies the key, because it must own the file.
-    let copy =
-        format!("copy (select where false) to program 'umask 077; tee server.key < {pem} > server.crt'");
+    let copy = format!(
+        "copy (select where false) to program 'umask 077; tee server.key < {pem} > server.crt'"
+    );
     for sql in [copy.as_str(), "alter system set ssl = on"] {
         client.batch_execute(sql).await.expect(sql);
     }
@@ -64,7 +119,13 @@ async fn every_sslmode_is_compared_with_psql() {
             let case = format!("{certificate}, {url}");
             let theirs = run(&psql, &["-c", "select", &url], &[], b"").await;
             assert_eq!(theirs.status.success(), psql_connects, "{case}: {theirs:?}");
-            let ours = run("hooksctl", &["migrate", "--check"], &[("HOOKS_DATABASE_URL", &url)], b"").await;
+            let ours = run(
+                "hooksctl",
+                &["migrate", "--check"],
+                &[("HOOKS_DATABASE_URL", &url)],
+                b"",
+            )
+            .await;
             assert_outcome(&ours, expected, &case);
         }
     }

@@ -32,10 +32,15 @@ impl Stage {
     }
 
     async fn serve(&self, command: &str, port: u16) -> Service {
-        let launch = Launch::binary("/usr/bin/env").args(command.split(' ')).env("PATH", search_path());
+        let launch = Launch::binary("/usr/bin/env")
+            .args(command.split(' '))
+            .env("PATH", search_path());
         let server = launch.dir(self.files.path("")).terminal(200).start();
         until(TIMEOUT, command, async || {
-            TcpStream::connect(("127.0.0.1", port)).await.map(drop).map_err(|_| server.logs())
+            TcpStream::connect(("127.0.0.1", port))
+                .await
+                .map(drop)
+                .map_err(|_| server.logs())
         })
         .await;
         server
@@ -52,37 +57,64 @@ impl Stage {
             folders.concat()
         );
         std::fs::write(self.files.path("nginx.conf"), config).expect("written");
-        (port, self.serve("nginx -e stderr -p . -c nginx.conf", port).await)
+        (
+            port,
+            self.serve("nginx -e stderr -p . -c nginx.conf", port).await,
+        )
     }
 
     async fn openssl(&self, options: &str) -> (u16, Service) {
         let port = port::free();
         (
             port,
-            self.serve(&format!("openssl s_server -accept 127.0.0.1:{port} -cert good.pem {options}"), port)
-                .await,
+            self.serve(
+                &format!("openssl s_server -accept 127.0.0.1:{port} -cert good.pem {options}"),
+                port,
+            )
+            .await,
         )
     }
 
     async fn update(&self, option: &str, file: &str) -> Output {
-        self.relay.ctl_with(&["push", "update", "bank", option, &self.files.path(file)], &[]).await
+        self.relay
+            .ctl_with(
+                &["push", "update", "bank", option, &self.files.path(file)],
+                &[],
+            )
+            .await
     }
 
     async fn push(&self, port: u16, ca: &str) -> Output {
         self.relay
-            .ctl(&["push", "update", "bank", "--url", &url(port), "--cacert", &self.files.path(ca)])
+            .ctl(&[
+                "push",
+                "update",
+                "bank",
+                "--url",
+                &url(port),
+                "--cacert",
+                &self.files.path(ca),
+            ])
             .await;
         self.relay.ctl_with(&["push", "test", "bank"], &[]).await
     }
 
     async fn replay(&self, url: &str, trust: &[&str]) -> Output {
-        self.relay.ctl_with(&[&["replay", "demo/1", "--to", url], trust].concat(), &[]).await
+        self.relay
+            .ctl_with(&[&["replay", "demo/1", "--to", url], trust].concat(), &[])
+            .await
     }
 
     /// Both programs that send events must have this outcome.
     async fn expect(&self, port: u16, ca: &str, expected: Expected<'_>) {
-        assert_outcome(&self.push(port, ca).await, expected, &format!("push with {ca}"));
-        let replayed = self.replay(&url(port), &["--cacert", &self.files.path(ca)]).await;
+        assert_outcome(
+            &self.push(port, ca).await,
+            expected,
+            &format!("push with {ca}"),
+        );
+        let replayed = self
+            .replay(&url(port), &["--cacert", &self.files.path(ca)])
+            .await;
         assert_outcome(&replayed, expected, &format!("replay with {ca}"));
     }
 }
@@ -92,7 +124,10 @@ async fn listen() -> (u16, TcpListener) {
     (listener.local_addr().expect("an address").port(), listener)
 }
 
-async fn respond(mut stream: impl AsyncRead + AsyncWrite + Unpin, response: &[u8]) -> std::io::Result<usize> {
+async fn respond(
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
+    response: &[u8],
+) -> std::io::Result<usize> {
     stream.read_u8().await?;
     stream.write_all(response).await?;
     stream.read_to_end(&mut Vec::new()).await
@@ -105,17 +140,30 @@ async fn server_that_curl_accepts_works_or_the_cause_is_named() {
         ("v1rsa", "1.2", "v1rsa.crt", Ok(())),
         ("v1rsa", "1.3", "v1rsa.crt", Ok(())),
         ("v1", "1.3", "ca.crt", Err("version 1")),
-        ("nameless", "1.3", "ca.crt", Err("has no subject alternative name")),
+        (
+            "nameless",
+            "1.3",
+            "ca.crt",
+            Err("has no subject alternative name"),
+        ),
         ("p521", "1.3", "ca521.crt", Err("a P-521 key")),
         ("p521", "1.3", "p521.crt", Ok(())),
         ("ca521", "1.3", "ca521.crt", Err("P-256, P-384 or Ed25519")),
     ] {
-        let (port, _nginx) = stage.nginx(certificate, &format!("ssl_protocols TLSv{version};")).await;
-        stage.files.shell(&format!("curl -fsS --cacert {ca} {}", url(port))).await.expect_success();
+        let (port, _nginx) = stage
+            .nginx(certificate, &format!("ssl_protocols TLSv{version};"))
+            .await;
+        stage
+            .files
+            .shell(&format!("curl -fsS --cacert {ca} {}", url(port)))
+            .await
+            .expect_success();
         stage.expect(port, ca, expected).await;
     }
     let (port, _nginx) = stage.nginx("elsewhere", "").await;
-    stage.expect(port, "ca.crt", Err("is not for localhost")).await;
+    stage
+        .expect(port, "ca.crt", Err("is not for localhost"))
+        .await;
 
     let (port, _server) = stage.openssl("-alpn h2").await;
     stage.expect(port, "ca.crt", Err("only HTTP/2")).await;
@@ -125,10 +173,16 @@ async fn server_that_curl_accepts_works_or_the_cause_is_named() {
             tokio::spawn(respond(stream, &[0, 0, 0, 4, 0, 0, 0, 0, 0]));
         }
     });
-    assert_outcome(&stage.replay(&port.to_string(), &[]).await, Err("only HTTP/2"), "without TLS");
+    assert_outcome(
+        &stage.replay(&port.to_string(), &[]).await,
+        Err("only HTTP/2"),
+        "without TLS",
+    );
 
     let (port, _server) = stage.openssl("-Verify 1").await;
-    stage.expect(port, "ca.crt", Err("requires a client certificate")).await;
+    stage
+        .expect(port, "ca.crt", Err("requires a client certificate"))
+        .await;
 
     let (port, server) = stage.openssl("-tls1_2").await;
     let renegotiate = async {
@@ -145,15 +199,24 @@ async fn listed_certificate_with_another_key_is_rejected() {
     let stage = Stage::start().await;
     let forged = Err("fails a signature check");
     for &version in rustls::ALL_VERSIONS {
-        for (certificate, key, expected) in
-            [("v1.crt", "v1.key", Ok(())), ("v1.crt", "good.key", forged), ("good.crt", "v1.key", forged)]
-        {
+        for (certificate, key, expected) in [
+            ("v1.crt", "v1.key", Ok(())),
+            ("v1.crt", "good.key", forged),
+            ("good.crt", "v1.key", forged),
+        ] {
             let provider = rustls::crypto::ring::default_provider();
             let key = PrivateKeyDer::from_pem_file(stage.files.path(key)).expect("a key");
-            let chain =
-                vec![CertificateDer::from_pem_file(stage.files.path(certificate)).expect("a certificate")];
-            let identity =
-                CertifiedKey::new(chain, provider.key_provider.load_private_key(key).expect("supported"));
+            let chain = vec![
+                CertificateDer::from_pem_file(stage.files.path(certificate))
+                    .expect("a certificate"),
+            ];
+            let identity = CertifiedKey::new(
+                chain,
+                provider
+                    .key_provider
+                    .load_private_key(key)
+                    .expect("supported"),
+            );
             let config = rustls::ServerConfig::builder_with_provider(provider.into())
                 .with_protocol_versions(&[version])
                 .expect("supported")
@@ -172,7 +235,11 @@ async fn listed_certificate_with_another_key_is_rejected() {
                 }
             });
             stage.expect(port, certificate, expected).await;
-            assert_outcome(&stage.replay(&url(port), &["--insecure"]).await, expected, "--insecure");
+            assert_outcome(
+                &stage.replay(&url(port), &["--insecure"]).await,
+                expected,
+                "--insecure",
+            );
         }
     }
 }
@@ -180,16 +247,38 @@ async fn listed_certificate_with_another_key_is_rejected() {
 #[tokio::test]
 async fn one_file_can_hold_certificate_and_key_and_other_formats_name_their_conversion() {
     let stage = Stage::start().await;
-    let (port, _nginx) = stage.nginx("good", "ssl_client_certificate ca.crt; ssl_verify_client on;").await;
-    assert_outcome(&stage.push(port, "ca.pem").await, Err("400"), "no client certificate");
+    let (port, _nginx) = stage
+        .nginx(
+            "good",
+            "ssl_client_certificate ca.crt; ssl_verify_client on;",
+        )
+        .await;
+    assert_outcome(
+        &stage.push(port, "ca.pem").await,
+        Err("400"),
+        "no client certificate",
+    );
     stage.update("--cert", "v1.pem").await.expect_success();
     stage.push(port, "ca.pem").await.expect_success();
 
     let read = |name| std::fs::read_to_string(stage.files.path(name)).expect(name);
-    let id: String = stage.relay.db.query_one("select id from push_subscriptions", &[]).await.get(0);
+    let id: String = stage
+        .relay
+        .db
+        .query_one("select id from push_subscriptions", &[])
+        .await
+        .get(0);
     let change = json!({"tls": {"ca": read("ca.pem"), "cert": read("v1rsa.pem"), "key": "***"}});
-    let saved =
-        stage.relay.call(ADMIN, "PATCH", &format!("/api/push-subscriptions/{id}"), change).await.json();
+    let saved = stage
+        .relay
+        .call(
+            ADMIN,
+            "PATCH",
+            &format!("/api/push-subscriptions/{id}"),
+            change,
+        )
+        .await
+        .json();
     assert_eq!(
         saved["tls"],
         json!({"ca": read("ca.crt"), "cert": read("v1rsa.crt"), "key": "***"}),
@@ -204,11 +293,26 @@ async fn one_file_can_hold_certificate_and_key_and_other_formats_name_their_conv
         ("--cacert", "crl2pkcs7 -nocrl -certfile ca.crt"),
         ("--cacert", "crl2pkcs7 -nocrl -outform der -certfile ca.crt"),
     ] {
-        stage.files.shell(&format!("openssl {command} -out FILE")).await.expect_success();
+        stage
+            .files
+            .shell(&format!("openssl {command} -out FILE"))
+            .await
+            .expect_success();
         let error = stage.update(option, "FILE").await.stderr.replace('\n', " ");
-        let conversion = error.split('`').find(|part| part.starts_with("openssl")).expect(&error);
-        let password = if conversion.contains("pkcs12") { "-passin pass:" } else { "" };
-        stage.files.shell(&format!("{conversion} {password}")).await.expect_success();
+        let conversion = error
+            .split('`')
+            .find(|part| part.starts_with("openssl"))
+            .expect(&error);
+        let password = if conversion.contains("pkcs12") {
+            "-passin pass:"
+        } else {
+            ""
+        };
+        stage
+            .files
+            .shell(&format!("{conversion} {password}"))
+            .await
+            .expect_success();
         stage.update(option, "new.pem").await.expect_success();
     }
     stage.push(port, "new.pem").await.expect_success();
@@ -218,16 +322,24 @@ async fn one_file_can_hold_certificate_and_key_and_other_formats_name_their_conv
 async fn failed_recovery_names_the_host_and_the_cause() {
     let stage = Stage::start().await;
     let (untrusted, _nginx) = stage.nginx("good", "").await;
-    let causes =
-        [(untrusted, "the server's certificate is not signed"), (port::free(), "Connection refused")];
+    let causes = [
+        (untrusted, "the server's certificate is not signed"),
+        (port::free(), "Connection refused"),
+    ];
     let sources = causes.map(|(port, _)| {
-        let recover = format!("{{with: stripe, key: rk_test_1, api_url: 'https://127.0.0.1:{port}'}}");
+        let recover =
+            format!("{{with: stripe, key: rk_test_1, api_url: 'https://127.0.0.1:{port}'}}");
         format!("  pay{port}: {{verifier: stripe, secret: whsec_KEY, recover: {recover}}}\n")
     });
     let relay = stage.relay.restart(&sources.concat()).await;
     for (port, cause) in causes {
-        let output =
-            relay.ctl_on_database(&["sources", "recover", &format!("pay{port}"), "--since", "1h"]).await;
-        assert_outcome(&output, Err(&format!("127.0.0.1:{port} failed: {cause}")), "recover");
+        let output = relay
+            .ctl_on_database(&["sources", "recover", &format!("pay{port}"), "--since", "1h"])
+            .await;
+        assert_outcome(
+            &output,
+            Err(&format!("127.0.0.1:{port} failed: {cause}")),
+            "recover",
+        );
     }
 }

@@ -7,10 +7,10 @@ use crate::error::CommandError;
 use crate::output::printable;
 use anyhow::Result;
 use hooks_api::accounts::{
-    CreatedInvite, CreatedToken, DeactivateUserRequest, DeactivateUserResponse, Invite, InviteQuery, Me,
-    NewInvite, NewToken, OidcStatus, PairingCodes, PollPairingRequest, PollPairingResponse,
-    ResetPasswordRequest, StartPairingRequest, Token, TokenQuery, UpdateUserRequest, UpdatedUser, User,
-    UserQuery,
+    CreatedInvite, CreatedToken, DeactivateUserRequest, DeactivateUserResponse, Invite,
+    InviteQuery, Me, NewInvite, NewToken, OidcStatus, PairingCodes, PollPairingRequest,
+    PollPairingResponse, ResetPasswordRequest, StartPairingRequest, Token, TokenQuery,
+    UpdateUserRequest, UpdatedUser, User, UserQuery,
 };
 use hooks_core::Secret;
 use reqwest::{Method, Response, StatusCode};
@@ -22,12 +22,21 @@ impl Inspector {
     /// Starts signing in through a browser. Needs no token.
     pub async fn start_pairing(&self, request: &StartPairingRequest) -> Result<PairingCodes> {
         let response = self.pairing("start", request).await?;
-        self.parse(response.map_err(|rejection| self.explain_pairing(&rejection))?).await
+        self.parse(response.map_err(|rejection| self.explain_pairing(&rejection))?)
+            .await
     }
 
     /// Returns the token once the user has confirmed the code. Fails if it was denied or has expired.
     pub async fn poll_pairing(&self, device_code: &str) -> Result<Option<Secret>> {
-        match self.pairing("poll", &PollPairingRequest { device_code: device_code.to_owned() }).await? {
+        match self
+            .pairing(
+                "poll",
+                &PollPairingRequest {
+                    device_code: device_code.to_owned(),
+                },
+            )
+            .await?
+        {
             Ok(response) if response.status() == StatusCode::ACCEPTED => Ok(None),
             Ok(response) => match self.parse::<PollPairingResponse>(response).await?.token {
                 Some(token) => Ok(Some(token.into())),
@@ -38,32 +47,48 @@ impl Inspector {
         }
     }
 
-    async fn pairing(&self, step: &str, body: &impl Serialize) -> Result<Result<Response, Rejection>> {
-        let request = self.request_without_token(Method::POST, self.url(&["api", "auth", "device", step]));
-        self.try_send(request.timeout(JSON_TIMEOUT).json(body)).await
+    async fn pairing(
+        &self,
+        step: &str,
+        body: &impl Serialize,
+    ) -> Result<Result<Response, Rejection>> {
+        let request =
+            self.request_without_token(Method::POST, self.url(&["api", "auth", "device", step]));
+        self.try_send(request.timeout(JSON_TIMEOUT).json(body))
+            .await
     }
 
     /// The usual explanations are about tokens, and there is none yet.
     fn explain_pairing(&self, rejection: &Rejection) -> CommandError {
-        let (inspector, message) = (format!("the inspector at {}", self.base), &rejection.message);
+        let (inspector, message) = (
+            format!("the inspector at {}", self.base),
+            &rejection.message,
+        );
         match rejection.status.as_u16() {
-            status @ 300..400 => CommandError::failed(self.redirects(status, rejection.location.as_deref())),
+            status @ 300..400 => {
+                CommandError::failed(self.redirects(status, rejection.location.as_deref()))
+            }
             403 => CommandError::rejected(format!(
                 "{inspector}: the request was denied in the browser ({message})"
             )),
             410 => CommandError::rejected(format!(
                 "{inspector}: the code has expired ({message}); run `hooksctl login` again"
             )),
-            status @ (429 | 500..) => {
-                CommandError::unreachable(format!("{inspector} is unavailable ({status}): {message}"))
+            status @ (429 | 500..) => CommandError::unreachable(format!(
+                "{inspector} is unavailable ({status}): {message}"
+            )),
+            status => {
+                CommandError::failed(format!("{inspector} responded with {status}: {message}"))
             }
-            status => CommandError::failed(format!("{inspector} responded with {status}: {message}")),
         }
     }
 
     /// The token's account. `None` if the token belongs to no user or lacks the scope `account`.
     pub async fn me(&self) -> Result<Option<Me>> {
-        match self.try_send(self.api_request(Method::GET, self.url(&["api", "me"]))?).await? {
+        match self
+            .try_send(self.api_request(Method::GET, self.url(&["api", "me"]))?)
+            .await?
+        {
             Ok(response) => self.parse(response).await.map(Some),
             Err(rejection) if rejection.status == StatusCode::FORBIDDEN => Ok(None),
             Err(rejection) => Err(rejection.explain(self, "account")),
@@ -77,36 +102,72 @@ impl Inspector {
     /// The user with this id or email address.
     pub async fn find_user(&self, name: &str) -> Result<User> {
         if name.parse::<Uuid>().is_ok() {
-            return self.get(self.url(&["api", "users", name]), &format!("user {name}")).await;
+            return self
+                .get(self.url(&["api", "users", name]), &format!("user {name}"))
+                .await;
         }
-        let found =
-            self.users(&UserQuery::default())?.find(|user| user.email.eq_ignore_ascii_case(name)).await?;
+        let found = self
+            .users(&UserQuery::default())?
+            .find(|user| user.email.eq_ignore_ascii_case(name))
+            .await?;
         found.ok_or_else(|| {
-            let message = format!("there is no user `{}`; see `hooksctl users list`", printable(name));
+            let message = format!(
+                "there is no user `{}`; see `hooksctl users list`",
+                printable(name)
+            );
             CommandError::not_found(message).into()
         })
     }
 
-    pub async fn update_user(&self, user: &User, request: &UpdateUserRequest) -> Result<UpdatedUser> {
-        self.patch(self.user_url(user, &[]), request, &printable(&user.email)).await
+    pub async fn update_user(
+        &self,
+        user: &User,
+        request: &UpdateUserRequest,
+    ) -> Result<UpdatedUser> {
+        self.patch(self.user_url(user, &[]), request, &printable(&user.email))
+            .await
     }
 
     pub async fn deactivate_user(&self, user: &User) -> Result<DeactivateUserResponse> {
-        let request = DeactivateUserRequest { confirm: user.email.clone() };
-        self.post(self.user_url(user, &["deactivate"]), &request, &printable(&user.email)).await
+        let request = DeactivateUserRequest {
+            confirm: user.email.clone(),
+        };
+        self.post(
+            self.user_url(user, &["deactivate"]),
+            &request,
+            &printable(&user.email),
+        )
+        .await
     }
 
     pub async fn reactivate_user(&self, user: &User) -> Result<()> {
-        self.act(self.user_url(user, &["reactivate"]), &NoParameters {}, &printable(&user.email)).await
+        self.act(
+            self.user_url(user, &["reactivate"]),
+            &NoParameters {},
+            &printable(&user.email),
+        )
+        .await
     }
 
     pub async fn reset_password(&self, user: &User, password: &str) -> Result<()> {
-        let request = ResetPasswordRequest { new_password: password.to_owned() };
-        self.act(self.user_url(user, &["reset-password"]), &request, &printable(&user.email)).await
+        let request = ResetPasswordRequest {
+            new_password: password.to_owned(),
+        };
+        self.act(
+            self.user_url(user, &["reset-password"]),
+            &request,
+            &printable(&user.email),
+        )
+        .await
     }
 
     pub async fn connect_link(&self, user: &User) -> Result<CreatedInvite> {
-        self.post(self.user_url(user, &["connect-link"]), &NoParameters {}, &printable(&user.email)).await
+        self.post(
+            self.user_url(user, &["connect-link"]),
+            &NoParameters {},
+            &printable(&user.email),
+        )
+        .await
     }
 
     pub async fn oidc_status(&self) -> Result<OidcStatus> {
@@ -122,12 +183,14 @@ impl Inspector {
     }
 
     pub async fn create_invite(&self, request: &NewInvite) -> Result<CreatedInvite> {
-        self.post(self.url(&["api", "invites"]), request, "invites").await
+        self.post(self.url(&["api", "invites"]), request, "invites")
+            .await
     }
 
     /// `invite` is an id or a code. A code is as good as a password, so errors do not contain it.
     pub async fn revoke_invite(&self, invite: &str) -> Result<()> {
-        self.delete(self.url(&["api", "invites", invite]), "such invite").await
+        self.delete(self.url(&["api", "invites", invite]), "such invite")
+            .await
     }
 
     pub fn tokens(&self, query: &TokenQuery) -> Result<Pages<'_, Token>> {
@@ -135,18 +198,26 @@ impl Inspector {
     }
 
     pub async fn find_token(&self, id: Uuid) -> Result<Token> {
-        self.get(self.url(&["api", "tokens", &id.to_string()]), &format!("token {id}")).await
+        self.get(
+            self.url(&["api", "tokens", &id.to_string()]),
+            &format!("token {id}"),
+        )
+        .await
     }
 
     /// Creates a token without an owner. For a member, who may not do that, creates one that the member owns.
     pub async fn create_token(&self, request: &NewToken) -> Result<CreatedToken> {
         match self
-            .try_send(self.api_request(Method::POST, self.url(&["api", "tokens"]))?.json(request))
+            .try_send(
+                self.api_request(Method::POST, self.url(&["api", "tokens"]))?
+                    .json(request),
+            )
             .await?
         {
             Ok(response) => self.parse(response).await,
             Err(rejection) if rejection.status == StatusCode::FORBIDDEN => {
-                self.post(self.url(&["api", "me", "tokens"]), request, "tokens API").await
+                self.post(self.url(&["api", "me", "tokens"]), request, "tokens API")
+                    .await
             }
             Err(rejection) => Err(rejection.explain(self, "tokens API")),
         }
@@ -154,11 +225,17 @@ impl Inspector {
 
     pub async fn revoke_token(&self, id: Uuid) -> Result<()> {
         let url = self.url(&["api", "tokens", &id.to_string(), "revoke"]);
-        self.act(url, &NoParameters {}, &format!("token {id}")).await
+        self.act(url, &NoParameters {}, &format!("token {id}"))
+            .await
     }
 
     /// Revokes the token of this client.
     pub async fn revoke_own_token(&self) -> Result<()> {
-        self.act(self.url(&["api", "me", "tokens", "self", "revoke"]), &NoParameters {}, "your token").await
+        self.act(
+            self.url(&["api", "me", "tokens", "self", "revoke"]),
+            &NoParameters {},
+            "your token",
+        )
+        .await
     }
 }

@@ -12,7 +12,11 @@ impl Inspector {
     }
 
     pub async fn audit_entry(&self, id: i64) -> Result<AuditEvent> {
-        self.get(self.url(&["api", "audit", &id.to_string()]), &format!("audit entry {id}")).await
+        self.get(
+            self.url(&["api", "audit", &id.to_string()]),
+            &format!("audit entry {id}"),
+        )
+        .await
     }
 
     /// Passes the export to `write` as it arrives. There is no time limit, because an export can have any size.
@@ -23,7 +27,11 @@ impl Inspector {
     ) -> Result<()> {
         let url = self.query_url(&["api", "audit", "export"], query)?;
         let mut response = self.send(self.request(Method::GET, url)?, "audit").await?;
-        while let Some(chunk) = response.chunk().await.map_err(|error| unreachable(self, &error))? {
+        while let Some(chunk) = response
+            .chunk()
+            .await
+            .map_err(|error| unreachable(self, &error))?
+        {
             write(&chunk)?;
         }
         Ok(())

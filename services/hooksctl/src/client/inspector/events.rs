@@ -6,7 +6,9 @@ use anyhow::{Context, Result};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use hooks_api::events::{EventDetail, EventQuery, EventSummary, LiveEventQuery, ReplayResult, ReplayTargets};
+use hooks_api::events::{
+    EventDetail, EventQuery, EventSummary, LiveEventQuery, ReplayResult, ReplayTargets,
+};
 use reqwest::{Method, Response};
 
 impl Inspector {
@@ -16,23 +18,40 @@ impl Inspector {
 
     /// Opens the stream of new events. `after` is the last id of an earlier stream.
     pub async fn live_events(&self, after: Option<&str>) -> Result<Response> {
-        let query = LiveEventQuery { after: after.map(str::to_owned), ..LiveEventQuery::default() };
+        let query = LiveEventQuery {
+            after: after.map(str::to_owned),
+            ..LiveEventQuery::default()
+        };
         let url = self.query_url(&["api", "events", "live"], &query)?;
-        self.send(self.request(Method::GET, url)?, "live stream").await
+        self.send(self.request(Method::GET, url)?, "live stream")
+            .await
     }
 
     pub async fn event_detail(&self, source: &str, sequence: i64) -> Result<EventDetail> {
-        self.get(self.url(&["api", "events", source, &sequence.to_string()]), &about(source, sequence)).await
+        self.get(
+            self.url(&["api", "events", source, &sequence.to_string()]),
+            &about(source, sequence),
+        )
+        .await
     }
 
     /// Requests the body only if it is too large to be part of the event.
     pub async fn event_body(&self, event: &EventDetail) -> Result<Bytes> {
         let about = about(&event.source, event.sequence);
         if let Some(body) = &event.body {
-            return Ok(STANDARD.decode(body).with_context(|| format!("the body of {about}"))?.into());
+            return Ok(STANDARD
+                .decode(body)
+                .with_context(|| format!("the body of {about}"))?
+                .into());
         }
         self.download(
-            self.url(&["api", "events", &event.source, &event.sequence.to_string(), "body"]),
+            self.url(&[
+                "api",
+                "events",
+                &event.source,
+                &event.sequence.to_string(),
+                "body",
+            ]),
             &about,
         )
         .await

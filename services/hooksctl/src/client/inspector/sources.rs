@@ -22,15 +22,20 @@ pub enum RejectedLookup {
 
 impl Inspector {
     pub async fn sources(&self) -> Result<Vec<Source>> {
-        self.pages(&["api", "sources"], &NoParameters {}, "sources")?.all().await
+        self.pages(&["api", "sources"], &NoParameters {}, "sources")?
+            .all()
+            .await
     }
 
     pub async fn source(&self, name: &str) -> Result<Source> {
-        self.get(self.url(&["api", "sources", name]), &about(name)).await
+        self.get(self.url(&["api", "sources", name]), &about(name))
+            .await
     }
 
     pub async fn create_source(&self, new: &NewSource) -> Result<ChangedSource> {
-        let request = self.api_request(Method::POST, self.url(&["api", "sources"]))?.json(new);
+        let request = self
+            .api_request(Method::POST, self.url(&["api", "sources"]))?
+            .json(new);
         match self.try_send(request).await? {
             Ok(response) => self.parse(response).await,
             Err(mut rejection) => {
@@ -43,11 +48,21 @@ impl Inspector {
     }
 
     pub async fn update_source(&self, name: &str, change: &SourceChange) -> Result<ChangedSource> {
-        self.patch(self.url(&["api", "sources", name]), change, &about(name)).await
+        self.patch(self.url(&["api", "sources", name]), change, &about(name))
+            .await
     }
 
-    pub async fn set_source_secret(&self, name: &str, new: &NewSourceSecret) -> Result<ChangedSource> {
-        self.post(self.url(&["api", "sources", name, "secret"]), new, &about(name)).await
+    pub async fn set_source_secret(
+        &self,
+        name: &str,
+        new: &NewSourceSecret,
+    ) -> Result<ChangedSource> {
+        self.post(
+            self.url(&["api", "sources", name, "secret"]),
+            new,
+            &about(name),
+        )
+        .await
     }
 
     pub async fn delete_source(&self, name: &str) -> Result<ChangedSource> {
@@ -55,23 +70,43 @@ impl Inspector {
         self.parse(self.send(request, &about(name)).await?).await
     }
 
-    pub async fn request_recovery(&self, name: &str, request: &RecoveryRequest) -> Result<RequestedRecovery> {
-        self.post(self.url(&["api", "sources", name, "recover"]), request, &about(name)).await
+    pub async fn request_recovery(
+        &self,
+        name: &str,
+        request: &RecoveryRequest,
+    ) -> Result<RequestedRecovery> {
+        self.post(
+            self.url(&["api", "sources", name, "recover"]),
+            request,
+            &about(name),
+        )
+        .await
     }
 
     pub async fn recovery(&self, name: &str) -> Result<Recovery> {
-        let source: SourceDetail = self.get(self.url(&["api", "sources", name]), &about(name)).await?;
+        let source: SourceDetail = self
+            .get(self.url(&["api", "sources", name]), &about(name))
+            .await?;
         Ok(source.recovery.unwrap_or_default())
     }
 
     pub async fn listeners(&self, source: &str) -> Result<Vec<Listener>> {
-        let query = ListenerQuery { source: Some(source.to_owned()) };
-        self.pages(&["api", "listeners"], &query, "listeners")?.all().await
+        let query = ListenerQuery {
+            source: Some(source.to_owned()),
+        };
+        self.pages(&["api", "listeners"], &query, "listeners")?
+            .all()
+            .await
     }
 
-    pub async fn preview_filter(&self, source: &str, query: &FilterPreviewQuery) -> Result<FilterPreview> {
+    pub async fn preview_filter(
+        &self,
+        source: &str,
+        query: &FilterPreviewQuery,
+    ) -> Result<FilterPreview> {
         let url = self.query_url(&["api", "sources", source, "filter"], query)?;
-        self.get(url, &format!("source {}", printable(source))).await
+        self.get(url, &format!("source {}", printable(source)))
+            .await
     }
 
     /// The sources that rejected requests in the last hour. `None` unless the caller is an administrator.
@@ -83,8 +118,14 @@ impl Inspector {
     /// The rejected request with this id, or the newest one. Fails if the source does not record rejected requests.
     pub async fn rejected_request(&self, source: &str, id: Option<i64>) -> Result<RejectedLookup> {
         let (segment, about) = match id {
-            Some(id) => (id.to_string(), format!("rejected request {id} of source `{source}`")),
-            None => ("latest".to_owned(), format!("rejected request of source `{source}` from the last day")),
+            Some(id) => (
+                id.to_string(),
+                format!("rejected request {id} of source `{source}`"),
+            ),
+            None => (
+                "latest".to_owned(),
+                format!("rejected request of source `{source}` from the last day"),
+            ),
         };
         let url = self.url(&["api", "sources", source, "rejected", &segment]);
         match self.try_send(self.api_request(Method::GET, url)?).await? {

@@ -20,8 +20,12 @@ pub struct Target {
 impl Target {
     /// Parses a URL, or a short form for this machine: `3000`, `:3000/webhooks`, `localhost:3000/x`.
     pub fn parse(text: &str) -> Result<Self, CommandError> {
-        let bad =
-            |reason: &str| CommandError::usage(format!("--to is `{}`, {reason}; {EXAMPLES}", harmless(text)));
+        let bad = |reason: &str| {
+            CommandError::usage(format!(
+                "--to is `{}`, {reason}; {EXAMPLES}",
+                harmless(text)
+            ))
+        };
         let mut url = Url::parse(&spelled_out(text)).map_err(|_| bad("which is not a URL"))?;
         url.set_fragment(None);
         let route = Route::to(&url, Vec::new()).map_err(|error| bad(&format!("which {error}")))?;
@@ -70,9 +74,20 @@ pub fn spelled_out(text: &str) -> Cow<'_, str> {
     let local = text.strip_prefix(':').unwrap_or(text);
     let port = local.split(['/', '?']).next().unwrap_or_default();
     let is_port = !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit());
-    let has_port = || port.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    let has_port = || {
+        port.rsplit_once(':')
+            .is_some_and(|(_, port)| port.parse::<u16>().is_ok())
+    };
     if is_port {
-        format!("http://{}:{local}", if in_compose() { COMPOSE_HOST } else { "localhost" }).into()
+        format!(
+            "http://{}:{local}",
+            if in_compose() {
+                COMPOSE_HOST
+            } else {
+                "localhost"
+            }
+        )
+        .into()
     } else if !text.contains("://") && has_port() {
         format!("http://{text}").into()
     } else {
@@ -104,9 +119,22 @@ mod tests {
         assert_eq!(target.shown(), "http://localhost:3000/a%2Fb");
         assert_eq!(target.place(), "port 3000");
         let target = Target::parse("https://[::1]").expect("a URL");
-        assert_eq!((target.route.host.as_str(), target.route.port, target.route.tls), ("::1", 443, true));
-        assert_eq!((target.route.authority.as_str(), target.path().as_str()), ("[::1]", "/"));
-        assert_eq!(Target::parse("https://example.com").expect("a URL").place(), "example.com:443");
+        assert_eq!(
+            (
+                target.route.host.as_str(),
+                target.route.port,
+                target.route.tls
+            ),
+            ("::1", 443, true)
+        );
+        assert_eq!(
+            (target.route.authority.as_str(), target.path().as_str()),
+            ("[::1]", "/")
+        );
+        assert_eq!(
+            Target::parse("https://example.com").expect("a URL").place(),
+            "example.com:443"
+        );
     }
 
     #[test]
@@ -125,10 +153,24 @@ mod tests {
 
     #[test]
     fn error_for_an_invalid_target_names_the_option_and_no_secret() {
-        let wrong = ["", "webhooks", "localhost", "99999", "ftp://x", "http://", "http://user:hunter2@x"];
-        for text in wrong.into_iter().chain(["user:hunter2@x", "x?token=hunter2"]) {
+        let wrong = [
+            "",
+            "webhooks",
+            "localhost",
+            "99999",
+            "ftp://x",
+            "http://",
+            "http://user:hunter2@x",
+        ];
+        for text in wrong
+            .into_iter()
+            .chain(["user:hunter2@x", "x?token=hunter2"])
+        {
             let error = Target::parse(text).expect_err(text).to_string();
-            assert!(error.contains("--to") && !error.contains("hunter2"), "{error}");
+            assert!(
+                error.contains("--to") && !error.contains("hunter2"),
+                "{error}"
+            );
         }
     }
 }

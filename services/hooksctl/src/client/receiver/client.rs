@@ -46,7 +46,9 @@ pub enum TargetError {
     TimedOut(Duration),
     #[error("{0} does not speak HTTP/1.1: {1}")]
     NotHttp(String, String),
-    #[error("--insecure is for loopback and private addresses, and {0} is neither; use --cacert FILE")]
+    #[error(
+        "--insecure is for loopback and private addresses, and {0} is neither; use --cacert FILE"
+    )]
     NotLocal(IpAddr),
 }
 
@@ -54,7 +56,9 @@ impl TargetError {
     /// True if the target has not received the request, so that it can be sent again.
     pub fn is_unsent(&self) -> bool {
         match self {
-            TargetError::NotListening(_) | TargetError::Unreachable(..) | TargetError::Tls(..) => true,
+            TargetError::NotListening(_) | TargetError::Unreachable(..) | TargetError::Tls(..) => {
+                true
+            }
             TargetError::Closed(_)
             | TargetError::TimedOut(_)
             | TargetError::ClientCertificate(..)
@@ -80,9 +84,17 @@ impl Client {
     pub fn new(target: Target, limit: Duration, trust: &Trust) -> anyhow::Result<Self> {
         let route = target.route.clone();
         let trust = if route.tls { trust } else { &Trust::System };
-        let (connector, only_local) =
-            (Connector::new(trust.connector()?, None), matches!(trust, Trust::AnyLocal));
-        Ok(Self { target, limit, only_local, connector, route })
+        let (connector, only_local) = (
+            Connector::new(trust.connector()?, None),
+            matches!(trust, Trust::AnyLocal),
+        );
+        Ok(Self {
+            target,
+            limit,
+            only_local,
+            connector,
+            route,
+        })
     }
 
     pub fn target(&self) -> &Target {
@@ -104,21 +116,30 @@ impl Client {
         };
         let head = self.connector.head(request, &self.route);
         let exchange = timeout_at(deadline, hooks_http1::send(stream, &head, &request.body)).await;
-        let mut exchange = exchange.map_err(|_| TargetError::TimedOut(self.limit))?.map_err(|error| {
-            let place = self.target.place();
-            match (hooks_http1::client_certificate_problem(&error), error.kind()) {
-                (Some(problem), _) => TargetError::ClientCertificate(place, problem),
-                (_, ErrorKind::InvalidData) => TargetError::NotHttp(place, error.to_string()),
-                _ => TargetError::Closed(place),
-            }
-        })?;
+        let mut exchange = exchange
+            .map_err(|_| TargetError::TimedOut(self.limit))?
+            .map_err(|error| {
+                let place = self.target.place();
+                match (
+                    hooks_http1::client_certificate_problem(&error),
+                    error.kind(),
+                ) {
+                    (Some(problem), _) => TargetError::ClientCertificate(place, problem),
+                    (_, ErrorKind::InvalidData) => TargetError::NotHttp(place, error.to_string()),
+                    _ => TargetError::Closed(place),
+                }
+            })?;
         // The status is final, whatever happens to the body.
         let mut excerpt = Vec::new();
-        let body =
-            timeout_at(deadline, exchange.read_body(MAX_BODY_BYTES, &mut excerpt, MAX_EXCERPT_BYTES)).await;
+        let body = timeout_at(
+            deadline,
+            exchange.read_body(MAX_BODY_BYTES, &mut excerpt, MAX_EXCERPT_BYTES),
+        )
+        .await;
         let head = exchange.head.clone();
         if let Some(stream) = exchange.into_reusable(matches!(body, Ok(Ok(true)))) {
-            self.connector.keep(&self.route, Connection { stream, peer });
+            self.connector
+                .keep(&self.route, Connection { stream, peer });
         }
         Ok(TargetResponse { head, excerpt })
     }
@@ -127,17 +148,24 @@ impl Client {
         let (place, limit) = (self.target.place(), self.limit.as_secs_f64());
         let connecting = async {
             self.route.addresses = self.addresses().await?;
-            self.connector.connect(&self.route).await.map_err(|error| match error {
-                ConnectError::Tcp(_, error) if error.kind() == ErrorKind::ConnectionRefused => {
-                    TargetError::NotListening(place.clone())
-                }
-                ConnectError::Tcp(_, error) => TargetError::Unreachable(place.clone(), error.to_string()),
-                ConnectError::Tls(error) => TargetError::Tls(place.clone(), error),
-                other => TargetError::Unreachable(place.clone(), other.to_string()),
-            })
+            self.connector
+                .connect(&self.route)
+                .await
+                .map_err(|error| match error {
+                    ConnectError::Tcp(_, error) if error.kind() == ErrorKind::ConnectionRefused => {
+                        TargetError::NotListening(place.clone())
+                    }
+                    ConnectError::Tcp(_, error) => {
+                        TargetError::Unreachable(place.clone(), error.to_string())
+                    }
+                    ConnectError::Tls(error) => TargetError::Tls(place.clone(), error),
+                    other => TargetError::Unreachable(place.clone(), other.to_string()),
+                })
         };
         let connected = timeout_at(deadline, connecting).await;
-        connected.map_err(|_| TargetError::Unreachable(place, format!("no connection within {limit} s")))?
+        connected.map_err(|_| {
+            TargetError::Unreachable(place, format!("no connection within {limit} s"))
+        })?
     }
 
     /// The addresses to connect to. With `--insecure` only local ones count, because a name can resolve to any address.
@@ -145,11 +173,13 @@ impl Client {
         let (host, port) = (self.route.host.as_str(), self.route.port);
         if is_localhost(host) {
             // Of several errors the last one is returned, and IPv6 may be switched off.
-            return Ok([LOOPBACK[0], LOOPBACK[1], LOOPBACK[0]].map(|ip| SocketAddr::new(ip, port)).to_vec());
+            return Ok([LOOPBACK[0], LOOPBACK[1], LOOPBACK[0]]
+                .map(|ip| SocketAddr::new(ip, port))
+                .to_vec());
         }
         let found = lookup_host((host, port)).await;
-        let found =
-            found.map_err(|error| TargetError::Unreachable(self.target.place(), error.to_string()))?;
+        let found = found
+            .map_err(|error| TargetError::Unreachable(self.target.place(), error.to_string()))?;
         let (allowed, others): (Vec<_>, Vec<_>) =
             found.partition(|address| !self.only_local || is_local(address.ip()));
         match others.first() {
@@ -186,7 +216,11 @@ mod tests {
             ("::ffff:203.0.113.7", false),
             ("2001:db8::1", false),
         ] {
-            assert_eq!(is_local(address.parse().expect(address)), expected, "{address}");
+            assert_eq!(
+                is_local(address.parse().expect(address)),
+                expected,
+                "{address}"
+            );
         }
     }
 }

@@ -36,17 +36,27 @@ impl Trust {
 
 fn trusting_file(path: &Path) -> Result<TlsConnector, CommandError> {
     let bad = |reason: String| {
-        CommandError::usage(format!("--cacert names the file `{}`, which {reason}", path.display()))
+        CommandError::usage(format!(
+            "--cacert names the file `{}`, which {reason}",
+            path.display()
+        ))
     };
     let pem = std::fs::read(path).map_err(|error| bad(format!("cannot be read: {error}")))?;
     let ca = String::from_utf8_lossy(&pem);
-    Pem { ca: Some(&ca), ..Pem::default() }.connector().map_err(|error| {
+    Pem {
+        ca: Some(&ca),
+        ..Pem::default()
+    }
+    .connector()
+    .map_err(|error| {
         bad(hooks_http1::other_format(&pem).map_or_else(|| error.to_string(), str::to_owned))
     })
 }
 
 fn trusting_all(system: &TlsConnector) -> TlsConnector {
     let mut config = ClientConfig::clone(system.config());
-    config.dangerous().set_certificate_verifier(Arc::new(Lenient::accepting_all()));
+    config
+        .dangerous()
+        .set_certificate_verifier(Arc::new(Lenient::accepting_all()));
     TlsConnector::from(Arc::new(config))
 }

@@ -11,15 +11,23 @@ pub struct SleepAwareInstant {
 
 impl SleepAwareInstant {
     pub fn now() -> Self {
-        Self { steady: Instant::now(), wall: SystemTime::now() }
+        Self {
+            steady: Instant::now(),
+            wall: SystemTime::now(),
+        }
     }
 
     #[cfg(test)]
     pub fn before_now(time: Duration) -> Self {
-        Self { wall: SystemTime::now() - time, ..Self::now() }
+        Self {
+            wall: SystemTime::now() - time,
+            ..Self::now()
+        }
     }
 
     pub fn elapsed(self) -> Duration {
-        self.steady.elapsed().max(self.wall.elapsed().unwrap_or_default())
+        self.steady
+            .elapsed()
+            .max(self.wall.elapsed().unwrap_or_default())
     }
 }

@@ -63,15 +63,18 @@ impl Link {
         filter: Option<&Filter>,
     ) -> Result<Self> {
         let mut url = endpoint.url(&["subscribe", source]);
-        url.query_pairs_mut().append_pair("since", &since.to_string());
+        url.query_pairs_mut()
+            .append_pair("since", &since.to_string());
         let mut request = endpoint
             .request(reqwest::Method::GET, url)?
             .header(reqwest::header::ACCEPT, "text/event-stream")
             .header(reqwest::header::CACHE_CONTROL, "no-cache");
         if let Some(filter) = filter {
             // It can be too long for a URL. JSON allows the character DEL, but headers do not.
-            request =
-                request.header("x-hooks-where", filter.as_str().replace('\x7f', "\\u007f").into_bytes());
+            request = request.header(
+                "x-hooks-where",
+                filter.as_str().replace('\x7f', "\\u007f").into_bytes(),
+            );
         }
         let response = match tokio::time::timeout(HEAD_TIMEOUT, request.send()).await {
             Ok(response) => response.map_err(|error| unreachable(endpoint, &error))?,
@@ -85,11 +88,18 @@ impl Link {
             }
         };
         if response.status() != reqwest::StatusCode::OK {
-            return Err(Rejection::read(response).await.explain(endpoint, &format!("source `{source}`")));
+            return Err(Rejection::read(response)
+                .await
+                .explain(endpoint, &format!("source `{source}`")));
         }
         check_kind(endpoint, &response)?;
         let silence = keepalive(&response).mul_f64(2.5);
-        Ok(Self { source: source.to_owned(), response, parser: Parser::default(), silence })
+        Ok(Self {
+            source: source.to_owned(),
+            response,
+            parser: Parser::default(),
+            silence,
+        })
     }
 
     /// How long the connection may be silent before it counts as dead.
@@ -123,7 +133,11 @@ impl Link {
                     let cause = crate::client::cause(&error);
                     // A relay that stops does not end the response properly.
                     let is_closed = cause.contains("unexpected EOF");
-                    return Err(if is_closed { LinkEnd::Closed } else { LinkEnd::Broken(cause) });
+                    return Err(if is_closed {
+                        LinkEnd::Closed
+                    } else {
+                        LinkEnd::Broken(cause)
+                    });
                 }
                 Err(_) => {
                     let silent = started.elapsed();
@@ -138,7 +152,10 @@ impl Link {
 
 /// A page that responds to everything with 200 is not the service.
 fn check_kind(endpoint: &Endpoint, response: &reqwest::Response) -> Result<()> {
-    let kind = response.headers().get(reqwest::header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let kind = response
+        .headers()
+        .get(reqwest::header::CONTENT_TYPE)
+        .and_then(|value| value.to_str().ok());
     if kind.is_some_and(|kind| kind.starts_with("text/event-stream")) {
         return Ok(());
     }
@@ -152,7 +169,10 @@ fn check_kind(endpoint: &Endpoint, response: &reqwest::Response) -> Result<()> {
 }
 
 fn keepalive(response: &reqwest::Response) -> Duration {
-    let announced = response.headers().get("x-hooks-keepalive").and_then(|value| value.to_str().ok());
+    let announced = response
+        .headers()
+        .get("x-hooks-keepalive")
+        .and_then(|value| value.to_str().ok());
     let seconds = announced.and_then(|text| text.trim().parse::<f64>().ok());
     match seconds {
         Some(seconds) if seconds > 0.0 && seconds <= 3600.0 => Duration::from_secs_f64(seconds),
@@ -176,7 +196,10 @@ fn parse_frame(source: &str, frame: Frame) -> Option<Part> {
             let source = if event.is_empty() { source } else { &event };
             Some(match Message::parse(source, id, &data) {
                 Ok(message) => Part::Message(Box::new(message)),
-                Err(error) => Part::Unreadable { sequence: id, reason: error.message },
+                Err(error) => Part::Unreadable {
+                    sequence: id,
+                    reason: error.message,
+                },
             })
         }
     }
@@ -189,11 +212,21 @@ mod tests {
     #[test]
     fn only_the_notice_of_filtered_events_moves_the_cursor() {
         let notice = |id, data: &str| {
-            parse_frame("demo", Frame::Message { id, event: NOTICE_EVENT.to_owned(), data: data.to_owned() })
+            parse_frame(
+                "demo",
+                Frame::Message {
+                    id,
+                    event: NOTICE_EVENT.to_owned(),
+                    data: data.to_owned(),
+                },
+            )
         };
         let filtered = r#"{"reason":"filtered","count":2,"first":3,"last":8,"body":"@none"}"#;
         let start = r#"{"reason":"start","count":0,"body":"@none"}"#;
-        assert!(matches!(notice(Some(9), filtered), Some(Part::Filtered { last: 9 })));
+        assert!(matches!(
+            notice(Some(9), filtered),
+            Some(Part::Filtered { last: 9 })
+        ));
         for (id, data) in [(None, filtered), (Some(9), start), (Some(9), "nonsense")] {
             assert!(notice(id, data).is_none(), "{data}");
         }
@@ -201,10 +234,17 @@ mod tests {
 
     #[test]
     fn unknown_comments_are_ignored() {
-        for text in
-            ["", "skipped", "skipped x stale events 1..2", "skipped 3 stale events 5-9", "lost 1 events 1..1"]
-        {
-            assert!(parse_frame("demo", Frame::Comment(text.to_owned())).is_none(), "{text}");
+        for text in [
+            "",
+            "skipped",
+            "skipped x stale events 1..2",
+            "skipped 3 stale events 5-9",
+            "lost 1 events 1..1",
+        ] {
+            assert!(
+                parse_frame("demo", Frame::Comment(text.to_owned())).is_none(),
+                "{text}"
+            );
         }
     }
 }

@@ -48,7 +48,8 @@ pub struct Message {
 impl Message {
     /// Parses the JSON of an event. `id` is the sequence from the stream, if it has one.
     pub fn parse(source: &str, id: Option<i64>, raw: &str) -> Result<Self, FieldError> {
-        let event: Event<'_> = serde_json::from_str(raw).map_err(|error| format!("not an event: {error}"))?;
+        let event: Event<'_> =
+            serde_json::from_str(raw).map_err(|error| format!("not an event: {error}"))?;
         let body = match event.body {
             Body::Inline(bytes) => MessageBody::Inline(bytes.into_owned().into()),
             Body::Reference => MessageBody::Reference {
@@ -67,7 +68,10 @@ impl Message {
             method: event.method.into_owned(),
             path: event.path.into_owned(),
             headers: event.header_list.0.into_owned(),
-            locations: Locations::from_headers(&event.credential_headers, event.scheme_headers.into_owned()),
+            locations: Locations::from_headers(
+                &event.credential_headers,
+                event.scheme_headers.into_owned(),
+            ),
             body,
             body_sha256: event.body_sha256,
             raw: raw.to_owned(),
@@ -109,13 +113,20 @@ impl Message {
         if found.eq_ignore_ascii_case(&self.body_sha256) {
             return Ok(());
         }
-        Err(format!("its body has the SHA-256 {found}, not {} as stored", self.body_sha256).into())
+        Err(format!(
+            "its body has the SHA-256 {found}, not {} as stored",
+            self.body_sha256
+        )
+        .into())
     }
 
     /// The service's JSON with the source in front, for `--json`. It keeps members that this build does not know.
     pub fn to_json(&self) -> serde_json::Result<String> {
         let members = self.raw.trim_start().strip_prefix('{').unwrap_or(&self.raw);
-        Ok(format!(r#"{{"source":{},{members}"#, serde_json::to_string(&self.source)?))
+        Ok(format!(
+            r#"{{"source":{},{members}"#,
+            serde_json::to_string(&self.source)?
+        ))
     }
 
     /// An event with an empty body. The members of `changes` replace the defaults.
@@ -170,17 +181,35 @@ mod tests {
     fn json_has_the_source_and_keeps_unknown_members() {
         let message = parse(Some(3), json!({"later": 1})).expect("an event");
         let json: Value = serde_json::from_str(&message.to_json().expect("text")).expect("JSON");
-        assert_eq!((&json["source"], &json["later"]), (&json!("demo"), &json!(1)));
+        assert_eq!(
+            (&json["source"], &json["later"]),
+            (&json!("demo"), &json!(1))
+        );
     }
 
     #[test]
     fn body_reference_must_belong_to_the_source() {
-        let by_reference =
-            |path: &str| parse(Some(1), json!({"body": "@ref", "body_ref": path, "body_bytes": 5}));
+        let by_reference = |path: &str| {
+            parse(
+                Some(1),
+                json!({"body": "@ref", "body_ref": path, "body_bytes": 5}),
+            )
+        };
         let path = "/subscribe/demo/events/1/body";
         let good = by_reference(path).expect("an event");
-        assert_eq!(good.body, MessageBody::Reference { path: path.to_owned(), bytes: 5 });
-        for bad in ["http://elsewhere/", "//elsewhere/x", "/subscribe/demo/../../x", "/api/tokens"] {
+        assert_eq!(
+            good.body,
+            MessageBody::Reference {
+                path: path.to_owned(),
+                bytes: 5
+            }
+        );
+        for bad in [
+            "http://elsewhere/",
+            "//elsewhere/x",
+            "/subscribe/demo/../../x",
+            "/api/tokens",
+        ] {
             assert!(by_reference(bad).is_err(), "{bad}");
         }
     }

@@ -42,7 +42,11 @@ impl Parser {
             self.take_line(line.strip_suffix(b"\r").unwrap_or(&line));
         }
         self.line.extend_from_slice(bytes);
-        if self.line.len() > MAX_LINE_BYTES { Err(LineTooLong) } else { Ok(()) }
+        if self.line.len() > MAX_LINE_BYTES {
+            Err(LineTooLong)
+        } else {
+            Ok(())
+        }
     }
 
     /// The next complete frame.
@@ -103,25 +107,41 @@ mod tests {
     }
 
     fn message(id: Option<i64>, data: &str) -> Frame {
-        Frame::Message { id, event: "a".to_owned(), data: data.to_owned() }
+        Frame::Message {
+            id,
+            event: "a".to_owned(),
+            data: data.to_owned(),
+        }
     }
 
     #[test]
     fn frames_are_complete_wherever_the_bytes_are_cut() {
         // The format allows an empty line after a comment.
-        let stream = b"id:7\nevent:a\ndata:{\"x\":1}\n\n: old\n\n: new\nevent: a\r\ndata: y\r\n\r\n";
+        let stream =
+            b"id:7\nevent:a\ndata:{\"x\":1}\n\n: old\n\n: new\nevent: a\r\ndata: y\r\n\r\n";
         let comment = |text: &str| Frame::Comment(text.to_owned());
-        let expected =
-            vec![message(Some(7), "{\"x\":1}"), comment("old"), comment("new"), message(None, "y")];
+        let expected = vec![
+            message(Some(7), "{\"x\":1}"),
+            comment("old"),
+            comment("new"),
+            message(None, "y"),
+        ];
         assert_eq!(frames(&[stream]), expected);
         for cut in 0..stream.len() {
-            assert_eq!(frames(&[&stream[..cut], &stream[cut..]]), expected, "cut at {cut}");
+            assert_eq!(
+                frames(&[&stream[..cut], &stream[cut..]]),
+                expected,
+                "cut at {cut}"
+            );
         }
     }
 
     #[test]
     fn id_without_data_is_dropped() {
-        assert_eq!(frames(&[b"id:9\n\nevent:a\ndata:x\n\n"]), vec![message(None, "x")]);
+        assert_eq!(
+            frames(&[b"id:9\n\nevent:a\ndata:x\n\n"]),
+            vec![message(None, "x")]
+        );
         assert_eq!(frames(&[b"id:9"]), vec![]);
     }
 

@@ -79,7 +79,12 @@ impl Queue {
     /// Starts to read in the background.
     pub fn start(options: ReaderOptions, start: Start) -> Self {
         let (items, task) = spawn(options.clone(), start, false);
-        Self { options, replays: VecDeque::new(), items, task }
+        Self {
+            options,
+            replays: VecDeque::new(),
+            items,
+            task,
+        }
     }
 
     /// The next item, or `None` after [`Item::Stopped`].
@@ -121,7 +126,14 @@ fn spawn(
 ) -> (mpsc::Receiver<Sent>, tokio::task::JoinHandle<()>) {
     let (sender, items) = mpsc::channel(MAX_READ_AHEAD_ITEMS);
     let capacity = Arc::new(Semaphore::new(MAX_READ_AHEAD_BYTES));
-    let reader = Reader { options, position, has_connected, is_lost: false, sender, capacity };
+    let reader = Reader {
+        options,
+        position,
+        has_connected,
+        is_lost: false,
+        sender,
+        capacity,
+    };
     let task = tokio::spawn(async move {
         // `None` means that the queue was dropped, so there is nobody to report to.
         let _ = reader.run().await;
@@ -143,7 +155,9 @@ impl Reader {
         loop {
             let reason = match self.connect().await {
                 Ok((link, connected)) => self.follow(link, connected).await?,
-                Err(error) if self.is_final(&error) => return self.send(Item::Stopped(error)).await,
+                Err(error) if self.is_final(&error) => {
+                    return self.send(Item::Stopped(error)).await;
+                }
                 Err(error) => format!("{error:#}"),
             };
             if !std::mem::replace(&mut self.is_lost, true) {
@@ -156,16 +170,32 @@ impl Reader {
     /// Requests the newest event first. This shows how many events are missing, and fixes the position of `latest`, so
     /// that nothing is missed between two connections.
     async fn connect(&mut self) -> Result<(Link, Connected)> {
-        let ReaderOptions { endpoint, source, filter, include_stale } = &self.options;
+        let ReaderOptions {
+            endpoint,
+            source,
+            filter,
+            include_stale,
+        } = &self.options;
         let newest = endpoint.newest(source).await?;
         let cursor = match self.position {
             Start::After(sequence) => sequence,
             Start::Latest => newest,
         };
         self.position = Start::After(cursor);
-        let since = if *include_stale { cursor.max(newest) } else { cursor };
+        let since = if *include_stale {
+            cursor.max(newest)
+        } else {
+            cursor
+        };
         let link = Link::open(endpoint, source, since, filter.as_ref()).await?;
-        Ok((link, Connected { cursor, newest, again: self.is_lost && self.has_connected }))
+        Ok((
+            link,
+            Connected {
+                cursor,
+                newest,
+                again: self.is_lost && self.has_connected,
+            },
+        ))
     }
 
     /// Passes everything on until the connection ends. Returns the reason for its end.
@@ -190,7 +220,12 @@ impl Reader {
         if newest <= cursor {
             return Some(Ok(()));
         }
-        let ReaderOptions { endpoint, source, filter, .. } = self.options.clone();
+        let ReaderOptions {
+            endpoint,
+            source,
+            filter,
+            ..
+        } = self.options.clone();
         // The stream starts at the newest event, so the server does not report what retention has deleted before it.
         let stored = match endpoint.ends(&source, &(cursor + 1..=newest), None).await {
             Ok(stored) => stored.map_or(newest + 1, |stored| *stored.start()),
@@ -198,7 +233,11 @@ impl Reader {
         };
         if cursor > 0 && stored > cursor + 1 {
             let (first, last) = (cursor + 1, stored - 1);
-            let gone = Comment::Gone(Missed { count: last.abs_diff(cursor), first, last });
+            let gone = Comment::Gone(Missed {
+                count: last.abs_diff(cursor),
+                first,
+                last,
+            });
             // Retention deletes the oldest events first. If this one is only erased, so are the others.
             match endpoint.is_erased(&source, first).await {
                 Ok(true) => {}
@@ -237,7 +276,10 @@ impl Reader {
                 }
                 let bytes = message.raw.len().clamp(1, MAX_READ_AHEAD_BYTES / 2) as u32;
                 let capacity = self.capacity.clone().acquire_many_owned(bytes).await.ok()?;
-                self.sender.send((Item::Message(message), Some(capacity))).await.ok()
+                self.sender
+                    .send((Item::Message(message), Some(capacity)))
+                    .await
+                    .ok()
             }
             Part::Unreadable { sequence, reason } => {
                 if let Some(sequence) = sequence {
@@ -271,8 +313,9 @@ impl Reader {
     /// unexpected response is final only before the first connection, because the address may be wrong. Later it may
     /// come from a hotel's network.
     fn is_final(&self, error: &anyhow::Error) -> bool {
-        let is_rejected =
-            error.is_exit(Exit::Rejected) || error.is_exit(Exit::NotFound) || error.is_exit(Exit::Usage);
+        let is_rejected = error.is_exit(Exit::Rejected)
+            || error.is_exit(Exit::NotFound)
+            || error.is_exit(Exit::Usage);
         is_rejected || (error.is_exit(Exit::Failure) && !self.has_connected)
     }
 

@@ -40,7 +40,8 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
 }
 
 async fn check(global: &Global, args: Args) -> Result<()> {
-    let connection = database::connect(ConnectionOptions::unhurried("hooksctl admin check-bodies")).await?;
+    let connection =
+        database::connect(ConnectionOptions::unhurried("hooksctl admin check-bodies")).await?;
     database::expect_schema(&connection).await?;
     let days = days(&connection, args.source.as_deref()).await?;
     let total: i64 = days.iter().map(|day| day.events).sum();
@@ -53,7 +54,10 @@ async fn check(global: &Global, args: Args) -> Result<()> {
     if global.json {
         json_line(&count)?;
     } else {
-        line(&format!("{} bodies checked, {} differ from their hash", count.checked, count.mismatches))?;
+        line(&format!(
+            "{} bodies checked, {} differ from their hash",
+            count.checked, count.mismatches
+        ))?;
     }
     match count.mismatches {
         0 => Ok(()),
@@ -71,8 +75,14 @@ struct Count {
 }
 
 async fn days(connection: &Connection, source: Option<&str>) -> Result<Vec<Day>> {
-    let days: Vec<Day> = connection.list(store::DAYS, &[]).await.map_err(database::failed)?;
-    Ok(days.into_iter().filter(|day| source.is_none_or(|source| day.source == source)).collect())
+    let days: Vec<Day> = connection
+        .list(store::DAYS, &[])
+        .await
+        .map_err(database::failed)?;
+    Ok(days
+        .into_iter()
+        .filter(|day| source.is_none_or(|source| day.source == source))
+        .collect())
 }
 
 async fn check_day(
@@ -96,7 +106,15 @@ async fn check_day(
             let (stored, recomputed): (&str, &str) = (row.get("stored"), row.get("found"));
             if stored != recomputed {
                 count.mismatches += 1;
-                report(screen, &Mismatch { source: &day.source, sequence: after, stored, recomputed })?;
+                report(
+                    screen,
+                    &Mismatch {
+                        source: &day.source,
+                        sequence: after,
+                        stored,
+                        recomputed,
+                    },
+                )?;
             }
         }
         screen.advance(rows.len() as u64);
@@ -108,7 +126,10 @@ async fn check_day(
 
 fn bounds(day: Date) -> Result<(OffsetDateTime, OffsetDateTime)> {
     let next = day.next_day().context("the last day of the calendar")?;
-    Ok((day.midnight().assume_offset(UtcOffset::UTC), next.midnight().assume_offset(UtcOffset::UTC)))
+    Ok((
+        day.midnight().assume_offset(UtcOffset::UTC),
+        next.midnight().assume_offset(UtcOffset::UTC),
+    ))
 }
 
 /// An event whose body does not have its stored hash.
@@ -124,7 +145,12 @@ fn report(screen: &Screen, mismatch: &Mismatch<'_>) -> Result<()> {
     if screen.json {
         return screen.line(&serde_json::to_string(mismatch)?);
     }
-    let Mismatch { source, sequence, stored, recomputed } = mismatch;
+    let Mismatch {
+        source,
+        sequence,
+        stored,
+        recomputed,
+    } = mismatch;
     screen.line(&format!(
         "mismatch source={source} sequence={sequence} stored={stored} recomputed={recomputed}"
     ))

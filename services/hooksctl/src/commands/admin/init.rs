@@ -54,10 +54,15 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     let hash = invite::hash(code.expose_secret());
     let seconds = args.expires_in.as_secs_f64();
     let create = async {
-        let row = connection.row(store::CREATE_ADMIN_INVITE, &[&id, &hash, &seconds, &args.force]).await?;
+        let row = connection
+            .row(
+                store::CREATE_ADMIN_INVITE,
+                &[&id, &hash, &seconds, &args.force],
+            )
+            .await?;
         if row.is_some() {
-            let entry =
-                Entry::new("invite.create", format!("invite:{id}")).details(json!({"role": Role::Admin}));
+            let entry = Entry::new("invite.create", format!("invite:{id}"))
+                .details(json!({"role": Role::Admin}));
             audit::record(&connection, &Actor::named("hooksctl admin init"), entry).await?;
         }
         Ok(row)
@@ -73,10 +78,17 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         })?;
     let until = rfc3339(row.get::<_, OffsetDateTime>("expires_at"));
     let mut link = inspector.for_browser().url(&["signup"]);
-    link.query_pairs_mut().append_pair("code", code.expose_secret());
+    link.query_pairs_mut()
+        .append_pair("code", code.expose_secret());
     if global.json {
         let (code, url) = (code.expose_secret(), link.as_str());
-        return json_line(&InviteJson { id, code, url, role: Role::Admin, expires_at: &until });
+        return json_line(&InviteJson {
+            id,
+            code,
+            url,
+            role: Role::Admin,
+            expires_at: &until,
+        });
     }
     note(&format!(
         "Open this link to create the first account. It is shown only once and valid until {until}:"

@@ -33,11 +33,17 @@ pub struct Args {
 }
 
 pub async fn run(args: Args) -> Result<()> {
-    let target =
-        Target::parse(&args.database).map_err(|error| CommandError::usage(format!("--database: {error}")))?;
-    let connection =
-        database::connect_to(&target, ConnectionOptions::service("hooksctl admin install-outbox")).await?;
+    let target = Target::parse(&args.database)
+        .map_err(|error| CommandError::usage(format!("--database: {error}")))?;
+    let connection = database::connect_to(
+        &target,
+        ConnectionOptions::service("hooksctl admin install-outbox"),
+    )
+    .await?;
     migrations::install_outbox(&connection, args.mover.as_deref()).await?;
-    note(&format!("The schema `hooks` is ready in {}", target.describe()));
+    note(&format!(
+        "The schema `hooks` is ready in {}",
+        target.describe()
+    ));
     Ok(())
 }

@@ -21,13 +21,17 @@ struct Summary {
 
 pub async fn run(global: &Global) -> Result<()> {
     let keyring = database::keyring()?;
-    let connection = database::connect(ConnectionOptions::unhurried("hooksctl admin reencrypt")).await?;
+    let connection =
+        database::connect(ConnectionOptions::unhurried("hooksctl admin reencrypt")).await?;
     database::expect_schema(&connection).await?;
-    let count = reseal_push(&connection, &keyring).await? + reseal_sources(&connection, &keyring).await?;
+    let count =
+        reseal_push(&connection, &keyring).await? + reseal_sources(&connection, &keyring).await?;
     match global.json {
         true => json_line(&Summary { reencrypted: count }),
         false => {
-            note(&format!("{count} encrypted again; all secrets use the first key now"));
+            note(&format!(
+                "{count} encrypted again; all secrets use the first key now"
+            ));
             Ok(())
         }
     }
@@ -39,19 +43,40 @@ const PUSH_COLUMNS: [&str; 3] = ["secret", "previous_secret", encrypted_settings
 /// Encrypts the signing secrets and settings of subscriptions with the first key. Returns how many subscriptions changed.
 async fn reseal_push(connection: &Connection, keyring: &Keyring) -> Result<u64> {
     let mut resealed = 0;
-    for row in connection.rows(store::PUSH_SECRETS, &[]).await.map_err(database::failed)? {
+    for row in connection
+        .rows(store::PUSH_SECRETS, &[])
+        .await
+        .map_err(database::failed)?
+    {
         let id: &str = row.get("id");
         let old: [Option<&[u8]>; 3] = PUSH_COLUMNS.map(|column| row.get(column));
-        if !old.iter().flatten().any(|sealed| keyring.is_outdated(sealed)) {
+        if !old
+            .iter()
+            .flatten()
+            .any(|sealed| keyring.is_outdated(sealed))
+        {
             continue;
         }
-        let again = |n: usize| reseal(keyring, old[n], Location { row: id, column: PUSH_COLUMNS[n] });
+        let again = |n: usize| {
+            reseal(
+                keyring,
+                old[n],
+                Location {
+                    row: id,
+                    column: PUSH_COLUMNS[n],
+                },
+            )
+        };
         let new = [again(0)?, again(1)?, again(2)?];
         let updated = connection
-            .run(store::RESEAL_PUSH, &[&id, &new[0], &new[1], &new[2], &old[0], &old[1], &old[2]])
+            .run(
+                store::RESEAL_PUSH,
+                &[&id, &new[0], &new[1], &new[2], &old[0], &old[1], &old[2]],
+            )
             .await;
         if updated.map_err(database::failed)? == 0 {
-            let message = format!("the subscription {id} was edited in the meantime; run this command again");
+            let message =
+                format!("the subscription {id} was edited in the meantime; run this command again");
             return Err(CommandError::failed(message).into());
         }
         resealed += 1;
@@ -64,7 +89,10 @@ fn reseal(
     sealed: Option<&[u8]>,
     location: Location<'_>,
 ) -> Result<Option<Vec<u8>>, CommandError> {
-    let opened = sealed.map(|sealed| keyring.open(sealed, location)).transpose().map_err(unreadable)?;
+    let opened = sealed
+        .map(|sealed| keyring.open(sealed, location))
+        .transpose()
+        .map_err(unreadable)?;
     Ok(opened.map(|secret| keyring.seal(&secret, location)))
 }
 
@@ -86,8 +114,10 @@ struct SourceSecrets {
 /// Does the same for the secrets of sources. Returns how many sources changed.
 async fn reseal_sources(connection: &Connection, keyring: &Keyring) -> Result<u64> {
     let mut resealed = 0;
-    let all: Vec<SourceSecrets> =
-        connection.list(store::SOURCE_SECRETS, &[]).await.map_err(database::failed)?;
+    let all: Vec<SourceSecrets> = connection
+        .list(store::SOURCE_SECRETS, &[])
+        .await
+        .map_err(database::failed)?;
     for stored in &all {
         let of_ingest = reseal_of_ingest(connection, keyring, stored).await?;
         resealed += of_ingest.max(reseal_managed(connection, keyring, stored).await?);
@@ -96,22 +126,50 @@ async fn reseal_sources(connection: &Connection, keyring: &Keyring) -> Result<u6
 }
 
 /// Encrypts the secrets that ingest has stored. Returns how many rows changed.
-async fn reseal_of_ingest(connection: &Connection, keyring: &Keyring, stored: &SourceSecrets) -> Result<u64> {
+async fn reseal_of_ingest(
+    connection: &Connection,
+    keyring: &Keyring,
+    stored: &SourceSecrets,
+) -> Result<u64> {
     let source = stored.source.as_str();
     let old = [stored.captured.as_deref(), stored.for_renewal.as_deref()];
-    if !old.iter().flatten().any(|sealed| keyring.is_outdated(sealed)) {
+    if !old
+        .iter()
+        .flatten()
+        .any(|sealed| keyring.is_outdated(sealed))
+    {
         return Ok(0);
     }
     let again = |sealed, location| reseal(keyring, sealed, location);
-    let new = [again(old[0], Location::captured(source))?, again(old[1], Location::for_renewal(source))?];
-    let updated = connection.run(store::RESEAL_SOURCE, &[&source, &new[0], &new[1], &old[0], &old[1]]).await;
+    let new = [
+        again(old[0], Location::captured(source))?,
+        again(old[1], Location::for_renewal(source))?,
+    ];
+    let updated = connection
+        .run(
+            store::RESEAL_SOURCE,
+            &[&source, &new[0], &new[1], &old[0], &old[1]],
+        )
+        .await;
     updated.map_err(database::failed)
 }
 
 /// Encrypts the secrets of a managed source. Nothing reads the expired ones, so they stay as they are.
-async fn reseal_managed(connection: &Connection, keyring: &Keyring, stored: &SourceSecrets) -> Result<u64> {
-    let SourceSecrets { source, signing, verify_token, recover_key, .. } = stored;
-    let Some(verifier) = &stored.verifier else { return Ok(0) };
+async fn reseal_managed(
+    connection: &Connection,
+    keyring: &Keyring,
+    stored: &SourceSecrets,
+) -> Result<u64> {
+    let SourceSecrets {
+        source,
+        signing,
+        verify_token,
+        recover_key,
+        ..
+    } = stored;
+    let Some(verifier) = &stored.verifier else {
+        return Ok(0);
+    };
     let binding = Binding::new(source, verifier).with_recover(stored.recover.as_ref());
     let again = |field, sealed: &Vec<u8>, is_valid: bool| {
         if !is_valid || !keyring.is_outdated(sealed) {
@@ -133,17 +191,34 @@ async fn reseal_managed(connection: &Connection, keyring: &Keyring, stored: &Sou
     let secrets = signing.iter().zip(&stored.is_valid);
     let secrets = secrets.map(|(sealed, is_valid)| again(SecretField::Secret, sealed, *is_valid));
     let secrets = secrets.collect::<Result<Vec<_>, _>>()?;
-    let token =
-        verify_token.as_ref().map(|sealed| again(SecretField::VerifyToken, sealed, true)).transpose()?;
-    let key = recover_key.as_ref().map(|sealed| again(SecretField::RecoverKey, sealed, true)).transpose()?;
+    let token = verify_token
+        .as_ref()
+        .map(|sealed| again(SecretField::VerifyToken, sealed, true))
+        .transpose()?;
+    let key = recover_key
+        .as_ref()
+        .map(|sealed| again(SecretField::RecoverKey, sealed, true))
+        .transpose()?;
     if (&secrets, &token, &key) == (signing, verify_token, recover_key) {
         return Ok(0);
     }
     let updated = connection
-        .run(store::RESEAL_MANAGED, &[source, &secrets, &token, &key, signing, verify_token, recover_key])
+        .run(
+            store::RESEAL_MANAGED,
+            &[
+                source,
+                &secrets,
+                &token,
+                &key,
+                signing,
+                verify_token,
+                recover_key,
+            ],
+        )
         .await;
     if updated.map_err(database::failed)? == 0 {
-        let message = format!("the source {source} was edited in the meantime; run this command again");
+        let message =
+            format!("the source {source} was edited in the meantime; run this command again");
         return Err(CommandError::failed(message).into());
     }
     Ok(1)

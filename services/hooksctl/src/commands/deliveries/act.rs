@@ -39,7 +39,9 @@ impl Action {
         match state {
             DeliveryState::Pending => true,
             DeliveryState::Failed => self == Action::Retry,
-            DeliveryState::Processing | DeliveryState::Delivered | DeliveryState::Cancelled => false,
+            DeliveryState::Processing | DeliveryState::Delivered | DeliveryState::Cancelled => {
+                false
+            }
         }
     }
 }
@@ -71,9 +73,12 @@ pub async fn act_on_each(
     match errors.into_iter().next() {
         None => Ok(()),
         Some(only) if names.len() == 1 => Err(only),
-        Some(_) if count < names.len() => {
-            Err(CommandError::failed(format!("{count} of {} were not {}", names.len(), action.past())).into())
-        }
+        Some(_) if count < names.len() => Err(CommandError::failed(format!(
+            "{count} of {} were not {}",
+            names.len(),
+            action.past()
+        ))
+        .into()),
         Some(first) => Err(first),
     }
 }
@@ -97,7 +102,9 @@ async fn act(
         Action::Cancel => inspector.cancel_delivery(id).await,
     };
     match result {
-        Err(error) if error.is_exit(Exit::Rejected) => return Err(suggest_resume(inspector, id, error).await),
+        Err(error) if error.is_exit(Exit::Rejected) => {
+            return Err(suggest_resume(inspector, id, error).await);
+        }
         result => result?,
     }
     if global.json {
@@ -119,15 +126,24 @@ async fn act(
 }
 
 /// Says how to resume the subscription, if that is the problem.
-async fn suggest_resume(inspector: &Inspector, id: &DeliveryId, error: anyhow::Error) -> anyhow::Error {
+async fn suggest_resume(
+    inspector: &Inspector,
+    id: &DeliveryId,
+    error: anyhow::Error,
+) -> anyhow::Error {
     match inspector.delivery(id).await.map(|detail| detail.delivery) {
         Ok(delivery)
-            if delivery.state != DeliveryState::Delivered && is_held(delivery.subscription_state) =>
+            if delivery.state != DeliveryState::Delivered
+                && is_held(delivery.subscription_state) =>
         {
             let Ok(subscription) = inspector.subscription(&delivery.subscription_id).await else {
                 return error;
             };
-            CommandError::rejected(with_commands(&error.to_string(), &[("", &resume(&subscription))])).into()
+            CommandError::rejected(with_commands(
+                &error.to_string(),
+                &[("", &resume(&subscription))],
+            ))
+            .into()
         }
         _ => error,
     }
@@ -143,10 +159,16 @@ fn choose(mut found: Vec<Delivery>, action: Action) -> Result<Delivery> {
     if found.len() > 1 {
         let command = |delivery: &Delivery| {
             let name = quoted(&printable(&delivery.subscription_name));
-            format!("hooksctl deliveries {} {event} --subscription {name}", action.name())
+            format!(
+                "hooksctl deliveries {} {event} --subscription {name}",
+                action.name()
+            )
         };
         let commands: Vec<String> = found.iter().map(command).collect();
-        let commands: Vec<(&str, &str)> = commands.iter().map(|command| ("", command.as_str())).collect();
+        let commands: Vec<(&str, &str)> = commands
+            .iter()
+            .map(|command| ("", command.as_str()))
+            .collect();
         let text = format!("{event} goes to several subscriptions: choose one");
         return Err(CommandError::usage(with_commands(&text, &commands)).into());
     }

@@ -42,7 +42,14 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
     let subscription = args.subscription.as_deref();
     if !args.deliveries.is_empty() {
-        return act_on_each(global, &inspector, &args.deliveries, subscription, Action::Cancel).await;
+        return act_on_each(
+            global,
+            &inspector,
+            &args.deliveries,
+            subscription,
+            Action::Cancel,
+        )
+        .await;
     }
     let name = subscription.ok_or_else(|| {
         CommandError::usage(
@@ -52,13 +59,32 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     let subscription = inspector.subscription_id(name).await?;
     let (from, until) = args.period.bounds()?;
     args.period.print();
-    let request =
-        BulkCancel { subscription, from, until, include_failed: args.include_failed, dry_run: true };
+    let request = BulkCancel {
+        subscription,
+        from,
+        until,
+        include_failed: args.include_failed,
+        dry_run: true,
+    };
     let count = inspector.cancel_deliveries(&request).await?.cancelled;
-    let least = if count > BulkCancel::MAX_EXACT_COUNT { "at least " } else { "" };
-    let state = if args.include_failed { "pending or failed" } else { "pending" };
-    let summary =
-        format!("{least}{}", counted(count, &format!("{state} delivery"), &format!("{state} deliveries")));
+    let least = if count > BulkCancel::MAX_EXACT_COUNT {
+        "at least "
+    } else {
+        ""
+    };
+    let state = if args.include_failed {
+        "pending or failed"
+    } else {
+        "pending"
+    };
+    let summary = format!(
+        "{least}{}",
+        counted(
+            count,
+            &format!("{state} delivery"),
+            &format!("{state} deliveries")
+        )
+    );
     if args.dry_run {
         return line(&if global.json {
             json!({"count": count, "dry_run": true}).to_string()
@@ -71,7 +97,12 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         return Err(CommandError::not_found(format!("no {state} deliveries match")).into());
     }
     confirm(args.yes, &format!("Cancel {least}{count}?"))?;
-    let result = inspector.cancel_deliveries(&BulkCancel { dry_run: false, ..request }).await?;
+    let result = inspector
+        .cancel_deliveries(&BulkCancel {
+            dry_run: false,
+            ..request
+        })
+        .await?;
     if global.json {
         return json_line(&result);
     }

@@ -20,14 +20,19 @@ pub enum Found {
 /// `subscription`, which is a name or an id.
 pub async fn find(inspector: &Inspector, name: &str, subscription: Option<&str>) -> Result<Found> {
     if name.starts_with("dlv_") {
-        return Ok(Found::Deliveries(vec![inspector.delivery(&name.into()).await?.delivery]));
+        return Ok(Found::Deliveries(vec![
+            inspector.delivery(&name.into()).await?.delivery,
+        ]));
     }
     let event: EventName = name.parse().map_err(|_| {
         CommandError::usage(format!(
             "`{name}` is not a delivery: write its event, such as demo/2, or its id (dlv_…)"
         ))
     })?;
-    let mut deliveries = inspector.event_detail(&event.source, event.sequence).await?.deliveries;
+    let mut deliveries = inspector
+        .event_detail(&event.source, event.sequence)
+        .await?
+        .deliveries;
     if let Some(wanted) = subscription {
         deliveries.retain(|delivery| {
             delivery.subscription_name == wanted || delivery.subscription_id.as_str() == wanted
@@ -40,7 +45,11 @@ pub async fn find(inspector: &Inspector, name: &str, subscription: Option<&str>)
         let is_named = |name| one.settings.name == name || one.id.as_str() == name;
         one.cursor < event.sequence && subscription.is_none_or(is_named)
     };
-    let behind = inspector.subscriptions(Some(&event.source)).await?.into_iter().find(is_behind);
+    let behind = inspector
+        .subscriptions(Some(&event.source))
+        .await?
+        .into_iter()
+        .find(is_behind);
     match behind {
         Some(behind) => Ok(Found::Backlog(event, Box::new(behind))),
         None => Err(CommandError::not_found(explain_missing(&event, subscription)).into()),
@@ -48,7 +57,10 @@ pub async fn find(inspector: &Inspector, name: &str, subscription: Option<&str>)
 }
 
 fn explain_missing(event: &EventName, wanted: Option<&str>) -> String {
-    let deliver = format!("hooksctl replay {event} --subscription {}", quoted(wanted.unwrap_or("NAME")));
+    let deliver = format!(
+        "hooksctl replay {event} --subscription {}",
+        quoted(wanted.unwrap_or("NAME"))
+    );
     match wanted {
         Some(name) => with_commands(
             &format!("{event} has no delivery to {}", printable(name)),
@@ -56,7 +68,10 @@ fn explain_missing(event: &EventName, wanted: Option<&str>) -> String {
         ),
         None => with_commands(
             &format!("{event} has no deliveries"),
-            &[("list subscriptions", "hooksctl push list"), ("deliver it", &deliver)],
+            &[
+                ("list subscriptions", "hooksctl push list"),
+                ("deliver it", &deliver),
+            ],
         ),
     }
 }
@@ -65,15 +80,26 @@ pub fn explain_backlog(event: &EventName, subscription: &Subscription) -> String
     let name = printable(&subscription.settings.name);
     let (argument, waits) = (quoted(&name), ": earlier events come first".to_owned());
     let (reason, purpose, command) = match subscription.state {
-        SubscriptionState::Active if subscription.settings.keeps_order() => {
-            (waits, "see what it waits for", format!("hooksctl push show {argument}"))
-        }
-        SubscriptionState::Active => {
-            (waits, "send it now", format!("hooksctl replay {event} --subscription {argument}"))
-        }
-        state @ (SubscriptionState::Paused | SubscriptionState::Disabled | SubscriptionState::Deleted) => {
-            (format!(", which is {state}"), "resume it", resume(subscription))
-        }
+        SubscriptionState::Active if subscription.settings.keeps_order() => (
+            waits,
+            "see what it waits for",
+            format!("hooksctl push show {argument}"),
+        ),
+        SubscriptionState::Active => (
+            waits,
+            "send it now",
+            format!("hooksctl replay {event} --subscription {argument}"),
+        ),
+        state @ (SubscriptionState::Paused
+        | SubscriptionState::Disabled
+        | SubscriptionState::Deleted) => (
+            format!(", which is {state}"),
+            "resume it",
+            resume(subscription),
+        ),
     };
-    with_commands(&format!("{event} is pending for {name}{reason}"), &[(purpose, &command)])
+    with_commands(
+        &format!("{event} is pending for {name}{reason}"),
+        &[(purpose, &command)],
+    )
 }

@@ -37,7 +37,12 @@ pub struct Args {
 
 pub async fn run(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
-    let Args { subscription, source, state, window } = args;
+    let Args {
+        subscription,
+        source,
+        state,
+        window,
+    } = args;
     let (from, until) = window.period.bounds()?;
     let is_filtered =
         subscription.is_some() || source.is_some() || state.is_some() || window.period.is_given();
@@ -54,14 +59,20 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         limit: Some(window.page_size()),
         ..DeliveryQuery::default()
     };
-    let (deliveries, more) = inspector.deliveries(&query)?.take(window.limit as usize).await?;
+    let (deliveries, more) = inspector
+        .deliveries(&query)?
+        .take(window.limit as usize)
+        .await?;
     if deliveries.is_empty() && !global.json {
         let hint = "No deliveries yet. They appear when a source with a push subscription receives an event:";
         match is_filtered {
             true => note("No deliveries match."),
             false => note(&with_commands(
                 hint,
-                &[("", "hooksctl push list"), ("", "hooksctl push add SOURCE URL")],
+                &[
+                    ("", "hooksctl push list"),
+                    ("", "hooksctl push add SOURCE URL"),
+                ],
             )),
         }
     }
@@ -84,14 +95,19 @@ fn cells(delivery: &Delivery) -> Vec<String> {
         DeliveryState::Pending => (
             last_problem(delivery),
             Some(
-                delivery.next_attempt_at.map_or("in its turn".to_owned(), |at| format!("next {}", time(at))),
+                delivery
+                    .next_attempt_at
+                    .map_or("in its turn".to_owned(), |at| format!("next {}", time(at))),
             ),
         ),
         DeliveryState::Failed => (last_problem(delivery), completed),
-        DeliveryState::Processing | DeliveryState::Delivered | DeliveryState::Cancelled => (None, completed),
+        DeliveryState::Processing | DeliveryState::Delivered | DeliveryState::Cancelled => {
+            (None, completed)
+        }
     };
-    let problem =
-        problem.map(|problem| format!(": {}", brief(&problem, delivery.last_error_kind))).unwrap_or_default();
+    let problem = problem
+        .map(|problem| format!(": {}", brief(&problem, delivery.last_error_kind)))
+        .unwrap_or_default();
     vec![
         paint.paint(Colour::Faint, &event_name(delivery)),
         printable(&delivery.subscription_name),

@@ -29,15 +29,25 @@ pub async fn report(inspector: &Inspector, id: &DeliveryId, before: i32) -> Resu
         tokio::time::sleep(POLL_INTERVAL).await;
     };
     let (route, status) = (route(&detail.delivery), printable(&detail.status_message));
-    let Some((_, next)) = detail.tries().into_iter().find(|(number, _)| *number > before) else {
+    let Some((_, next)) = detail
+        .tries()
+        .into_iter()
+        .find(|(number, _)| *number > before)
+    else {
         let show = format!("hooksctl deliveries show {}", event_name(&detail.delivery));
-        note(&with_commands(&format!("{route} has no response yet. {status}"), &[("see the result", &show)]));
+        note(&with_commands(
+            &format!("{route} has no response yet. {status}"),
+            &[("see the result", &show)],
+        ));
         return Ok(());
     };
     let sign = |mark: Mark| mark.painted(Paint::stdout(), is_unicode());
     let result = match next {
         Try::Sent(attempt) if attempt.outcome == Outcome::Succeeded => {
-            let (result, took) = (RequestResult::from(attempt), duration(attempt.duration_ms.into()));
+            let (result, took) = (
+                RequestResult::from(attempt),
+                duration(attempt.duration_ms.into()),
+            );
             return prose(&format!("{} {route}    {result}, {took}", sign(Mark::Good)));
         }
         Try::Sent(attempt) => RequestResult::from(attempt).to_string(),

@@ -78,7 +78,11 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     args.period.print();
     let plan = preview(&inspector, &request).await?;
     if args.dry_run {
-        return if global.json { json_line(&plan) } else { line(&summary(&plan)) };
+        return if global.json {
+            json_line(&plan)
+        } else {
+            line(&summary(&plan))
+        };
     }
     if plan.count == 0 {
         return Err(CommandError::not_found(explain_empty(&inspector, &request).await?).into());
@@ -102,7 +106,10 @@ async fn explain_empty(inspector: &Inspector, request: &BulkRetry) -> Result<Str
         let (name, state) = (printable(&subscription.settings.name), subscription.state);
         if is_held(state) {
             let resume = resume(&subscription);
-            return Ok(with_commands(&format!("{name} is {state}"), &[("send its backlog", &resume)]));
+            return Ok(with_commands(
+                &format!("{name} is {state}"),
+                &[("send its backlog", &resume)],
+            ));
         }
     }
     Ok("no failed or waiting deliveries match".to_owned())
@@ -114,9 +121,20 @@ async fn request(inspector: &Inspector, args: &Args) -> Result<BulkRetry> {
         None => None,
     };
     let (from, until) = args.period.bounds()?;
-    let Args { status, state, all, .. } = *args;
+    let Args {
+        status, state, all, ..
+    } = *args;
     let source = args.source.clone();
-    let request = BulkRetry { subscription, source, from, until, status, state, all, ..BulkRetry::default() };
+    let request = BulkRetry {
+        subscription,
+        source,
+        from,
+        until,
+        status,
+        state,
+        all,
+        ..BulkRetry::default()
+    };
     let has_condition = request.subscription.is_some()
         || request.source.is_some()
         || from.or(until).is_some()
@@ -132,7 +150,12 @@ async fn request(inspector: &Inspector, args: &Args) -> Result<BulkRetry> {
 
 /// Counts the deliveries that match now.
 async fn preview(inspector: &Inspector, request: &BulkRetry) -> Result<BulkRetryResult> {
-    inspector.retry_deliveries(&BulkRetry { dry_run: true, ..request.clone() }).await
+    inspector
+        .retry_deliveries(&BulkRetry {
+            dry_run: true,
+            ..request.clone()
+        })
+        .await
 }
 
 fn summary(plan: &BulkRetryResult) -> String {
@@ -143,7 +166,11 @@ fn summary(plan: &BulkRetryResult) -> String {
     };
     let text = match plan.oldest.zip(plan.newest) {
         Some((oldest, newest)) => {
-            format!("{count}, of events received from {} to {}", time(oldest), time(newest))
+            format!(
+                "{count}, of events received from {} to {}",
+                time(oldest),
+                time(newest)
+            )
         }
         None => count,
     };
@@ -155,7 +182,12 @@ fn summary(plan: &BulkRetryResult) -> String {
 
 /// Retries the deliveries and shows the progress. If a request takes too long, another one continues with the rest, as
 /// long as their number goes down.
-async fn retry_all(global: &Global, inspector: &Inspector, request: &BulkRetry, count: i64) -> Result<i64> {
+async fn retry_all(
+    global: &Global,
+    inspector: &Inspector,
+    request: &BulkRetry,
+    count: i64,
+) -> Result<i64> {
     let screen = Screen::with_progress(global.json, u64::try_from(count).unwrap_or(0));
     let (mut left, mut shown) = (count, 0);
     loop {
@@ -180,8 +212,16 @@ async fn retry_all(global: &Global, inspector: &Inspector, request: &BulkRetry, 
     }
 }
 
-async fn advance(screen: &Screen, inspector: &Inspector, request: &BulkRetry, count: i64, shown: &mut u64) {
-    let Ok(plan) = preview(inspector, request).await else { return };
+async fn advance(
+    screen: &Screen,
+    inspector: &Inspector,
+    request: &BulkRetry,
+    count: i64,
+    shown: &mut u64,
+) {
+    let Ok(plan) = preview(inspector, request).await else {
+        return;
+    };
     let done = u64::try_from(count - plan.count).unwrap_or(0);
     if done > *shown {
         screen.advance(done - *shown);

@@ -7,7 +7,9 @@ use crate::client::Inspector;
 use crate::output::advice;
 use crate::output::delivery::{RequestResult, event_name, is_held, resume, route, state};
 use crate::output::fields::{facts, json_line, optional, time};
-use crate::output::{Column, Paint, Table, duration, excerpt, line, printable, prose, quoted, step};
+use crate::output::{
+    Column, Paint, Table, duration, excerpt, line, printable, prose, quoted, step,
+};
 use anyhow::Result;
 use hooks_api::push::{Attempt, Delivery, DeliveryDetail, Try};
 use hooks_api::{DeliveryState, SignatureRenewal};
@@ -36,35 +38,61 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
             }));
         }
         Found::Backlog(event, behind) => {
-            return line(&advice(&console::strip_ansi_codes(&explain_backlog(&event, &behind))));
+            return line(&advice(&console::strip_ansi_codes(&explain_backlog(
+                &event, &behind,
+            ))));
         }
     };
     if found.len() > 1 && !global.json {
         list::print(global, &found)?;
-        let worst =
-            found.iter().find(|delivery| delivery.state != DeliveryState::Delivered).unwrap_or(&found[0]);
+        let worst = found
+            .iter()
+            .find(|delivery| delivery.state != DeliveryState::Delivered)
+            .unwrap_or(&found[0]);
         line("")?;
         let name = quoted(&printable(&worst.subscription_name));
-        let command = format!("hooksctl deliveries show {} --subscription {name}", event_name(worst));
+        let command = format!(
+            "hooksctl deliveries show {} --subscription {name}",
+            event_name(worst)
+        );
         return line(&step("Details", &command));
     }
     for delivery in &found {
         let detail = inspector.delivery(&delivery.id).await?;
-        if global.json { json_line(&detail)? } else { print(&inspector, &detail, &arguments(&args)).await? }
+        if global.json {
+            json_line(&detail)?
+        } else {
+            print(&inspector, &detail, &arguments(&args)).await?
+        }
     }
     Ok(())
 }
 
 /// The delivery as the user has named it.
 fn arguments(args: &Args) -> String {
-    let subscription = args.subscription.as_ref().map(|name| format!(" --subscription {}", quoted(name)));
-    format!("{}{}", quoted(&args.delivery), subscription.unwrap_or_default())
+    let subscription = args
+        .subscription
+        .as_ref()
+        .map(|name| format!(" --subscription {}", quoted(name)));
+    format!(
+        "{}{}",
+        quoted(&args.delivery),
+        subscription.unwrap_or_default()
+    )
 }
 
 async fn print(inspector: &Inspector, detail: &DeliveryDetail, arguments: &str) -> Result<()> {
-    let DeliveryDetail { delivery, attempt_history: attempts, .. } = detail;
+    let DeliveryDetail {
+        delivery,
+        attempt_history: attempts,
+        ..
+    } = detail;
     let last = attempts.iter().rfind(|attempt| !attempt.late);
-    prose(&format!("{}    {}", route(delivery), state(Paint::stdout(), delivery)))?;
+    prose(&format!(
+        "{}    {}",
+        route(delivery),
+        state(Paint::stdout(), delivery)
+    ))?;
     if delivery.state != DeliveryState::Delivered {
         prose(&explanation(detail, last))?;
     }
@@ -74,9 +102,15 @@ async fn print(inspector: &Inspector, detail: &DeliveryDetail, arguments: &str) 
     }
     line("")?;
     print_attempts(detail)?;
-    if last.is_some_and(|last| last.status >= Some(400) && last.error.is_some() && last.response.is_none())
-        && !detail.record_error_responses
-        && inspector.subscription(&delivery.subscription_id).await?.settings.record_response == 0
+    if last.is_some_and(|last| {
+        last.status >= Some(400) && last.error.is_some() && last.response.is_none()
+    }) && !detail.record_error_responses
+        && inspector
+            .subscription(&delivery.subscription_id)
+            .await?
+            .settings
+            .record_response
+            == 0
     {
         let record = format!("hooksctl push update {name} --record-response 1024");
         line(&step("Record its responses from now on", &record))?;
@@ -84,7 +118,10 @@ async fn print(inspector: &Inspector, detail: &DeliveryDetail, arguments: &str) 
     }
     facts(&[
         ("Event", describe_event(inspector, delivery).await),
-        ("Sent to", optional(attempts.last().map(|attempt| attempt.url.as_str()))),
+        (
+            "Sent to",
+            optional(attempts.last().map(|attempt| attempt.url.as_str())),
+        ),
         ("Id", printable(delivery.id.as_str())),
     ])
 }
@@ -97,28 +134,45 @@ async fn next_step(
 ) -> Result<Option<String>> {
     let retry = format!("hooksctl deliveries retry {arguments}");
     Ok(Some(match detail.delivery.state {
-        DeliveryState::Pending | DeliveryState::Failed if is_held(detail.delivery.subscription_state) => {
-            step("Resume it", &resume(&inspector.subscription(&detail.delivery.subscription_id).await?))
+        DeliveryState::Pending | DeliveryState::Failed
+            if is_held(detail.delivery.subscription_state) =>
+        {
+            step(
+                "Resume it",
+                &resume(
+                    &inspector
+                        .subscription(&detail.delivery.subscription_id)
+                        .await?,
+                ),
+            )
         }
         DeliveryState::Pending => match &detail.queue.blocked_by {
-            Some(id) => {
-                step("See what blocks it", &format!("hooksctl deliveries show {}", printable(id.as_str())))
-            }
+            Some(id) => step(
+                "See what blocks it",
+                &format!("hooksctl deliveries show {}", printable(id.as_str())),
+            ),
             None => step("Send it now", &retry),
         },
         DeliveryState::Failed => step("Retry it", &retry),
-        DeliveryState::Processing | DeliveryState::Delivered | DeliveryState::Cancelled => return Ok(None),
+        DeliveryState::Processing | DeliveryState::Delivered | DeliveryState::Cancelled => {
+            return Ok(None);
+        }
     }))
 }
 
 /// Why it has not arrived, and what happens next.
 fn explanation(detail: &DeliveryDetail, last: Option<&Attempt>) -> String {
     let reason = match (&detail.queue.unsent_reason, last) {
-        (Some(reason), _) => format!("No request was sent: {}.", printable(reason.trim_end_matches('.'))),
+        (Some(reason), _) => format!(
+            "No request was sent: {}.",
+            printable(reason.trim_end_matches('.'))
+        ),
         (None, Some(last)) => RequestResult::from(last).sentence(&last.url),
         (None, None) => String::new(),
     };
-    format!("{reason} {}", printable(&detail.status_message)).trim().to_owned()
+    format!("{reason} {}", printable(&detail.status_message))
+        .trim()
+        .to_owned()
 }
 
 fn print_attempts(detail: &DeliveryDetail) -> Result<()> {
@@ -129,13 +183,22 @@ fn print_attempts(detail: &DeliveryDetail) -> Result<()> {
         Column::left("Result").at_least(19),
         Column::right("Duration"),
     ];
-    if detail.attempt_history.iter().any(|attempt| attempt.response.is_some()) {
+    if detail
+        .attempt_history
+        .iter()
+        .any(|attempt| attempt.response.is_some())
+    {
         columns.push(Column::left("Response"));
     }
     let mut rows: Vec<Vec<String>> = detail.tries().into_iter().map(cells).collect();
     if let Some(at) = detail.planned_at {
         let next = detail.delivery.tries + 1;
-        rows.push(vec![String::new(), next.to_string(), time(at), "planned".to_owned()]);
+        rows.push(vec![
+            String::new(),
+            next.to_string(),
+            time(at),
+            "planned".to_owned(),
+        ]);
     }
     Table::new(&columns).print(&rows)?;
     if rows.is_empty() { Ok(()) } else { line("") }
@@ -164,13 +227,21 @@ fn cells((number, one): (i32, Try<'_>)) -> Vec<String> {
         format!("{}{late}{signature}", RequestResult::from(attempt)),
         duration(attempt.duration_ms.into()),
     ];
-    cells.extend(attempt.response.as_ref().map(|response| excerpt(response.0.as_bytes())));
+    cells.extend(
+        attempt
+            .response
+            .as_ref()
+            .map(|response| excerpt(response.0.as_bytes())),
+    );
     cells
 }
 
 /// The type of the event and when it was received. Retention may have deleted the event.
 async fn describe_event(inspector: &Inspector, delivery: &Delivery) -> String {
-    let event_type = match inspector.event_detail(&delivery.source, delivery.sequence).await {
+    let event_type = match inspector
+        .event_detail(&delivery.source, delivery.sequence)
+        .await
+    {
         Ok(event) => printable(event.event_type.as_deref().unwrap_or("no type")),
         Err(_) => "deleted".to_owned(),
     };

@@ -13,7 +13,9 @@ use crate::output::{latency, printable, rfc3339};
 use anyhow::Result;
 use hooks_core::Config;
 use hooks_core::config::Listen;
-use hooks_core::db::{Connection, ConnectionOptions, SchemaState, Target, check_schema, connect_to_report};
+use hooks_core::db::{
+    Connection, ConnectionOptions, SchemaState, Target, check_schema, connect_to_report,
+};
 use hooks_core::store_problems::store_problems;
 use std::time::{Duration, Instant};
 
@@ -26,22 +28,32 @@ pub async fn examine(config: Option<&Config>, args: &Args, report: &mut Report) 
             target()?;
         }
         if DevFolder::find().is_none() {
-            report.add(Finding::skipped("database", "HOOKS_DATABASE_URL is not set"))?;
+            report.add(Finding::skipped(
+                "database",
+                "HOOKS_DATABASE_URL is not set",
+            ))?;
         }
         return Ok(false);
     }
     let target = match target() {
         Ok(target) => target,
-        Err(error) => return report.add(Finding::bad("database", format!("{error:#}"))).map(|()| false),
-    };
-    let started = Instant::now();
-    let connection = match connect_to_report(&target, &ConnectionOptions::service("hooksctl doctor")).await {
-        Ok(connection) => connection,
         Err(error) => {
-            let detail = format!("{}: {error}", target.describe());
-            return report.add(Finding::away("database", detail)).map(|()| false);
+            return report
+                .add(Finding::bad("database", format!("{error:#}")))
+                .map(|()| false);
         }
     };
+    let started = Instant::now();
+    let connection =
+        match connect_to_report(&target, &ConnectionOptions::service("hooksctl doctor")).await {
+            Ok(connection) => connection,
+            Err(error) => {
+                let detail = format!("{}: {error}", target.describe());
+                return report
+                    .add(Finding::away("database", detail))
+                    .map(|()| false);
+            }
+        };
     let took = latency(started.elapsed());
     server(&connection, &target.describe(), &took, report).await?;
     compare_clock(&connection, report).await?;
@@ -74,26 +86,45 @@ pub async fn examine(config: Option<&Config>, args: &Args, report: &mut Report) 
     outboxes(&connection, config, report).await?;
     maintenance(&connection, report).await?;
     let problems = store_problems(&connection).await.map_err(failed)?;
-    problems.iter().try_for_each(|problem| report.add_once(services::cannot_store(*problem)))?;
+    problems
+        .iter()
+        .try_for_each(|problem| report.add_once(services::cannot_store(*problem)))?;
     if problems.iter().any(|problem| problem.stops_all_writes()) {
         return Ok(false);
     }
     services::instances(&connection, report).await?;
-    sources::services_behind(&connection).await?.map_or(Ok(()), |finding| report.add(finding))?;
+    sources::services_behind(&connection)
+        .await?
+        .map_or(Ok(()), |finding| report.add(finding))?;
     Ok(true)
 }
 
-async fn server(connection: &Connection, place: &str, took: &str, report: &mut Report) -> Result<()> {
-    let Some(row) = connection.row(store::SERVER, &[]).await.map_err(failed)? else { return Ok(()) };
+async fn server(
+    connection: &Connection,
+    place: &str,
+    took: &str,
+    report: &mut Report,
+) -> Result<()> {
+    let Some(row) = connection.row(store::SERVER, &[]).await.map_err(failed)? else {
+        return Ok(());
+    };
     let (version, text): (i32, String) = (row.get("version"), row.get("version_text"));
     let role: String = row.get("role");
-    let text = text.split_whitespace().next().unwrap_or_default().to_owned();
+    let text = text
+        .split_whitespace()
+        .next()
+        .unwrap_or_default()
+        .to_owned();
     report.add(match version {
-        old if old < OLDEST_SERVER => {
-            Finding::bad("database", format!("{place} is PostgreSQL {text}; version 15 or later is needed"))
-        }
-        _ => Finding::good("database", format!("{place}, PostgreSQL {text}, as {role}, connected in {took}"))
-            .brief(format!("PostgreSQL {text}")),
+        old if old < OLDEST_SERVER => Finding::bad(
+            "database",
+            format!("{place} is PostgreSQL {text}; version 15 or later is needed"),
+        ),
+        _ => Finding::good(
+            "database",
+            format!("{place}, PostgreSQL {text}, as {role}, connected in {took}"),
+        )
+        .brief(format!("PostgreSQL {text}")),
     })?;
     report.add(match (row.get::<_, bool>("standby"), row.get::<_, bool>("read_only")) {
         (true, _) => Finding::bad("writable", "this is a standby: point HOOKS_DATABASE_URL at the primary"),
@@ -114,13 +145,27 @@ async fn server(connection: &Connection, place: &str, took: &str, report: &mut R
 
 async fn compare_clock(connection: &Connection, report: &mut Report) -> Result<()> {
     let sent_at = Instant::now();
-    let row = connection.query_one("select clock_timestamp()", &[]).await.map_err(failed)?;
-    report.add(clock::compare("clock", "the database's", row.get(0), sent_at))
+    let row = connection
+        .query_one("select clock_timestamp()", &[])
+        .await
+        .map_err(failed)?;
+    report.add(clock::compare(
+        "clock",
+        "the database's",
+        row.get(0),
+        sent_at,
+    ))
 }
 
 /// Reports an old snapshot. While it lasts, every claim reads the dead rows of all deliveries since.
 async fn old_transaction(connection: &Connection, report: &mut Report) -> Result<()> {
-    let Some(row) = connection.row(store::OLD_TRANSACTION, &[]).await.map_err(failed)? else { return Ok(()) };
+    let Some(row) = connection
+        .row(store::OLD_TRANSACTION, &[])
+        .await
+        .map_err(failed)?
+    else {
+        return Ok(());
+    };
     let (pid, later): (i32, i32) = (row.get("pid"), row.get("later"));
     let (role, application): (&str, &str) = (row.get("role"), row.get("application_name"));
     let age = match row.get("xact_start") {
@@ -136,7 +181,11 @@ async fn old_transaction(connection: &Connection, report: &mut Report) -> Result
 
 /// Reports sources that stored an event while the database's clock was ahead. A source's times never fall.
 async fn future(connection: &Connection, report: &mut Report) -> Result<()> {
-    for row in connection.rows(store::FUTURE_HEADS, &[]).await.map_err(failed)? {
+    for row in connection
+        .rows(store::FUTURE_HEADS, &[])
+        .await
+        .map_err(failed)?
+    {
         let (source, at): (String, _) = (row.get("source"), rfc3339(row.get("last_received_at")));
         let detail = format!(
             "{source}: an event was stored while the database's clock was ahead. Until {at}, new events get that time, \
@@ -149,11 +198,22 @@ async fn future(connection: &Connection, report: &mut Report) -> Result<()> {
 
 /// Reports requests that got a 404, most often because of a typo in the provider's settings.
 async fn unknown_sources(connection: &Connection, report: &mut Report) -> Result<()> {
-    let rows = connection.rows(store::UNKNOWN_SOURCES, &[]).await.map_err(failed)?;
+    let rows = connection
+        .rows(store::UNKNOWN_SOURCES, &[])
+        .await
+        .map_err(failed)?;
     let describe_source = |row: &tokio_postgres::Row| {
-        format!("`{}` ({})", row.get::<_, &str>("name"), row.get::<_, i64>("requests"))
+        format!(
+            "`{}` ({})",
+            row.get::<_, &str>("name"),
+            row.get::<_, i64>("requests")
+        )
     };
-    let names = rows.iter().map(describe_source).collect::<Vec<_>>().join(", ");
+    let names = rows
+        .iter()
+        .map(describe_source)
+        .collect::<Vec<_>>()
+        .join(", ");
     if names.is_empty() {
         return Ok(());
     }
@@ -165,7 +225,11 @@ async fn unknown_sources(connection: &Connection, report: &mut Report) -> Result
 
 /// Reports providers that ingest cannot ask for undelivered events.
 async fn recovery(connection: &Connection, report: &mut Report) -> Result<()> {
-    for row in connection.rows(store::FAILED_RECOVERIES, &[]).await.map_err(failed)? {
+    for row in connection
+        .rows(store::FAILED_RECOVERIES, &[])
+        .await
+        .map_err(failed)?
+    {
         let (source, problem): (String, String) = (row.get("source"), row.get("problem"));
         let retry = format!("hooksctl sources recover {source}");
         report.add(Finding::bad("recovery", format!("{source}: {problem}")).command(retry))?;
@@ -174,9 +238,20 @@ async fn recovery(connection: &Connection, report: &mut Report) -> Result<()> {
 }
 
 /// Reports outboxes from which ingest cannot move events.
-async fn outboxes(connection: &Connection, config: Option<&Config>, report: &mut Report) -> Result<()> {
-    let configured: Vec<&String> = config.iter().flat_map(|config| config.outboxes.keys()).collect();
-    for row in connection.rows(store::OUTBOXES, &[&configured]).await.map_err(failed)? {
+async fn outboxes(
+    connection: &Connection,
+    config: Option<&Config>,
+    report: &mut Report,
+) -> Result<()> {
+    let configured: Vec<&String> = config
+        .iter()
+        .flat_map(|config| config.outboxes.keys())
+        .collect();
+    for row in connection
+        .rows(store::OUTBOXES, &[&configured])
+        .await
+        .map_err(failed)?
+    {
         let (name, problem): (String, Option<String>) = (row.get("name"), row.get("problem"));
         report.add(match problem {
             Some(problem) => Finding::bad("outbox", format!("{name}: {problem}")),
@@ -188,10 +263,16 @@ async fn outboxes(connection: &Connection, config: Option<&Config>, report: &mut
 
 /// Reports maintenance that is late or has never run. Nothing else fails because of that, until the disk is full.
 async fn maintenance(connection: &Connection, report: &mut Report) -> Result<()> {
-    let last = connection.row(store::LAST_MAINTENANCE, &[]).await.map_err(failed)?;
+    let last = connection
+        .row(store::LAST_MAINTENANCE, &[])
+        .await
+        .map_err(failed)?;
     let problem = match last.map(|row| (rfc3339(row.get("completed_at")), row.get("is_late"))) {
         Some((at, false)) => {
-            return report.add(Finding::good("maintenance", format!("last completed at {at}")));
+            return report.add(Finding::good(
+                "maintenance",
+                format!("last completed at {at}"),
+            ));
         }
         Some((at, true)) => format!("is late: it last completed at {at}"),
         None => "has never completed".to_owned(),
@@ -203,10 +284,18 @@ async fn maintenance(connection: &Connection, report: &mut Report) -> Result<()>
     report.add(Finding::warning("maintenance", detail))
 }
 
-async fn listen(config: Option<&Config>, args: &Args, target: &Target, report: &mut Report) -> Result<()> {
+async fn listen(
+    config: Option<&Config>,
+    args: &Args,
+    target: &Target,
+    report: &mut Report,
+) -> Result<()> {
     let target = match config.map(|config| &config.listen) {
         Some(Listen::Off) => {
-            return report.add(Finding::skipped("listen", "listen_database_url is off: the services poll"));
+            return report.add(Finding::skipped(
+                "listen",
+                "listen_database_url is off: the services poll",
+            ));
         }
         // The file may have come with a repository, and the URL can contain any environment variable.
         Some(Listen::Url(_)) if args.config.is_none() => {
@@ -215,7 +304,12 @@ async fn listen(config: Option<&Config>, args: &Args, target: &Target, report: &
         }
         Some(Listen::Url(url)) => match Target::parse(url) {
             Ok(target) => target,
-            Err(error) => return report.add(Finding::bad("listen", format!("listen_database_url: {error}"))),
+            Err(error) => {
+                return report.add(Finding::bad(
+                    "listen",
+                    format!("listen_database_url: {error}"),
+                ));
+            }
         },
         Some(Listen::Same) | None => target.clone(),
     };
@@ -234,12 +328,18 @@ async fn listen(config: Option<&Config>, args: &Args, target: &Target, report: &
 
 async fn timeline(connection: &Connection, raise: bool, report: &mut Report) -> Result<()> {
     if raise {
-        connection.row(store::RAISE_HEADS, &[]).await.map_err(failed)?;
+        connection
+            .row(store::RAISE_HEADS, &[])
+            .await
+            .map_err(failed)?;
         let done = "every source's numbers were raised above all that were used";
         return report.add(Finding::good("numbers", done).brief(done));
     }
-    let Some(row) = connection.row(store::TIMELINE, &[]).await.map_err(failed)? else { return Ok(()) };
-    let (remembered, current): (Option<String>, Option<String>) = (row.get("remembered"), row.get("current"));
+    let Some(row) = connection.row(store::TIMELINE, &[]).await.map_err(failed)? else {
+        return Ok(());
+    };
+    let (remembered, current): (Option<String>, Option<String>) =
+        (row.get("remembered"), row.get("current"));
     report.add(match (remembered, current) {
         (_, None) => Finding::warning(
             "timeline",

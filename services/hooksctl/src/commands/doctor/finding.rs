@@ -39,7 +39,13 @@ pub struct Finding {
 
 impl Finding {
     fn new(name: &'static str, state: State, detail: impl Into<String>) -> Self {
-        Self { name, state, detail: detail.into(), brief: None, command: None }
+        Self {
+            name,
+            state,
+            detail: detail.into(),
+            brief: None,
+            command: None,
+        }
     }
 
     pub fn good(name: &'static str, detail: impl Into<String>) -> Self {
@@ -67,11 +73,17 @@ impl Finding {
     }
 
     pub fn brief(self, text: impl Into<String>) -> Self {
-        Self { brief: Some(text.into()), ..self }
+        Self {
+            brief: Some(text.into()),
+            ..self
+        }
     }
 
     pub fn command(self, command: impl Into<String>) -> Self {
-        Self { command: Some(crate::output::role::allowed(&command.into()).to_owned()), ..self }
+        Self {
+            command: Some(crate::output::role::allowed(&command.into()).to_owned()),
+            ..self
+        }
     }
 
     /// The section of the summary to which the check belongs.

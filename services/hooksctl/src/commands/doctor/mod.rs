@@ -86,27 +86,41 @@ async fn examine(global: &Global, args: Args) -> Result<()> {
 
 /// A file without sources still has the system's.
 fn first_source(config: &Config) -> String {
-    config.file_sources().keys().next().map_or(SYSTEM_SOURCE, String::as_str).to_owned()
+    config
+        .file_sources()
+        .keys()
+        .next()
+        .map_or(SYSTEM_SOURCE, String::as_str)
+        .to_owned()
 }
 
 fn read_config(args: &Args, report: &mut Report) -> Result<Option<Config>> {
     let path = args.config.clone().unwrap_or_else(|| "hooks.yaml".into());
     let name = path.display();
     if !path.exists() {
-        report.add(Finding::skipped("config", format!("there is no {name} here")))?;
+        report.add(Finding::skipped(
+            "config",
+            format!("there is no {name} here"),
+        ))?;
         return Ok(None);
     }
     match config::load(&path, Service::Reader) {
         Ok(config) => {
-            let plural = if config.file_sources().len() == 1 { "" } else { "s" };
+            let plural = if config.file_sources().len() == 1 {
+                ""
+            } else {
+                "s"
+            };
             let sources = format!("{} source{plural}", config.file_sources().len());
             report.add(
-                Finding::good("config", format!("{name}: {sources}")).brief(format!("{name}, {sources}")),
+                Finding::good("config", format!("{name}: {sources}"))
+                    .brief(format!("{name}, {sources}")),
             )?;
             Ok(Some(config))
         }
         Err(error) => {
-            report.add(Finding::bad("config", error.to_string()).command("hooksctl sources check"))?;
+            report
+                .add(Finding::bad("config", error.to_string()).command("hooksctl sources check"))?;
             Ok(None)
         }
     }

@@ -71,14 +71,17 @@ impl Report {
         }
         match self.style {
             Style::Json => {
-                let shown =
-                    json!({"check": finding.name, "state": finding.state.word(), "detail": finding.detail});
+                let shown = json!({"check": finding.name, "state": finding.state.word(), "detail": finding.detail});
                 return line(&shown.to_string());
             }
             Style::Verbose => return self.verbose(&finding),
             Style::Summary => {}
         }
-        if self.section.first().is_some_and(|first| first.section() != finding.section()) {
+        if self
+            .section
+            .first()
+            .is_some_and(|first| first.section() != finding.section())
+        {
             self.end_section()?;
         }
         self.section.push(finding);
@@ -86,35 +89,51 @@ impl Report {
     }
 
     fn verbose(&self, finding: &Finding) -> Result<()> {
-        let word = self.paint.paint(colour(finding.state), &format!("{:<4}", finding.state.word()));
+        let word = self.paint.paint(
+            colour(finding.state),
+            &format!("{:<4}", finding.state.word()),
+        );
         labelled(&format!("{word} {:<18} ", finding.name), &finding.detail)
     }
 
     /// One line if all is well, otherwise one for each problem.
     fn end_section(&mut self) -> Result<()> {
         let findings = std::mem::take(&mut self.section);
-        let Some(name) = findings.first().map(Finding::section) else { return Ok(()) };
-        let is_problem = |finding: &&Finding| !matches!(finding.state, State::Good | State::Skipped);
+        let Some(name) = findings.first().map(Finding::section) else {
+            return Ok(());
+        };
+        let is_problem =
+            |finding: &&Finding| !matches!(finding.state, State::Good | State::Skipped);
         for problem in findings.iter().filter(is_problem) {
             self.row(problem.state, name, &problem.detail)?;
             if let Some(command) = &problem.command {
                 line(&format!(
                     "{:INDENT$}  {}",
                     "",
-                    self.paint.paint(Colour::Strong, &crate::output::advice(command))
+                    self.paint
+                        .paint(Colour::Strong, &crate::output::advice(command))
                 ))?;
             }
         }
         if findings.iter().any(|finding| is_problem(&finding)) {
             return Ok(());
         }
-        let briefs: Vec<&str> = findings.iter().filter_map(|finding| finding.brief.as_deref()).collect();
+        let briefs: Vec<&str> = findings
+            .iter()
+            .filter_map(|finding| finding.brief.as_deref())
+            .collect();
         if !briefs.is_empty() {
             return self.row(State::Good, name, &briefs.join(", "));
         }
-        let skipped = findings.iter().find(|finding| finding.state == State::Skipped);
+        let skipped = findings
+            .iter()
+            .find(|finding| finding.state == State::Skipped);
         skipped.map_or(Ok(()), |finding| {
-            self.row(State::Skipped, name, &format!("not checked: {}", finding.detail))
+            self.row(
+                State::Skipped,
+                name,
+                &format!("not checked: {}", finding.detail),
+            )
         })
     }
 
@@ -144,7 +163,10 @@ impl Report {
         let verdict = match (found.is_empty(), self.skipped) {
             (false, _) => found.join(", "),
             (true, 0) => "No problems found.".to_owned(),
-            (true, skipped) => format!("No problems found, but {} skipped.", count(skipped, "check")),
+            (true, skipped) => format!(
+                "No problems found, but {} skipped.",
+                count(skipped, "check")
+            ),
         };
         if self.style == Style::Summary {
             line(&verdict)?
@@ -152,7 +174,9 @@ impl Report {
             note(&verdict)
         }
         if self.skipped > 0 && DevFolder::find().is_none() {
-            note("If the relay runs with `hooksctl dev`, run this in its folder to check everything.");
+            note(
+                "If the relay runs with `hooksctl dev`, run this in its folder to check everything.",
+            );
         }
         match (self.bad, self.away) {
             (0, 0) => Ok(()),

@@ -24,8 +24,12 @@ pub async fn notify_round_trip(
                 return Ok(started.elapsed());
             }
         }
-        Err(StoreError::Unusable("the connection ended before the notification came".to_owned()))
+        Err(StoreError::Unusable(
+            "the connection ended before the notification came".to_owned(),
+        ))
     };
     let done = timeout(limit, trip).await;
-    done.map_err(|_| StoreError::Unusable(format!("no notification came within {} s", limit.as_secs())))?
+    done.map_err(|_| {
+        StoreError::Unusable(format!("no notification came within {} s", limit.as_secs()))
+    })?
 }

@@ -25,40 +25,72 @@ pub const MAX_SILENCE_SECONDS: f64 = 30.0;
 pub async fn examine(endpoints: &[&Endpoint], listed: bool, report: &mut Report) -> Result<()> {
     for endpoint in endpoints {
         let sent_at = Instant::now();
-        let request = endpoint.request_without_token(reqwest::Method::GET, endpoint.url(&["healthz"]));
+        let request =
+            endpoint.request_without_token(reqwest::Method::GET, endpoint.url(&["healthz"]));
         let response = request.timeout(Duration::from_secs(10)).send().await;
         // Only ingest checks the time in signatures.
-        let time =
-            response.as_ref().ok().filter(|_| endpoint.service == ServiceKind::Ingest).and_then(server_time);
+        let time = response
+            .as_ref()
+            .ok()
+            .filter(|_| endpoint.service == ServiceKind::Ingest)
+            .and_then(server_time);
         let clock = time.map(|time| clock::compare("clock: ingest", "ingest's", time, sent_at));
-        let problem =
-            response.as_ref().ok().and_then(|response| response.headers().get(StoreProblem::HEADER));
+        let problem = response
+            .as_ref()
+            .ok()
+            .and_then(|response| response.headers().get(StoreProblem::HEADER));
         let problem = problem.map(|name| StoreProblem::named(name.to_str().unwrap_or_default()));
         problem.map_or(Ok(()), |problem| report.add_once(cannot_store(problem)))?;
         let health = health(endpoint, response, sent_at.elapsed());
-        report.add(if listed { health } else { health.brief(endpoint.service.name()) })?;
+        report.add(if listed {
+            health
+        } else {
+            health.brief(endpoint.service.name())
+        })?;
         clock.map_or(Ok(()), |clock| report.add(clock))?;
     }
     Ok(())
 }
 
 pub fn cannot_store(problem: StoreProblem) -> Finding {
-    Finding::bad("store", format!("ingest cannot store events: {}. {}", problem.reason(), problem.advice()))
+    Finding::bad(
+        "store",
+        format!(
+            "ingest cannot store events: {}. {}",
+            problem.reason(),
+            problem.advice()
+        ),
+    )
 }
 
 fn server_time(response: &reqwest::Response) -> Option<OffsetDateTime> {
-    OffsetDateTime::parse(response.headers().get(TIME_HEADER)?.to_str().ok()?, &Rfc3339).ok()
+    OffsetDateTime::parse(
+        response.headers().get(TIME_HEADER)?.to_str().ok()?,
+        &Rfc3339,
+    )
+    .ok()
 }
 
-fn health(endpoint: &Endpoint, response: reqwest::Result<reqwest::Response>, took: Duration) -> Finding {
+fn health(
+    endpoint: &Endpoint,
+    response: reqwest::Result<reqwest::Response>,
+    took: Duration,
+) -> Finding {
     let name = endpoint.service.name();
     match response {
-        Ok(response) if response.status().is_success() => {
-            Finding::good(name, format!("{} responds in {}", endpoint.base, latency(took)))
-        }
+        Ok(response) if response.status().is_success() => Finding::good(
+            name,
+            format!("{} responds in {}", endpoint.base, latency(took)),
+        ),
         Ok(response) if response.status().is_redirection() => {
-            let location = response.headers().get("location").and_then(|value| value.to_str().ok());
-            Finding::bad(name, endpoint.redirects(response.status().as_u16(), location))
+            let location = response
+                .headers()
+                .get("location")
+                .and_then(|value| value.to_str().ok());
+            Finding::bad(
+                name,
+                endpoint.redirects(response.status().as_u16(), location),
+            )
         }
         Ok(response) => Finding::bad(
             name,
@@ -94,13 +126,22 @@ struct Instance {
 
 /// Checks the rows in which running services report themselves.
 pub async fn instances(connection: &Connection, report: &mut Report) -> Result<()> {
-    let instances: Vec<Instance> = connection.list(store::INSTANCES, &[]).await.map_err(failed)?;
-    let alive: Vec<&Instance> =
-        instances.iter().filter(|instance| instance.silent < MAX_SILENCE_SECONDS).collect();
+    let instances: Vec<Instance> = connection
+        .list(store::INSTANCES, &[])
+        .await
+        .map_err(failed)?;
+    let alive: Vec<&Instance> = instances
+        .iter()
+        .filter(|instance| instance.silent < MAX_SILENCE_SECONDS)
+        .collect();
     for service in SERVICES {
         report.add(check_service(service, &instances, &alive))?;
     }
-    if let Some(row) = connection.row(store::CONNECTION_LIMIT, &[]).await.map_err(failed)? {
+    if let Some(row) = connection
+        .row(store::CONNECTION_LIMIT, &[])
+        .await
+        .map_err(failed)?
+    {
         report.add(connections(&alive, row.get("outboxes"), row.get("allowed")))?;
     }
     let in_dev = DevFolder::find().is_some_and(|folder| folder.url("ingest").is_some());
@@ -110,11 +151,19 @@ pub async fn instances(connection: &Connection, report: &mut Report) -> Result<(
 /// Compares what the running services may open with what the server allows. Outboxes may be on other servers.
 fn connections(alive: &[&Instance], outboxes: i64, allowed: i64) -> Finding {
     let max_open = |instance: &&Instance| {
-        instance.max_connections.unwrap_or(0) + if instance.service == "ingest" { 2 * outboxes } else { 0 }
+        instance.max_connections.unwrap_or(0)
+            + if instance.service == "ingest" {
+                2 * outboxes
+            } else {
+                0
+            }
     };
     let total: i64 = alive.iter().map(max_open).sum();
     if total <= allowed {
-        return Finding::good("connections", format!("the services open at most {total} of {allowed}"));
+        return Finding::good(
+            "connections",
+            format!("the services open at most {total} of {allowed}"),
+        );
     }
     let detail = format!(
         "under load the services open up to {total}, but the database allows {allowed}. Unless a pooler is in between, \
@@ -137,7 +186,10 @@ fn check_service(service: &'static str, all: &[Instance], alive: &[&Instance]) -
         let list = distinct.into_iter().collect::<Vec<_>>().join(", ");
         return Finding::good(name, format!("{} running, version {list}", versions.len()));
     }
-    let silent = all.iter().filter(|instance| instance.service == service).map(|instance| instance.silent);
+    let silent = all
+        .iter()
+        .filter(|instance| instance.service == service)
+        .map(|instance| instance.silent);
     match silent.reduce(f64::min) {
         Some(silent) => Finding::warning(
             name,
@@ -151,10 +203,14 @@ fn check_service(service: &'static str, all: &[Instance], alive: &[&Instance]) -
 }
 
 fn same_config(alive: &[&Instance], in_dev: bool) -> Finding {
-    let hashes: BTreeSet<&str> = alive.iter().map(|instance| instance.config_hash.as_str()).collect();
+    let hashes: BTreeSet<&str> = alive
+        .iter()
+        .map(|instance| instance.config_hash.as_str())
+        .collect();
     match hashes.len() {
         0 => Finding::skipped("same config", "no service is running"),
-        1 => Finding::good("same config", "all services run with the same hooks.yaml").brief(brief(alive)),
+        1 => Finding::good("same config", "all services run with the same hooks.yaml")
+            .brief(brief(alive)),
         _ if in_dev => Finding::warning(
             "same config",
             "some services do not use the newest hooks.yaml yet; if this stays, restart `hooksctl dev`",
@@ -178,8 +234,13 @@ fn same_config(alive: &[&Instance], in_dev: bool) -> Finding {
 /// `ingest, subscribe, push-worker, inspector (1.0.0)`
 fn brief(alive: &[&Instance]) -> String {
     let names = ["ingest", "subscribe", "push-worker", "inspector"];
-    let running = names.into_iter().filter(|name| alive.iter().any(|instance| instance.service == *name));
-    let versions: BTreeSet<&str> = alive.iter().map(|instance| instance.version.as_str()).collect();
+    let running = names
+        .into_iter()
+        .filter(|name| alive.iter().any(|instance| instance.service == *name));
+    let versions: BTreeSet<&str> = alive
+        .iter()
+        .map(|instance| instance.version.as_str())
+        .collect();
     let versions = versions.into_iter().collect::<Vec<_>>().join(" and ");
     format!("{} ({versions})", running.collect::<Vec<_>>().join(", "))
 }
@@ -201,17 +262,32 @@ mod tests {
 
     #[test]
     fn different_configurations_are_listed_with_their_services() {
-        let (ingest, subscribe) = (instance("ingest", "aa", 1.0), instance("subscribe", "bb", 1.0));
+        let (ingest, subscribe) = (
+            instance("ingest", "aa", 1.0),
+            instance("subscribe", "bb", 1.0),
+        );
         let finding = same_config(&[&ingest, &subscribe], false);
         assert_eq!(finding.state, State::Warning);
-        assert!(finding.detail.contains("ingest aa, subscribe bb"), "{}", finding.detail);
+        assert!(
+            finding.detail.contains("ingest aa, subscribe bb"),
+            "{}",
+            finding.detail
+        );
         assert_eq!(same_config(&[&ingest, &ingest], false).state, State::Good);
     }
 
     #[test]
     fn stopped_service_is_distinguished_from_one_that_never_ran() {
         let all = [instance("ingest", "aa", 90.0)];
-        assert!(check_service("ingest", &all, &[]).detail.contains("90 s ago"));
-        assert!(check_service("inspector", &all, &[]).detail.contains("not running on this database"));
+        assert!(
+            check_service("ingest", &all, &[])
+                .detail
+                .contains("90 s ago")
+        );
+        assert!(
+            check_service("inspector", &all, &[])
+                .detail
+                .contains("not running on this database")
+        );
     }
 }

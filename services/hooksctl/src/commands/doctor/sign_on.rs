@@ -14,30 +14,39 @@ pub async fn examine(inspector: &Inspector) -> Result<Vec<Finding>> {
         Err(error) if error.is_exit(Exit::Rejected) => return Ok(Vec::new()),
         other => other?,
     };
-    let mut findings = Vec::from_iter(status.issuer.as_deref().map(|issuer| match &status.problem {
-        Some(problem) => Finding::bad(NAME, printable(problem)),
-        None => Finding::good(NAME, printable(issuer)).brief(printable(issuer)),
-    }));
+    let mut findings = Vec::from_iter(status.issuer.as_deref().map(
+        |issuer| match &status.problem {
+            Some(problem) => Finding::bad(NAME, printable(problem)),
+            None => Finding::good(NAME, printable(issuer)).brief(printable(issuer)),
+        },
+    ));
     // With a mistyped issuer, everybody seems to be unconnected.
     if status.problem.is_none() && !status.unconnected_users.is_empty() {
         let users = printable(&status.unconnected_users.join(", "));
         let connect = "hooksctl users connect EMAIL";
         findings.push(match (&status.issuer, status.required) {
-            (None, _) => Finding::warning(NAME, format!("cannot sign in without `inspector.oidc`: {users}"))
-                .command("hooksctl users reset-password EMAIL"),
+            (None, _) => Finding::warning(
+                NAME,
+                format!("cannot sign in without `inspector.oidc`: {users}"),
+            )
+            .command("hooksctl users reset-password EMAIL"),
             (_, true) => {
-                Finding::warning(NAME, format!("not connected, so without access: {users}")).command(connect)
-            }
-            (_, false) => {
-                Finding::advice(NAME, format!("not connected, so `required` would stop them: {users}"))
+                Finding::warning(NAME, format!("not connected, so without access: {users}"))
                     .command(connect)
             }
+            (_, false) => Finding::advice(
+                NAME,
+                format!("not connected, so `required` would stop them: {users}"),
+            )
+            .command(connect),
         });
     }
     if status.issuer.is_some() && !status.unconnected_users.is_empty() {
         let text = "deactivate former colleagues who are not connected: their passwords and tokens work \
                     whenever `required` is off";
-        findings.push(Finding::advice(NAME, text.to_owned()).command("hooksctl users deactivate EMAIL"));
+        findings.push(
+            Finding::advice(NAME, text.to_owned()).command("hooksctl users deactivate EMAIL"),
+        );
     }
     findings.extend(status.stopping_tokens.iter().map(|token| {
         let (name, owner, at) = (printable(&token.name), printable(&token.owner), rfc3339(token.stops_at.0));

@@ -23,22 +23,34 @@ pub fn finding(source: &SourceSummary) -> Option<Finding> {
         let detail = format!(
             "{name}: hooks.yaml overrides the managed source of this name, whose settings and secrets are not used"
         );
-        return Some(Finding::warning("sources", detail).command(format!("hooksctl sources rm {name}")));
+        return Some(
+            Finding::warning("sources", detail).command(format!("hooksctl sources rm {name}")),
+        );
     }
     match source.status? {
         SourceStatus::Invalid => {
             let reason = printable(source.status_reason.as_deref().unwrap_or("unknown reason"));
-            let finding =
-                Finding::bad("sources", format!("{name} is invalid and responds with 503: {reason}"));
+            let finding = Finding::bad(
+                "sources",
+                format!("{name} is invalid and responds with 503: {reason}"),
+            );
             Some(finding.command(format!("hooksctl sources check {name}")))
         }
         SourceStatus::NeedsSecret => {
-            let finding = Finding::warning("sources", format!("{name} has no secret and responds with 503"));
-            Some(finding.command(format!("hooksctl sources set-secret {name} --secret-file -")))
+            let finding = Finding::warning(
+                "sources",
+                format!("{name} has no secret and responds with 503"),
+            );
+            Some(finding.command(format!(
+                "hooksctl sources set-secret {name} --secret-file -"
+            )))
         }
         SourceStatus::Deleted if source.status_reason.is_some() => {
             let reason = printable(source.status_reason.as_deref()?);
-            Some(Finding::warning("sources", format!("{name} responds with 404, because {reason}")))
+            Some(Finding::warning(
+                "sources",
+                format!("{name} responds with 404, because {reason}"),
+            ))
         }
         SourceStatus::Deleted if source.push_subscriptions > 0 => {
             let state = match source.managed_by {
@@ -46,12 +58,16 @@ pub fn finding(source: &SourceSummary) -> Option<Finding> {
                 ManagedBy::Api => "was deleted",
             };
             let still = still_pushed(source.push_subscriptions);
-            let detail = format!("`{name}` {state}, but {still}: hooksctl push list --source {name}");
+            let detail =
+                format!("`{name}` {state}, but {still}: hooksctl push list --source {name}");
             Some(Finding::warning("removed source", detail))
         }
         SourceStatus::Active => {
             let verdict = printable(source.rejecting.as_deref()?).replace('_', " ");
-            Some(Finding::warning("sources", format!("{name} is rejecting its requests: {verdict}")))
+            Some(Finding::warning(
+                "sources",
+                format!("{name} is rejecting its requests: {verdict}"),
+            ))
         }
         SourceStatus::Deleted => None,
     }
@@ -61,13 +77,21 @@ pub fn finding(source: &SourceSummary) -> Option<Finding> {
 pub async fn services_behind(connection: &Connection) -> Result<Option<Finding>> {
     let deadline = Instant::now() + CATCH_UP_TIME;
     loop {
-        let rows = connection.rows(store::SERVICES_BEHIND, &[&MAX_SILENCE_SECONDS]).await.map_err(failed)?;
+        let rows = connection
+            .rows(store::SERVICES_BEHIND, &[&MAX_SILENCE_SECONDS])
+            .await
+            .map_err(failed)?;
         if rows.is_empty() {
             return Ok(None);
         }
         if Instant::now() >= deadline {
-            let names = rows.iter().map(|row| row.get("service")).collect::<Vec<&str>>().join(", ");
-            let detail = format!("the newest change of a source is not applied by {names}; check the logs");
+            let names = rows
+                .iter()
+                .map(|row| row.get("service"))
+                .collect::<Vec<&str>>()
+                .join(", ");
+            let detail =
+                format!("the newest change of a source is not applied by {names}; check the logs");
             return Ok(Some(Finding::warning("same sources", printable(&detail))));
         }
         sleep(POLL_INTERVAL).await;

@@ -16,7 +16,10 @@ const GRACE: Duration = Duration::from_secs(3);
 
 pub async fn examine(endpoint: &Endpoint, source: Option<&str>, report: &mut Report) -> Result<()> {
     let Some(source) = source else {
-        return report.add(Finding::skipped("stream", "no source is known: name one with --source"));
+        return report.add(Finding::skipped(
+            "stream",
+            "no source is known: name one with --source",
+        ));
     };
     if !endpoint.has_token() {
         let advice = format!("no listener token: set {}", endpoint.token_variables());
@@ -24,16 +27,24 @@ pub async fn examine(endpoint: &Endpoint, source: Option<&str>, report: &mut Rep
     }
     report.add(match watch(endpoint, source, report.is_thorough()).await {
         Ok(finding) => finding,
-        Err(error) if error.is_exit(Exit::Unreachable) => Finding::away("stream", first_line(&error)),
+        Err(error) if error.is_exit(Exit::Unreachable) => {
+            Finding::away("stream", first_line(&error))
+        }
         // The token is for something else, such as the inspector.
-        Err(error) if error.is_exit(Exit::Rejected) => Finding::skipped("stream", first_line(&error)),
+        Err(error) if error.is_exit(Exit::Rejected) => {
+            Finding::skipped("stream", first_line(&error))
+        }
         Err(error) => Finding::bad("stream", first_line(&error)),
     })
 }
 
 /// Without the commands that help. They are for commands that end with the error.
 pub fn first_line(error: &anyhow::Error) -> String {
-    format!("{error:#}").lines().next().unwrap_or_default().to_owned()
+    format!("{error:#}")
+        .lines()
+        .next()
+        .unwrap_or_default()
+        .to_owned()
 }
 
 /// Starts at the newest event, because stored events would fill a proxy's buffer and get through. A proxy that buffers
@@ -44,12 +55,18 @@ async fn watch(endpoint: &Endpoint, source: &str, thorough: bool) -> Result<Find
     let started = Instant::now();
     let mut link = Link::open(endpoint, source, "latest", None).await?;
     let head = latency(started.elapsed());
-    let brief = format!("{source} responds in {} ms", started.elapsed().as_millis().max(1));
+    let brief = format!(
+        "{source} responds in {} ms",
+        started.elapsed().as_millis().max(1)
+    );
     if !thorough && is_loopback(&endpoint.base) {
         return Ok(Finding::good("stream", brief.clone()).brief(brief));
     }
     let limit = link.silence().div_f64(2.5) + GRACE;
-    note(&format!("waiting for an event or a keepalive of `{source}`, up to {} s", limit.as_secs()));
+    note(&format!(
+        "waiting for an event or a keepalive of `{source}`, up to {} s",
+        limit.as_secs()
+    ));
     let opened = Instant::now();
     let live = match timeout(limit, next_live(&mut link)).await {
         Ok(Ok(live)) => live,
@@ -59,7 +76,12 @@ async fn watch(endpoint: &Endpoint, source: &str, thorough: bool) -> Result<Find
                 latency(opened.elapsed())
             )));
         }
-        Ok(Err(end)) => return Ok(Finding::bad("stream", format!("`{source}`: {end} before anything came"))),
+        Ok(Err(end)) => {
+            return Ok(Finding::bad(
+                "stream",
+                format!("`{source}`: {end} before anything came"),
+            ));
+        }
     };
     let took = latency(opened.elapsed());
     let Some(mut sequence) = live else {
@@ -79,12 +101,16 @@ async fn watch(endpoint: &Endpoint, source: &str, thorough: bool) -> Result<Find
         Ok::<_, LinkEnd>(())
     };
     Ok(match timeout(GRACE, until_newest).await {
-        Ok(Ok(())) => {
-            Finding::good("stream", format!("`{source}`: head after {head}, an event {took} later"))
-                .brief(brief)
-        }
+        Ok(Ok(())) => Finding::good(
+            "stream",
+            format!("`{source}`: head after {head}, an event {took} later"),
+        )
+        .brief(brief),
         Ok(Err(end)) => Finding::bad("stream", format!("`{source}`: {end}")),
-        Err(_) => buffers(&format!("event {newest} was stored and did not come within {}", latency(GRACE))),
+        Err(_) => buffers(&format!(
+            "event {newest} was stored and did not come within {}",
+            latency(GRACE)
+        )),
     })
 }
 
@@ -93,9 +119,15 @@ async fn next_live(link: &mut Link) -> Result<Option<i64>, LinkEnd> {
     loop {
         match link.next().await? {
             Part::Message(message) if message.moves_cursor => return Ok(Some(message.sequence)),
-            Part::Unreadable { sequence: Some(sequence), .. } => return Ok(Some(sequence)),
+            Part::Unreadable {
+                sequence: Some(sequence),
+                ..
+            } => return Ok(Some(sequence)),
             Part::Comment(Comment::Keepalive) => return Ok(None),
-            Part::Message(_) | Part::Comment(_) | Part::Filtered { .. } | Part::Unreadable { .. } => {}
+            Part::Message(_)
+            | Part::Comment(_)
+            | Part::Filtered { .. }
+            | Part::Unreadable { .. } => {}
         }
     }
 }

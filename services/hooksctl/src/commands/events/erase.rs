@@ -67,10 +67,17 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     let plan = whole_plan(global, &inspector, query.clone()).await?;
     // With --json, the only object on standard output is the result.
     if args.dry_run || !global.json {
-        let shown = if args.dry_run { plan.events.len() } else { plan.events.len().min(SHOWN_EVENTS) };
+        let shown = if args.dry_run {
+            plan.events.len()
+        } else {
+            plan.events.len().min(SHOWN_EVENTS)
+        };
         List::new(global.json, &COLUMNS).print(&plan.events[..shown], cells)?;
         if shown < plan.events.len() {
-            note(&format!("and {} more; --dry-run lists all", plan.events.len() - shown));
+            note(&format!(
+                "and {} more; --dry-run lists all",
+                plan.events.len() - shown
+            ));
         }
     }
     summarize(&query, &plan);
@@ -84,15 +91,27 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         0 => String::new(),
         count => format!(" and {}", rejected_requests(count as i64)),
     };
-    confirm(args.yes, &format!("Erase {}{and_rejected}? You cannot undo this.", events(plan.events.len())))?;
+    confirm(
+        args.yes,
+        &format!(
+            "Erase {}{and_rejected}? You cannot undo this.",
+            events(plan.events.len())
+        ),
+    )?;
     let result = erase(&inspector, &plan).await?;
     if global.json {
         return json_line(&result);
     }
     let cancelled = counted(result.cancelled_deliveries, "delivery", "deliveries");
-    done(&format!("erased {} and cancelled {cancelled}", counted(result.erased, "event", "events")));
+    done(&format!(
+        "erased {} and cancelled {cancelled}",
+        counted(result.erased, "event", "events")
+    ));
     if !plan.rejected_requests.is_empty() {
-        done(&format!("deleted {}", rejected_requests(result.deleted_rejected_requests)));
+        done(&format!(
+            "deleted {}",
+            rejected_requests(result.deleted_rejected_requests)
+        ));
     }
     Ok(())
 }
@@ -109,11 +128,23 @@ fn query(args: &Args) -> Result<ErasureQuery> {
     let containing = read_containing(args.containing.as_deref())?;
     let q = args.matching.filter.as_ref().map(ToString::to_string);
     let (from, until) = args.period.bounds()?;
-    Ok(ErasureQuery { events, q, containing, sources: args.source.clone(), from, until, cursor: None })
+    Ok(ErasureQuery {
+        events,
+        q,
+        containing,
+        sources: args.source.clone(),
+        from,
+        until,
+        cursor: None,
+    })
 }
 
 fn summarize(query: &ErasureQuery, plan: &ErasurePlan) {
-    for named in query.events.iter().filter(|named| !plan.events.iter().any(|event| event.key() == **named)) {
+    for named in query
+        .events
+        .iter()
+        .filter(|named| !plan.events.iter().any(|event| event.key() == **named))
+    {
         note(&format!("{named} is not stored, or is erased already."));
     }
     match query.containing {
@@ -125,7 +156,13 @@ fn summarize(query: &ErasureQuery, plan: &ErasurePlan) {
 async fn erase(inspector: &Inspector, plan: &ErasurePlan) -> Result<ErasureResult> {
     let mut total = ErasureResult::default();
     for erasure in erasures(plan) {
-        let progress = || format!("stopped after {} of {}", total.erased, events(plan.events.len()));
+        let progress = || {
+            format!(
+                "stopped after {} of {}",
+                total.erased,
+                events(plan.events.len())
+            )
+        };
         let result = inspector.erase(&erasure).await.with_context(progress)?;
         total.erased += result.erased;
         total.cancelled_deliveries += result.cancelled_deliveries;
@@ -141,12 +178,19 @@ fn erasures(plan: &ErasurePlan) -> Vec<NewErasure> {
     events.sort_by_cached_key(block);
     let mut erasures = Vec::new();
     for part in events.chunks(MAX_EVENTS) {
-        let blocks: Vec<&[EventKey]> = part.chunk_by(|one, next| block(one) == block(next)).collect();
+        let blocks: Vec<&[EventKey]> = part
+            .chunk_by(|one, next| block(one) == block(next))
+            .collect();
         let parts = blocks.chunks(MAX_BLOCKS).map(<[_]>::concat);
-        erasures.extend(parts.map(|events| NewErasure { events, ..NewErasure::default() }));
+        erasures.extend(parts.map(|events| NewErasure {
+            events,
+            ..NewErasure::default()
+        }));
     }
     let rejected = plan.rejected_requests.chunks(MAX_EVENTS);
-    erasures
-        .extend(rejected.map(|ids| NewErasure { rejected_requests: ids.to_vec(), ..NewErasure::default() }));
+    erasures.extend(rejected.map(|ids| NewErasure {
+        rejected_requests: ids.to_vec(),
+        ..NewErasure::default()
+    }));
     erasures
 }

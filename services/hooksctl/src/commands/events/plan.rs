@@ -16,7 +16,11 @@ const MAX_NAMED: usize = 100;
 /// Bounds the memory of a plan to about 100 MB.
 const MAX_PLANNED: usize = 1_000_000;
 
-pub const COLUMNS: [Column; 3] = [Column::left("Event"), Column::left("Type"), Column::left("Received")];
+pub const COLUMNS: [Column; 3] = [
+    Column::left("Event"),
+    Column::left("Type"),
+    Column::left("Received"),
+];
 
 /// Requests one part after the other, and joins them.
 pub async fn whole_plan(
@@ -26,7 +30,10 @@ pub async fn whole_plan(
 ) -> Result<ErasurePlan> {
     let (screen, mut plan) = (Screen::with_status(global.json), ErasurePlan::default());
     loop {
-        let part = inspector.plan_erasure(&query).await.inspect_err(|_| screen.clear())?;
+        let part = inspector
+            .plan_erasure(&query)
+            .await
+            .inspect_err(|_| screen.clear())?;
         plan.events.extend(part.events);
         plan.unreadable.extend(part.unreadable);
         plan.rejected_requests.extend(part.rejected_requests);
@@ -38,11 +45,19 @@ pub async fn whole_plan(
         }
         if plan.events.len() + plan.unreadable.len() > MAX_PLANNED {
             screen.clear();
-            let message = "too many events for one plan: select fewer by source, or with --since or --until";
+            let message =
+                "too many events for one plan: select fewer by source, or with --since or --until";
             return Err(CommandError::usage(message).into());
         }
-        let scanned = if plan.scanned > 0 { format!(" among {}", plan.scanned) } else { String::new() };
-        screen.status(format!("searching: found {}{scanned}", events(plan.events.len())));
+        let scanned = if plan.scanned > 0 {
+            format!(" among {}", plan.scanned)
+        } else {
+            String::new()
+        };
+        screen.status(format!(
+            "searching: found {}{scanned}",
+            events(plan.events.len())
+        ));
     }
 }
 
@@ -56,17 +71,34 @@ pub fn events(count: usize) -> String {
 
 pub fn cells(event: &PlannedEvent) -> Vec<String> {
     let event_type = event.event_type.as_deref().unwrap_or("(no type)");
-    vec![printable(&event.key().to_string()), printable(event_type), time(event.received_at)]
+    vec![
+        printable(&event.key().to_string()),
+        printable(event_type),
+        time(event.received_at),
+    ]
 }
 
 /// Scans for the text of a list or an export, and prints a summary. None without `--containing`.
-pub async fn scan(global: &Global, selection: &Selection, period: Period) -> Result<Option<ErasurePlan>> {
+pub async fn scan(
+    global: &Global,
+    selection: &Selection,
+    period: Period,
+) -> Result<Option<ErasurePlan>> {
     let (from, until) = period.bounds()?;
     if selection.containing.is_none() {
         return Ok(None);
     }
-    let (containing, sources) = (selection.containing.clone(), selection.source.iter().cloned().collect());
-    let query = ErasureQuery { containing, sources, from, until, ..ErasureQuery::default() };
+    let (containing, sources) = (
+        selection.containing.clone(),
+        selection.source.iter().cloned().collect(),
+    );
+    let query = ErasureQuery {
+        containing,
+        sources,
+        from,
+        until,
+        ..ErasureQuery::default()
+    };
     let plan = whole_plan(global, &global.inspector()?, query).await?;
     summarize_scan(&plan, MAX_NAMED, "they are left out");
     if !plan.rejected_requests.is_empty() {
@@ -77,14 +109,33 @@ pub async fn scan(global: &Global, selection: &Selection, period: Period) -> Res
 
 /// Names up to `shown` unreadable events. `consequence` says what happens to them.
 pub fn summarize_scan(plan: &ErasurePlan, shown: usize, consequence: &str) {
-    let (found, unreadable) =
-        (events(plan.events.len()), counted(plan.unreadable.len() as i64, "body", "bodies"));
-    note(&format!("Found the text in {found} of {}. {unreadable} could not be read.", plan.scanned));
+    let (found, unreadable) = (
+        events(plan.events.len()),
+        counted(plan.unreadable.len() as i64, "body", "bodies"),
+    );
+    note(&format!(
+        "Found the text in {found} of {}. {unreadable} could not be read.",
+        plan.scanned
+    ));
     if !plan.unreadable.is_empty() {
-        let names: Vec<_> = plan.unreadable.iter().take(shown).map(ToString::to_string).collect();
-        let more = if plan.unreadable.len() > names.len() { " and others" } else { "" };
-        note(&format!("Check these yourself, because {consequence}: {}{more}", printable(&names.join(", "))));
+        let names: Vec<_> = plan
+            .unreadable
+            .iter()
+            .take(shown)
+            .map(ToString::to_string)
+            .collect();
+        let more = if plan.unreadable.len() > names.len() {
+            " and others"
+        } else {
+            ""
+        };
+        note(&format!(
+            "Check these yourself, because {consequence}: {}{more}",
+            printable(&names.join(", "))
+        ));
     }
     let rejected = rejected_requests(plan.rejected_requests.len() as i64);
-    note(&format!("Found {rejected} with the text, or with a body that could not be read."));
+    note(&format!(
+        "Found {rejected} with the text, or with a body that could not be read."
+    ));
 }

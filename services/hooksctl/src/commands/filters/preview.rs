@@ -32,25 +32,49 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     if args.print_where {
         return line(args.filter.as_str());
     }
-    let query = FilterPreviewQuery { filter: Some(args.filter.as_str().to_owned()), last: Some(args.limit) };
-    let preview = global.inspector()?.preview_filter(&args.source, &query).await?;
+    let query = FilterPreviewQuery {
+        filter: Some(args.filter.as_str().to_owned()),
+        last: Some(args.limit),
+    };
+    let preview = global
+        .inspector()?
+        .preview_filter(&args.source, &query)
+        .await?;
     if global.json {
         return json_line(&preview);
     }
     let checked = counted(preview.checked, "event", "events");
     let newest = examples(&args.source, &preview.examples);
-    line(&format!("{} of the last {checked} match{newest}", preview.matching))?;
+    line(&format!(
+        "{} of the last {checked} match{newest}",
+        preview.matching
+    ))?;
     preview.excluded.iter().try_for_each(|excluded| {
-        let by = if excluded.unreadable { ", because" } else { " by" };
-        let (condition, newest) =
-            (printable(&excluded.condition), examples(&args.source, &excluded.examples));
-        cut_line(&format!("{} excluded{by} {condition}{newest}", excluded.events))
+        let by = if excluded.unreadable {
+            ", because"
+        } else {
+            " by"
+        };
+        let (condition, newest) = (
+            printable(&excluded.condition),
+            examples(&args.source, &excluded.examples),
+        );
+        cut_line(&format!(
+            "{} excluded{by} {condition}{newest}",
+            excluded.events
+        ))
     })
 }
 
 /// The newest events, as `: demo/7, demo/5`.
 fn examples(source: &str, events: &[ExampleEvent]) -> String {
-    let names: Vec<String> =
-        events.iter().map(|event| format!("{}/{}", printable(source), event.sequence)).collect();
-    if names.is_empty() { String::new() } else { format!(": {}", names.join(", ")) }
+    let names: Vec<String> = events
+        .iter()
+        .map(|event| format!("{}/{}", printable(source), event.sequence))
+        .collect();
+    if names.is_empty() {
+        String::new()
+    } else {
+        format!(": {}", names.join(", "))
+    }
 }

@@ -25,12 +25,20 @@ impl CursorFile {
         if let Some(folder) =
             DevFolder::find().filter(|folder| folder.runs(endpoint.service.name(), &endpoint.base))
         {
-            return Ok(Self { path: folder.file(&format!("cursor-{name}")) });
+            return Ok(Self {
+                path: folder.file(&format!("cursor-{name}")),
+            });
         }
         let host = endpoint.base.host_str().unwrap_or_default();
-        let port = endpoint.base.port().map(|port| format!(":{port}")).unwrap_or_default();
+        let port = endpoint
+            .base
+            .port()
+            .map(|port| format!(":{port}"))
+            .unwrap_or_default();
         let server = file_name(&format!("{host}{port}"));
-        Ok(Self { path: state_folder()?.join(format!("cursor-{server}-{name}")) })
+        Ok(Self {
+            path: state_folder()?.join(format!("cursor-{server}-{name}")),
+        })
     }
 
     #[cfg(test)]
@@ -45,15 +53,20 @@ impl CursorFile {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(error).with_context(|| self.message("cannot be read")),
         };
-        let cursor = text.trim().parse::<i64>().ok().filter(|cursor| *cursor >= 0);
-        cursor
-            .map(Some)
-            .with_context(|| self.message("holds no sequence number; remove it, or start with --after"))
+        let cursor = text
+            .trim()
+            .parse::<i64>()
+            .ok()
+            .filter(|cursor| *cursor >= 0);
+        cursor.map(Some).with_context(|| {
+            self.message("holds no sequence number; remove it, or start with --after")
+        })
     }
 
     /// Replaces the cursor atomically.
     pub fn write(&self, sequence: i64) -> Result<()> {
-        self.replace(sequence).with_context(|| self.message("cannot be written"))
+        self.replace(sequence)
+            .with_context(|| self.message("cannot be written"))
     }
 
     fn message(&self, problem: &str) -> String {
@@ -62,12 +75,22 @@ impl CursorFile {
 
     fn replace(&self, sequence: i64) -> std::io::Result<()> {
         if let Some(folder) = self.path.parent() {
-            std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+            std::fs::DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(folder)?;
         }
-        let next = self.path.with_extension(format!("next.{}", std::process::id()));
-        let mut file =
-            std::fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&next)?;
-        let replaced = writeln!(file, "{sequence}").and_then(|()| std::fs::rename(&next, &self.path));
+        let next = self
+            .path
+            .with_extension(format!("next.{}", std::process::id()));
+        let mut file = std::fs::OpenOptions::new()
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(0o600)
+            .open(&next)?;
+        let replaced =
+            writeln!(file, "{sequence}").and_then(|()| std::fs::rename(&next, &self.path));
         if replaced.is_err() {
             let _ = std::fs::remove_file(next);
         }
@@ -89,16 +112,24 @@ pub fn parse_name(text: &str) -> Result<String, FieldError> {
 }
 
 fn state_folder() -> Result<PathBuf> {
-    let folder = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-    let state = folder("XDG_STATE_HOME").or_else(|| folder("HOME").map(|home| home.join(".local/state")));
-    let state = state.context("neither XDG_STATE_HOME nor HOME is set: there is no place for the cursor")?;
+    let folder = |name: &str| {
+        std::env::var_os(name)
+            .filter(|value| !value.is_empty())
+            .map(PathBuf::from)
+    };
+    let state =
+        folder("XDG_STATE_HOME").or_else(|| folder("HOME").map(|home| home.join(".local/state")));
+    let state = state
+        .context("neither XDG_STATE_HOME nor HOME is set: there is no place for the cursor")?;
     Ok(state.join("hooks"))
 }
 
 /// Replaces characters that do not belong in a file's name by `_`.
 fn file_name(text: &str) -> String {
     let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
-    text.chars().map(|c| if fits(c) { c } else { '_' }).collect()
+    text.chars()
+        .map(|c| if fits(c) { c } else { '_' })
+        .collect()
 }
 
 #[cfg(test)]
@@ -120,8 +151,14 @@ mod tests {
     #[test]
     fn listener_name_depends_on_the_target_and_contains_no_credential() {
         let listener = |url: &str| listener_name(&Url::parse(url).expect("a URL"));
-        assert_eq!(listener("http://localhost:3000"), listener("HTTP://LOCALHOST:3000/"));
-        assert_ne!(listener("http://localhost:3000/a"), listener("http://localhost:3000/b"));
+        assert_eq!(
+            listener("http://localhost:3000"),
+            listener("HTTP://LOCALHOST:3000/")
+        );
+        assert_ne!(
+            listener("http://localhost:3000/a"),
+            listener("http://localhost:3000/b")
+        );
         assert!(!listener("http://localhost/?token=hunter2").contains("hunter2"));
         assert!(parse_name("web-1").is_ok());
         for bad in ["", "a/b", "a b", "ä"] {

@@ -21,14 +21,30 @@ pub struct ErasureCheck {
 
 impl ErasureCheck {
     /// Asks the relay before a retry, and if what is known about the event is too old.
-    pub async fn is_erased(&mut self, endpoint: &Endpoint, message: &Message, is_retry: bool) -> bool {
+    pub async fn is_erased(
+        &mut self,
+        endpoint: &Endpoint,
+        message: &Message,
+        is_retry: bool,
+    ) -> bool {
         let is_valid = |at: SleepAwareInstant| at.elapsed() < VALID_FOR;
-        let is_covered = self.intact.as_ref().is_none_or(|intact| intact.contains(&message.sequence));
-        if !is_retry && (is_valid(message.read_at) || is_covered && self.asked_at.is_some_and(is_valid)) {
+        let is_covered = self
+            .intact
+            .as_ref()
+            .is_none_or(|intact| intact.contains(&message.sequence));
+        if !is_retry
+            && (is_valid(message.read_at) || is_covered && self.asked_at.is_some_and(is_valid))
+        {
             return false;
         }
-        *self = Self { asked_at: Some(SleepAwareInstant::now()), intact: None };
-        matches!(tokio::time::timeout(TIMEOUT, self.ask(endpoint, message)).await, Ok(Ok(true)))
+        *self = Self {
+            asked_at: Some(SleepAwareInstant::now()),
+            intact: None,
+        };
+        matches!(
+            tokio::time::timeout(TIMEOUT, self.ask(endpoint, message)).await,
+            Ok(Ok(true))
+        )
     }
 
     async fn ask(&mut self, endpoint: &Endpoint, message: &Message) -> Result<bool> {
@@ -38,8 +54,14 @@ impl ErasureCheck {
             order: Some(Order::OldestFirst),
             ..EventQuery::default()
         };
-        let page = endpoint.event_pages(source, &query)?.next().await?.unwrap_or_default();
-        let intact = self.intact.insert(page.iter().map(|event| event.sequence).collect());
+        let page = endpoint
+            .event_pages(source, &query)?
+            .next()
+            .await?
+            .unwrap_or_default();
+        let intact = self
+            .intact
+            .insert(page.iter().map(|event| event.sequence).collect());
         // The list also leaves out what retention has deleted, which is still sent.
         Ok(!intact.contains(&sequence) && endpoint.is_erased(source, sequence).await?)
     }

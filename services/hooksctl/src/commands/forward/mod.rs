@@ -53,13 +53,24 @@ pub struct Args {
 
 pub async fn run(global: &Global, args: Args) -> Result<()> {
     let endpoint = global.subscribe()?;
-    let forwarder = args.sending.forwarder(&args.to, endpoint.clone(), &args.source).await?;
-    let listener = args.name.unwrap_or_else(|| listener_name(forwarder.target().url()));
+    let forwarder = args
+        .sending
+        .forwarder(&args.to, endpoint.clone(), &args.source)
+        .await?;
+    let listener = args
+        .name
+        .unwrap_or_else(|| listener_name(forwarder.target().url()));
     let cursor = CursorFile::new(&endpoint, &args.source, &listener)?;
-    let stored = if args.after.is_none() { cursor.read()? } else { None };
+    let stored = if args.after.is_none() {
+        cursor.read()?
+    } else {
+        None
+    };
     let filter = args.matching.filter;
-    let options =
-        args.sending.replay_options(global, &args.source, forwarder.target(), filter.as_ref()).await;
+    let options = args
+        .sending
+        .replay_options(global, &args.source, forwarder.target(), filter.as_ref())
+        .await;
     let mut run = run::Run {
         endpoint,
         report: Report::new(Screen::with_status(global.json), &args.source, options),
@@ -74,7 +85,10 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         unreachable_since: None,
         needs_restart: false,
     };
-    let start = args.after.or(stored.map(Start::After)).unwrap_or(Start::Latest);
+    let start = args
+        .after
+        .or(stored.map(Start::After))
+        .unwrap_or(Start::Latest);
     let done = unless_interrupted(run.follow(start)).await;
     run.print_summary().await;
     done

@@ -46,9 +46,10 @@ impl Progress {
     fn counts(&self) -> String {
         let others = [(self.cancelled, "cancelled"), (self.given_up, "given up")];
         let others = others.into_iter().filter(|(count, _)| *count > 0);
-        others.fold(format!("{} delivered", self.delivered), |text, (count, what)| {
-            format!("{text}, {count} {what}")
-        })
+        others.fold(
+            format!("{} delivered", self.delivered),
+            |text, (count, what)| format!("{text}, {count} {what}"),
+        )
     }
 }
 
@@ -106,8 +107,12 @@ impl Run {
                 Item::Unreadable { sequence, reason } => self.unreadable(sequence, &reason)?,
                 Item::Comment(comment) => self.comment(&comment).await,
                 Item::Filtered { last } => self.move_cursor(last + 1, last),
-                Item::Lost(why) if self.exit_on_error => return Err(CommandError::unreachable(why).into()),
-                Item::Lost(why) => self.report.say(Mark::Warning, &format!("{why}; reconnecting")),
+                Item::Lost(why) if self.exit_on_error => {
+                    return Err(CommandError::unreachable(why).into());
+                }
+                Item::Lost(why) => self
+                    .report
+                    .say(Mark::Warning, &format!("{why}; reconnecting")),
                 Item::Stopped(error) => return Err(error),
             }
         }
@@ -118,16 +123,26 @@ impl Run {
     pub async fn print_summary(&mut self) {
         self.report_gaps().await;
         self.report.screen.clear();
-        let Some(cursor) = self.progress.cursor else { return };
+        let Some(cursor) = self.progress.cursor else {
+            return;
+        };
         let next = match self.cursor.read() {
-            Ok(stored) if stored != Some(cursor) => "The next run begins where this one did.".to_owned(),
+            Ok(stored) if stored != Some(cursor) => {
+                "The next run begins where this one did.".to_owned()
+            }
             _ => format!("The next run continues after {}/{cursor}.", self.source),
         };
-        self.report.screen.note(&format!("{}. {next}", self.progress.counts()));
+        self.report
+            .screen
+            .note(&format!("{}. {next}", self.progress.counts()));
     }
 
     async fn connected(&mut self, connected: Connected) {
-        let Connected { cursor, newest, again } = connected;
+        let Connected {
+            cursor,
+            newest,
+            again,
+        } = connected;
         self.report_gaps().await;
         self.progress.newest = newest;
         let behind = match self.endpoint.count(&self.source, cursor, newest).await {
@@ -138,20 +153,36 @@ impl Run {
         if self.progress.cursor.is_none() {
             let earlier = match self.is_first && newest > 0 {
                 true => {
-                    let stored = self.endpoint.ends(&self.source, &(1..=newest), None).await.ok().flatten();
+                    let stored = self
+                        .endpoint
+                        .ends(&self.source, &(1..=newest), None)
+                        .await
+                        .ok()
+                        .flatten();
                     let earlier = self
                         .endpoint
-                        .count(&self.source, stored.map_or(0, |stored| stored.start() - 1), newest)
+                        .count(
+                            &self.source,
+                            stored.map_or(0, |stored| stored.start() - 1),
+                            newest,
+                        )
                         .await;
-                    Some(format!("starting with new events; {earlier} earlier ones: --after 0"))
+                    Some(format!(
+                        "starting with new events; {earlier} earlier ones: --after 0"
+                    ))
                 }
                 false => None,
             };
             let route = format!("{} → {}", self.source, self.forwarder.target().shown());
-            self.report.begin(&route, &format!("{behind}, Ctrl-C to stop"), earlier.as_deref());
+            self.report.begin(
+                &route,
+                &format!("{behind}, Ctrl-C to stop"),
+                earlier.as_deref(),
+            );
             self.store_cursor(cursor);
         } else if again {
-            self.report.say(Mark::Good, &format!("connected again, {behind}"));
+            self.report
+                .say(Mark::Good, &format!("connected again, {behind}"));
         }
         self.show_status("");
     }
@@ -200,7 +231,10 @@ impl Run {
         let stored = tokio::time::timeout(LOOKUP_TIMEOUT, self.stored(&numbers)).await;
         let events = stored.ok().and_then(Result::ok).unwrap_or(numbers);
         if !events.is_empty() {
-            let text = format!("{}/{events} left out: older than the source's skew window", self.source);
+            let text = format!(
+                "{}/{events} left out: older than the source's skew window",
+                self.source
+            );
             self.report.say(Mark::Warning, &text);
             self.report.suggest(&events);
         }
@@ -211,7 +245,11 @@ impl Run {
     async fn stored(&self, numbers: &Ranges) -> Result<Ranges> {
         let mut stored = Ranges::default();
         for range in numbers.iter() {
-            if let Some(range) = self.endpoint.ends(&self.source, range, self.filter.as_ref()).await? {
+            if let Some(range) = self
+                .endpoint
+                .ends(&self.source, range, self.filter.as_ref())
+                .await?
+            {
                 stored.push(range);
             }
         }
@@ -219,8 +257,13 @@ impl Run {
     }
 
     fn unreadable(&mut self, sequence: Option<i64>, why: &str) -> Result<()> {
-        let event = sequence.map_or("an event".to_owned(), |number| format!("{}/{number}", self.source));
-        self.report.say(Mark::Bad, &format!("{event} cannot be read and is left out: {}", printable(why)));
+        let event = sequence.map_or("an event".to_owned(), |number| {
+            format!("{}/{number}", self.source)
+        });
+        self.report.say(
+            Mark::Bad,
+            &format!("{event} cannot be read and is left out: {}", printable(why)),
+        );
         if self.exit_on_error {
             return Err(CommandError::failed(format!("{event} cannot be read")).into());
         }
@@ -240,7 +283,10 @@ impl Run {
             Err(error) if is_erased(&error) => End::Erased,
             // The event itself is invalid: sending it again cannot help.
             Err(error) if error.is_exit(Exit::Failure) && !self.exit_on_error => {
-                self.unreadable(message.moves_cursor.then_some(message.sequence), &error.to_string())?;
+                self.unreadable(
+                    message.moves_cursor.then_some(message.sequence),
+                    &error.to_string(),
+                )?;
                 End::Skipped
             }
             Err(error) => return Err(error),
@@ -250,7 +296,10 @@ impl Run {
             End::Cancelled => self.progress.cancelled += 1,
             End::Skipped => self.progress.given_up += 1,
             End::Erased => {
-                let text = format!("{}/{} was erased and is left out", message.source, message.sequence);
+                let text = format!(
+                    "{}/{} was erased and is left out",
+                    message.source, message.sequence
+                );
                 self.report.say(Mark::Warning, &text);
             }
             End::Postponed => return Ok(()),
@@ -280,7 +329,8 @@ impl Run {
                 return Err(error);
             }
             if std::mem::take(&mut is_first) {
-                self.report.say(Mark::Warning, &format!("{error}; trying again"));
+                self.report
+                    .say(Mark::Warning, &format!("{error}; trying again"));
             }
             tokio::time::sleep(pause()).await;
         }
@@ -292,11 +342,19 @@ impl Run {
         let first = Instant::now();
         let mut number = 1;
         loop {
-            if self.progress.erasures.is_erased(&self.endpoint, message, number > 1).await {
+            if self
+                .progress
+                .erasures
+                .is_erased(&self.endpoint, message, number > 1)
+                .await
+            {
                 return Ok(End::Erased);
             }
             let began = Instant::now();
-            let attempt = self.forwarder.attempt(message, body, is_replay, number).await?;
+            let attempt = self
+                .forwarder
+                .attempt(message, body, is_replay, number)
+                .await?;
             let next = match rule.next(&attempt, first.elapsed()) {
                 next @ (Next::Done | Next::Cancelled) => next,
                 _ if self.exit_on_error => Next::Stop,
@@ -313,7 +371,8 @@ impl Run {
                 Next::Cancelled => return Ok(End::Cancelled),
                 Next::Skip => {
                     self.unreachable_since = None;
-                    self.report.suggest(&Ranges::from(message.sequence..=message.sequence));
+                    self.report
+                        .suggest(&Ranges::from(message.sequence..=message.sequence));
                     return Ok(End::Skipped);
                 }
                 Next::Stop => return Err(stopped(message, &attempt)),
@@ -329,8 +388,9 @@ impl Run {
                     number = number.saturating_add(1);
                 }
                 Next::Wait => {
-                    let unreachable_since =
-                        *self.unreachable_since.get_or_insert_with(SleepAwareInstant::now);
+                    let unreachable_since = *self
+                        .unreachable_since
+                        .get_or_insert_with(SleepAwareInstant::now);
                     self.show_status(&format!(
                         "{} waiting for {}",
                         queue.waiting() + 1,
@@ -376,8 +436,14 @@ impl Run {
     }
 
     fn show_status(&self, state: &str) {
-        let state = if state.is_empty() { String::new() } else { format!(" · {state}") };
-        self.report.screen.status(format!("{}{state}", self.progress.counts()));
+        let state = if state.is_empty() {
+            String::new()
+        } else {
+            format!(" · {state}")
+        };
+        self.report
+            .screen
+            .status(format!("{}{state}", self.progress.counts()));
     }
 }
 

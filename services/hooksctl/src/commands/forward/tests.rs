@@ -74,7 +74,11 @@ async fn events_that_become_stale_during_an_outage_are_skipped() {
         cursor_is(2).await;
         relay.store("three", b"fresh").await;
         cursor_is(3).await;
-        let bodies: Vec<_> = receiver.requests().into_iter().map(|request| request.body).collect();
+        let bodies: Vec<_> = receiver
+            .requests()
+            .into_iter()
+            .map(|request| request.body)
+            .collect();
         assert_eq!(bodies, [b"fresh"]);
     };
     tokio::select! {

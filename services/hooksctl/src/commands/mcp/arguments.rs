@@ -32,7 +32,9 @@ pub fn parse_leniently<T: DeserializeOwned + JsonSchema + 'static>(
 ) -> Result<T, InvalidArguments> {
     let schema = Value::Object(input_schema::<T>());
     arguments.retain(|name, value| {
-        let Some(property) = schema["properties"].get(name) else { return true };
+        let Some(property) = schema["properties"].get(name) else {
+            return true;
+        };
         if (property["type"] == "integer" || property["type"] == "boolean")
             && let Some(parsed) = value.as_str().and_then(|text| text.parse::<Value>().ok())
         {
@@ -40,8 +42,9 @@ pub fn parse_leniently<T: DeserializeOwned + JsonSchema + 'static>(
         }
         let is_placeholder = value.as_str().is_some_and(|text| text.trim().is_empty())
             || value.as_i64() == Some(0) && COUNTED_FROM_ONE.contains(&name.as_str());
-        let is_required =
-            schema["required"].as_array().is_some_and(|all| all.contains(&name.as_str().into()));
+        let is_required = schema["required"]
+            .as_array()
+            .is_some_and(|all| all.contains(&name.as_str().into()));
         is_required || !is_placeholder
     });
     parse(Value::Object(arguments))
@@ -51,8 +54,13 @@ pub fn parse_leniently<T: DeserializeOwned + JsonSchema + 'static>(
 pub fn input_schema<T: JsonSchema + 'static>() -> JsonObject {
     let mut schema = JsonObject::clone(&schema_for_type::<T>());
     schema.remove("title");
-    let properties = schema.entry("properties").or_insert_with(|| JsonObject::new().into());
-    let properties = properties.as_object_mut().into_iter().flat_map(JsonObject::values_mut);
+    let properties = schema
+        .entry("properties")
+        .or_insert_with(|| JsonObject::new().into());
+    let properties = properties
+        .as_object_mut()
+        .into_iter()
+        .flat_map(JsonObject::values_mut);
     for property in properties.filter_map(Value::as_object_mut) {
         property.remove("format");
         if let Some(first) = property.get("type").and_then(|types| types.get(0)).cloned() {
@@ -91,7 +99,9 @@ impl TryFrom<String> for Event {
     type Error = FieldError;
 
     fn try_from(text: String) -> Result<Self, FieldError> {
-        let name = text.parse::<EventName>().map_err(|error| error.to_string())?;
+        let name = text
+            .parse::<EventName>()
+            .map_err(|error| error.to_string())?;
         Source::try_from(name.source.clone())?;
         Ok(Self(name))
     }
@@ -109,10 +119,14 @@ impl TryFrom<String> for Search {
 
     fn try_from(text: String) -> Result<Self, FieldError> {
         if text.len() > MAX_SEARCH_BYTES || text.contains('\0') {
-            return Err(format!("must have at most {MAX_SEARCH_BYTES} bytes, and no NUL character").into());
+            return Err(format!(
+                "must have at most {MAX_SEARCH_BYTES} bytes, and no NUL character"
+            )
+            .into());
         }
         // The caller names the argument.
-        EventSearch::parse(&text).map_err(|errors| errors.to_string().replacen("where: ", "", 1))?;
+        EventSearch::parse(&text)
+            .map_err(|errors| errors.to_string().replacen("where: ", "", 1))?;
         Ok(Self(text))
     }
 }
@@ -144,8 +158,12 @@ impl TryFrom<i64> for Limit {
     type Error = FieldError;
 
     fn try_from(number: i64) -> Result<Self, FieldError> {
-        let limit = u8::try_from(number).ok().filter(|limit| (1..=Self::MAX).contains(limit));
-        limit.map(Self).ok_or_else(|| format!("must be a number from 1 to {}", Self::MAX).into())
+        let limit = u8::try_from(number)
+            .ok()
+            .filter(|limit| (1..=Self::MAX).contains(limit));
+        limit
+            .map(Self)
+            .ok_or_else(|| format!("must be a number from 1 to {}", Self::MAX).into())
     }
 }
 
@@ -159,6 +177,10 @@ impl TryFrom<i64> for Sequence {
     type Error = FieldError;
 
     fn try_from(number: i64) -> Result<Self, FieldError> {
-        if number < 0 { Err("must be a sequence number, 0 or higher".into()) } else { Ok(Self(number)) }
+        if number < 0 {
+            Err("must be a sequence number, 0 or higher".into())
+        } else {
+            Ok(Self(number))
+        }
     }
 }

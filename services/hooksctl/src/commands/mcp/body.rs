@@ -67,7 +67,11 @@ pub fn excerpt(body: &[u8], pointer: Option<&str>, offset: usize) -> Result<Exce
             (STANDARD.encode(&rest[..taken]), Encoding::Base64, taken)
         }
     };
-    Ok(Excerpt { content, encoding, next_offset: Some(offset + taken).filter(|next| *next < length) })
+    Ok(Excerpt {
+        content,
+        encoding,
+        next_offset: Some(offset + taken).filter(|next| *next < length),
+    })
 }
 
 /// The original text of the value at a pointer (RFC 6901).
@@ -82,7 +86,9 @@ fn select<'a>(body: &'a [u8], pointer: &str) -> Result<&'a RawValue, CommandErro
         .map_err(|_| CommandError::usage("the body is not JSON: read it without pointer"))?;
     for step in steps {
         value = child(value, step).ok_or_else(|| {
-            CommandError::not_found(format!("the body has nothing at `{step}` of the pointer {pointer}"))
+            CommandError::not_found(format!(
+                "the body has nothing at `{step}` of the pointer {pointer}"
+            ))
         })?;
     }
     Ok(value)
@@ -94,7 +100,9 @@ fn child<'a>(value: &'a RawValue, step: &str) -> Option<&'a RawValue> {
         return items.get(step.parse::<usize>().ok()?).copied();
     }
     let members: HashMap<String, &RawValue> = serde_json::from_str(value.get()).ok()?;
-    members.get(&step.replace("~1", "/").replace("~0", "~")).copied()
+    members
+        .get(&step.replace("~1", "/").replace("~0", "~"))
+        .copied()
 }
 
 #[cfg(test)]
@@ -109,8 +117,14 @@ mod tests {
     #[test]
     fn text_is_cut_between_characters() {
         let body = "€".repeat(12_000);
-        let parts: Vec<String> = excerpts(body.as_bytes()).into_iter().map(|part| part.content).collect();
-        assert_eq!(parts.iter().map(String::len).collect::<Vec<_>>(), [16_383, 16_383, 3_234]);
+        let parts: Vec<String> = excerpts(body.as_bytes())
+            .into_iter()
+            .map(|part| part.content)
+            .collect();
+        assert_eq!(
+            parts.iter().map(String::len).collect::<Vec<_>>(),
+            [16_383, 16_383, 3_234]
+        );
         assert_eq!(parts.concat(), body);
         for offset in [1, body.len() + 1, usize::MAX] {
             assert!(excerpt(body.as_bytes(), None, offset).is_err(), "{offset}");
@@ -122,14 +136,20 @@ mod tests {
         let body = [&[b'a'; 20_000][..], &[0xff]].concat();
         let parts = excerpts(&body);
         assert!(parts.iter().all(|part| part.encoding == Encoding::Base64));
-        let bytes = parts.iter().flat_map(|part| STANDARD.decode(&part.content).expect("base64"));
+        let bytes = parts
+            .iter()
+            .flat_map(|part| STANDARD.decode(&part.content).expect("base64"));
         assert_eq!(bytes.collect::<Vec<_>>(), body);
     }
 
     #[test]
     fn pointer_selects_the_original_text() {
         let body = br#" {"a/b": [1.50, {"~": 12345678901234567890123}], "": "x"}"#;
-        let at = |pointer| excerpt(body, Some(pointer), 0).map(|part| part.content).ok();
+        let at = |pointer| {
+            excerpt(body, Some(pointer), 0)
+                .map(|part| part.content)
+                .ok()
+        };
         assert_eq!(at("/a~1b/0").as_deref(), Some("1.50"));
         assert_eq!(at("/a~1b/1/~0").as_deref(), Some("12345678901234567890123"));
         assert_eq!(at("/").as_deref(), Some("\"x\""));

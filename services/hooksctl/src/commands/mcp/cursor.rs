@@ -39,7 +39,10 @@ impl Reader<'_> {
         match after {
             Some(after) if after < newest => self.between(after, newest).await,
             Some(after) if after > newest => self.beyond(after, newest).await,
-            _ => Ok(Batch { cursor: newest, ..Batch::default() }),
+            _ => Ok(Batch {
+                cursor: newest,
+                ..Batch::default()
+            }),
         }
     }
 
@@ -52,23 +55,41 @@ impl Reader<'_> {
         };
         let mut pages = self.endpoint.event_pages(self.source, &query)?;
         let events = pages.next().await?.unwrap_or_default();
-        let cursor = pages.next_query().and_then(|next: EventQuery| next.after).unwrap_or(newest);
+        let cursor = pages
+            .next_query()
+            .and_then(|next: EventQuery| next.after)
+            .unwrap_or(newest);
         // Checked after the list, so that a deletion in between is reported.
         let truncated = self.has_expired(after).await? || self.has_older(after, cursor).await?;
-        Ok(Batch { events, cursor, has_more: cursor < newest, truncated })
+        Ok(Batch {
+            events,
+            cursor,
+            has_more: cursor < newest,
+            truncated,
+        })
     }
 
     /// Either the newest events were erased, or the cursor belongs to events that the relay no longer has.
     async fn beyond(&self, after: i64, newest: i64) -> Result<Batch> {
         Ok(match self.endpoint.is_erased(self.source, after).await? {
-            true => Batch { cursor: after, ..Batch::default() },
-            false => Batch { cursor: newest, truncated: true, ..Batch::default() },
+            true => Batch {
+                cursor: after,
+                ..Batch::default()
+            },
+            false => Batch {
+                cursor: newest,
+                truncated: true,
+                ..Batch::default()
+            },
         })
     }
 
     /// Whether retention has deleted the event after a sequence. It deletes the oldest events first.
     async fn has_expired(&self, after: i64) -> Result<bool> {
-        let query = EventQuery { order: Some(Order::OldestFirst), ..EventQuery::default() };
+        let query = EventQuery {
+            order: Some(Order::OldestFirst),
+            ..EventQuery::default()
+        };
         let oldest = self.endpoint.first(self.source, query).await?;
         let is_unlisted = oldest.is_none_or(|oldest| oldest > after + 1);
         Ok(is_unlisted && !self.endpoint.is_erased(self.source, after + 1).await?)
@@ -76,8 +97,13 @@ impl Reader<'_> {
 
     /// Whether `from` skips an event in a range.
     async fn has_older(&self, after: i64, last: i64) -> Result<bool> {
-        let Some(from) = self.from else { return Ok(false) };
-        let query = EventQuery { until: Some(from), ..range(after, last) };
+        let Some(from) = self.from else {
+            return Ok(false);
+        };
+        let query = EventQuery {
+            until: Some(from),
+            ..range(after, last)
+        };
         Ok(self.endpoint.first(self.source, query).await?.is_some())
     }
 }

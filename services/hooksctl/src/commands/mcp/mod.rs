@@ -69,7 +69,11 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     // The profile depends on the folder.
     let mut global = global.clone();
     global.select_profile()?;
-    let context = Context { global, args, waits: Semaphore::new(MAX_WAITS) };
+    let context = Context {
+        global,
+        args,
+        waits: Semaphore::new(MAX_WAITS),
+    };
     match Server::new(context).serve(rmcp::transport::stdio()).await {
         Ok(running) => Ok(running.waiting().await.map(drop)?),
         // Some clients close the input after they have asked for the supported versions.

@@ -61,7 +61,9 @@ impl TryFrom<String> for Cursor {
     type Error = FieldError;
 
     fn try_from(text: String) -> Result<Self, FieldError> {
-        let number: i64 = text.parse().map_err(|_| "must be null or the cursor of an earlier poll")?;
+        let number: i64 = text
+            .parse()
+            .map_err(|_| "must be null or the cursor of an earlier poll")?;
         number.try_into().map(Self)
     }
 }
@@ -73,7 +75,8 @@ pub async fn list(global: &Global, parameters: Value) -> Result<Value> {
     sources.retain(|name| Some(name) > cursor.as_ref());
     sources.sort();
     let page = &sources[..sources.len().min(SOURCES_PER_PAGE)];
-    let mut result = json!({"events": page.iter().map(|name| descriptor(name)).collect::<Vec<_>>()});
+    let mut result =
+        json!({"events": page.iter().map(|name| descriptor(name)).collect::<Vec<_>>()});
     if page.len() < sources.len() {
         result["nextCursor"] = json!(page.last());
     }
@@ -92,15 +95,27 @@ fn descriptor(source: &str) -> Value {
 
 /// `events/poll`: the summaries of the events after a cursor.
 pub async fn poll(global: &Global, parameters: Value) -> Result<Value> {
-    let PollParameters { name, arguments, cursor, max_events, max_age_ms } = arguments::parse(parameters)?;
+    let PollParameters {
+        name,
+        arguments,
+        cursor,
+        max_events,
+        max_age_ms,
+    } = arguments::parse(parameters)?;
     let reader = Reader {
         endpoint: &global.subscribe()?,
         source: &name,
-        search: arguments.and_then(|selection| selection.r#where).map(String::from),
+        search: arguments
+            .and_then(|selection| selection.r#where)
+            .map(String::from),
         from: max_age_ms.and_then(milliseconds_ago),
-        limit: max_events.map_or(Limit::default().0, |count| count.get().min(Limit::MAX.into()) as u8),
+        limit: max_events.map_or(Limit::default().0, |count| {
+            count.get().min(Limit::MAX.into()) as u8
+        }),
     };
-    let batch = reader.read(cursor.map(|Cursor(sequence)| sequence.0)).await?;
+    let batch = reader
+        .read(cursor.map(|Cursor(sequence)| sequence.0))
+        .await?;
     Ok(json!({
         "events": batch.events.iter().map(|event| occurrence(&name, event)).collect::<Vec<_>>(),
         "cursor": batch.cursor.to_string(),
@@ -122,7 +137,10 @@ fn occurrence(source: &str, event: &EventSummary) -> Value {
 
 /// `None` before 1970, which excludes no event.
 fn milliseconds_ago(milliseconds: u64) -> Option<Timestamp> {
-    let (now, age) = (OffsetDateTime::now_utc(), Duration::from_millis(milliseconds));
+    let (now, age) = (
+        OffsetDateTime::now_utc(),
+        Duration::from_millis(milliseconds),
+    );
     (now - OffsetDateTime::UNIX_EPOCH > age).then(|| Timestamp(now - age))
 }
 

@@ -5,9 +5,9 @@ use super::tools::{self, Entry};
 use super::{Context, polling};
 use anyhow::anyhow;
 use rmcp::model::{
-    CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, CustomRequest, CustomResult,
-    ErrorCode, Implementation, JsonObject, ListToolsResult, PaginatedRequestParams, ServerCapabilities,
-    ServerConfig,
+    CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, CustomRequest,
+    CustomResult, ErrorCode, Implementation, JsonObject, ListToolsResult, PaginatedRequestParams,
+    ServerCapabilities, ServerConfig,
 };
 use rmcp::service::RequestContext;
 use rmcp::{ErrorData, RoleServer, ServerHandler};
@@ -38,7 +38,11 @@ pub struct Server {
 
 impl Server {
     pub(super) fn new(context: Context) -> Self {
-        Self { context, tools: tools::all(), requests: Semaphore::new(MAX_REQUESTS) }
+        Self {
+            context,
+            tools: tools::all(),
+            requests: Semaphore::new(MAX_REQUESTS),
+        }
     }
 
     /// Runs `work` within the limit of requests, until the client cancels it. `rmcp` only signals a cancellation.
@@ -72,8 +76,13 @@ impl ServerHandler for Server {
         _: RequestContext<RoleServer>,
     ) -> Result<ListToolsResult, ErrorData> {
         let may_send = self.context.args.to.is_some() || self.context.args.allow_replay;
-        let listed = self.tools.iter().filter(|tool| tool.is_read_only || may_send);
-        Ok(ListToolsResult::with_all_items(listed.map(|tool| tool.definition.clone()).collect()))
+        let listed = self
+            .tools
+            .iter()
+            .filter(|tool| tool.is_read_only || may_send);
+        Ok(ListToolsResult::with_all_items(
+            listed.map(|tool| tool.definition.clone()).collect(),
+        ))
     }
 
     async fn call_tool(
@@ -81,8 +90,15 @@ impl ServerHandler for Server {
         call: CallToolRequestParams,
         request: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
-        let Some(tool) = self.tools.iter().find(|tool| tool.definition.name == call.name) else {
-            return Err(ErrorData::invalid_params("unknown tool: tools/list has their names", None));
+        let Some(tool) = self
+            .tools
+            .iter()
+            .find(|tool| tool.definition.name == call.name)
+        else {
+            return Err(ErrorData::invalid_params(
+                "unknown tool: tools/list has their names",
+                None,
+            ));
         };
         let work = (tool.call)(&self.context, call.arguments.unwrap_or_default());
         let result = match self.run(&request, work).await {
@@ -97,14 +113,23 @@ impl ServerHandler for Server {
         custom: CustomRequest,
         request: RequestContext<RoleServer>,
     ) -> Result<CustomResult, ErrorData> {
-        let (global, parameters) = (&self.context.global, custom.params.unwrap_or_else(|| json!({})));
+        let (global, parameters) = (
+            &self.context.global,
+            custom.params.unwrap_or_else(|| json!({})),
+        );
         let result = match custom.method.as_str() {
             "events/list" => self.run(&request, polling::list(global, parameters)).await,
             "events/poll" => self.run(&request, polling::poll(global, parameters)).await,
-            _ => return Err(ErrorData::new(ErrorCode::METHOD_NOT_FOUND, custom.method, None)),
+            _ => {
+                return Err(ErrorData::new(
+                    ErrorCode::METHOD_NOT_FOUND,
+                    custom.method,
+                    None,
+                ));
+            }
         };
-        let mut result =
-            result.map_err(|error| ErrorData::new(polling::error_code(&error), message(&error), None))?;
+        let mut result = result
+            .map_err(|error| ErrorData::new(polling::error_code(&error), message(&error), None))?;
         // `rmcp` adds this only to the results that it knows, and clients require it.
         result["resultType"] = "complete".into();
         Ok(CustomResult(result))
@@ -113,5 +138,8 @@ impl ServerHandler for Server {
 
 /// The message that a command would print, without colours.
 fn message(error: &anyhow::Error) -> String {
-    shortened(&console::strip_ansi_codes(&format!("{error:#}")), MAX_ERROR_BYTES)
+    shortened(
+        &console::strip_ansi_codes(&format!("{error:#}")),
+        MAX_ERROR_BYTES,
+    )
 }

@@ -53,5 +53,9 @@ pub fn short(text: &str) -> String {
 /// At most `max_bytes` of a text, followed by `…` if it is longer.
 pub fn shortened(text: &str, max_bytes: usize) -> String {
     let end = text.floor_char_boundary(max_bytes);
-    if end < text.len() { format!("{}…", &text[..end]) } else { text.to_owned() }
+    if end < text.len() {
+        format!("{}…", &text[..end])
+    } else {
+        text.to_owned()
+    }
 }

@@ -29,7 +29,11 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Configuration file
-    #[arg(env = "HOOKS_CONFIG", default_value = "hooks.yaml", value_name = "FILE")]
+    #[arg(
+        env = "HOOKS_CONFIG",
+        default_value = "hooks.yaml",
+        value_name = "FILE"
+    )]
     file: PathBuf,
     /// Only show the changes
     ///
@@ -46,28 +50,44 @@ pub struct Args {
 
 pub async fn run(global: &Global, args: Args) -> Result<()> {
     let (config, mut wanted) = read(&args.file).await?;
-    if args.prune && config.push.subscriptions.as_ref().is_none_or(Value::is_null) {
-        let advice = "is missing. To let --prune delete all that `apply` has created, set it to `{}`";
+    if args.prune
+        && config
+            .push
+            .subscriptions
+            .as_ref()
+            .is_none_or(Value::is_null)
+    {
+        let advice =
+            "is missing. To let --prune delete all that `apply` has created, set it to `{}`";
         return Err(invalid(&args.file, &[FieldError::new("push.subscriptions", advice)]).into());
     }
     let inspector = global.inspector()?;
     check_managed_sources(&inspector, &args.file, &config, &mut wanted).await?;
-    let declared: Vec<Declared> = wanted.into_iter().map(|new| Declared::new(new, &config)).collect();
+    let declared: Vec<Declared> = wanted
+        .into_iter()
+        .map(|new| Declared::new(new, &config))
+        .collect();
     let plan = plan(&inspector, &declared, args.prune).await?;
     for step in &plan {
         show(global, step)?;
     }
-    let todo: Vec<&Step> =
-        plan.iter().filter(|step| !matches!(step, Step::Undeclared { delete: false, .. })).collect();
+    let todo: Vec<&Step> = plan
+        .iter()
+        .filter(|step| !matches!(step, Step::Undeclared { delete: false, .. }))
+        .collect();
     if args.prune && todo.len() < plan.len() {
-        note("--prune keeps subscriptions that `apply` has not created. `hooksctl push rm` deletes them.");
+        note(
+            "--prune keeps subscriptions that `apply` has not created. `hooksctl push rm` deletes them.",
+        );
     }
     let is_created = |name: &str| {
         plan.iter().any(|step| {
             matches!(step, Step::Create { subscription } | Step::Replace { subscription, .. } if subscription.wanted.settings.name == name)
         })
     };
-    if declared.iter().any(|entry| entry.wanted.secret.is_some() && !is_created(&entry.wanted.settings.name))
+    if declared
+        .iter()
+        .any(|entry| entry.wanted.secret.is_some() && !is_created(&entry.wanted.settings.name))
     {
         note(
             "Existing subscriptions keep their signing secrets, even if `secret` differs. `hooksctl push set-secret` changes one.",
@@ -93,8 +113,8 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
 
 /// Reads the subscriptions with their variables and files.
 async fn read(file: &Path) -> Result<(Config, Vec<NewSubscription>), CommandError> {
-    let config =
-        config::load(file, Service::Reader).map_err(|error| CommandError::failed(error.to_string()))?;
+    let config = config::load(file, Service::Reader)
+        .map_err(|error| CommandError::failed(error.to_string()))?;
     let folder = file.parent().unwrap_or(Path::new(""));
     let all = declared::read(&config, folder, &|name| std::env::var(name).ok())
         .map_err(|errors| invalid(file, &errors))?;
@@ -121,27 +141,41 @@ async fn check_managed_sources(
     config: &Config,
     wanted: &mut [NewSubscription],
 ) -> Result<()> {
-    let is_in_file = |source: &str| source == SYSTEM_SOURCE || config.file_sources().contains_key(source);
+    let is_in_file =
+        |source: &str| source == SYSTEM_SOURCE || config.file_sources().contains_key(source);
     if wanted.iter().all(|new| is_in_file(&new.source)) {
         return Ok(());
     }
     let (sources, mut errors) = (inspector.sources().await?, Vec::new());
     for new in wanted.iter_mut().filter(|new| !is_in_file(&new.source)) {
         let name = &new.settings.name;
-        let has_signing =
-            config.push.subscriptions.as_ref().is_some_and(|all| !all[name]["signing"].is_null());
-        match sources.iter().find(|source| source.name == new.source && source.configured) {
+        let has_signing = config
+            .push
+            .subscriptions
+            .as_ref()
+            .is_some_and(|all| !all[name]["signing"].is_null());
+        match sources
+            .iter()
+            .find(|source| source.name == new.source && source.configured)
+        {
             Some(source) if is_published(source) && !has_signing => {
                 new.settings.signing = "standard_webhooks".to_owned()
             }
             Some(_) => {}
             None => errors.push(FieldError::new(
                 format!("push.subscriptions.{name}.source"),
-                format!("there is no source `{}`: use one that `hooksctl sources list` shows", new.source),
+                format!(
+                    "there is no source `{}`: use one that `hooksctl sources list` shows",
+                    new.source
+                ),
             )),
         }
     }
-    if errors.is_empty() { Ok(()) } else { Err(invalid(file, &errors).into()) }
+    if errors.is_empty() {
+        Ok(())
+    } else {
+        Err(invalid(file, &errors).into())
+    }
 }
 
 /// Checks certificates and script now. The inspector would reject them only after other changes are made.
@@ -149,18 +183,37 @@ async fn content_errors(runner: &Runner, new: &NewSubscription) -> Vec<FieldErro
     let field = |key: &str| format!("push.subscriptions.{}.{key}", new.settings.name);
     let mut errors = Vec::new();
     // With a stored key, the dry run of the update checks them.
-    if let Some(tls) =
-        new.settings.tls.as_ref().filter(|tls| tls.key.as_ref().is_none_or(|key| !key.is_mask()))
+    if let Some(tls) = new
+        .settings
+        .tls
+        .as_ref()
+        .filter(|tls| tls.key.as_ref().is_none_or(|key| !key.is_mask()))
     {
         let key = tls.key.as_ref().map(|key| key.expose());
-        let checked = Pem { ca: tls.ca.as_deref(), cert: tls.cert.as_deref(), key }.check();
+        let checked = Pem {
+            ca: tls.ca.as_deref(),
+            cert: tls.cert.as_deref(),
+            key,
+        }
+        .check();
         errors.extend(
-            checked.err().map(|error| FieldError::new(field(&format!("tls.{}", error.field())), error)),
+            checked
+                .err()
+                .map(|error| FieldError::new(field(&format!("tls.{}", error.field())), error)),
         );
     }
-    if let Some(script) = new.settings.transform.as_ref().filter(|script| *script != MASK) {
+    if let Some(script) = new
+        .settings
+        .transform
+        .as_ref()
+        .filter(|script| *script != MASK)
+    {
         errors.extend(
-            runner.check(script).await.err().map(|error| FieldError::new(field("transform_file"), error)),
+            runner
+                .check(script)
+                .await
+                .err()
+                .map(|error| FieldError::new(field("transform_file"), error)),
         );
     }
     errors
@@ -171,11 +224,24 @@ fn show(global: &Global, step: &Step) -> Result<()> {
         return json_line(step);
     }
     let paint = Paint::stdout();
-    let sign = |colour, sign: &str, text: String| labelled(&format!("{} ", paint.paint(colour, sign)), &text);
+    let sign = |colour, sign: &str, text: String| {
+        labelled(&format!("{} ", paint.paint(colour, sign)), &text)
+    };
     match step {
         Step::Create { subscription } => sign(Colour::Good, "+", describe(subscription)),
-        Step::Update { name, patch, old, key_preview, warnings, .. } => {
-            sign(Colour::Warning, "~", format!("{}: {}", printable(name), changes(old, patch)))?;
+        Step::Update {
+            name,
+            patch,
+            old,
+            key_preview,
+            warnings,
+            ..
+        } => {
+            sign(
+                Colour::Warning,
+                "~",
+                format!("{}: {}", printable(name), changes(old, patch)),
+            )?;
             if let Some(preview) = key_preview {
                 note(&preview.to_string());
             }
@@ -183,13 +249,26 @@ fn show(global: &Global, step: &Step) -> Result<()> {
             Ok(())
         }
         Step::Replace { id, subscription } => {
-            let text = format!("{} (replaces {id}, which has another source)", describe(subscription));
+            let text = format!(
+                "{} (replaces {id}, which has another source)",
+                describe(subscription)
+            );
             sign(Colour::Bad, "!", text)
         }
-        Step::Undeclared { name, id, delete: true } => {
-            sign(Colour::Bad, "-", format!("{} ({id}) is not in the file: delete it", printable(name)))
-        }
-        Step::Undeclared { name, id, delete: false } => {
+        Step::Undeclared {
+            name,
+            id,
+            delete: true,
+        } => sign(
+            Colour::Bad,
+            "-",
+            format!("{} ({id}) is not in the file: delete it", printable(name)),
+        ),
+        Step::Undeclared {
+            name,
+            id,
+            delete: false,
+        } => {
             let text = format!("{} ({id}) is not in the file: not changed", printable(name));
             labelled("  ", &paint.paint(Colour::Faint, &text))
         }
@@ -197,10 +276,24 @@ fn show(global: &Global, step: &Step) -> Result<()> {
 }
 
 fn describe(new: &Declared) -> String {
-    let NewSubscription { source, settings, .. } = &new.shown;
-    let names: Vec<String> = settings.encrypted().names().iter().map(ToString::to_string).collect();
-    let with = if names.is_empty() { String::new() } else { format!(", with {}", names.join(", ")) };
-    printable(&format!("{}: {source} to {}{with}", settings.name, settings.url))
+    let NewSubscription {
+        source, settings, ..
+    } = &new.shown;
+    let names: Vec<String> = settings
+        .encrypted()
+        .names()
+        .iter()
+        .map(ToString::to_string)
+        .collect();
+    let with = if names.is_empty() {
+        String::new()
+    } else {
+        format!(", with {}", names.join(", "))
+    };
+    printable(&format!(
+        "{}: {source} to {}{with}",
+        settings.name, settings.url
+    ))
 }
 
 /// Each setting with its old and new value. The encrypted ones are only named.
@@ -218,16 +311,26 @@ async fn apply(global: &Global, inspector: &Inspector, step: &Step) -> Result<()
     match step {
         Step::Create { subscription } => {
             let new = &subscription.wanted;
-            create(global, inspector, new, &new.settings.name).await.map(drop)
+            create(global, inspector, new, &new.settings.name)
+                .await
+                .map(drop)
         }
-        Step::Update { id, name, request, warnings: shown, .. } => {
+        Step::Update {
+            id,
+            name,
+            request,
+            warnings: shown,
+            ..
+        } => {
             let mut updated = inspector.update_subscription(id, request).await?;
             updated.warnings.retain(|warning| !shown.contains(warning));
             warn_about(name, &updated.warnings);
             done(&format!("changed {}", printable(name)));
             Ok(())
         }
-        Step::Replace { id, subscription } => replace(global, inspector, id, &subscription.wanted).await,
+        Step::Replace { id, subscription } => {
+            replace(global, inspector, id, &subscription.wanted).await
+        }
         Step::Undeclared { id, .. } => delete(inspector, id).await,
     }
 }
@@ -241,11 +344,24 @@ async fn replace(
 ) -> Result<()> {
     let (name, temporary) = (&new.settings.name, format!("replaces-{old}"));
     let id = create(global, inspector, new, &temporary).await?;
-    let unfinished =
-        |rest: &str| format!("the new `{}` is still named `{temporary}`: {rest}", printable(name));
-    delete(inspector, old).await.with_context(|| unfinished("delete the old one, then rename it"))?;
-    let rename = SettingsChange { name: Some(name.clone()), ..SettingsChange::default() };
-    inspector.update_subscription(&id, &rename).await.map(drop).with_context(|| unfinished("rename it"))
+    let unfinished = |rest: &str| {
+        format!(
+            "the new `{}` is still named `{temporary}`: {rest}",
+            printable(name)
+        )
+    };
+    delete(inspector, old)
+        .await
+        .with_context(|| unfinished("delete the old one, then rename it"))?;
+    let rename = SettingsChange {
+        name: Some(name.clone()),
+        ..SettingsChange::default()
+    };
+    inspector
+        .update_subscription(&id, &rename)
+        .await
+        .map(drop)
+        .with_context(|| unfinished("rename it"))
 }
 
 async fn delete(inspector: &Inspector, id: &SubscriptionId) -> Result<()> {
@@ -260,10 +376,17 @@ async fn create(
     new: &NewSubscription,
     stored_name: &str,
 ) -> Result<SubscriptionId> {
-    let mut request = NewSubscription { declared: true, ..new.clone() };
+    let mut request = NewSubscription {
+        declared: true,
+        ..new.clone()
+    };
     stored_name.clone_into(&mut request.settings.name);
-    let SubscriptionWithSecret { subscription, signing_secret, key_preview, warnings } =
-        inspector.create_subscription(&request.into()).await?;
+    let SubscriptionWithSecret {
+        subscription,
+        signing_secret,
+        key_preview,
+        warnings,
+    } = inspector.create_subscription(&request.into()).await?;
     if let Some(preview) = &key_preview {
         note(&preview.to_string());
     }

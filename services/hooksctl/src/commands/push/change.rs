@@ -16,8 +16,8 @@ use hooks_api::SubscriptionId;
 use hooks_api::push::alerts::AlertFormat;
 use hooks_api::push::settings::Start;
 use hooks_api::push::{
-    CreateSubscriptionRequest, FilterPreviewQuery, PauseRequest, RotateSecretRequest, SettingsChange,
-    Subscription,
+    CreateSubscriptionRequest, FilterPreviewQuery, PauseRequest, RotateSecretRequest,
+    SettingsChange, Subscription,
 };
 use hooks_core::ExposeSecret as _;
 use hooks_core::config::parse_duration;
@@ -68,7 +68,11 @@ pub struct GivenSecret {
 
 impl GivenSecret {
     fn read(&self) -> Result<Option<String>> {
-        let secret = self.secret_file.as_deref().map(value::secret_file).transpose()?;
+        let secret = self
+            .secret_file
+            .as_deref()
+            .map(value::secret_file)
+            .transpose()?;
         Ok(secret.map(|secret| secret.expose_secret().to_owned()))
     }
 }
@@ -80,7 +84,11 @@ pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
         start: args.after,
         secret: args.secret.read()?,
         declared: false,
-        settings: SettingsChange { name: args.name, url, ..args.settings.read(&Removals::default())? },
+        settings: SettingsChange {
+            name: args.name,
+            url,
+            ..args.settings.read(&Removals::default())?
+        },
     };
     let inspector = global.inspector()?;
     let created = inspector.create_subscription(&request).await?;
@@ -89,14 +97,24 @@ pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
         return json_line(&created);
     }
     let subscription = &created.subscription;
-    let (source, filter) = (printable(&subscription.source), filter_text(&subscription.settings));
+    let (source, filter) = (
+        printable(&subscription.source),
+        filter_text(&subscription.settings),
+    );
     let events = match args.after {
         Start::Latest => format!("New events of {source}"),
         Start::After(0) => format!("All events of {source}"),
         Start::After(sequence) => format!("Events after {source}/{sequence}"),
     };
-    let events = if filter.is_none() { events } else { format!("{events} that match the filter") };
-    done(&format!("{events} go to {}", printable(&subscription.settings.url)));
+    let events = if filter.is_none() {
+        events
+    } else {
+        format!("{events} that match the filter")
+    };
+    done(&format!(
+        "{events} go to {}",
+        printable(&subscription.settings.url)
+    ));
     match subscription.alert_format() {
         Some(AlertFormat::Json) if subscription.settings.format == AlertFormat::Auto => {
             let name = printable(&subscription.settings.name);
@@ -106,7 +124,10 @@ pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
                 &format!("hooksctl push update {} --format slack", quoted(&name)),
             ));
         }
-        Some(format) => note(&format!("Alerts are sent in the {} format.", format.title())),
+        Some(format) => note(&format!(
+            "Alerts are sent in the {} format.",
+            format.title()
+        )),
         None => {}
     }
     if let Some(filter) = filter {
@@ -115,31 +136,47 @@ pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
     if let Some(preview) = &created.key_preview {
         note(&preview.to_string());
     }
-    subscription.notes.iter().for_each(|text| note(&format!("\nNote: {}.", printable(text))));
+    subscription
+        .notes
+        .iter()
+        .for_each(|text| note(&format!("\nNote: {}.", printable(text))));
     note("\nSigning secret, for your receiver to verify requests (shown only once):");
     line(&created.signing_secret)?;
-    let test = format!("hooksctl push test {}", quoted(&printable(&subscription.settings.name)));
+    let test = format!(
+        "hooksctl push test {}",
+        quoted(&printable(&subscription.settings.name))
+    );
     note(&format!("\n{}", step("Check that it arrives", &test)));
     Ok(())
 }
 
 /// Says how many recent events the filter matches, because one that matches none is usually a mistake.
 async fn report_matches(inspector: &Inspector, source: &str, filter: &str) {
-    let query = FilterPreviewQuery { filter: Some(filter.to_owned()), last: None };
+    let query = FilterPreviewQuery {
+        filter: Some(filter.to_owned()),
+        last: None,
+    };
     // The subscription exists, and its secret must still be shown.
-    let Ok(preview) = inspector.preview_filter(source, &query).await else { return };
+    let Ok(preview) = inspector.preview_filter(source, &query).await else {
+        return;
+    };
     match (preview.matching, preview.checked) {
-        (_, 0) => note(&format!("{source} has no events yet on which to try the filter.")),
+        (_, 0) => note(&format!(
+            "{source} has no events yet on which to try the filter."
+        )),
         (0, checked) => {
-            let why = format!("hooksctl filters try {source} --where {}", quoted(&printable(filter)));
+            let why = format!(
+                "hooksctl filters try {source} --where {}",
+                quoted(&printable(filter))
+            );
             note(&format!(
                 "The filter matches 0 of the {checked} most recent events.\n{}",
                 step("See why", &why)
             ));
         }
-        (matching, checked) => {
-            note(&format!("The filter matches {matching} of the {checked} most recent events."))
-        }
+        (matching, checked) => note(&format!(
+            "The filter matches {matching} of the {checked} most recent events."
+        )),
     }
 }
 
@@ -188,20 +225,45 @@ pub async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
     let mut patch = SettingsChange {
         name: args.name,
         url,
-        r#where: if args.no_where { Some(None) } else { given.r#where },
+        r#where: if args.no_where {
+            Some(None)
+        } else {
+            given.r#where
+        },
         rate: if args.no_rate { Some(None) } else { given.rate },
-        ordering_key: if args.no_ordering_key { Some(None) } else { given.ordering_key },
-        retry: if args.no_retry { Some(None) } else { given.retry },
-        success_statuses: if args.no_success_statuses { Some(Vec::new()) } else { given.success_statuses },
-        preserve_path: if args.no_preserve_path { Some(false) } else { given.preserve_path },
+        ordering_key: if args.no_ordering_key {
+            Some(None)
+        } else {
+            given.ordering_key
+        },
+        retry: if args.no_retry {
+            Some(None)
+        } else {
+            given.retry
+        },
+        success_statuses: if args.no_success_statuses {
+            Some(Vec::new())
+        } else {
+            given.success_statuses
+        },
+        preserve_path: if args.no_preserve_path {
+            Some(false)
+        } else {
+            given.preserve_path
+        },
         ..given
     };
     if patch.is_empty() {
-        return Err(CommandError::usage("nothing to change: give at least one option; see --help").into());
+        return Err(
+            CommandError::usage("nothing to change: give at least one option; see --help").into(),
+        );
     }
     let (inspector, id) = resolve(global, &args.subscription).await?;
     if patch.headers.is_some() || patch.tls.is_some() {
-        args.removals.keep_others(&mut patch, inspector.subscription(&id).await?.settings.encrypted());
+        args.removals.keep_others(
+            &mut patch,
+            inspector.subscription(&id).await?.settings.encrypted(),
+        );
     }
     let changed = inspector.update_subscription(&id, &patch).await?;
     let printed = show::print(global, &inspector, &changed.subscription).await;
@@ -226,7 +288,14 @@ pub struct PauseArgs {
 
 pub async fn pause(global: &Global, args: PauseArgs) -> Result<()> {
     let (inspector, id) = resolve(global, &args.subscription).await?;
-    inspector.pause_subscription(&id, &PauseRequest { reason: args.reason }).await?;
+    inspector
+        .pause_subscription(
+            &id,
+            &PauseRequest {
+                reason: args.reason,
+            },
+        )
+        .await?;
     report(global, &id, "paused", &args.subscription)
 }
 
@@ -270,14 +339,25 @@ pub struct SetSecretArgs {
 
 pub async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
     let secret = args.secret.read()?;
-    let overlap = if args.now { Duration::ZERO } else { args.overlap };
+    let overlap = if args.now {
+        Duration::ZERO
+    } else {
+        args.overlap
+    };
     let (inspector, id) = resolve(global, &args.subscription).await?;
-    let request = RotateSecretRequest { secret, overlap_seconds: Some(overlap.as_secs()) };
+    let request = RotateSecretRequest {
+        secret,
+        overlap_seconds: Some(overlap.as_secs()),
+    };
     let rotated = inspector.rotate_secret(&id, &request).await?;
     if global.json {
         return json_line(&rotated);
     }
-    let Subscription { previous_secret_until, notes, .. } = &rotated.subscription;
+    let Subscription {
+        previous_secret_until,
+        notes,
+        ..
+    } = &rotated.subscription;
     if previous_secret_until.is_none() {
         note("only the new secret signs from now on");
     }
@@ -306,7 +386,11 @@ pub struct RemoveArgs {
 pub async fn remove(global: &Global, args: RemoveArgs) -> Result<()> {
     let (inspector, id) = resolve(global, &args.subscription).await?;
     let subscription = inspector.subscription(&id).await?;
-    let pending = counted(subscription.pending(), "pending delivery", "pending deliveries");
+    let pending = counted(
+        subscription.pending(),
+        "pending delivery",
+        "pending deliveries",
+    );
     note(&printable(&format!(
         "{} to {} has {pending}",
         subscription.settings.name, subscription.settings.url

@@ -34,7 +34,12 @@ pub struct Destination {
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     cert: Option<PathBuf>,
     /// Private key of --cert, as a PEM file
-    #[arg(long, value_name = "FILE", allow_hyphen_values = true, hide_short_help = true)]
+    #[arg(
+        long,
+        value_name = "FILE",
+        allow_hyphen_values = true,
+        hide_short_help = true
+    )]
     key: Option<PathBuf>,
     /// Change each request with this JavaScript
     ///
@@ -70,18 +75,31 @@ pub struct Removals {
 impl Destination {
     /// Reads the files and variables. Returns a change of only these settings.
     pub fn read(&self, removals: &Removals) -> Result<SettingsChange, CommandError> {
-        let file =
-            |option, path: &Option<PathBuf>| path.as_ref().map(|path| value::file(option, path)).transpose();
+        let file = |option, path: &Option<PathBuf>| {
+            path.as_ref()
+                .map(|path| value::file(option, path))
+                .transpose()
+        };
         let key = file("--key", &self.key)?.map(Into::into);
-        let tls = Tls::new(file("--cacert", &self.cacert)?, file("--cert", &self.cert)?, key);
+        let tls = Tls::new(
+            file("--cacert", &self.cacert)?,
+            file("--cert", &self.cert)?,
+            key,
+        );
         let headers = value::headers(&self.header)?;
         Ok(SettingsChange {
-            headers: change((!headers.is_empty()).then_some(headers), removals.no_headers),
+            headers: change(
+                (!headers.is_empty()).then_some(headers),
+                removals.no_headers,
+            ),
             basic_auth: change(
                 self.basic_auth.as_deref().map(basic_auth).transpose()?,
                 removals.no_basic_auth,
             ),
-            oauth2: change(self.oauth2.as_deref().map(oauth2).transpose()?, removals.no_oauth2),
+            oauth2: change(
+                self.oauth2.as_deref().map(oauth2).transpose()?,
+                removals.no_oauth2,
+            ),
             tls: change((tls != Tls::default()).then_some(tls), removals.no_tls),
             transform: change(file("--transform", &self.transform)?, removals.no_transform),
             ..SettingsChange::default()
@@ -97,12 +115,20 @@ impl Removals {
             (&mut change.headers, stored.headers, self.no_headers)
         {
             let is_given = |name: &str| given.keys().any(|known| known.eq_ignore_ascii_case(name));
-            let others: Headers = stored.into_iter().filter(|(name, _)| !is_given(name)).collect();
+            let others: Headers = stored
+                .into_iter()
+                .filter(|(name, _)| !is_given(name))
+                .collect();
             given.extend(others);
         }
-        if let (Some(Some(given)), Some(stored), false) = (&mut change.tls, stored.tls, self.no_tls) {
+        if let (Some(Some(given)), Some(stored), false) = (&mut change.tls, stored.tls, self.no_tls)
+        {
             let Tls { ca, cert, key } = std::mem::take(given);
-            *given = Tls { ca: ca.or(stored.ca), cert: cert.or(stored.cert), key: key.or(stored.key) };
+            *given = Tls {
+                ca: ca.or(stored.ca),
+                cert: cert.or(stored.cert),
+                key: key.or(stored.key),
+            };
         }
     }
 }
@@ -115,9 +141,14 @@ fn change<T>(given: Option<T>, remove: bool) -> Option<Option<T>> {
 
 fn basic_auth(text: &str) -> Result<BasicAuth, CommandError> {
     let (username, password) = text.split_once(':').ok_or_else(|| {
-        CommandError::usage("--basic-auth needs a username and a password, such as relay:env:PASSWORD")
+        CommandError::usage(
+            "--basic-auth needs a username and a password, such as relay:env:PASSWORD",
+        )
     })?;
-    Ok(BasicAuth { username: username.to_owned(), password: value::read("--basic-auth", password)?.into() })
+    Ok(BasicAuth {
+        username: username.to_owned(),
+        password: value::read("--basic-auth", password)?.into(),
+    })
 }
 
 fn oauth2(text: &str) -> Result<OAuth2, CommandError> {

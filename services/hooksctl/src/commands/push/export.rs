@@ -31,10 +31,21 @@ pub async fn run(global: &Global, _: Args) -> Result<()> {
         entries.insert(subscription.settings.name.clone(), entry(subscription)?);
     }
     let file = json!({"push": {"subscriptions": entries}});
-    if global.json { json_line(&file) } else { raw(serde_yaml::to_string(&file)?.as_bytes()) }
+    if global.json {
+        json_line(&file)
+    } else {
+        raw(serde_yaml::to_string(&file)?.as_bytes())
+    }
 }
 
-fn entry(Subscription { source, settings, encrypted_names, .. }: &Subscription) -> Result<Value> {
+fn entry(
+    Subscription {
+        source,
+        settings,
+        encrypted_names,
+        ..
+    }: &Subscription,
+) -> Result<Value> {
     ensure!(
         settings.encrypted().names().len() == encrypted_names.len(),
         "the inspector cannot decrypt the settings of {}: add their key to HOOKS_SECRET_KEYS, or set them again",
@@ -45,7 +56,11 @@ fn entry(Subscription { source, settings, encrypted_names, .. }: &Subscription) 
     for (name, value) in members(&masked(source, settings))? {
         // The default of `signing` depends on the source.
         if name == "signing" || name != "name" && value != defaults[&name] {
-            entry[if name == "transform" { "transform_file" } else { name.as_str() }] = value;
+            entry[if name == "transform" {
+                "transform_file"
+            } else {
+                name.as_str()
+            }] = value;
         }
     }
     escape(&mut entry);

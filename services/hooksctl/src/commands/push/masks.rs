@@ -18,16 +18,21 @@ pub fn hidden_url(url: &str) -> String {
 fn has_secret_url(source: &str, settings: &Settings) -> bool {
     let url = &settings.url;
     let is_key = |part: &str| {
-        part.len() >= MIN_KEY_CHARS && part.contains(|c: char| c.is_ascii_digit() || c.is_ascii_uppercase())
-            || part.split(|c: char| !c.is_ascii_alphanumeric()).any(|run| run.len() >= MIN_KEY_CHARS)
+        part.len() >= MIN_KEY_CHARS
+            && part.contains(|c: char| c.is_ascii_digit() || c.is_ascii_uppercase())
+            || part
+                .split(|c: char| !c.is_ascii_alphanumeric())
+                .any(|run| run.len() >= MIN_KEY_CHARS)
     };
     settings.may_be_chat(source) || url.contains(['?', '@']) || url.split('/').skip(3).any(is_key)
 }
 
 pub fn masked(source: &str, settings: &Settings) -> Settings {
     let transform = settings.transform.as_ref().map(|_| MASK.to_owned());
-    let mut masked =
-        settings.clone().with_encrypted(EncryptedSettings { transform, ..settings.encrypted().masked() });
+    let mut masked = settings.clone().with_encrypted(EncryptedSettings {
+        transform,
+        ..settings.encrypted().masked()
+    });
     if has_secret_url(source, settings) {
         masked.url = hidden_url(&masked.url);
     }
@@ -46,7 +51,14 @@ pub fn restored(mut wanted: Settings, stored: &Settings) -> Result<Settings> {
         wanted.transform.clone_from(&stored.transform);
     }
     if let Err(errors) = wanted.clone().unmasked(stored) {
-        bail!("{}", errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "));
+        bail!(
+            "{}",
+            errors
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+                .join("; ")
+        );
     }
     Ok(wanted)
 }

@@ -24,7 +24,11 @@ pub struct Declared {
 impl Declared {
     pub fn new(wanted: NewSubscription, config: &Config) -> Self {
         let mut settings = masked(&wanted.source, &wanted.settings);
-        let written = config.push.subscriptions.as_ref().and_then(|all| all[&settings.name]["url"].as_str());
+        let written = config
+            .push
+            .subscriptions
+            .as_ref()
+            .and_then(|all| all[&settings.name]["url"].as_str());
         let written = written.unwrap_or(MASK);
         if settings.url == wanted.settings.url || !written.contains(['/', '?']) {
             written.clone_into(&mut settings.url);
@@ -32,7 +36,14 @@ impl Declared {
             // The host is from a variable, and the path is secret.
             MASK.clone_into(&mut settings.url);
         }
-        Self { shown: NewSubscription { secret: None, settings, ..wanted.clone() }, wanted }
+        Self {
+            shown: NewSubscription {
+                secret: None,
+                settings,
+                ..wanted.clone()
+            },
+            wanted,
+        }
     }
 }
 
@@ -76,12 +87,18 @@ pub async fn plan(inspector: &Inspector, declared: &[Declared], prune: bool) -> 
         let name = &entry.wanted.settings.name;
         let found = existing.iter().find(|found| found.settings.name == *name);
         steps.extend(
-            step(inspector, entry, found).await.with_context(|| format!("push.subscriptions.{name}"))?,
+            step(inspector, entry, found)
+                .await
+                .with_context(|| format!("push.subscriptions.{name}"))?,
         );
     }
     let undeclared = existing
         .into_iter()
-        .filter(|found| declared.iter().all(|entry| entry.wanted.settings.name != found.settings.name))
+        .filter(|found| {
+            declared
+                .iter()
+                .all(|entry| entry.wanted.settings.name != found.settings.name)
+        })
         .map(|found| Step::Undeclared {
             id: found.id,
             name: found.settings.name,
@@ -91,7 +108,11 @@ pub async fn plan(inspector: &Inspector, declared: &[Declared], prune: bool) -> 
     Ok(steps)
 }
 
-async fn step(inspector: &Inspector, entry: &Declared, found: Option<&Subscription>) -> Result<Option<Step>> {
+async fn step(
+    inspector: &Inspector,
+    entry: &Declared,
+    found: Option<&Subscription>,
+) -> Result<Option<Step>> {
     if let Some(found) = found.filter(|found| found.source == entry.wanted.source) {
         return update(inspector, entry, found).await;
     }
@@ -104,13 +125,20 @@ async fn step(inspector: &Inspector, entry: &Declared, found: Option<&Subscripti
              delete it with `hooksctl push rm {}`",
             found.id
         ),
-        Some(found) => Step::Replace { id: found.id.clone(), subscription },
+        Some(found) => Step::Replace {
+            id: found.id.clone(),
+            subscription,
+        },
         None => Step::Create { subscription },
     }))
 }
 
 /// The signing secret is not compared: it only matters when a subscription is created.
-async fn update(inspector: &Inspector, entry: &Declared, found: &Subscription) -> Result<Option<Step>> {
+async fn update(
+    inspector: &Inspector,
+    entry: &Declared,
+    found: &Subscription,
+) -> Result<Option<Step>> {
     let wanted = restored(entry.wanted.settings.clone(), &found.settings)?;
     // Only the inspector can compare secrets.
     let request = match found.encrypted_names.is_empty() {
@@ -122,7 +150,10 @@ async fn update(inspector: &Inspector, entry: &Declared, found: &Subscription) -
     }
     let planned = inspector.plan_update(&found.id, &request).await?;
     // The old URL may have come from a secret variable.
-    let old = Settings { url: hidden_url(&found.settings.url), ..masked(&found.source, &found.settings) };
+    let old = Settings {
+        url: hidden_url(&found.settings.url),
+        ..masked(&found.source, &found.settings)
+    };
     let (mut old, mut patch) = (members(&old)?, members(&entry.shown.settings)?);
     for values in [&mut old, &mut patch] {
         values.retain(|setting, _| planned.changed.contains(setting));

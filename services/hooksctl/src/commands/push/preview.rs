@@ -33,19 +33,34 @@ pub struct Args {
 }
 
 pub async fn run(global: &Global, args: Args) -> Result<()> {
-    let transform = args.transform.map(|path| value::file("--transform", &path)).transpose()?;
+    let transform = args
+        .transform
+        .map(|path| value::file("--transform", &path))
+        .transpose()?;
     let inspector = global.inspector()?;
     let id = inspector.subscription_id(&args.subscription).await?;
     let source = printable(&inspector.subscription(&id).await?.source);
-    let request = ScriptPreviewRequest { transform, last: Some(args.limit) };
+    let request = ScriptPreviewRequest {
+        transform,
+        last: Some(args.limit),
+    };
     let events = inspector.preview_script(&id, &request).await?.events;
     if events.is_empty() {
-        note(&format!("{source} has no recent events for this subscription on which to try the script."));
+        note(&format!(
+            "{source} has no recent events for this subscription on which to try the script."
+        ));
     }
     for event in &events {
-        if global.json { json_line(event)? } else { print(&source, event)? }
+        if global.json {
+            json_line(event)?
+        } else {
+            print(&source, event)?
+        }
     }
-    if events.iter().any(|event| matches!(event.result, ScriptResult::Error { .. })) {
+    if events
+        .iter()
+        .any(|event| matches!(event.result, ScriptResult::Error { .. }))
+    {
         return Err(CommandError::silent(Exit::Failure).into());
     }
     Ok(())
@@ -59,12 +74,30 @@ fn print(source: &str, event: &PreviewedEvent) -> Result<()> {
         ScriptResult::Error { message } => (Mark::Bad, format!("the script failed: {message}")),
     };
     let name = paint.paint(Colour::Strong, &format!("{source}/{}", event.sequence));
-    let event_type = event.event_type.as_deref().map_or("(no type)".to_owned(), printable);
-    line(&format!("{name}  {event_type}  {} {}", mark.painted(paint, is_unicode()), printable(&summary)))?;
+    let event_type = event
+        .event_type
+        .as_deref()
+        .map_or("(no type)".to_owned(), printable);
+    line(&format!(
+        "{name}  {event_type}  {} {}",
+        mark.painted(paint, is_unicode()),
+        printable(&summary)
+    ))?;
     let indented = |text: &str| line(&format!("  {}", printable(text)));
-    event.logs.iter().try_for_each(|log| indented(&format!("console.log: {log}")))?;
-    if let ScriptResult::Send { headers, body, body_bytes, .. } = &event.result {
-        headers.iter().try_for_each(|[name, value]| indented(&format!("{name}: {value}")))?;
+    event
+        .logs
+        .iter()
+        .try_for_each(|log| indented(&format!("console.log: {log}")))?;
+    if let ScriptResult::Send {
+        headers,
+        body,
+        body_bytes,
+        ..
+    } = &event.result
+    {
+        headers
+            .iter()
+            .try_for_each(|[name, value]| indented(&format!("{name}: {value}")))?;
         line("")?;
         body.lines().try_for_each(indented)?;
         if *body_bytes > body.len() {

@@ -111,7 +111,12 @@ pub struct Settings {
     /// Statuses that count as success besides 2xx, such as 302,409
     ///
     /// Google Apps Script responds with 302 after it has done the work. Redirects are never followed.
-    #[arg(long, value_delimiter = ',', value_name = "LIST", hide_short_help = true)]
+    #[arg(
+        long,
+        value_delimiter = ',',
+        value_name = "LIST",
+        hide_short_help = true
+    )]
     success_statuses: Option<Vec<u16>>,
     /// Waits between attempts: 5s,1m or none
     #[arg(long, value_parser = retry, value_name = "LIST")]
@@ -125,7 +130,9 @@ fn filter(text: &str) -> Result<Value, FilterErrors> {
 
 fn retry(text: &str) -> Result<Value, FieldError> {
     if text.starts_with('[') {
-        return Err("write the waits without brackets, such as 5s,1m, or `none` for no retries".into());
+        return Err(
+            "write the waits without brackets, such as 5s,1m, or `none` for no retries".into(),
+        );
     }
     let schedule = RetrySchedule::setting(text);
     RetrySchedule::from_value(&schedule).map(|_| schedule)
@@ -134,8 +141,14 @@ fn retry(text: &str) -> Result<Value, FieldError> {
 impl Settings {
     /// Reads the files and variables that the options name. Changes only what was given.
     pub fn read(self, removals: &Removals) -> Result<SettingsChange, CommandError> {
-        let SettingsChange { headers, basic_auth, oauth2, tls, transform, .. } =
-            self.destination.read(removals)?;
+        let SettingsChange {
+            headers,
+            basic_auth,
+            oauth2,
+            tls,
+            transform,
+            ..
+        } = self.destination.read(removals)?;
         // No `..`, so that every new setting gets an option.
         Ok(SettingsChange {
             // `add` and `update` take these in their own ways.
@@ -173,14 +186,23 @@ mod tests {
     #[test]
     fn filter_is_checked_and_sent_as_written() {
         assert_eq!(filter(" amount>=1000 "), Ok("amount>=1000".into()));
-        assert_eq!(filter(r#" {"type":"push"}"#), Ok(serde_json::json!({"type": "push"})));
-        assert!(filter(r#"{"type":{"$gt":true}}"#).is_err_and(|errors| errors.0[0].path == "where.type.$gt"));
+        assert_eq!(
+            filter(r#" {"type":"push"}"#),
+            Ok(serde_json::json!({"type": "push"}))
+        );
+        assert!(
+            filter(r#"{"type":{"$gt":true}}"#)
+                .is_err_and(|errors| errors.0[0].path == "where.type.$gt")
+        );
         assert!(filter("amount>=").is_err());
     }
 
     #[test]
     fn retry_accepts_a_list_and_reports_errors() {
-        assert_eq!(retry("5s, 1m"), Ok(serde_json::json!({"schedule": ["5s", "1m"]})));
+        assert_eq!(
+            retry("5s, 1m"),
+            Ok(serde_json::json!({"schedule": ["5s", "1m"]}))
+        );
         assert_eq!(retry("none"), Ok(serde_json::json!({"schedule": []})));
         assert!(retry(r#"["5s"]"#).is_err_and(|error| error.message.contains("5s,1m")));
         assert!(retry("soon").is_err_and(|error| error.field == "schedule[0]"));

@@ -50,15 +50,30 @@ pub struct ShowArgs {
 }
 
 pub async fn list(global: &Global, args: ListArgs) -> Result<()> {
-    let all = global.inspector()?.subscriptions(args.source.as_deref()).await?;
+    let all = global
+        .inspector()?
+        .subscriptions(args.source.as_deref())
+        .await?;
     if all.is_empty() && !global.json {
         let hint = "No push subscriptions. Send every event of a source to a URL, with retries:";
-        note(&with_commands(hint, &[("", "hooksctl push add SOURCE URL")]));
+        note(&with_commands(
+            hint,
+            &[("", "hooksctl push add SOURCE URL")],
+        ));
     }
-    let has_filter = all.iter().any(|subscription| filter_text(&subscription.settings).is_some());
-    let has_options = all.iter().any(|subscription| !options(subscription).is_empty());
-    List::new(global.json, &visible(COLUMNS.to_vec(), has_filter, has_options))
-        .print(&all, |subscription| visible(cells(subscription), has_filter, has_options))
+    let has_filter = all
+        .iter()
+        .any(|subscription| filter_text(&subscription.settings).is_some());
+    let has_options = all
+        .iter()
+        .any(|subscription| !options(subscription).is_empty());
+    List::new(
+        global.json,
+        &visible(COLUMNS.to_vec(), has_filter, has_options),
+    )
+    .print(&all, |subscription| {
+        visible(cells(subscription), has_filter, has_options)
+    })
 }
 
 fn visible<T>(mut cells: Vec<T>, has_filter: bool, has_options: bool) -> Vec<T> {
@@ -91,7 +106,10 @@ fn cells(subscription: &Subscription) -> Vec<String> {
 /// The names of the settings that change how the receiver is reached.
 fn options(subscription: &Subscription) -> String {
     let names = subscription.encrypted_names.iter().map(ToString::to_string);
-    let path = subscription.settings.preserve_path.then(|| "preserve_path".to_owned());
+    let path = subscription
+        .settings
+        .preserve_path
+        .then(|| "preserve_path".to_owned());
     names.chain(path).collect::<Vec<_>>().join(",")
 }
 
@@ -100,19 +118,35 @@ fn encrypted(subscription: &Subscription, setting: EncryptedSetting) -> String {
     if !subscription.encrypted_names.contains(&setting) {
         return String::new();
     }
-    let Settings { headers, basic_auth, oauth2, tls, transform, .. } = &subscription.settings;
+    let Settings {
+        headers,
+        basic_auth,
+        oauth2,
+        tls,
+        transform,
+        ..
+    } = &subscription.settings;
     let details = match setting {
         EncryptedSetting::Headers => headers.as_ref().map(|headers| {
-            headers.keys().map(|name| format!("{name}: {MASK}")).collect::<Vec<_>>().join(", ")
+            headers
+                .keys()
+                .map(|name| format!("{name}: {MASK}"))
+                .collect::<Vec<_>>()
+                .join(", ")
         }),
-        EncryptedSetting::BasicAuth => basic_auth.as_ref().map(|auth| format!("{}:{MASK}", auth.username)),
-        EncryptedSetting::OAuth2 => {
-            oauth2.as_ref().map(|client| format!("{} at {}", client.client_id, client.token_url))
-        }
-        EncryptedSetting::Tls => tls.as_ref().map(certificates),
-        EncryptedSetting::Transform => transform
+        EncryptedSetting::BasicAuth => basic_auth
             .as_ref()
-            .map(|script| format!("JavaScript, {}", counted(script.lines().count() as i64, "line", "lines"))),
+            .map(|auth| format!("{}:{MASK}", auth.username)),
+        EncryptedSetting::OAuth2 => oauth2
+            .as_ref()
+            .map(|client| format!("{} at {}", client.client_id, client.token_url)),
+        EncryptedSetting::Tls => tls.as_ref().map(certificates),
+        EncryptedSetting::Transform => transform.as_ref().map(|script| {
+            format!(
+                "JavaScript, {}",
+                counted(script.lines().count() as i64, "line", "lines")
+            )
+        }),
     };
     // Only administrators get the details.
     printable(details.as_deref().unwrap_or("set"))
@@ -125,21 +159,34 @@ fn certificates(tls: &Tls) -> String {
             None => name.to_owned(),
         })
     };
-    let all = [("CA certificate", &tls.ca), ("client certificate", &tls.cert)];
-    all.into_iter().filter_map(describe).collect::<Vec<_>>().join(", ")
+    let all = [
+        ("CA certificate", &tls.ca),
+        ("client certificate", &tls.cert),
+    ];
+    all.into_iter()
+        .filter_map(describe)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 fn status(subscription: &Subscription) -> String {
     let (mark, word) = match subscription.state {
         SubscriptionState::Active if subscription.source_paused => (Mark::Warning, "Source paused"),
-        SubscriptionState::Active if subscription.matches_nothing() => return "No matches".to_owned(),
-        SubscriptionState::Active if subscription.lag.limited_by.is_some() => (Mark::Warning, "Lagging"),
-        SubscriptionState::Active if subscription.backoff_until.is_some() => match subscription.window_reason
+        SubscriptionState::Active if subscription.matches_nothing() => {
+            return "No matches".to_owned();
+        }
+        SubscriptionState::Active if subscription.lag.limited_by.is_some() => {
+            (Mark::Warning, "Lagging")
+        }
+        SubscriptionState::Active if subscription.backoff_until.is_some() => {
+            match subscription.window_reason {
+                Some(WindowReason::NoResponse) => (Mark::Bad, "Not responding"),
+                _ => (Mark::Warning, "Backing off"),
+            }
+        }
+        SubscriptionState::Active
+            if subscription.pending() > 0 && subscription.failing_since.is_some() =>
         {
-            Some(WindowReason::NoResponse) => (Mark::Bad, "Not responding"),
-            _ => (Mark::Warning, "Backing off"),
-        },
-        SubscriptionState::Active if subscription.pending() > 0 && subscription.failing_since.is_some() => {
             (Mark::Retry, "Retrying")
         }
         SubscriptionState::Active => (Mark::Good, "Active"),
@@ -157,27 +204,45 @@ pub async fn show(global: &Global, args: ShowArgs) -> Result<()> {
 }
 
 /// Prints one subscription, as text or JSON.
-pub async fn print(global: &Global, inspector: &Inspector, subscription: &Subscription) -> Result<()> {
+pub async fn print(
+    global: &Global,
+    inspector: &Inspector,
+    subscription: &Subscription,
+) -> Result<()> {
     if global.json {
         return json_line(subscription);
     }
-    let Subscription { id, settings, failing_since, .. } = subscription;
+    let Subscription {
+        id,
+        settings,
+        failing_since,
+        ..
+    } = subscription;
     let (name, source) = (printable(&settings.name), printable(&subscription.source));
     let current = inspector.subscription_status(id).await?;
-    line(&format!("{}    {}", Paint::stdout().paint(Colour::Strong, &name), status(subscription)))?;
+    line(&format!(
+        "{}    {}",
+        Paint::stdout().paint(Colour::Strong, &name),
+        status(subscription)
+    ))?;
     prose(&printable(&current.status_message))?;
     for key in &current.blocked_keys {
         prose(&format!("{}.", blocked(subscription, key)))?;
     }
-    if let Some(delivery) =
-        current.blocked_by.as_ref().or(current.blocked_keys.first().map(|key| &key.delivery_id))
+    if let Some(delivery) = current
+        .blocked_by
+        .as_ref()
+        .or(current.blocked_keys.first().map(|key| &key.delivery_id))
     {
         line(&step(
             "See what blocks it",
             &format!("hooksctl deliveries show {}", printable(delivery.as_str())),
         ))?;
     }
-    if subscription.state == SubscriptionState::Active && failing_since.is_some() && subscription.open > 0 {
+    if subscription.state == SubscriptionState::Active
+        && failing_since.is_some()
+        && subscription.open > 0
+    {
         let retry = format!("hooksctl deliveries retry --subscription {}", quoted(&name));
         line(&step("Send the backlog now", &retry))?;
     }
@@ -195,18 +260,36 @@ pub async fn print(global: &Global, inspector: &Inspector, subscription: &Subscr
     rows.extend(setting_rows(subscription));
     rows.extend([
         ("Last event", format!("{source}/{}", subscription.cursor)),
-        ("Deliveries", format!("{} pending, {} failed", pending(&subscription.lag), failed(subscription))),
-        ("Longest wait", wait.map(|seconds| format!("{} min", seconds as i64 / 60)).unwrap_or_default()),
+        (
+            "Deliveries",
+            format!(
+                "{} pending, {} failed",
+                pending(&subscription.lag),
+                failed(subscription)
+            ),
+        ),
+        (
+            "Longest wait",
+            wait.map(|seconds| format!("{} min", seconds as i64 / 60))
+                .unwrap_or_default(),
+        ),
         ("Delivered", delivered.unwrap_or_default()),
         ("Failing since", failing_since.map(time).unwrap_or_default()),
         (
             "Created",
-            format!("{} {}", time(subscription.created_at), by(&printable(&subscription.created_by))),
+            format!(
+                "{} {}",
+                time(subscription.created_at),
+                by(&printable(&subscription.created_by))
+            ),
         ),
         ("Id", printable(id.as_str())),
     ]);
     facts(&rows)?;
-    subscription.notes.iter().try_for_each(|text| prose(&format!("\n{}", printable(text))))
+    subscription
+        .notes
+        .iter()
+        .try_for_each(|text| prose(&format!("\n{}", printable(text))))
 }
 
 /// The settings by their labels. A row with an empty text is not printed.
@@ -244,24 +327,59 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
         true => format!("one at a time, in order (on failure: {on_failure})"),
         false => format!("up to {max_in_flight} concurrent requests"),
     };
-    let rate = rate.map(|rate| format!(", {rate} per second")).unwrap_or_default();
+    let rate = rate
+        .map(|rate| format!(", {rate} per second"))
+        .unwrap_or_default();
     let window = window::describe(subscription.window.into(), subscription.window_reason);
     let statuses: Vec<String> = success_statuses.iter().map(u16::to_string).collect();
     vec![
         ("URL", printable(url)),
-        ("Filter", printable(&filter_text(&subscription.settings).unwrap_or_default())),
-        ("Method", text_if(*preserve_method, "uses the event's method")),
-        ("Path", text_if(*preserve_path, "appends the event's path and query")),
-        ("Credentials", text_if(*forward_credentials, "sends the provider's credentials")),
-        ("Proxy headers", text_if(*keep_proxy_headers, "sends the headers of your proxies")),
-        ("Format", subscription.alert_format().map_or("", |format| format.title()).to_owned()),
-        ("Script", encrypted(subscription, EncryptedSetting::Transform)),
-        ("Headers", encrypted(subscription, EncryptedSetting::Headers)),
-        ("Basic auth", encrypted(subscription, EncryptedSetting::BasicAuth)),
+        (
+            "Filter",
+            printable(&filter_text(&subscription.settings).unwrap_or_default()),
+        ),
+        (
+            "Method",
+            text_if(*preserve_method, "uses the event's method"),
+        ),
+        (
+            "Path",
+            text_if(*preserve_path, "appends the event's path and query"),
+        ),
+        (
+            "Credentials",
+            text_if(*forward_credentials, "sends the provider's credentials"),
+        ),
+        (
+            "Proxy headers",
+            text_if(*keep_proxy_headers, "sends the headers of your proxies"),
+        ),
+        (
+            "Format",
+            subscription
+                .alert_format()
+                .map_or("", |format| format.title())
+                .to_owned(),
+        ),
+        (
+            "Script",
+            encrypted(subscription, EncryptedSetting::Transform),
+        ),
+        (
+            "Headers",
+            encrypted(subscription, EncryptedSetting::Headers),
+        ),
+        (
+            "Basic auth",
+            encrypted(subscription, EncryptedSetting::BasicAuth),
+        ),
         ("OAuth2", encrypted(subscription, EncryptedSetting::OAuth2)),
         ("TLS", encrypted(subscription, EncryptedSetting::Tls)),
         ("Signing", printable(signing)),
-        ("Renewal", text_if(!resign, "does not renew the provider's signature")),
+        (
+            "Renewal",
+            text_if(!resign, "does not renew the provider's signature"),
+        ),
         ("Limits", format!("{concurrency}{rate}")),
         (
             "Ordering key",
@@ -271,15 +389,35 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
                 .unwrap_or_default(),
         ),
         ("Currently", text_if(!ordered, &window)),
-        ("Success", text_if(!statuses.is_empty(), &format!("2xx, {}", statuses.join(", ")))),
+        (
+            "Success",
+            text_if(
+                !statuses.is_empty(),
+                &format!("2xx, {}", statuses.join(", ")),
+            ),
+        ),
         ("Retries", retry.as_ref().map(waits).unwrap_or_default()),
-        ("Responses", text_if(*record_response > 0, &format!("stores the first {record_response} bytes"))),
+        (
+            "Responses",
+            text_if(
+                *record_response > 0,
+                &format!("stores the first {record_response} bytes"),
+            ),
+        ),
     ]
 }
 
 /// A retry schedule as `--retry` takes it.
 fn waits(retry: &serde_json::Value) -> String {
-    let waits: Vec<_> =
-        retry["schedule"].as_array().into_iter().flatten().filter_map(|wait| wait.as_str()).collect();
-    if waits.is_empty() { "none".to_owned() } else { printable(&waits.join(",")) }
+    let waits: Vec<_> = retry["schedule"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(|wait| wait.as_str())
+        .collect();
+    if waits.is_empty() {
+        "none".to_owned()
+    } else {
+        printable(&waits.join(","))
+    }
 }

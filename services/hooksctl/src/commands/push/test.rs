@@ -6,7 +6,9 @@ use crate::error::{CommandError, Exit};
 use crate::interrupt::unless_interrupted;
 use crate::output::delivery::RequestResult;
 use crate::output::fields::json_line;
-use crate::output::{Mark, Paint, duration, excerpt, is_unicode, printable, prose, role, with_commands};
+use crate::output::{
+    Mark, Paint, duration, excerpt, is_unicode, printable, prose, role, with_commands,
+};
 use anyhow::Result;
 use hooks_api::push::{TestResult, TestState};
 use hooks_api::{Outcome, SubscriptionId};
@@ -46,11 +48,23 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     if global.json {
         json_line(&result)?;
     } else {
-        let (sign, name) = (mark.painted(Paint::stdout(), is_unicode()), printable(&args.subscription));
+        let (sign, name) = (
+            mark.painted(Paint::stdout(), is_unicode()),
+            printable(&args.subscription),
+        );
         let took = duration(test.duration_ms.unwrap_or(0).into());
-        prose(&format!("{sign} test → {name}    {}, {took}", RequestResult::from(test)))?;
-        let response = test.response.as_ref().map(|response| excerpt(response.0.as_bytes()));
-        response.into_iter().chain(note.as_deref().map(printable)).try_for_each(|text| prose(&text))?;
+        prose(&format!(
+            "{sign} test → {name}    {}, {took}",
+            RequestResult::from(test)
+        ))?;
+        let response = test
+            .response
+            .as_ref()
+            .map(|response| excerpt(response.0.as_bytes()));
+        response
+            .into_iter()
+            .chain(note.as_deref().map(printable))
+            .try_for_each(|text| prose(&text))?;
         if let (Mark::Bad, Some(status @ 300..400)) = (mark, test.status) {
             let advice = match role::may_be_admin() {
                 true => format!(
@@ -61,17 +75,28 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
             prose(&format!("Redirects are not followed. {advice}"))?;
         }
     }
-    if mark == Mark::Bad { Err(CommandError::silent(Exit::Failure).into()) } else { Ok(()) }
+    if mark == Mark::Bad {
+        Err(CommandError::silent(Exit::Failure).into())
+    } else {
+        Ok(())
+    }
 }
 
 /// Polls until the test has finished.
-async fn wait(inspector: &Inspector, subscription: &SubscriptionId, test_id: &str) -> Result<TestResult> {
+async fn wait(
+    inspector: &Inspector,
+    subscription: &SubscriptionId,
+    test_id: &str,
+) -> Result<TestResult> {
     let began = Instant::now();
     loop {
         let result = inspector.test(subscription, test_id).await?;
         let (limit, problem) = match result.test.state {
             TestState::Finished => return Ok(result),
-            TestState::Sending => (RESULT_LIMIT, "the push-worker has not reported the result of the test"),
+            TestState::Sending => (
+                RESULT_LIMIT,
+                "the push-worker has not reported the result of the test",
+            ),
             TestState::Pending => (START_LIMIT, "no push-worker has started the test"),
             TestState::Expired => (Duration::ZERO, "no push-worker has finished the test"),
         };

@@ -32,17 +32,34 @@ pub async fn run(global: &Global, args: &Args, to: &str, mut which: Which) -> Re
         which = Which::Events(plan.events);
     }
     let screen = match &which {
-        Which::Events(events) if events.count() > 1 => Screen::with_progress(global.json, events.count()),
+        Which::Events(events) if events.count() > 1 => {
+            Screen::with_progress(global.json, events.count())
+        }
         _ => Screen::plain(global.json),
     };
-    let options = args.sending.replay_options(global, source, forwarder.target(), filter).await;
+    let options = args
+        .sending
+        .replay_options(global, source, forwarder.target(), filter)
+        .await;
     let report = Report::new(screen, source, options);
     let (rule, exit_on_error) = (args.sending.rule(), args.exit_on_error);
     let (delivered, cancelled, not_accepted, at) = (0, 0, Ranges::default(), None);
-    let mut replay =
-        Replay { endpoint, forwarder, report, rule, exit_on_error, delivered, cancelled, not_accepted, at };
+    let mut replay = Replay {
+        endpoint,
+        forwarder,
+        report,
+        rule,
+        exit_on_error,
+        delivered,
+        cancelled,
+        not_accepted,
+        at,
+    };
     let done = unless_interrupted(replay.send_all(source, &which, filter)).await;
-    let (is_complete, on_terminal) = (replay.not_accepted.is_empty(), replay.report.is_on_terminal());
+    let (is_complete, on_terminal) = (
+        replay.not_accepted.is_empty(),
+        replay.report.is_on_terminal(),
+    );
     replay.summary(source, &which);
     match done {
         // The attempt's own line has reported the error.
@@ -54,12 +71,18 @@ pub async fn run(global: &Global, args: &Args, to: &str, mut which: Which) -> Re
     }
 }
 
-async fn plan(endpoint: &Endpoint, source: &str, which: &Which, filter: Option<&Filter>) -> Result<Plan> {
+async fn plan(
+    endpoint: &Endpoint,
+    source: &str,
+    which: &Which,
+    filter: Option<&Filter>,
+) -> Result<Plan> {
     let mut plan = Plan::default();
     for query in which.queries(filter) {
         let mut pages = endpoint.event_pages(source, &query)?;
         while let Some(page) = pages.next().await? {
-            page.iter().for_each(|event| plan.events.push(event.sequence..=event.sequence));
+            page.iter()
+                .for_each(|event| plan.events.push(event.sequence..=event.sequence));
         }
     }
     Ok(plan)
@@ -79,7 +102,12 @@ struct Replay {
 }
 
 impl Replay {
-    async fn send_all(&mut self, source: &str, which: &Which, filter: Option<&Filter>) -> Result<()> {
+    async fn send_all(
+        &mut self,
+        source: &str,
+        which: &Which,
+        filter: Option<&Filter>,
+    ) -> Result<()> {
         let mut found = false;
         for query in which.queries(filter) {
             found |= self.send_matching(source, &query).await?;
@@ -92,7 +120,11 @@ impl Replay {
         {
             return Err(CommandError::erased(format!("event {source}/{events} was erased")).into());
         }
-        if found { Ok(()) } else { Err(CommandError::not_found(which.empty_message(source, filter)).into()) }
+        if found {
+            Ok(())
+        } else {
+            Err(CommandError::not_found(which.empty_message(source, filter)).into())
+        }
     }
 
     /// Sends every event that matches the query. Returns false if there are none.
@@ -134,7 +166,10 @@ impl Replay {
                 Next::Skip => self.not_accepted.push(sequence..=sequence),
                 Next::Wait | Next::Stop => {
                     let why = attempt.outcome.explanation().unwrap_or_default();
-                    return Err(CommandError::unreachable(format!("{event} was not delivered: {why}")).into());
+                    return Err(CommandError::unreachable(format!(
+                        "{event} was not delivered: {why}"
+                    ))
+                    .into());
                 }
             }
             self.report.screen.advance(1);
@@ -151,12 +186,21 @@ impl Replay {
     fn summary(self, source: &str, which: &Which) {
         self.report.screen.clear();
         let mut left = self.not_accepted;
-        let not_accepted =
-            if left.is_empty() { String::new() } else { format!(", not accepted: {source}/{left}") };
-        let cancelled =
-            if self.cancelled == 0 { String::new() } else { format!(", {} cancelled", self.cancelled) };
+        let not_accepted = if left.is_empty() {
+            String::new()
+        } else {
+            format!(", not accepted: {source}/{left}")
+        };
+        let cancelled = if self.cancelled == 0 {
+            String::new()
+        } else {
+            format!(", {} cancelled", self.cancelled)
+        };
         if !(which.is_single() && self.report.is_on_terminal()) {
-            self.report.screen.note(&format!("{} delivered{cancelled}{not_accepted}", self.delivered));
+            self.report.screen.note(&format!(
+                "{} delivered{cancelled}{not_accepted}",
+                self.delivered
+            ));
         }
         if let (Some(at), Which::Events(events)) = (self.at, which) {
             events.starting_at(at).for_each(|range| left.push(range));

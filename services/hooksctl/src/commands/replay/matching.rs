@@ -6,7 +6,12 @@ use anyhow::Result;
 use hooks_filter::{Document, Event, Filter};
 
 /// False if the event does not exist or was erased.
-pub async fn matches(inspector: &Inspector, source: &str, sequence: i64, filter: &Filter) -> Result<bool> {
+pub async fn matches(
+    inspector: &Inspector,
+    source: &str,
+    sequence: i64,
+    filter: &Filter,
+) -> Result<bool> {
     let event = match inspector.event_detail(source, sequence).await {
         Err(error) if error.is_exit(Exit::NotFound) => return Ok(false),
         event => event?,
@@ -15,7 +20,10 @@ pub async fn matches(inspector: &Inspector, source: &str, sequence: i64, filter:
         return Ok(false);
     }
     let body = inspector.event_body(&event).await?;
-    let headers = event.headers.into_iter().map(|header| (header.name.into(), header.value.into()));
+    let headers = event
+        .headers
+        .into_iter()
+        .map(|header| (header.name.into(), header.value.into()));
     Ok(filter.matches(&Document::event(&Event {
         event_type: event.event_type.as_deref(),
         method: &event.method,

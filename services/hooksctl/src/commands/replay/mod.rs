@@ -64,7 +64,12 @@ pub struct Args {
     /// Also send events that the subscription's filter excludes
     ///
     /// For administrators, and not with `all`. The audit log records each such event.
-    #[arg(long, requires = "subscription", conflicts_with = "to", hide_short_help = true)]
+    #[arg(
+        long,
+        requires = "subscription",
+        conflicts_with = "to",
+        hide_short_help = true
+    )]
     ignore_filter: bool,
     /// Only show the plan
     #[arg(long, conflicts_with = "yes")]
@@ -87,10 +92,18 @@ impl FromStr for Selection {
     fn from_str(text: &str) -> Result<Self, CommandError> {
         Ok(match text.split_once('/') {
             Some((source, events)) => {
-                let events = events.parse().map_err(|error| CommandError::usage(format!("{error}")))?;
-                Self { source: source.to_owned(), events: Some(events) }
+                let events = events
+                    .parse()
+                    .map_err(|error| CommandError::usage(format!("{error}")))?;
+                Self {
+                    source: source.to_owned(),
+                    events: Some(events),
+                }
             }
-            None => Self { source: text.to_owned(), events: None },
+            None => Self {
+                source: text.to_owned(),
+                events: None,
+            },
         })
     }
 }
@@ -109,14 +122,22 @@ impl Which {
             (Some(_), Some(_)) => return Err(several()),
             (events, more) => events.as_ref().or(more.as_ref()),
         };
-        let query = EventQuery { order: Some(Order::OldestFirst), ..EventQuery::default() };
+        let query = EventQuery {
+            order: Some(Order::OldestFirst),
+            ..EventQuery::default()
+        };
         let (from, until) = args.period.bounds()?;
         match (events, from.or(until), &args.provider_id) {
             (Some(events), None, None) => Ok(Which::Events(events.clone())),
-            (None, Some(_), None) => Ok(Which::Found(Box::new(EventQuery { from, until, ..query }))),
-            (None, None, Some(id)) => {
-                Ok(Which::Found(Box::new(EventQuery { delivery_id: Some(id.clone()), ..query })))
-            }
+            (None, Some(_), None) => Ok(Which::Found(Box::new(EventQuery {
+                from,
+                until,
+                ..query
+            }))),
+            (None, None, Some(id)) => Ok(Which::Found(Box::new(EventQuery {
+                delivery_id: Some(id.clone()),
+                ..query
+            }))),
             (None, None, None) => Err(CommandError::usage(format!(
                 "say which events to send: {source}/17, {source}/5..9, --since 2h or --provider-id ID"
             ))),
@@ -129,7 +150,10 @@ impl Which {
     }
 
     fn queries(&self, filter: Option<&Filter>) -> Vec<EventQuery> {
-        let matching = |query| EventQuery { filter: filter.map(Filter::to_string), ..query };
+        let matching = |query| EventQuery {
+            filter: filter.map(Filter::to_string),
+            ..query
+        };
         let in_range = |range: &RangeInclusive<i64>| EventQuery {
             after: Some(range.start() - 1),
             before: range.end().checked_add(1),
@@ -146,10 +170,15 @@ impl Which {
     fn empty_message(&self, source: &str, filter: Option<&Filter>) -> String {
         match self {
             _ if filter.is_some() => format!("none of these events of {source} matches the filter"),
-            Which::Events(events) if events.count() == 1 => format!("there is no event {source}/{events}"),
+            Which::Events(events) if events.count() == 1 => {
+                format!("there is no event {source}/{events}")
+            }
             Which::Events(events) => format!("there are no events {source}/{events}"),
             Which::Found(query) => match &query.delivery_id {
-                Some(id) => format!("{source} has no event with the provider's id {}", printable(id)),
+                Some(id) => format!(
+                    "{source} has no event with the provider's id {}",
+                    printable(id)
+                ),
                 None => format!("{source} has received nothing within that time"),
             },
         }

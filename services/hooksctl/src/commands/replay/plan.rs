@@ -26,7 +26,11 @@ impl Plan {
                 "count": count, "events": self.events.to_string(), "filtered_out": self.filtered_out,
                 "ignored_filter": self.ignored_filter, "dry_run": true,
             });
-            line(&if json { plan.to_string() } else { self.summary(args) })?;
+            line(&if json {
+                plan.to_string()
+            } else {
+                self.summary(args)
+            })?;
         } else if !which.is_single() {
             if !(json && args.yes) {
                 note(&self.summary(args));
@@ -37,17 +41,27 @@ impl Plan {
     }
 
     fn summary(&self, args: &Args) -> String {
-        let mut text = format!("{} of {}", events(self.events.count() as i64), args.selection.source);
+        let mut text = format!(
+            "{} of {}",
+            events(self.events.count() as i64),
+            args.selection.source
+        );
         let mut targets = args.subscription.clone();
         targets.extend(args.listeners.then(|| "the listeners".to_owned()));
         if !targets.is_empty() {
             text += &format!(" to {}", printable(&targets.join(", ")));
         }
         if self.filtered_out > 0 {
-            text += &format!("\nA subscription's filter leaves out {}.", events(self.filtered_out));
+            text += &format!(
+                "\nA subscription's filter leaves out {}.",
+                events(self.filtered_out)
+            );
         }
         if self.ignored_filter > 0 {
-            text += &format!("\nThis sends {} that the filter excludes.", events(self.ignored_filter));
+            text += &format!(
+                "\nThis sends {} that the filter excludes.",
+                events(self.ignored_filter)
+            );
         }
         text
     }

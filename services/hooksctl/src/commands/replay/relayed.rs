@@ -33,8 +33,12 @@ pub async fn run(global: &Global, args: &Args, which: Which) -> Result<()> {
             PushTargets::Only(ids)
         }
     };
-    let request =
-        ReplayTargets { listeners: args.listeners, push, ignore_filter: args.ignore_filter, dry_run: false };
+    let request = ReplayTargets {
+        listeners: args.listeners,
+        push,
+        ignore_filter: args.ignore_filter,
+        dry_run: false,
+    };
     let filter = args.matching.filter.as_ref();
     let plan = make_plan(&inspector, source, &which, filter, &request).await?;
     if plan.events.is_empty() && !args.dry_run {
@@ -63,7 +67,10 @@ pub async fn run(global: &Global, args: &Args, which: Which) -> Result<()> {
         unless_interrupted(send(&inspector, source, &plan.events, &request, &screen)).await?;
     screen.clear();
     if plan.filtered_out > 0 {
-        note(&format!("A subscription's filter left out {}.", plan::events(plan.filtered_out)));
+        note(&format!(
+            "A subscription's filter left out {}.",
+            plan::events(plan.filtered_out)
+        ));
     }
     if sent.is_empty() {
         return Err(CommandError::rejected("nothing was sent: check `hooksctl push list`").into());
@@ -81,7 +88,10 @@ pub async fn run(global: &Global, args: &Args, which: Which) -> Result<()> {
             let is_named = |given: &String| *given == name || given == subscription.id.as_str();
             if is_held(subscription.state) && args.subscription.iter().any(is_named) {
                 let resume = resume(&subscription);
-                note(&with_commands(&format!("{name} gets it when it is resumed:"), &[("", &resume)]));
+                note(&with_commands(
+                    &format!("{name} gets it when it is resumed:"),
+                    &[("", &resume)],
+                ));
             }
         }
     }
@@ -95,8 +105,15 @@ async fn numbers(
     which: &Which,
     filter: Option<&Filter>,
 ) -> Result<Ranges> {
-    let too_many = || CommandError::usage(format!("these are more than {MAX_EVENTS} events: choose fewer"));
-    let mut query = EventQuery { source: Some(source.to_owned()), ..EventQuery::default() };
+    let too_many = || {
+        CommandError::usage(format!(
+            "these are more than {MAX_EVENTS} events: choose fewer"
+        ))
+    };
+    let mut query = EventQuery {
+        source: Some(source.to_owned()),
+        ..EventQuery::default()
+    };
     match which {
         Which::Events(events) if events.count() <= MAX_EVENTS as u64 => return Ok(events.clone()),
         // A restore skips at least a million numbers, so a wider range can have few events.
@@ -104,13 +121,16 @@ async fn numbers(
         Which::Events(_) => {}
         Which::Found(found) => {
             (query.from, query.until) = (found.from, found.until);
-            (query.delivery_id, query.q) = (found.delivery_id.clone(), filter.map(Filter::to_string));
+            (query.delivery_id, query.q) =
+                (found.delivery_id.clone(), filter.map(Filter::to_string));
         }
     }
     let (events, mut more) = inspector.search_events(&query)?.take(MAX_EVENTS).await?;
     let mut numbers: Vec<i64> = events.iter().map(|event| event.sequence).collect();
     if let Which::Events(wanted) = which {
-        more &= wanted.iter().any(|range| numbers.last().is_some_and(|oldest| range.start() < oldest));
+        more &= wanted
+            .iter()
+            .any(|range| numbers.last().is_some_and(|oldest| range.start() < oldest));
         numbers.retain(|number| wanted.iter().any(|range| range.contains(number)));
     }
     if more {
@@ -118,7 +138,9 @@ async fn numbers(
     }
     numbers.sort_unstable();
     let mut ranges = Ranges::default();
-    numbers.into_iter().for_each(|number| ranges.push(number..=number));
+    numbers
+        .into_iter()
+        .for_each(|number| ranges.push(number..=number));
     Ok(ranges)
 }
 
@@ -130,9 +152,17 @@ async fn make_plan(
     filter: Option<&Filter>,
     request: &ReplayTargets,
 ) -> Result<Plan> {
-    let request = ReplayTargets { dry_run: true, ..request.clone() };
+    let request = ReplayTargets {
+        dry_run: true,
+        ..request.clone()
+    };
     let mut plan = Plan::default();
-    for number in numbers(inspector, source, which, filter).await?.iter().cloned().flatten() {
+    for number in numbers(inspector, source, which, filter)
+        .await?
+        .iter()
+        .cloned()
+        .flatten()
+    {
         // A search has applied the filter already.
         if let (Some(filter), Which::Events(_)) = (filter, which)
             && !matching::matches(inspector, source, number, filter).await?
@@ -194,15 +224,23 @@ fn print(screen: &Screen, event: &str, replayed: &ReplayResult) -> Result<()> {
         return screen.line(&serde_json::to_string(replayed)?);
     }
     for busy in &replayed.in_flight {
-        screen
-            .note(&format!("{} is sending {event} now, or has not reached it yet", printable(busy.as_str())));
+        screen.note(&format!(
+            "{} is sending {event} now, or has not reached it yet",
+            printable(busy.as_str())
+        ));
     }
     for excluding in &replayed.filtered_out {
-        screen.note(&format!("the filter of {} excludes {event}", printable(excluding.as_str())));
+        screen.note(&format!(
+            "the filter of {} excludes {event}",
+            printable(excluding.as_str())
+        ));
     }
     match stdout_is_terminal() {
         true => Ok(()),
-        false => replayed.deliveries.iter().try_for_each(|id| line(&printable(id.as_str()))),
+        false => replayed
+            .deliveries
+            .iter()
+            .try_for_each(|id| line(&printable(id.as_str()))),
     }
 }
 
@@ -223,13 +261,28 @@ fn report_listeners(source: &str, sent: &Ranges, listeners: usize) {
 }
 
 /// Names the first delivery that waits for one outside of this replay.
-async fn report_deliveries(inspector: &Inspector, args: &Args, sent: &Ranges, deliveries: &[DeliveryId]) {
+async fn report_deliveries(
+    inspector: &Inspector,
+    args: &Args,
+    sent: &Ranges,
+    deliveries: &[DeliveryId],
+) {
     let source = &args.selection.source;
     let names = args.subscription.join(", ");
-    let names = if names == "all" { "all matching subscriptions" } else { &names };
+    let names = if names == "all" {
+        "all matching subscriptions"
+    } else {
+        &names
+    };
     for id in deliveries.iter().take(MAX_EVENTS) {
-        let Ok(detail) = inspector.delivery(id).await else { break };
-        let is_blocked = detail.queue.blocked_by.as_ref().is_some_and(|first| !deliveries.contains(first));
+        let Ok(detail) = inspector.delivery(id).await else {
+            break;
+        };
+        let is_blocked = detail
+            .queue
+            .blocked_by
+            .as_ref()
+            .is_some_and(|first| !deliveries.contains(first));
         if let Some(text) = waiting(&detail).filter(|_| is_blocked) {
             note(&format!("{source}/{sent} is queued for {names}."));
             return note(&text);

@@ -9,7 +9,9 @@ use crate::client::{Endpoint, no_response, signing};
 use crate::discovery::DevFolder;
 use crate::error::CommandError;
 use crate::output::fields::json_line;
-use crate::output::{Colour, Mark, Paint, cut_line, is_unicode, line, note, printable, size, with_commands};
+use crate::output::{
+    Colour, Mark, Paint, cut_line, is_unicode, line, note, printable, size, with_commands,
+};
 use anyhow::Result;
 use hooks_http1::Request;
 use sample::{Overrides, Sample, Template};
@@ -54,7 +56,13 @@ pub struct Args {
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
     /// Configuration file
-    #[arg(long, env = "HOOKS_CONFIG", hide_env = true, default_value = "hooks.yaml", value_name = "FILE")]
+    #[arg(
+        long,
+        env = "HOOKS_CONFIG",
+        hide_env = true,
+        default_value = "hooks.yaml",
+        value_name = "FILE"
+    )]
     config: PathBuf,
 }
 
@@ -64,8 +72,13 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     crate::output::profile::announce();
     let definition = find(global, &args).await?;
     let signing = signing::compile(&definition)?;
-    let secret_is_from_file = matches!(definition.origin, Origin::File(_)) && args.secret_file.is_none();
-    let data = args.data.as_deref().map(|data| read_data("--data", data)).transpose()?;
+    let secret_is_from_file =
+        matches!(definition.origin, Origin::File(_)) && args.secret_file.is_none();
+    let data = args
+        .data
+        .as_deref()
+        .map(|data| read_data("--data", data))
+        .transpose()?;
     let mut url = endpoint.url(&["ingest", &args.source]);
     url.set_query(signing.query());
     let target = Target::parse(url.as_str())?;
@@ -78,13 +91,21 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         ));
     }
     let template = Template::for_preset(signing.preset());
-    let overrides =
-        Overrides { id: args.id.as_deref(), event_type: args.event_type.as_deref(), body: data.as_deref() };
+    let overrides = Overrides {
+        id: args.id.as_deref(),
+        event_type: args.event_type.as_deref(),
+        body: data.as_deref(),
+    };
     // A provider's sample has its type where the provider puts it. For other events, signing adds a header.
     let needs_type_header = data.is_some() || !signing.preset().is_some_and(sample::exists);
     for _ in 0..args.count {
         let now = OffsetDateTime::now_utc();
-        let Sample { id, event_type, headers, body } = template.sample(overrides, now);
+        let Sample {
+            id,
+            event_type,
+            headers,
+            body,
+        } = template.sample(overrides, now);
         let bytes = body.len() as u64;
         let mut request = Request {
             method: "POST".to_owned(),
@@ -98,14 +119,24 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         let type_header = needs_type_header.then_some(event_type.as_str());
         let signed = signing.sign(&mut request, client.target(), &id, type_header, now);
         signed.map_err(|error| CommandError::usage(error.to_string()))?;
-        request.check().map_err(|error| CommandError::usage(error.to_string()))?;
+        request
+            .check()
+            .map_err(|error| CommandError::usage(error.to_string()))?;
         let response = client.send(&request).await;
-        let response =
-            response.map_err(|error| no_response(&endpoint, (&error).into(), &error.to_string()))?;
+        let response = response
+            .map_err(|error| no_response(&endpoint, (&error).into(), &error.to_string()))?;
         // With a body of its own, only the provider's scheme decides what the type is.
-        let known_type = args.event_type.as_deref().or(data.is_none().then_some(&event_type));
-        let event =
-            Event { source: &args.source, id: &id, event_type: known_type, bytes, secret_is_from_file };
+        let known_type = args
+            .event_type
+            .as_deref()
+            .or(data.is_none().then_some(&event_type));
+        let event = Event {
+            source: &args.source,
+            id: &id,
+            event_type: known_type,
+            bytes,
+            secret_is_from_file,
+        };
         report(global, &endpoint, &event, &response, args.count == 1)?;
     }
     Ok(())
@@ -121,9 +152,10 @@ async fn find(global: &Global, args: &Args) -> Result<Definition> {
             .ok_or_else(|| definition::not_found(config, source, &instead));
     };
     if file.as_os_str() == "-" && args.data.as_deref() == Some("-") {
-        return Err(
-            CommandError::usage("only one of --data and --secret-file can read standard input").into()
-        );
+        return Err(CommandError::usage(
+            "only one of --data and --secret-file can read standard input",
+        )
+        .into());
     }
     let secret = value::secret_file(file)?;
     let found = Definition::find_or_ask(config, source, global.inspector().ok()).await?;
@@ -158,22 +190,41 @@ fn report(
     with_link: bool,
 ) -> Result<()> {
     let &Event { source, id, .. } = event;
-    let sequence = response.head.header("x-hooks-sequence").and_then(|text| text.parse::<i64>().ok());
+    let sequence = response
+        .head
+        .header("x-hooks-sequence")
+        .and_then(|text| text.parse::<i64>().ok());
     let (true, Some(sequence)) = (response.is_success(), sequence) else {
         return Err(rejection(endpoint, event, response).into());
     };
     if global.json {
-        let sent = SentJson { source, sequence, status: response.head.status, delivery_id: id };
+        let sent = SentJson {
+            source,
+            sequence,
+            status: response.head.status,
+            delivery_id: id,
+        };
         return json_line(&sent);
     }
     let (mark, result) = match response.excerpt.starts_with(b"already stored") {
-        true => (Mark::Warning, "was already there: a duplicate is not stored again"),
+        true => (
+            Mark::Warning,
+            "was already there: a duplicate is not stored again",
+        ),
         false => (Mark::Good, "accepted"),
     };
     let mark = mark.painted(Paint::stdout(), is_unicode());
-    let strong = |text: &str| format!("{}, ", Paint::stdout().paint(Colour::Strong, &printable(text)));
+    let strong = |text: &str| {
+        format!(
+            "{}, ",
+            Paint::stdout().paint(Colour::Strong, &printable(text))
+        )
+    };
     let event_type = event.event_type.map(strong).unwrap_or_default();
-    cut_line(&format!("{mark} {source}/{sequence} {result}     {event_type}{}", size(event.bytes)))?;
+    cut_line(&format!(
+        "{mark} {source}/{sequence} {result}     {event_type}{}",
+        size(event.bytes)
+    ))?;
     match page(global, endpoint, source, sequence) {
         Some(page) if with_link => line(&format!("  {page}")),
         _ => Ok(()),
@@ -182,11 +233,17 @@ fn report(
 
 /// The page of an event, if it is known which inspector belongs to this relay.
 fn page(global: &Global, ingest: &Endpoint, source: &str, sequence: i64) -> Option<url::Url> {
-    let is_dev = DevFolder::find().is_some_and(|folder| folder.runs(ingest.service.name(), &ingest.base));
+    let is_dev =
+        DevFolder::find().is_some_and(|folder| folder.runs(ingest.service.name(), &ingest.base));
     let is_saved = global.saved.is_some() && global.ingest.is_none();
-    let inspector =
-        (is_dev || is_saved || global.inspector.is_some()).then(|| global.inspector().ok()).flatten()?;
-    Some(inspector.for_browser().url(&["events", source, &sequence.to_string()]))
+    let inspector = (is_dev || is_saved || global.inspector.is_some())
+        .then(|| global.inspector().ok())
+        .flatten()?;
+    Some(
+        inspector
+            .for_browser()
+            .url(&["events", source, &sequence.to_string()]),
+    )
 }
 
 fn rejection(endpoint: &Endpoint, event: &Event<'_>, response: &TargetResponse) -> CommandError {
@@ -212,15 +269,22 @@ fn rejection(endpoint: &Endpoint, event: &Event<'_>, response: &TargetResponse) 
             };
             CommandError::rejected(with_commands(
                 &format!("{place} rejected the request ({reason}): most likely {cause}"),
-                &[("find out why", &format!("hooksctl sources explain {source}"))],
+                &[(
+                    "find out why",
+                    &format!("hooksctl sources explain {source}"),
+                )],
             ))
         }
         403 => CommandError::rejected(format!("{place} rejected the sender ({reason})")),
         413 => CommandError::rejected(format!(
             "{place} rejected the body: it exceeds the source's body_size_limit"
         )),
-        300..=399 => CommandError::failed(endpoint.redirects(status, response.head.header("location"))),
-        500.. => CommandError::unreachable(format!("{place} cannot store now ({status}): {reason}")),
+        300..=399 => {
+            CommandError::failed(endpoint.redirects(status, response.head.header("location")))
+        }
+        500.. => {
+            CommandError::unreachable(format!("{place} cannot store now ({status}): {reason}"))
+        }
         200..=299 => CommandError::failed(format!(
             "{} responds with {status} without a sequence number: is it ingest? Name it with --ingest or HOOKS_INGEST",
             endpoint.base

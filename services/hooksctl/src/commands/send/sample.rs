@@ -36,7 +36,13 @@ const FILES: &[(&str, &str)] = files! {
 const GENERIC: &str = include_str!("../../../samples/generic.json");
 
 /// Presets of a scheme that many senders use. They have no events of their own.
-const SCHEMES: [&str; 5] = ["standard_webhooks", "svix", "bearer", "generic_api_key", "generic_basic"];
+const SCHEMES: [&str; 5] = [
+    "standard_webhooks",
+    "svix",
+    "bearer",
+    "generic_api_key",
+    "generic_basic",
+];
 
 /// The contents of a sample's file.
 #[derive(Debug, Deserialize)]
@@ -98,20 +104,28 @@ fn file(preset: &str) -> Option<&'static str> {
         "hubspot_legacy" => "hubspot",
         other => other,
     };
-    let find = |name: &str| FILES.iter().find(|(known, _)| *known == name).map(|(_, text)| *text);
+    let find = |name: &str| {
+        FILES
+            .iter()
+            .find(|(known, _)| *known == name)
+            .map(|(_, text)| *text)
+    };
     find(name).or_else(|| find(hooks_verify::preset(name)?.alias_of?))
 }
 
 impl Template {
     /// The template of a preset's provider, or else the generic one.
     pub fn for_preset(preset: Option<&str>) -> Self {
-        serde_json::from_str(preset.and_then(file).unwrap_or(GENERIC))
-            .unwrap_or_else(|error| unreachable!("the samples are part of the build and tested: {error}"))
+        serde_json::from_str(preset.and_then(file).unwrap_or(GENERIC)).unwrap_or_else(|error| {
+            unreachable!("the samples are part of the build and tested: {error}")
+        })
     }
 
     /// Creates an event. Its other ids are derived from the delivery id, so a new delivery id changes them all.
     pub fn sample(&self, overrides: Overrides<'_>, now: OffsetDateTime) -> Sample {
-        let id = overrides.id.map_or_else(|| self.fresh_id(now), str::to_owned);
+        let id = overrides
+            .id
+            .map_or_else(|| self.fresh_id(now), str::to_owned);
         let event_type = overrides.event_type.unwrap_or(&self.event_type).to_owned();
         let values = Placeholders::new(&id, &event_type, now);
         let (body, encoding) = match overrides.body {
@@ -119,14 +133,32 @@ impl Template {
                 (body.to_vec(), Encoding::Json)
             }
             Some(body) => (body.to_vec(), self.encoding),
-            None => (self.encoding.encode(&values.fill_json(&self.body)), self.encoding),
+            None => (
+                self.encoding.encode(&values.fill_json(&self.body)),
+                self.encoding,
+            ),
         };
         let mut headers = BTreeMap::from([
-            ("Content-Type".to_owned(), encoding.content_type().to_owned()),
-            ("User-Agent".to_owned(), concat!("hooksctl/", env!("CARGO_PKG_VERSION")).to_owned()),
+            (
+                "Content-Type".to_owned(),
+                encoding.content_type().to_owned(),
+            ),
+            (
+                "User-Agent".to_owned(),
+                concat!("hooksctl/", env!("CARGO_PKG_VERSION")).to_owned(),
+            ),
         ]);
-        headers.extend(self.headers.iter().map(|(name, value)| (name.clone(), values.fill(value))));
-        Sample { id, event_type, headers, body }
+        headers.extend(
+            self.headers
+                .iter()
+                .map(|(name, value)| (name.clone(), values.fill(value))),
+        );
+        Sample {
+            id,
+            event_type,
+            headers,
+            body,
+        }
     }
 
     fn fresh_id(&self, now: OffsetDateTime) -> String {
@@ -152,7 +184,10 @@ impl Encoding {
             Self::Form => {
                 let fields = body.as_object().into_iter().flatten();
                 let pairs = fields.map(|(name, value)| (name, value.as_str().unwrap_or_default()));
-                url::form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish().into_bytes()
+                url::form_urlencoded::Serializer::new(String::new())
+                    .extend_pairs(pairs)
+                    .finish()
+                    .into_bytes()
             }
         }
     }
@@ -164,15 +199,25 @@ struct Placeholders(BTreeMap<&'static str, String>);
 impl Placeholders {
     fn new(id: &str, event_type: &str, now: OffsetDateTime) -> Self {
         let digest: [u8; 32] = Sha256::digest(id).into();
-        let uuid = uuid::Builder::from_random_bytes(std::array::from_fn(|at| digest[at])).into_uuid();
+        let uuid =
+            uuid::Builder::from_random_bytes(std::array::from_fn(|at| digest[at])).into_uuid();
         // JavaScript reads integers exactly only up to 2^53.
         let number = u64::from_be_bytes(std::array::from_fn(|at| digest[at])) >> 16;
         Self(BTreeMap::from([
             ("id", id.to_owned()),
             ("type", event_type.to_owned()),
-            ("time", now.replace_nanosecond(0).unwrap_or(now).format(&Rfc3339).unwrap_or_default()),
+            (
+                "time",
+                now.replace_nanosecond(0)
+                    .unwrap_or(now)
+                    .format(&Rfc3339)
+                    .unwrap_or_default(),
+            ),
             ("unix", now.unix_timestamp().to_string()),
-            ("unix_ms", (now.unix_timestamp_nanos() / 1_000_000).to_string()),
+            (
+                "unix_ms",
+                (now.unix_timestamp_nanos() / 1_000_000).to_string(),
+            ),
             ("uuid", uuid.to_string()),
             ("number", number.to_string()),
             ("short", hex::encode(&digest[..8])),
@@ -182,21 +227,28 @@ impl Placeholders {
     }
 
     fn fill(&self, text: &str) -> String {
-        self.0
-            .iter()
-            .fold(text.to_owned(), |text, (name, value)| text.replace(&["{{", *name, "}}"].concat(), value))
+        self.0.iter().fold(text.to_owned(), |text, (name, value)| {
+            text.replace(&["{{", *name, "}}"].concat(), value)
+        })
     }
 
     fn number(&self, text: &str) -> Option<i64> {
-        self.0.get(text.strip_prefix("{{#")?.strip_suffix("}}")?)?.parse().ok()
+        self.0
+            .get(text.strip_prefix("{{#")?.strip_suffix("}}")?)?
+            .parse()
+            .ok()
     }
 
     fn fill_json(&self, value: &Value) -> Value {
         match value {
-            Value::String(text) => self.number(text).map_or_else(|| self.fill(text).into(), Value::from),
+            Value::String(text) => self
+                .number(text)
+                .map_or_else(|| self.fill(text).into(), Value::from),
             Value::Array(items) => items.iter().map(|item| self.fill_json(item)).collect(),
             Value::Object(fields) => {
-                let filled = fields.iter().map(|(name, field)| (name.clone(), self.fill_json(field)));
+                let filled = fields
+                    .iter()
+                    .map(|(name, field)| (name.clone(), self.fill_json(field)));
                 filled.collect::<Map<_, _>>().into()
             }
             other => other.clone(),

@@ -23,10 +23,14 @@ pub struct SourceArg {
 /// Allows the next handshake to set or replace the secret.
 pub async fn renew(global: &Global, source: &str) -> Result<()> {
     let connection = connection().await?;
-    let until = captured::renew(&connection, &Actor::named("hooksctl sources set-secret"), source)
-        .await
-        .map_err(database::failed)?
-        .ok_or_else(|| no_handshake(source))?;
+    let until = captured::renew(
+        &connection,
+        &Actor::named("hooksctl sources set-secret"),
+        source,
+    )
+    .await
+    .map_err(database::failed)?
+    .ok_or_else(|| no_handshake(source))?;
     let until = rfc3339(until);
     if global.json {
         return line(&json!({"source": source, "renewable_until": until}).to_string());
@@ -42,7 +46,10 @@ pub async fn renew(global: &Global, source: &str) -> Result<()> {
 pub async fn show(global: &Global, SourceArg { source }: &SourceArg) -> Result<()> {
     let keyring = database::keyring()?;
     let connection = connection().await?;
-    let row = connection.row(store::CAPTURED_SECRET, &[source]).await.map_err(database::failed)?;
+    let row = connection
+        .row(store::CAPTURED_SECRET, &[source])
+        .await
+        .map_err(database::failed)?;
     let row = row.ok_or_else(|| none_captured(source))?;
     if let Some(shown) = row.get::<_, Option<OffsetDateTime>>("shown_at") {
         return Err(shown_before(source, Some(shown)).into());
@@ -54,16 +61,21 @@ pub async fn show(global: &Global, SourceArg { source }: &SourceArg) -> Result<(
     })?;
     // Write the audit log first: no secret is shown without a record.
     let captured_at: OffsetDateTime = row.get("captured_at");
-    let recorded = connection.run(store::RECORD_SECRET_SHOWN, &[source, &captured_at]).await;
+    let recorded = connection
+        .run(store::RECORD_SECRET_SHOWN, &[source, &captured_at])
+        .await;
     if recorded.map_err(database::failed)? == 0 {
         return Err(shown_before(source, None).into());
     }
     let captured = rfc3339(captured_at);
     if global.json {
-        let shown = json!({"source": source, "secret": secret.expose_secret(), "captured_at": captured});
+        let shown =
+            json!({"source": source, "secret": secret.expose_secret(), "captured_at": captured});
         return line(&shown.to_string());
     }
-    note(&format!("the secret of {source}, handed over at {captured}; it is shown this once:"));
+    note(&format!(
+        "the secret of {source}, handed over at {captured}; it is shown this once:"
+    ));
     line(secret.expose_secret())
 }
 
@@ -89,7 +101,10 @@ fn no_handshake(source: &str) -> CommandError {
 }
 
 fn shown_before(source: &str, at: Option<OffsetDateTime>) -> CommandError {
-    let when = at.map_or_else(|| "a moment ago".to_owned(), |at| format!("at {}", rfc3339(at)));
+    let when = at.map_or_else(
+        || "a moment ago".to_owned(),
+        |at| format!("at {}", rfc3339(at)),
+    );
     CommandError::rejected(format!(
         "the secret of {source} was shown {when} (see `hooksctl audit list`) and is shown only once; if it is lost, \
          `hooksctl sources set-secret --from-provider {source}` lets the provider hand over another"

@@ -96,10 +96,19 @@ pub async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
         .into());
     }
     if settings.to_members().is_empty() {
-        return Err(CommandError::usage("nothing to change: give at least one option; see --help").into());
+        return Err(
+            CommandError::usage("nothing to change: give at least one option; see --help").into(),
+        );
     }
-    let secret = args.secret_file.as_deref().map(value::secret_file).transpose()?;
-    let change = SourceChange { secret: secret.map(|secret| secret.expose_secret().to_owned()), settings };
+    let secret = args
+        .secret_file
+        .as_deref()
+        .map(value::secret_file)
+        .transpose()?;
+    let change = SourceChange {
+        secret: secret.map(|secret| secret.expose_secret().to_owned()),
+        settings,
+    };
     let inspector = global.inspector()?;
     let keeps_secret = change.secret.is_none() && change.settings.verifier.is_none();
     if change.settings.recover.is_some() && keeps_secret {
@@ -155,10 +164,15 @@ pub async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
         return captured::renew(global, &args.name).await;
     }
     let inspector = global.inspector()?;
-    let overlap = if args.now { Some(Duration::ZERO) } else { args.overlap };
+    let overlap = if args.now {
+        Some(Duration::ZERO)
+    } else {
+        args.overlap
+    };
     let new = NewSourceSecret {
         // The inspector rejects an overlap that is too long.
-        overlap_seconds: overlap.map(|overlap| u32::try_from(overlap.as_secs()).unwrap_or(u32::MAX)),
+        overlap_seconds: overlap
+            .map(|overlap| u32::try_from(overlap.as_secs()).unwrap_or(u32::MAX)),
         secret: args.secret.read()?,
         generate_secret: args.secret.generate_secret,
     };
@@ -166,8 +180,12 @@ pub async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
     let cancels = is_now && offer_to_cancel(&inspector, &args).await?;
     let changed = inspector.set_source_secret(&args.name, &new).await?;
     let until = changed.source.previous_secret_expires_at;
-    let overlap = until.map(|until| format!("  The previous secret stays valid until {}.", time(until)));
-    let details: Vec<String> = overlap.into_iter().chain(report::next_step(&changed.source)).collect();
+    let overlap =
+        until.map(|until| format!("  The previous secret stays valid until {}.", time(until)));
+    let details: Vec<String> = overlap
+        .into_iter()
+        .chain(report::next_step(&changed.source))
+        .collect();
     // A generated secret is printed first, so that a later error cannot lose it.
     report::print(global, &changed, "Set the secret of", &details)?;
     // Only now can no further event be forged.
@@ -175,7 +193,10 @@ pub async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
         let cancelled = cancel_undelivered(&inspector, &args.name, false).await.context(
             "the secret is set, but not all events were cancelled: run `hooksctl deliveries cancel --subscription NAME --include-failed`",
         )?;
-        note(&format!("Cancelled {}. The events stay stored.", counted(cancelled, "delivery", "deliveries")));
+        note(&format!(
+            "Cancelled {}. The events stay stored.",
+            counted(cancelled, "delivery", "deliveries")
+        ));
     }
     Ok(())
 }
@@ -187,7 +208,11 @@ async fn offer_to_cancel(inspector: &Inspector, args: &SetSecretArgs) -> Result<
     if count == 0 {
         return Ok(args.cancel_undelivered);
     }
-    let least = if count > BulkCancel::MAX_EXACT_COUNT { "at least " } else { "" };
+    let least = if count > BulkCancel::MAX_EXACT_COUNT {
+        "at least "
+    } else {
+        ""
+    };
     note(&format!(
         "The subscriptions of {} have {least}{}. If the old secret has leaked, these may be forged.\n\
          Unless you cancel them, push sends them, but does not renew the provider's signature.",
@@ -241,19 +266,30 @@ pub async fn remove(global: &Global, args: RemoveArgs) -> Result<()> {
     let inspector = global.inspector()?;
     let source = inspector.source(&args.name).await?;
     if source.overrides_managed {
-        note("hooks.yaml overrides this managed source. The source in the file continues unchanged.");
+        note(
+            "hooks.yaml overrides this managed source. The source in the file continues unchanged.",
+        );
         confirm(args.yes, "Delete the managed source and erase its secrets?")?;
         let deleted = inspector.delete_source(&args.name).await?;
         return report::print(global, &deleted, "Deleted the overridden source", &[]);
     }
     // For any other source, the inspector explains why it cannot be deleted.
     if source.managed_by == ManagedBy::Api && source.status != SourceStatus::Deleted {
-        let subscriptions = counted(source.push_subscriptions, "push subscription", "push subscriptions");
+        let subscriptions = counted(
+            source.push_subscriptions,
+            "push subscription",
+            "push subscriptions",
+        );
         note(&format!(
             "{} has {subscriptions}. Its URL will respond with 404. Its events stay.",
             printable(&source.name)
         ));
         confirm(args.yes, "Delete it and erase its secrets?")?;
     }
-    report::print(global, &inspector.delete_source(&args.name).await?, "Deleted", &[])
+    report::print(
+        global,
+        &inspector.delete_source(&args.name).await?,
+        "Deleted",
+        &[],
+    )
 }

@@ -11,8 +11,8 @@ use anyhow::Result;
 use hooks_core::config::{self, Config, DedupeWindow, Retention, Service, Source};
 use hooks_core::sources::Entry;
 use hooks_verify::{
-    Ack, DuplicatePolicy, Reason, Settings, Setup, Summary, Verifier, credentials, preset, public_address,
-    stale_after,
+    Ack, DuplicatePolicy, Reason, Settings, Setup, Summary, Verifier, credentials, preset,
+    public_address, stale_after,
 };
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -28,7 +28,13 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, clap::Args)]
 pub struct CheckArgs {
     /// Configuration file
-    #[arg(long, env = "HOOKS_CONFIG", default_value = "hooks.yaml", value_name = "FILE", hide_env = true)]
+    #[arg(
+        long,
+        env = "HOOKS_CONFIG",
+        default_value = "hooks.yaml",
+        value_name = "FILE",
+        hide_env = true
+    )]
     config: PathBuf,
     /// Show only this source
     ///
@@ -42,7 +48,11 @@ pub async fn run(global: &Global, args: &CheckArgs) -> Result<()> {
     let is_name = |text: &&str| !text.contains(['.', '/']);
     let given = args.source.as_ref().filter(|path| !path.is_file());
     let name = given.and_then(|path| path.to_str()).filter(is_name);
-    let path = args.source.as_ref().filter(|_| name.is_none()).unwrap_or(&args.config);
+    let path = args
+        .source
+        .as_ref()
+        .filter(|_| name.is_none())
+        .unwrap_or(&args.config);
     let failed = |error: config::ConfigError| CommandError::failed(error.to_string());
     let config = match name {
         Some(_) if !path.exists() => default_config(Service::Hooksctl)?,
@@ -54,10 +64,15 @@ pub async fn run(global: &Global, args: &CheckArgs) -> Result<()> {
     if let Some(name) = name.filter(|name| !config.file_sources().contains_key(*name)) {
         return check_one_managed(global, path, name).await;
     }
-    for source in config.file_sources().values().filter(|source| name.is_none_or(|name| source.name == name))
+    for source in config
+        .file_sources()
+        .values()
+        .filter(|source| name.is_none_or(|name| source.name == name))
     {
         // The errors follow below, together with those of other settings.
-        let Ok(compiled) = Verifier::compile(&verification(source, &config)) else { continue };
+        let Ok(compiled) = Verifier::compile(&verification(source, &config)) else {
+            continue;
+        };
         for warning in &compiled.warnings {
             note(&format!("warning: sources.{}: {warning}", source.name));
         }
@@ -75,9 +90,15 @@ pub async fn run(global: &Global, args: &CheckArgs) -> Result<()> {
 
 async fn check_one_managed(global: &Global, path: &Path, name: &str) -> Result<()> {
     let missing = || CommandError::not_found(format!("{} has no source `{name}`", path.display()));
-    let definition =
-        Definition::find_or_ask(path, name, global.inspector().ok()).await?.ok_or_else(missing)?;
-    show_managed(global, &definition.config, &definition.source, &definition.settings())?;
+    let definition = Definition::find_or_ask(path, name, global.inspector().ok())
+        .await?
+        .ok_or_else(missing)?;
+    show_managed(
+        global,
+        &definition.config,
+        &definition.source,
+        &definition.settings(),
+    )?;
     if definition.origin == Origin::Inspector {
         note(&format!(
             "The secret was not checked. To test one, run `hooksctl send {name} --secret-file FILE`."
@@ -89,27 +110,37 @@ async fn check_one_managed(global: &Global, path: &Path, name: &str) -> Result<(
 /// Problems are only warnings, because the exit code says whether the file can be deployed.
 async fn check_all_managed(global: &Global, config: &Config) -> Result<()> {
     let snapshot = with_secrets(config).await.unwrap_or_else(|error| {
-        note(&format!("warning: managed sources were not checked: {error}"));
+        note(&format!(
+            "warning: managed sources were not checked: {error}"
+        ));
         None
     });
     for (name, entry) in snapshot.iter().flat_map(|snapshot| snapshot.entries()) {
         match entry {
             Entry::Defined(source) if source.managed.is_some() => {
                 match show_managed(global, config, source, &verification(source, config)) {
-                    Err(error) if !crate::error::is_silent(&error) => note(&format!("warning: {error}")),
+                    Err(error) if !crate::error::is_silent(&error) => {
+                        note(&format!("warning: {error}"))
+                    }
                     shown => shown?,
                 }
             }
-            Entry::Invalid { reason, .. } => {
-                note(&format!("warning: `{name}` is invalid: {}", printable(reason)))
-            }
+            Entry::Invalid { reason, .. } => note(&format!(
+                "warning: `{name}` is invalid: {}",
+                printable(reason)
+            )),
             Entry::Defined(_) | Entry::Deleted(_) => {}
         }
     }
     Ok(())
 }
 
-fn show_managed(global: &Global, config: &Config, source: &Source, settings: &Settings) -> Result<()> {
+fn show_managed(
+    global: &Global,
+    config: &Config,
+    source: &Source,
+    settings: &Settings,
+) -> Result<()> {
     let name = &source.name;
     let compiled = Verifier::compile(settings)
         .map_err(|errors| signing::invalid_source(&Origin::Database, name, &errors))?;
@@ -125,25 +156,44 @@ fn show_managed(global: &Global, config: &Config, source: &Source, settings: &Se
 }
 
 fn show(global: &Global, config: &Config, source: &Source, verifier: &Verifier) -> Result<()> {
-    let methods: Vec<Method> =
-        verifier.summary().into_iter().map(|method| Method::new(method, source)).collect();
+    let methods: Vec<Method> = verifier
+        .summary()
+        .into_iter()
+        .map(|method| Method::new(method, source))
+        .collect();
     let facts = Facts::new(config, source, verifier)?;
     if global.json {
         return line(&as_json(source, verifier, &methods, &facts).to_string());
     }
-    let paused = if source.paused { " (paused: events are stored and held)" } else { "" };
-    line(&format!("{}{paused}", Paint::stdout().paint(Colour::Name, &source.name)))?;
+    let paused = if source.paused {
+        " (paused: events are stored and held)"
+    } else {
+        ""
+    };
+    line(&format!(
+        "{}{paused}",
+        Paint::stdout().paint(Colour::Name, &source.name)
+    ))?;
     let unknown = || match ingest_url() {
         Some(ingest) => format!("{ingest}{}", source.path()),
-        None => format!("{} of ingest; set public_url to see the whole address", source.path()),
+        None => format!(
+            "{} of ingest; set public_url to see the whole address",
+            source.path()
+        ),
     };
     let address = facts.address.clone().unwrap_or_else(unknown);
     if source.is_published() {
-        row("published by", "your application, with a publish token or a database role")?;
+        row(
+            "published by",
+            "your application, with a publish token or a database role",
+        )?;
         row("retention", &facts.retention)?;
         return row("address", &address);
     }
-    row("preset", verifier.preset().unwrap_or("none, a scheme of its own"))?;
+    row(
+        "preset",
+        verifier.preset().unwrap_or("none, a scheme of its own"),
+    )?;
     if let Some(rule) = verifier.rule() {
         row("rule", &rule)?;
     }
@@ -156,7 +206,10 @@ fn show(global: &Global, config: &Config, source: &Source, verifier: &Verifier) 
     row("masked", &listed(&facts.masked, "nothing"))?;
     row("response", &facts.response)?;
     row("rejected with", &facts.reject_status.to_string())?;
-    row("skew window", &facts.skew.map_or("no limit".to_owned(), describe_duration))?;
+    row(
+        "skew window",
+        &facts.skew.map_or("no limit".to_owned(), describe_duration),
+    )?;
     row("retention", &facts.retention)?;
     if let Some(setup) = setup(verifier) {
         show_setup(setup)?;
@@ -170,14 +223,27 @@ fn setup(verifier: &Verifier) -> Option<&'static Setup> {
 
 fn show_setup(setup: &Setup) -> Result<()> {
     row("setup", &setup.url)?;
-    setup.secret.iter().try_for_each(|secret| row("secret", &secret.text))?;
-    setup.keys.iter().try_for_each(|key| row(&key.name, &key.text))?;
-    setup.retries.iter().try_for_each(|retries| row("retries", retries))?;
+    setup
+        .secret
+        .iter()
+        .try_for_each(|secret| row("secret", &secret.text))?;
+    setup
+        .keys
+        .iter()
+        .try_for_each(|key| row(&key.name, &key.text))?;
+    setup
+        .retries
+        .iter()
+        .try_for_each(|retries| row("retries", retries))?;
     row("documentation", &setup.docs)
 }
 
 fn setup_as_json(setup: &Setup) -> Value {
-    let keys: BTreeMap<_, _> = setup.keys.iter().map(|key| (&key.name, &key.text)).collect();
+    let keys: BTreeMap<_, _> = setup
+        .keys
+        .iter()
+        .map(|key| (&key.name, &key.text))
+        .collect();
     let secret = setup.secret.as_ref().map(|secret| &secret.text);
     json!({"url": setup.url, "secret": secret, "keys": keys, "retries": setup.retries, "docs": setup.docs})
 }
@@ -187,7 +253,11 @@ fn row(name: &str, value: &str) -> Result<()> {
 }
 
 fn listed(items: &[String], none: &str) -> String {
-    if items.is_empty() { none.to_owned() } else { items.join("; ") }
+    if items.is_empty() {
+        none.to_owned()
+    } else {
+        items.join("; ")
+    }
 }
 
 fn as_json(source: &Source, verifier: &Verifier, methods: &[Method], facts: &Facts) -> Value {
@@ -226,7 +296,11 @@ impl Method {
             duplicates: describe_duplicates(&method, source),
             checked: match method.max_age {
                 Some(age) => {
-                    format!("{}, at most {} old", method.what, describe_duration(age.unsigned_abs()))
+                    format!(
+                        "{}, at most {} old",
+                        method.what,
+                        describe_duration(age.unsigned_abs())
+                    )
                 }
                 None => method.what,
             },
@@ -243,7 +317,9 @@ fn unprotected(method: &Summary) -> Vec<String> {
         gaps.push("the body (it could be changed on the way)".to_owned());
     }
     if !method.time_protected {
-        gaps.push("the time (no timestamp is signed: a copy can be sent again at any time)".to_owned());
+        gaps.push(
+            "the time (no timestamp is signed: a copy can be sent again at any time)".to_owned(),
+        );
     } else if !method.age_protected {
         gaps.push("the age (a signed copy can be sent again at any time)".to_owned());
     }
@@ -259,29 +335,44 @@ fn describe_duplicates(method: &Summary, source: &Source) -> String {
         );
     }
     if method.duplicate_policy == DuplicatePolicy::SignedBody {
-        return "the same body apart from its signed time, at least while its signature is valid".to_owned();
+        return "the same body apart from its signed time, at least while its signature is valid"
+            .to_owned();
     }
     let window = match source.dedupe_window {
         DedupeWindow::Off => {
-            return "only the same Idempotency-Key and body within 1 day (dedupe_window: off)".to_owned();
+            return "only the same Idempotency-Key and body within 1 day (dedupe_window: off)"
+                .to_owned();
         }
         DedupeWindow::For(window) => format!("within {}", describe_duration(window.as_secs())),
     };
-    match (method.id.as_slice(), method.time_protected && !method.is_reusable) {
+    match (
+        method.id.as_slice(),
+        method.time_protected && !method.is_reusable,
+    ) {
         ([], true) => format!("no id: the same signed content, its timestamp included, {window}"),
-        ([], false) if method.unique_bodies => format!("no id: the same body {window} (unique_bodies)"),
+        ([], false) if method.unique_bodies => {
+            format!("no id: the same body {window} (unique_bodies)")
+        }
         ([], false) => format!("no id: only the same Idempotency-Key and body {window}"),
         (ids, _) => {
-            let event_type = if method.id_event_type.is_empty() { "" } else { ", event type" };
+            let event_type = if method.id_event_type.is_empty() {
+                ""
+            } else {
+                ", event type"
+            };
             let same = match method.duplicate_policy {
                 DuplicatePolicy::AnyBody => format!("the same id{event_type}"),
-                DuplicatePolicy::SameBody | DuplicatePolicy::SignedBody | DuplicatePolicy::Redelivery => {
+                DuplicatePolicy::SameBody
+                | DuplicatePolicy::SignedBody
+                | DuplicatePolicy::Redelivery => {
                     format!("the same id{event_type} and body")
                 }
             };
             let again = match method.duplicate_policy {
                 DuplicatePolicy::Redelivery => "; a late one is delivered again",
-                DuplicatePolicy::SameBody | DuplicatePolicy::SignedBody | DuplicatePolicy::AnyBody => "",
+                DuplicatePolicy::SameBody
+                | DuplicatePolicy::SignedBody
+                | DuplicatePolicy::AnyBody => "",
             };
             let read_from = [ids, &method.id_event_type].concat().join(", ");
             format!("{same} {window}, read from {read_from}{again}")
@@ -302,7 +393,8 @@ struct Facts {
 impl Facts {
     fn new(config: &Config, source: &Source, verifier: &Verifier) -> Result<Self> {
         let settings = source.verification(config);
-        let skew = stale_after(&settings).map_err(|error| CommandError::usage(error.to_string()))?;
+        let skew =
+            stale_after(&settings).map_err(|error| CommandError::usage(error.to_string()))?;
         let mut masked = credentials(&source.verifier);
         masked.sort();
         masked.dedup();
@@ -322,8 +414,14 @@ impl Facts {
 
 /// A duration in the largest unit that needs no fraction.
 fn describe_duration(seconds: u64) -> String {
-    let units = [(86400, "day", "days"), (3600, "hour", "hours"), (60, "minute", "minutes")];
-    let whole = units.into_iter().find(|(unit, ..)| seconds >= *unit && seconds.is_multiple_of(*unit));
+    let units = [
+        (86400, "day", "days"),
+        (3600, "hour", "hours"),
+        (60, "minute", "minutes"),
+    ];
+    let whole = units
+        .into_iter()
+        .find(|(unit, ..)| seconds >= *unit && seconds.is_multiple_of(*unit));
     let (unit, singular, plural) = whole.unwrap_or((1, "second", "seconds"));
     counted((seconds / unit) as i64, singular, plural)
 }

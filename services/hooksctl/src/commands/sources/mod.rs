@@ -54,7 +54,13 @@ pub struct ListArgs {
     /// Configuration file
     ///
     /// Sources that it does not contain are marked.
-    #[arg(long, env = "HOOKS_CONFIG", default_value = "hooks.yaml", value_name = "FILE", hide_env = true)]
+    #[arg(
+        long,
+        env = "HOOKS_CONFIG",
+        default_value = "hooks.yaml",
+        value_name = "FILE",
+        hide_env = true
+    )]
     config: PathBuf,
 }
 
@@ -100,17 +106,35 @@ async fn show(global: &Global, name: &str) -> Result<()> {
         return json_line(&source);
     }
     let (summary, name) = (SourceSummary::from(&source), printable(&source.name));
-    let last = source.last_received_at.map(|at| format!("{name}/{}, {}", source.last_sequence, time(at)));
-    let settings = source.settings.iter().flat_map(|settings| settings.to_members());
-    let settings: Vec<_> = settings.map(|(key, value)| format!("{key}={value}")).collect();
+    let last = source
+        .last_received_at
+        .map(|at| format!("{name}/{}, {}", source.last_sequence, time(at)));
+    let settings = source
+        .settings
+        .iter()
+        .flat_map(|settings| settings.to_members());
+    let settings: Vec<_> = settings
+        .map(|(key, value)| format!("{key}={value}"))
+        .collect();
     facts(&[
         ("Name", name),
-        ("Status", format!("{} {}", status(&summary), remark(&summary)).trim_end().to_owned()),
+        (
+            "Status",
+            format!("{} {}", status(&summary), remark(&summary))
+                .trim_end()
+                .to_owned(),
+        ),
         ("URL", optional(source.url.as_deref())),
         ("Managed by", managed_by(&summary)),
         ("Verifier", optional(source.verifier.as_deref())),
         ("Settings", printable(&settings.join(" "))),
-        ("Old secret until", source.previous_secret_expires_at.map(time).unwrap_or_default()),
+        (
+            "Old secret until",
+            source
+                .previous_secret_expires_at
+                .map(time)
+                .unwrap_or_default(),
+        ),
         ("Last event", last.unwrap_or_else(|| "none".to_owned())),
         ("Subscriptions", source.push_subscriptions.to_string()),
         ("Listeners", source.listeners.to_string()),
@@ -138,7 +162,12 @@ fn cells(source: &SourceSummary) -> Vec<String> {
         status(source),
         managed_by(source),
         paint.paint(Colour::Faint, &last),
-        paint.paint(Colour::Faint, &source.last_received_at.map_or_else(|| "never".to_owned(), time)),
+        paint.paint(
+            Colour::Faint,
+            &source
+                .last_received_at
+                .map_or_else(|| "never".to_owned(), time),
+        ),
         source.listeners.to_string(),
         paint.paint(Colour::Warning, &remark(source)),
     ]
@@ -158,7 +187,11 @@ fn status(source: &SourceSummary) -> String {
 }
 
 fn managed_by(source: &SourceSummary) -> String {
-    if source.name == SYSTEM_SOURCE { "built in".to_owned() } else { source.managed_by.to_string() }
+    if source.name == SYSTEM_SOURCE {
+        "built in".to_owned()
+    } else {
+        source.managed_by.to_string()
+    }
 }
 
 fn remark(source: &SourceSummary) -> String {

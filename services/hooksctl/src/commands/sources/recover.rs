@@ -44,7 +44,9 @@ pub async fn run(global: &Global, args: &RecoverArgs) -> Result<()> {
     let result = unless_interrupted(request_recovery(global, args)).await?;
     let problem = result.stopped.as_deref();
     if global.json {
-        line(&json!({"source": args.source, "dry_run": args.dry_run, "result": result}).to_string())?;
+        line(
+            &json!({"source": args.source, "dry_run": args.dry_run, "result": result}).to_string(),
+        )?;
     } else if problem.is_none() || result.sent > 0 {
         line(&result.summary())?;
     }
@@ -67,36 +69,63 @@ async fn request_recovery(global: &Global, args: &RecoverArgs) -> Result<Recover
     Period::since(args.since).print();
     // Rounded up, because the start is included.
     let since_seconds = u32::try_from(seconds + 1).unwrap_or(u32::MAX);
-    let request = RecoveryRequest { since_seconds, dry_run: args.dry_run };
+    let request = RecoveryRequest {
+        since_seconds,
+        dry_run: args.dry_run,
+    };
     let unnoticed = format!(
         "no ingest has noticed the request: is one running with `recover` for `{source}`, or is it still busy with \
          another run?"
     );
     if database::url().is_none() {
         let inspector = global.inspector()?;
-        let id = inspector.request_recovery(source, &request).await?.request_id;
+        let id = inspector
+            .request_recovery(source, &request)
+            .await?
+            .request_id;
         let result = wait(&id, async || inspector.recovery(source).await).await?;
-        let stays =
-            || CommandError::unreachable(format!("{unnoticed} The request stays; see the source's page."));
+        let stays = || {
+            CommandError::unreachable(format!(
+                "{unnoticed} The request stays; see the source's page."
+            ))
+        };
         return Ok(result.ok_or_else(stays)?);
     }
     let db = super::captured::connection().await?;
-    let requested = recovery::request(&db, &Actor::named("hooksctl sources recover"), source, request).await;
+    let requested = recovery::request(
+        &db,
+        &Actor::named("hooksctl sources recover"),
+        source,
+        request,
+    )
+    .await;
     let missing = || {
-        CommandError::not_found(format!("`{source}` has no `recover`: see shared/docs/reference/recovery.md"))
+        CommandError::not_found(format!(
+            "`{source}` has no `recover`: see shared/docs/reference/recovery.md"
+        ))
     };
-    let id = requested.map_err(database::failed)?.ok_or_else(missing)?.request_id;
-    if let Some(result) =
-        wait(&id, async || recovery::state(&db, source).await.map_err(database::failed)).await?
+    let id = requested
+        .map_err(database::failed)?
+        .ok_or_else(missing)?
+        .request_id;
+    if let Some(result) = wait(&id, async || {
+        recovery::state(&db, source).await.map_err(database::failed)
+    })
+    .await?
     {
         return Ok(result);
     }
-    db.run(store::WITHDRAW_RECOVERY, &[&source, &id]).await.map_err(database::failed)?;
+    db.run(store::WITHDRAW_RECOVERY, &[&source, &id])
+        .await
+        .map_err(database::failed)?;
     Err(CommandError::unreachable(unnoticed).into())
 }
 
 /// Returns None if ingest does not start the run.
-async fn wait(id: &str, state: impl AsyncFn() -> Result<Recovery>) -> Result<Option<RecoveryReport>> {
+async fn wait(
+    id: &str,
+    state: impl AsyncFn() -> Result<Recovery>,
+) -> Result<Option<RecoveryReport>> {
     let began = Instant::now();
     loop {
         let state = state().await?;
@@ -107,9 +136,10 @@ async fn wait(id: &str, state: impl AsyncFn() -> Result<Recovery>) -> Result<Opt
             return Ok(None);
         }
         if began.elapsed() > FINISHED_WITHIN {
-            return Err(
-                CommandError::failed("ingest has not finished within ten minutes: see its log").into()
-            );
+            return Err(CommandError::failed(
+                "ingest has not finished within ten minutes: see its log",
+            )
+            .into());
         }
         tokio::time::sleep(POLL).await;
     }

@@ -10,7 +10,12 @@ use hooks_api::sources::{ChangedSource, Source, SourceStatus};
 use hooks_verify::{SecretOrigin, Setup, can_sign, preset};
 
 /// `action` precedes the source's name, such as "Created". Only a generated secret goes to standard output.
-pub fn print(global: &Global, changed: &ChangedSource, action: &str, details: &[String]) -> Result<()> {
+pub fn print(
+    global: &Global,
+    changed: &ChangedSource,
+    action: &str,
+    details: &[String],
+) -> Result<()> {
     if global.json {
         return json_line(changed);
     }
@@ -18,41 +23,81 @@ pub fn print(global: &Global, changed: &ChangedSource, action: &str, details: &[
         SourceStatus::Active | SourceStatus::Deleted => String::new(),
         SourceStatus::NeedsSecret => " It responds with 503 until it has a secret.".to_owned(),
         SourceStatus::Invalid => {
-            let reason = changed.source.status_reason.as_deref().unwrap_or("see `hooksctl doctor`");
-            format!(" It responds with 503, because it is invalid: {}", printable(reason))
+            let reason = changed
+                .source
+                .status_reason
+                .as_deref()
+                .unwrap_or("see `hooksctl doctor`");
+            format!(
+                " It responds with 503, because it is invalid: {}",
+                printable(reason)
+            )
         }
     };
-    done(&format!("{action} {}.{status}", printable(&changed.source.name)));
+    done(&format!(
+        "{action} {}.{status}",
+        printable(&changed.source.name)
+    ));
     details.iter().for_each(|text| note(text));
-    changed.warnings.iter().for_each(|warning| note(&format!("warning: {}", printable(warning))));
+    changed
+        .warnings
+        .iter()
+        .for_each(|warning| note(&format!("warning: {}", printable(warning))));
     if !changed.applied {
         note(
             "warning: the change is saved, but some services do not use it yet. `hooksctl doctor` shows which.",
         );
     }
-    let Some(secret) = &changed.secret else { return Ok(()) };
+    let Some(secret) = &changed.secret else {
+        return Ok(());
+    };
     note("\nSecret (shown only once):");
     line(secret)
 }
 
 /// The URL of a new source, and what to do at its provider.
 pub fn setup(source: &Source) -> Vec<String> {
-    let route = if is_published(source) { "publish" } else { "ingest" };
-    let local = || {
-        format!("{}/{route}/{}", ingest_url().unwrap_or_else(|| "https://<your host>".into()), source.name)
+    let route = if is_published(source) {
+        "publish"
+    } else {
+        "ingest"
     };
-    let mut lines = vec![format!("  URL   {}", printable(&source.url.clone().unwrap_or_else(local)))];
+    let local = || {
+        format!(
+            "{}/{route}/{}",
+            ingest_url().unwrap_or_else(|| "https://<your host>".into()),
+            source.name
+        )
+    };
+    let mut lines = vec![format!(
+        "  URL   {}",
+        printable(&source.url.clone().unwrap_or_else(local))
+    )];
     if let Some(setup) = provider_setup(source) {
         lines.push(format!("\n{}", setup.url));
-        lines.extend(setup.secret.iter().map(|secret| match (secret.origin, source.status) {
-            (SecretOrigin::Chosen, SourceStatus::Active) => "Enter the secret there, too.".to_owned(),
-            (SecretOrigin::Provider, SourceStatus::Active) => {
-                "Its secret must be the one that the provider shows.".to_owned()
-            }
-            _ => secret.text.clone(),
+        lines.extend(
+            setup
+                .secret
+                .iter()
+                .map(|secret| match (secret.origin, source.status) {
+                    (SecretOrigin::Chosen, SourceStatus::Active) => {
+                        "Enter the secret there, too.".to_owned()
+                    }
+                    (SecretOrigin::Provider, SourceStatus::Active) => {
+                        "Its secret must be the one that the provider shows.".to_owned()
+                    }
+                    _ => secret.text.clone(),
+                }),
+        );
+        let key = setup
+            .key_in_place_of_secret()
+            .filter(|_| source.status == SourceStatus::NeedsSecret);
+        lines.extend(key.map(|key| {
+            format!(
+                "Set one value of `{}` as the secret. {}",
+                key.name, key.text
+            )
         }));
-        let key = setup.key_in_place_of_secret().filter(|_| source.status == SourceStatus::NeedsSecret);
-        lines.extend(key.map(|key| format!("Set one value of `{}` as the secret. {}", key.name, key.text)));
         lines.push(format!("Documentation: {}", setup.docs));
     }
     lines
@@ -61,17 +106,29 @@ pub fn setup(source: &Source) -> Vec<String> {
 /// The command that gives the source a secret, or tests it.
 pub fn next_step(source: &Source) -> Option<String> {
     let name = printable(&source.name);
-    let origin = provider_setup(source).and_then(|setup| setup.secret.as_ref()).map(|secret| secret.origin);
+    let origin = provider_setup(source)
+        .and_then(|setup| setup.secret.as_ref())
+        .map(|secret| secret.origin);
     let (purpose, command) = match source.status {
-        SourceStatus::NeedsSecret => ("Set the secret", format!("sources set-secret {name} --secret-file -")),
-        SourceStatus::Active if is_published(source) => ("Test it", format!("publish {name} test '{{}}'")),
-        SourceStatus::Active if origin != Some(SecretOrigin::Handshake) && can_sign(verifier(source)?) => {
+        SourceStatus::NeedsSecret => (
+            "Set the secret",
+            format!("sources set-secret {name} --secret-file -"),
+        ),
+        SourceStatus::Active if is_published(source) => {
+            ("Test it", format!("publish {name} test '{{}}'"))
+        }
+        SourceStatus::Active
+            if origin != Some(SecretOrigin::Handshake) && can_sign(verifier(source)?) =>
+        {
             ("Test it", format!("send {name}"))
         }
         SourceStatus::Active => ("Watch events arrive", format!("tail {name}")),
         SourceStatus::Invalid | SourceStatus::Deleted => return None,
     };
-    Some(format!("\n{}", step(purpose, &format!("hooksctl {command}"))))
+    Some(format!(
+        "\n{}",
+        step(purpose, &format!("hooksctl {command}"))
+    ))
 }
 
 fn provider_setup(source: &Source) -> Option<&'static Setup> {

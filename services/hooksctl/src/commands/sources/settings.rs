@@ -46,9 +46,16 @@ pub struct Settings {
 
 impl Settings {
     /// `unset` names the settings that get their defaults again.
-    pub fn read(&self, verifier: Option<&str>, unset: &[String]) -> Result<SourceSettings, CommandError> {
-        let token =
-            self.verify_token.as_deref().map(|text| value::read("--verify-token", text)).transpose()?;
+    pub fn read(
+        &self,
+        verifier: Option<&str>,
+        unset: &[String],
+    ) -> Result<SourceSettings, CommandError> {
+        let token = self
+            .verify_token
+            .as_deref()
+            .map(|text| value::read("--verify-token", text))
+            .transpose()?;
         let named = [
             ("verifier", verifier.map(value::verifier).transpose()?),
             ("retention", self.retention.clone().map(Value::from)),
@@ -56,27 +63,42 @@ impl Settings {
             ("verify_token", token.map(Value::from)),
             ("recover", self.recover()?),
         ];
-        let named = named.into_iter().filter_map(|(key, value)| Some(Ok((key, value?))));
+        let named = named
+            .into_iter()
+            .filter_map(|(key, value)| Some(Ok((key, value?))));
         let defaults = unset.iter().map(|key| Ok((key.as_str(), Value::Null)));
         let mut members = Map::new();
-        for member in named.chain(self.set.iter().map(|text| assignment(text))).chain(defaults) {
+        for member in named
+            .chain(self.set.iter().map(|text| assignment(text)))
+            .chain(defaults)
+        {
             let (key, value) = member?;
             if members.insert(key.replace('-', "_"), value).is_some() {
-                return Err(CommandError::usage(format!("`{key}` is given twice; give each setting once")));
+                return Err(CommandError::usage(format!(
+                    "`{key}` is given twice; give each setting once"
+                )));
             }
         }
         if members.contains_key("secret") {
-            return Err(CommandError::usage("`secret` is not a setting: use --secret-file"));
+            return Err(CommandError::usage(
+                "`secret` is not a setting: use --secret-file",
+            ));
         }
         SourceSettings::parse(members).map_err(|error| CommandError::usage(error.to_string()))
     }
 
     fn recover(&self) -> Result<Option<Value>, CommandError> {
-        let (Some(text), Some(key)) = (&self.recover, &self.recover_key) else { return Ok(None) };
+        let (Some(text), Some(key)) = (&self.recover, &self.recover_key) else {
+            return Ok(None);
+        };
         let mut recover = match parse_yaml(text) {
             Ok(Value::String(provider)) => json!({"with": provider}),
             Ok(mapping @ Value::Object(_)) => mapping,
-            _ => return Err(CommandError::usage("--recover needs `stripe` or a YAML mapping; see --help")),
+            _ => {
+                return Err(CommandError::usage(
+                    "--recover needs `stripe` or a YAML mapping; see --help",
+                ));
+            }
         };
         let name = Recover::credential_name(&recover);
         recover[name] = value::read("--recover-key", key)?.into();
@@ -90,6 +112,7 @@ fn assignment(text: &str) -> Result<(&str, Value), CommandError> {
         .split_once('=')
         .filter(|(_, value)| !value.is_empty())
         .ok_or_else(|| CommandError::usage(format!("--set needs a key and a value, {example}")))?;
-    let invalid = |_| CommandError::usage(format!("--set {key}: the value must be YAML, {example}"));
+    let invalid =
+        |_| CommandError::usage(format!("--set {key}: the value must be YAML, {example}"));
     Ok((key, parse_yaml(value).map_err(invalid)?))
 }

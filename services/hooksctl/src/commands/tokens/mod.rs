@@ -46,7 +46,13 @@ pub struct AddArgs {
     /// Source, operator, credentials, or admin
     ///
     /// Repeat the option or separate names by commas.
-    #[arg(long = "scope", short = 's', value_delimiter = ',', required = true, value_name = "SCOPE")]
+    #[arg(
+        long = "scope",
+        short = 's',
+        value_delimiter = ',',
+        required = true,
+        value_name = "SCOPE"
+    )]
     scopes: Vec<String>,
     /// Name in lists
     #[arg(long, default_value = "hooksctl", value_name = "NAME")]
@@ -95,14 +101,26 @@ fn in_database() -> bool {
 
 /// Applies the inspector's rules, so that the database accepts the same tokens.
 fn request(args: AddArgs) -> Result<NewToken> {
-    let uses_api = args.scopes.iter().any(|scope| [ADMIN_SCOPE, OPERATOR_SCOPE].contains(&scope.trim()));
+    let uses_api = args
+        .scopes
+        .iter()
+        .any(|scope| [ADMIN_SCOPE, OPERATOR_SCOPE].contains(&scope.trim()));
     let request = NewToken {
         name: args.name,
         scopes: args.scopes,
-        kind: Some(args.kind.unwrap_or(if uses_api { TokenKind::Pat } else { TokenKind::Listener })),
-        expires_in_seconds: args.expires_in.map(|lifetime| lifetime.as_secs().try_into()).transpose()?,
+        kind: Some(args.kind.unwrap_or(if uses_api {
+            TokenKind::Pat
+        } else {
+            TokenKind::Listener
+        })),
+        expires_in_seconds: args
+            .expires_in
+            .map(|lifetime| lifetime.as_secs().try_into())
+            .transpose()?,
     };
-    Ok(request.validated().map_err(|error| CommandError::usage(error.to_string()))?)
+    Ok(request
+        .validated()
+        .map_err(|error| CommandError::usage(error.to_string()))?)
 }
 
 async fn add(global: &Global, request: &NewToken) -> Result<()> {
@@ -115,14 +133,24 @@ async fn add(global: &Global, request: &NewToken) -> Result<()> {
         return json_line(&created);
     }
     let Token { id, kind, .. } = created.token;
-    let kind = if kind == TokenKind::Pat { "personal" } else { kind.as_str() };
-    note(&format!("New {kind} token {id} for {} (shown only once):", request.scopes.join(", ")));
+    let kind = if kind == TokenKind::Pat {
+        "personal"
+    } else {
+        kind.as_str()
+    };
+    note(&format!(
+        "New {kind} token {id} for {} (shown only once):",
+        request.scopes.join(", ")
+    ));
     warn_of_unknown_sources(&created.unknown_sources);
     line(&printable(&created.plaintext))
 }
 
 async fn list(global: &Global, all: bool) -> Result<()> {
-    let query = TokenQuery { include_revoked: all, ..TokenQuery::default() };
+    let query = TokenQuery {
+        include_revoked: all,
+        ..TokenQuery::default()
+    };
     let tokens = match in_database() {
         true => stored::list(all).await?,
         false => global.inspector()?.tokens(&query)?.all().await?,
@@ -168,17 +196,32 @@ async fn show(global: &Global, id: Uuid) -> Result<()> {
         ("Name", printable(&token.name)),
         ("Kind", token.kind.to_string()),
         ("Scopes", names(&token.scopes)),
-        ("Owner", token.owner_user_id.map(|id| id.to_string()).unwrap_or_default()),
+        (
+            "Owner",
+            token
+                .owner_user_id
+                .map(|id| id.to_string())
+                .unwrap_or_default(),
+        ),
         ("Created", time(token.created_at)),
-        ("Last used", token.last_used_at.map_or_else(|| "never".to_owned(), time)),
-        ("Expires", token.expires_at.map_or_else(|| "never".to_owned(), time)),
+        (
+            "Last used",
+            token.last_used_at.map_or_else(|| "never".to_owned(), time),
+        ),
+        (
+            "Expires",
+            token.expires_at.map_or_else(|| "never".to_owned(), time),
+        ),
         ("Revoked", token.revoked_at.map(time).unwrap_or_default()),
     ])
 }
 
 async fn revoke(global: &Global, id: Uuid) -> Result<()> {
     if in_database() {
-        note(&format!("Revoked {id} ({})", printable(&stored::revoke(id).await?)));
+        note(&format!(
+            "Revoked {id} ({})",
+            printable(&stored::revoke(id).await?)
+        ));
     } else {
         // The API does not return the token's name.
         global.inspector()?.revoke_token(id).await?;

@@ -39,7 +39,12 @@ pub struct AddArgs {
     /// Sources that a member or operator may see
     ///
     /// Repeat the option or separate names by commas.
-    #[arg(long = "scope", short = 's', value_delimiter = ',', value_name = "SOURCE")]
+    #[arg(
+        long = "scope",
+        short = 's',
+        value_delimiter = ',',
+        value_name = "SOURCE"
+    )]
     scopes: Vec<String>,
     /// Lifetime
     ///
@@ -78,7 +83,11 @@ pub async fn run(global: &Global, command: Command) -> Result<()> {
 
 async fn add(global: &Global, args: AddArgs) -> Result<()> {
     let ttl_seconds = Some(args.expires_in.as_secs().try_into()?);
-    let request = NewInvite { role: args.role, sources: Some(args.scopes), ttl_seconds };
+    let request = NewInvite {
+        role: args.role,
+        sources: Some(args.scopes),
+        ttl_seconds,
+    };
     let invite = global.inspector()?.create_invite(&request).await?;
     warn_of_credential_in_body(&invite.credential_in_body);
     if global.json {
@@ -94,7 +103,10 @@ async fn add(global: &Global, args: AddArgs) -> Result<()> {
 }
 
 async fn list(global: &Global, all: bool) -> Result<()> {
-    let query = InviteQuery { consumed: (!all).then_some(false), ..InviteQuery::default() };
+    let query = InviteQuery {
+        consumed: (!all).then_some(false),
+        ..InviteQuery::default()
+    };
     let invites = global.inspector()?.invites(&query)?.all().await?;
     if invites.is_empty() && !global.json {
         note("No invites. Create one with `hooksctl users invites add`.");
@@ -121,9 +133,15 @@ fn cells(invite: &Invite) -> Vec<String> {
 }
 
 async fn show(global: &Global, id: Uuid) -> Result<()> {
-    let found = global.inspector()?.invites(&InviteQuery::default())?.find(|invite| invite.id == id).await?;
+    let found = global
+        .inspector()?
+        .invites(&InviteQuery::default())?
+        .find(|invite| invite.id == id)
+        .await?;
     let invite = found.ok_or_else(|| {
-        CommandError::not_found(format!("there is no invite {id}; see `hooksctl users invites list --all`"))
+        CommandError::not_found(format!(
+            "there is no invite {id}; see `hooksctl users invites list --all`"
+        ))
     })?;
     if global.json {
         return json_line(&invite);

@@ -76,7 +76,12 @@ pub struct UpdateArgs {
     /// Sources that a member or operator may see
     ///
     /// They replace the current ones. Repeat the option or separate names by commas.
-    #[arg(long = "scope", short = 's', value_delimiter = ',', value_name = "SOURCE")]
+    #[arg(
+        long = "scope",
+        short = 's',
+        value_delimiter = ',',
+        value_name = "SOURCE"
+    )]
     scopes: Vec<String>,
     /// Remove all sources
     #[arg(long, conflicts_with = "scopes")]
@@ -129,7 +134,13 @@ pub async fn run(global: &Global, command: Command) -> Result<()> {
 }
 
 async fn list(global: &Global, inspector: &Inspector, args: ListArgs) -> Result<()> {
-    let users = inspector.users(&UserQuery { role: args.role, ..UserQuery::default() })?.all().await?;
+    let users = inspector
+        .users(&UserQuery {
+            role: args.role,
+            ..UserQuery::default()
+        })?
+        .all()
+        .await?;
     if users.is_empty() && !global.json {
         note("No users. Create the first one with `hooksctl admin init`.");
     }
@@ -164,7 +175,10 @@ fn print(global: &Global, user: &User) -> Result<()> {
         ("Role", user.role.to_string()),
         ("Sources", visible_sources(user.role, &user.sources)),
         ("Created", time(user.created_at)),
-        ("Deactivated", user.deactivated_at.map(time).unwrap_or_default()),
+        (
+            "Deactivated",
+            user.deactivated_at.map(time).unwrap_or_default(),
+        ),
         ("Id", user.id.to_string()),
     ])
 }
@@ -172,13 +186,21 @@ fn print(global: &Global, user: &User) -> Result<()> {
 async fn update(global: &Global, inspector: &Inspector, args: UpdateArgs) -> Result<()> {
     let sources = (args.no_scopes || !args.scopes.is_empty()).then_some(args.scopes);
     if args.name.is_none() && args.role.is_none() && sources.is_none() {
-        return Err(
-            CommandError::usage("nothing to change: give --name, --role, --scope or --no-scopes").into()
-        );
+        return Err(CommandError::usage(
+            "nothing to change: give --name, --role, --scope or --no-scopes",
+        )
+        .into());
     }
     let user = inspector.find_user(&args.user).await?;
     let changed = inspector
-        .update_user(&user, &UpdateUserRequest { name: args.name, role: args.role, sources })
+        .update_user(
+            &user,
+            &UpdateUserRequest {
+                name: args.name,
+                role: args.role,
+                sources,
+            },
+        )
         .await?;
     if global.json {
         json_line(&changed)?
@@ -199,7 +221,9 @@ async fn deactivate(global: &Global, inspector: &Inspector, args: DeactivateArgs
         return json_line(&ended);
     }
     let (tokens, sessions) = (ended.tokens_revoked, ended.sessions_ended);
-    done(&format!("{email} is deactivated; {sessions} sessions and {tokens} tokens have ended"));
+    done(&format!(
+        "{email} is deactivated; {sessions} sessions and {tokens} tokens have ended"
+    ));
     list_unowned(&ended.unowned_tokens);
     Ok(())
 }
@@ -212,8 +236,15 @@ fn list_unowned(tokens: &[Token]) {
              know:",
         );
     }
-    for Token { id, name, scopes, .. } in tokens {
-        note(&format!("  hooksctl tokens revoke {id}    # {}: {}", printable(name), names(scopes)));
+    for Token {
+        id, name, scopes, ..
+    } in tokens
+    {
+        note(&format!(
+            "  hooksctl tokens revoke {id}    # {}: {}",
+            printable(name),
+            names(scopes)
+        ));
     }
 }
 

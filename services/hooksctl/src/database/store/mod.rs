@@ -145,7 +145,10 @@ mod tests {
         let db = TestDb::create().await;
         let client = db.client().await;
         for sql in STATEMENTS.iter().chain(hooks_core::captured::STATEMENTS) {
-            client.prepare(sql.text).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
+            client
+                .prepare(sql.text)
+                .await
+                .unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
         }
     }
 }

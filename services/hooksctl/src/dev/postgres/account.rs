@@ -28,9 +28,14 @@ pub fn account() -> Result<Option<Account>> {
 }
 
 fn find(passwd: &str, name: &str) -> Option<Account> {
-    let line = passwd.lines().find(|line| line.split(':').next() == Some(name))?;
+    let line = passwd
+        .lines()
+        .find(|line| line.split(':').next() == Some(name))?;
     let mut fields = line.split(':').skip(2);
-    let account = Account { uid: fields.next()?.parse().ok()?, gid: fields.next()?.parse().ok()? };
+    let account = Account {
+        uid: fields.next()?.parse().ok()?,
+        gid: fields.next()?.parse().ok()?,
+    };
     (account.uid != 0).then_some(account)
 }
 
@@ -49,7 +54,10 @@ mod tests {
     #[test]
     fn accounts_are_found_by_their_whole_name() {
         let passwd = "root:x:0:0::/root:/bin/sh\npostgresx:x:5:5::/:/bin/sh\npostgres:x:107:113::/:/bin/sh\n";
-        assert_eq!(find(passwd, "postgres"), Some(Account { uid: 107, gid: 113 }));
+        assert_eq!(
+            find(passwd, "postgres"),
+            Some(Account { uid: 107, gid: 113 })
+        );
         assert_eq!(find(passwd, "root"), None);
         assert_eq!(find(passwd, "nobody"), None);
     }

@@ -43,8 +43,13 @@ fn create_links(package: &Path) -> Result<()> {
     let text = std::fs::read(&list).context("the archive has no native/pg-symlinks.json")?;
     for Link { source, target } in serde_json::from_slice::<Vec<Link>>(&text)? {
         for path in [&source, &target] {
-            let inside = Path::new(path).components().all(|part| matches!(part, Component::Normal(_)));
-            ensure!(inside, "the archive lists a link outside of its folder: {path}");
+            let inside = Path::new(path)
+                .components()
+                .all(|part| matches!(part, Component::Normal(_)));
+            ensure!(
+                inside,
+                "the archive lists a link outside of its folder: {path}"
+            );
         }
         std::fs::hard_link(package.join(&source), package.join(&target))
             .with_context(|| format!("{target} cannot be linked to {source}"))?;

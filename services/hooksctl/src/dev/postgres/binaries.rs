@@ -21,20 +21,35 @@ pub fn find(needed: Option<u32>, downloaded: &[PathBuf]) -> Result<Binaries, Mis
     let fits = |binaries: &&Binaries| {
         binaries.major >= MIN_MAJOR_VERSION && needed.is_none_or(|major| binaries.major == major)
     };
-    let newest =
-        |found: &[Binaries]| found.iter().filter(fits).max_by_key(|binaries| binaries.major).cloned();
+    let newest = |found: &[Binaries]| {
+        found
+            .iter()
+            .filter(fits)
+            .max_by_key(|binaries| binaries.major)
+            .cloned()
+    };
     let found = installed();
     let downloads = || match named_folder() {
         Some(_) => None,
-        None => newest(&downloaded.iter().filter_map(|dir| complete(dir)).collect::<Vec<_>>()),
+        None => newest(
+            &downloaded
+                .iter()
+                .filter_map(|dir| complete(dir))
+                .collect::<Vec<_>>(),
+        ),
     };
-    let missing =
-        || Missing { needed, found: found.iter().map(|binaries| binaries.major).collect(), download: None };
+    let missing = || Missing {
+        needed,
+        found: found.iter().map(|binaries| binaries.major).collect(),
+        download: None,
+    };
     newest(&found).or_else(downloads).ok_or_else(missing)
 }
 
 fn named_folder() -> Option<PathBuf> {
-    std::env::var_os(VARIABLE).filter(|dir| !dir.is_empty()).map(PathBuf::from)
+    std::env::var_os(VARIABLE)
+        .filter(|dir| !dir.is_empty())
+        .map(PathBuf::from)
 }
 
 fn installed() -> Vec<Binaries> {
@@ -54,10 +69,16 @@ fn installed() -> Vec<Binaries> {
 
 fn candidates() -> Vec<PathBuf> {
     let mut dirs: Vec<PathBuf> = Vec::new();
-    if let Ok(output) = Command::new("pg_config").arg("--bindir").stderr(Stdio::null()).output() {
+    if let Ok(output) = Command::new("pg_config")
+        .arg("--bindir")
+        .stderr(Stdio::null())
+        .output()
+    {
         dirs.push(String::from_utf8_lossy(&output.stdout).trim().into());
     }
-    dirs.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
+    dirs.extend(std::env::split_paths(
+        &std::env::var_os("PATH").unwrap_or_default(),
+    ));
     // Debian and Ubuntu; Fedora; Homebrew on both kinds of Mac; Postgres.app.
     for parent in [
         "/usr/lib/postgresql",
@@ -79,16 +100,28 @@ fn candidates() -> Vec<PathBuf> {
 
 /// Returns `None` unless the folder contains both programs and `postgres` runs.
 pub fn complete(dir: &Path) -> Option<Binaries> {
-    if !["postgres", "initdb"].iter().all(|name| dir.join(name).is_file()) {
+    if !["postgres", "initdb"]
+        .iter()
+        .all(|name| dir.join(name).is_file())
+    {
         return None;
     }
-    let output = Command::new(dir.join("postgres")).arg("--version").stderr(Stdio::null()).output().ok()?;
-    Some(Binaries { dir: dir.to_owned(), major: major(&String::from_utf8_lossy(&output.stdout))? })
+    let output = Command::new(dir.join("postgres"))
+        .arg("--version")
+        .stderr(Stdio::null())
+        .output()
+        .ok()?;
+    Some(Binaries {
+        dir: dir.to_owned(),
+        major: major(&String::from_utf8_lossy(&output.stdout))?,
+    })
 }
 
 /// The first number of `postgres (PostgreSQL) 15.6 (Debian …)`.
 fn major(text: &str) -> Option<u32> {
-    let word = text.split_whitespace().find(|word| word.starts_with(|c: char| c.is_ascii_digit()))?;
+    let word = text
+        .split_whitespace()
+        .find(|word| word.starts_with(|c: char| c.is_ascii_digit()))?;
     let digits: String = word.chars().take_while(char::is_ascii_digit).collect();
     digits.parse().ok()
 }
@@ -107,7 +140,10 @@ pub struct Missing {
 impl Missing {
     /// Adds a download to the suggested solutions.
     pub fn or_download(self, how: String) -> Self {
-        Self { download: Some(how), ..self }
+        Self {
+            download: Some(how),
+            ..self
+        }
     }
 
     /// False if the user has named the one folder to use, or if the data needs another version than `major`.
@@ -122,7 +158,10 @@ impl Missing {
             None => format!("PostgreSQL {MIN_MAJOR_VERSION} or later"),
         };
         let looked = match named_folder() {
-            Some(dir) => format!("{VARIABLE}={} has no `postgres` and `initdb` of it", dir.display()),
+            Some(dir) => format!(
+                "{VARIABLE}={} has no `postgres` and `initdb` of it",
+                dir.display()
+            ),
             None => "looked in `pg_config --bindir`, PATH and the usual folders".to_owned(),
         };
         let other = match self.found.iter().map(u32::to_string).collect::<Vec<_>>() {
@@ -134,8 +173,10 @@ impl Missing {
 
     fn ways_out(&self) -> String {
         let path = std::env::var_os("PATH").unwrap_or_default();
-        let download =
-            self.download.iter().map(|how| format!("\n  download it:   hooksctl dev --yes     ({how})"));
+        let download = self
+            .download
+            .iter()
+            .map(|how| format!("\n  download it:   hooksctl dev --yes     ({how})"));
         format!(
             "{}\n  install it:    {}\n  use another:   HOOKS_DATABASE_URL=postgres://… hooksctl dev",
             download.collect::<String>(),
@@ -146,7 +187,9 @@ impl Missing {
 
 /// The first program of this name on `path`.
 pub fn on_path(path: &OsStr, program: &str) -> Option<PathBuf> {
-    std::env::split_paths(path).map(|dir| dir.join(program)).find(|file| file.is_file())
+    std::env::split_paths(path)
+        .map(|dir| dir.join(program))
+        .find(|file| file.is_file())
 }
 
 fn install_command(path: &OsStr) -> &'static str {
@@ -159,8 +202,15 @@ fn install_command(path: &OsStr) -> &'static str {
     ];
     // PATH may lack the system's folders.
     let everywhere = [path, OsStr::new("/usr/bin:/sbin")];
-    let here = |(program, _): &&(&str, _)| everywhere.iter().any(|path| on_path(path, program).is_some());
-    commands.iter().find(here).map_or("brew install postgresql@18", |(_, command)| command)
+    let here = |(program, _): &&(&str, _)| {
+        everywhere
+            .iter()
+            .any(|path| on_path(path, program).is_some())
+    };
+    commands
+        .iter()
+        .find(here)
+        .map_or("brew install postgresql@18", |(_, command)| command)
 }
 
 #[cfg(test)]
@@ -169,28 +219,49 @@ mod tests {
 
     #[test]
     fn version_is_parsed_in_every_format() {
-        assert_eq!(major("postgres (PostgreSQL) 15.6 (Debian 15.6-0+deb12u1)"), Some(15));
+        assert_eq!(
+            major("postgres (PostgreSQL) 15.6 (Debian 15.6-0+deb12u1)"),
+            Some(15)
+        );
         assert_eq!(major("postgres (PostgreSQL) 17beta1"), Some(17));
         assert_eq!(major("nonsense"), None);
     }
 
     #[test]
     fn error_for_a_missing_version_lists_every_solution() {
-        let missing =
-            Missing { needed: Some(16), found: vec![14], download: Some("24 MB, with npm".to_owned()) };
+        let missing = Missing {
+            needed: Some(16),
+            found: vec![14],
+            download: Some("24 MB, with npm".to_owned()),
+        };
         let text = missing.to_string();
-        for part in
-            ["PostgreSQL 16", "version 14", "--yes", "24 MB, with npm", "install", "HOOKS_DATABASE_URL"]
-        {
+        for part in [
+            "PostgreSQL 16",
+            "version 14",
+            "--yes",
+            "24 MB, with npm",
+            "install",
+            "HOOKS_DATABASE_URL",
+        ] {
             assert!(text.contains(part), "{part}: {text}");
         }
-        assert!(!Missing { download: None, ..missing }.to_string().contains("--yes"));
+        assert!(
+            !Missing {
+                download: None,
+                ..missing
+            }
+            .to_string()
+            .contains("--yes")
+        );
     }
 
     #[test]
     fn install_command_matches_the_package_manager_on_the_path() {
         let folder = tempfile::tempdir().expect("a folder");
         std::fs::write(folder.path().join("apt-get"), "").expect("write");
-        assert_eq!(install_command(folder.path().as_os_str()), "sudo apt-get install postgresql");
+        assert_eq!(
+            install_command(folder.path().as_os_str()),
+            "sudo apt-get install postgresql"
+        );
     }
 }

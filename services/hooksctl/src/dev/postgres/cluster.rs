@@ -55,10 +55,20 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    pub fn new(folder: &Path, passwords: Passwords, consent: Consent, console: Console) -> Result<Self> {
+    pub fn new(
+        folder: &Path,
+        passwords: Passwords,
+        consent: Consent,
+        console: Console,
+    ) -> Result<Self> {
         let account = account::account()?;
-        let home =
-            Home::new(folder, passwords.get(SUPERUSER).context("the superuser has no password")?, account)?;
+        let home = Home::new(
+            folder,
+            passwords
+                .get(SUPERUSER)
+                .context("the superuser has no password")?,
+            account,
+        )?;
         let port = usual_port(&home);
         Ok(Self {
             home,
@@ -83,9 +93,15 @@ impl Cluster {
     }
 
     fn url_for(&self, role: &str, database: &str) -> Result<Secret> {
-        let password =
-            self.passwords.get(role).with_context(|| format!("there is no password for {role}"))?;
-        let user = if role == SUPERUSER { role.to_owned() } else { format!("hooks_{role}") };
+        let password = self
+            .passwords
+            .get(role)
+            .with_context(|| format!("there is no password for {role}"))?;
+        let user = if role == SUPERUSER {
+            role.to_owned()
+        } else {
+            format!("hooks_{role}")
+        };
         let text = format!(
             "postgres://{user}:{}@127.0.0.1:{}/{database}?sslmode=disable",
             password.expose_secret(),
@@ -98,10 +114,19 @@ impl Cluster {
     pub async fn start(&mut self) -> Result<()> {
         if !self.adopt().await? {
             let needed = self.home.version();
-            let binaries =
-                find_or_download(needed, &self.downloads, Manager::ALL, self.consent, self.console).await?;
+            let binaries = find_or_download(
+                needed,
+                &self.downloads,
+                Manager::ALL,
+                self.consent,
+                self.console,
+            )
+            .await?;
             if self.home.version().is_none() {
-                self.console.say(&format!("creating a database with PostgreSQL {}", binaries.major));
+                self.console.say(&format!(
+                    "creating a database with PostgreSQL {}",
+                    binaries.major
+                ));
                 self.init(&binaries).await?;
             }
             self.launch(&binaries).await?;
@@ -111,7 +136,9 @@ impl Cluster {
 
     /// Adopts a server that outlived its `dev`. It is ours only if it accepts our password and uses our data directory.
     async fn adopt(&mut self) -> Result<bool> {
-        let Some(left) = Postmaster::read(&self.home.data()) else { return Ok(false) };
+        let Some(left) = Postmaster::read(&self.home.data()) else {
+            return Ok(false);
+        };
         let until = Instant::now() + STOP_TIMEOUT;
         // It may be starting, recovering or stopping.
         while left.is_alive() && Instant::now() < until {
@@ -145,7 +172,9 @@ impl Cluster {
     }
 
     async fn works_on_our_data(&self, connection: &Connection) -> bool {
-        let row = connection.query_one("select current_setting('data_directory')", &[]).await;
+        let row = connection
+            .query_one("select current_setting('data_directory')", &[])
+            .await;
         row.is_ok_and(|row| same_file(Path::new(row.get::<_, &str>(0)), &self.home.data()))
     }
 
@@ -158,29 +187,57 @@ impl Cluster {
     }
 
     async fn init(&self, binaries: &Binaries) -> Result<()> {
-        let (making, password_file) = (self.home.unfinished_data(), self.home.base().join("pg.password"));
+        let (making, password_file) = (
+            self.home.unfinished_data(),
+            self.home.base().join("pg.password"),
+        );
         let _ = std::fs::remove_dir_all(&making);
-        let password = self.passwords.get(SUPERUSER).context("there is no password for the superuser")?;
+        let password = self
+            .passwords
+            .get(SUPERUSER)
+            .context("there is no password for the superuser")?;
         self.write_private(&password_file, password.expose_secret())?;
         let mut initdb = self.command(binaries, "initdb", self.home.base());
-        initdb.args(["--encoding=UTF8", "--locale=C", "--auth=scram-sha-256", "--no-instructions"]);
-        initdb.arg(format!("--username={SUPERUSER}")).arg("--pwfile").arg(&password_file);
-        initdb.arg("-D").arg(&making).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
+        initdb.args([
+            "--encoding=UTF8",
+            "--locale=C",
+            "--auth=scram-sha-256",
+            "--no-instructions",
+        ]);
+        initdb
+            .arg(format!("--username={SUPERUSER}"))
+            .arg("--pwfile")
+            .arg(&password_file);
+        initdb
+            .arg("-D")
+            .arg(&making)
+            .stdout(Stdio::null())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true);
         let output = initdb.output().await;
         let _ = std::fs::remove_file(&password_file);
         let output = output.context("initdb cannot be started")?;
         if !output.status.success() {
             let said = String::from_utf8_lossy(&output.stderr);
-            bail!(CommandError::failed(format!("initdb failed ({}):\n{}", output.status, said.trim())));
+            bail!(CommandError::failed(format!(
+                "initdb failed ({}):\n{}",
+                output.status,
+                said.trim()
+            )));
         }
-        std::fs::rename(&making, self.home.data()).context("the new database cannot be put in its place")
+        std::fs::rename(&making, self.home.data())
+            .context("the new database cannot be put in its place")
     }
 
     fn write_private(&self, path: &Path, text: &str) -> Result<()> {
         let write = || {
             use std::io::Write;
             let _ = std::fs::remove_file(path);
-            let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+            let mut file = OpenOptions::new()
+                .write(true)
+                .create_new(true)
+                .mode(0o600)
+                .open(path)?;
             file.write_all(text.as_bytes())?;
             give(path, self.account)
         };
@@ -204,7 +261,10 @@ impl Cluster {
             }
             self.port = free_port();
         }
-        bail!(CommandError::failed(format!("PostgreSQL does not start: {}", self.home.complaint())))
+        bail!(CommandError::failed(format!(
+            "PostgreSQL does not start: {}",
+            self.home.complaint()
+        )))
     }
 
     fn spawn(&mut self, binaries: &Binaries) -> Result<()> {
@@ -241,9 +301,20 @@ impl Cluster {
     /// the terminal must not stop the server before the services.
     fn command(&self, binaries: &Binaries, program: &str, folder: &Path) -> Command {
         let mut command = Command::new(binaries.dir.join(program));
-        command.current_dir(folder).stdin(Stdio::null()).env("LC_ALL", "C").process_group(0);
+        command
+            .current_dir(folder)
+            .stdin(Stdio::null())
+            .env("LC_ALL", "C")
+            .process_group(0);
         // libpq's variables must not affect the server's own programs.
-        for name in ["PGDATA", "PGPORT", "PGHOST", "PGOPTIONS", "PGUSER", "PGDATABASE"] {
+        for name in [
+            "PGDATA",
+            "PGPORT",
+            "PGHOST",
+            "PGOPTIONS",
+            "PGUSER",
+            "PGDATABASE",
+        ] {
             command.env_remove(name);
         }
         if let Some(account) = self.account {
@@ -292,11 +363,17 @@ impl Cluster {
     }
 
     async fn create_database(&self) -> Result<()> {
-        let connection = self.try_connect().await?.context("the database does not respond")?;
-        let there =
-            connection.query_opt("select 1 from pg_database where datname = $1", &[&DATABASE]).await?;
+        let connection = self
+            .try_connect()
+            .await?
+            .context("the database does not respond")?;
+        let there = connection
+            .query_opt("select 1 from pg_database where datname = $1", &[&DATABASE])
+            .await?;
         if there.is_none() {
-            connection.batch_execute(&format!("create database {DATABASE}")).await?;
+            connection
+                .batch_execute(&format!("create database {DATABASE}"))
+                .await?;
         }
         Ok(())
     }
@@ -319,7 +396,10 @@ impl Cluster {
 
     /// Starts the server again on the same port, after [`Cluster::ended`].
     pub async fn restart(&mut self) -> Result<()> {
-        let binaries = binaries::find(self.home.version(), &self.downloads.bin_folders(Manager::ALL))?;
+        let binaries = binaries::find(
+            self.home.version(),
+            &self.downloads.bin_folders(Manager::ALL),
+        )?;
         self.launch(&binaries).await
     }
 
@@ -328,11 +408,14 @@ impl Cluster {
         match std::mem::replace(&mut self.process, Process::None) {
             Process::None => {}
             Process::Child(mut child) => {
-                let Some(pid) = child.id().map(|pid| pid as i32) else { return };
+                let Some(pid) = child.id().map(|pid| pid as i32) else {
+                    return;
+                };
                 // SIGINT requests a fast shutdown: end all sessions, then write everything to disk.
                 signal(pid, Signal::INT);
                 if timeout(STOP_TIMEOUT, child.wait()).await.is_err() {
-                    self.console.warn("PostgreSQL does not stop; ending it at once");
+                    self.console
+                        .warn("PostgreSQL does not stop; ending it at once");
                     signal(pid, Signal::QUIT);
                     let _ = timeout(STOP_TIMEOUT, child.wait()).await;
                 }
@@ -364,10 +447,15 @@ fn usual_port(home: &Home) -> u16 {
     use std::os::unix::ffi::OsStrExt;
     let hash = Sha256::digest(home.base().as_os_str().as_bytes());
     let port = 20_000 + u16::from_be_bytes([hash[0], hash[1]]) % 10_000;
-    if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() { port } else { free_port() }
+    if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
+        port
+    } else {
+        free_port()
+    }
 }
 
 fn free_port() -> u16 {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|listener| listener.local_addr());
+    let listener =
+        TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|listener| listener.local_addr());
     listener.map_or(54_329, |address| address.port())
 }

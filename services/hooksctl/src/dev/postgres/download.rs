@@ -68,19 +68,28 @@ impl Downloads {
         if account.is_some() {
             return Self(Path::new(FOR_ROOT).join("postgresql"));
         }
-        let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-        let cache = cache.unwrap_or_else(|| std::env::home_dir().unwrap_or_default().join(".cache"));
+        let cache = std::env::var_os("XDG_CACHE_HOME")
+            .map(PathBuf::from)
+            .filter(|path| path.is_absolute());
+        let cache =
+            cache.unwrap_or_else(|| std::env::home_dir().unwrap_or_default().join(".cache"));
         Self(cache.join("hooks/postgresql"))
     }
 
     /// The folders in which PostgreSQL's programs may be.
     pub fn bin_folders(&self, managers: &[Manager]) -> Vec<PathBuf> {
         let builds = self.entries().filter(|path| !is_unfinished(path));
-        builds.flat_map(|path| managers.iter().map(move |manager| path.join(manager.bin()))).collect()
+        builds
+            .flat_map(|path| managers.iter().map(move |manager| path.join(manager.bin())))
+            .collect()
     }
 
     fn entries(&self) -> impl Iterator<Item = PathBuf> {
-        std::fs::read_dir(&self.0).into_iter().flatten().flatten().map(|entry| entry.path())
+        std::fs::read_dir(&self.0)
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path())
     }
 
     /// Removes the rest of an interrupted download, unless a download is running.
@@ -110,28 +119,42 @@ impl Downloads {
             return Err(missing.into());
         };
         if consent == Consent::Ask {
-            let question = format!("{}\nDownload PostgreSQL {} ({first})?", missing.summary(), builds::MAJOR);
+            let question = format!(
+                "{}\nDownload PostgreSQL {} ({first})?",
+                missing.summary(),
+                builds::MAJOR
+            );
             console.clear();
             if !prompt_in_background(question).await? {
                 return Err(missing.or_download(first.to_string()).into());
             }
         }
-        self.fetch(offers, console).await?.ok_or_else(|| missing.into())
+        self.fetch(offers, console)
+            .await?
+            .ok_or_else(|| missing.into())
     }
 
     /// Downloads one of the builds on offer. If one fails, reports the error and tries the next.
     async fn fetch(&self, offers: &[Offer], console: Console) -> Result<Option<Binaries>> {
-        let lock =
-            self.lock(console).await.with_context(|| format!("{} cannot be used", self.0.display()))?;
+        let lock = self
+            .lock(console)
+            .await
+            .with_context(|| format!("{} cannot be used", self.0.display()))?;
         self.remove_unfinished_under_lock();
         // Another `dev` may have downloaded one while this one waited for the lock.
         let managers: Vec<_> = offers.iter().map(|offer| offer.build.manager).collect();
-        let mut done = self.bin_folders(&managers).into_iter().filter_map(|dir| binaries::complete(&dir));
+        let mut done = self
+            .bin_folders(&managers)
+            .into_iter()
+            .filter_map(|dir| binaries::complete(&dir));
         if let Some(done) = done.find(|binaries| binaries.major == builds::MAJOR) {
             return Ok(Some(done));
         }
         for offer in offers {
-            console.tell(&format!("downloading PostgreSQL {} ({offer})", builds::MAJOR));
+            console.tell(&format!(
+                "downloading PostgreSQL {} ({offer})",
+                builds::MAJOR
+            ));
             match self.install(offer, lock.try_clone()?).await {
                 Ok(installed) => return Ok(Some(installed)),
                 Err(error) => console.warn(&format!("{}: {error:#}", offer.manager())),
@@ -144,9 +167,15 @@ impl Downloads {
         if self.0.starts_with(FOR_ROOT) {
             create_for_all(&self.0)?;
         } else {
-            DirBuilder::new().recursive(true).mode(0o700).create(&self.0)?;
+            DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(&self.0)?;
         }
-        let file = File::options().create(true).append(true).open(self.0.join(LOCK))?;
+        let file = File::options()
+            .create(true)
+            .append(true)
+            .open(self.0.join(LOCK))?;
         let mut waiting = false;
         loop {
             match file.try_lock() {
@@ -154,7 +183,8 @@ impl Downloads {
                 Err(TryLockError::Error(error)) => return Err(error.into()),
                 Err(TryLockError::WouldBlock) if waiting => {}
                 Err(TryLockError::WouldBlock) => {
-                    console.tell("waiting for another `hooksctl dev` that is downloading PostgreSQL");
+                    console
+                        .tell("waiting for another `hooksctl dev` that is downloading PostgreSQL");
                     waiting = true;
                 }
             }
@@ -167,10 +197,15 @@ impl Downloads {
             let folder = self.0.join(offer.build.version);
             let _ = std::fs::remove_dir_all(&folder);
             create_for_all(&folder)?;
-            return offer.install(&folder).await.inspect_err(|_| drop(std::fs::remove_dir_all(&folder)));
+            return offer
+                .install(&folder)
+                .await
+                .inspect_err(|_| drop(std::fs::remove_dir_all(&folder)));
         }
         // Use a new name each time: the package manager of a killed `dev` may still be writing to the old one.
-        let folder = self.0.join(format!("{UNFINISHED}{:08x}", rand::random::<u32>()));
+        let folder = self
+            .0
+            .join(format!("{UNFINISHED}{:08x}", rand::random::<u32>()));
         std::fs::create_dir(&folder)?;
         let archive = offer.download(&folder).await;
         let (build, target) = (offer.build, self.0.join(offer.build.version));
@@ -199,17 +234,21 @@ fn install(archive: &[u8], build: &Build, folder: &Path, target: &Path) -> Resul
     std::fs::create_dir(&unpacked)?;
     archive::unpack(archive, build, &unpacked)?;
     let bin = build.manager.bin();
-    let runs =
-        binaries::complete(&unpacked.join(bin)).context("this build of PostgreSQL does not run here")?;
+    let runs = binaries::complete(&unpacked.join(bin))
+        .context("this build of PostgreSQL does not run here")?;
     // Otherwise a power failure could leave a name with empty files.
     rustix::fs::sync();
     let _ = std::fs::remove_dir_all(target);
     std::fs::rename(&unpacked, target)?;
-    Ok(Binaries { dir: target.join(bin), ..runs })
+    Ok(Binaries {
+        dir: target.join(bin),
+        ..runs
+    })
 }
 
 fn is_unfinished(path: &Path) -> bool {
-    path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(UNFINISHED))
+    path.file_name()
+        .is_some_and(|name| name.to_string_lossy().starts_with(UNFINISHED))
 }
 
 #[cfg(test)]

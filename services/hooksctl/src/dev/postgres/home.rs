@@ -29,14 +29,25 @@ impl Home {
     /// the superuser's random password. So a new `folder` at the same path gets a new database.
     pub fn new(folder: &Path, password: &Secret, account: Option<Account>) -> Result<Self> {
         if account.is_none() {
-            return Ok(Self { base: folder.to_owned(), account });
+            return Ok(Self {
+                base: folder.to_owned(),
+                account,
+            });
         }
-        let hash =
-            Sha256::digest([folder.as_os_str().as_bytes(), password.expose_secret().as_bytes()].concat());
+        let hash = Sha256::digest(
+            [
+                folder.as_os_str().as_bytes(),
+                password.expose_secret().as_bytes(),
+            ]
+            .concat(),
+        );
         let base = Path::new(FOR_ROOT).join(hex::encode(&hash[..8]));
         let made = || {
             create_for_all(Path::new(FOR_ROOT))?;
-            DirBuilder::new().recursive(true).mode(0o700).create(&base)?;
+            DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(&base)?;
             give(&base, account)
         };
         made().with_context(|| format!("{} cannot be made", base.display()))?;
@@ -65,7 +76,11 @@ impl Home {
 
     /// The PostgreSQL version of the data, if there is any.
     pub fn version(&self) -> Option<u32> {
-        std::fs::read_to_string(self.data().join("PG_VERSION")).ok()?.trim().parse().ok()
+        std::fs::read_to_string(self.data().join("PG_VERSION"))
+            .ok()?
+            .trim()
+            .parse()
+            .ok()
     }
 
     pub fn log_text(&self) -> String {
@@ -73,7 +88,8 @@ impl Home {
     }
 
     pub fn is_on_full_disk(&self) -> bool {
-        rustix::fs::statvfs(&self.base).is_ok_and(|disk| disk.f_bavail * disk.f_frsize < MIN_FREE_SPACE)
+        rustix::fs::statvfs(&self.base)
+            .is_ok_and(|disk| disk.f_bavail * disk.f_frsize < MIN_FREE_SPACE)
     }
 
     /// Why the server does not run. A full disk comes first: PostgreSQL logs it before the last lines, or not at all,
@@ -89,15 +105,22 @@ impl Home {
             );
         }
         let lines: Vec<&str> = text.lines().rev().take(8).collect();
-        let lines: String = lines.into_iter().rev().map(|line| format!("\n  {line}")).collect();
+        let lines: String = lines
+            .into_iter()
+            .rev()
+            .map(|line| format!("\n  {line}"))
+            .collect();
         format!("its log ends with:{lines}")
     }
 
     /// Creates a folder for the socket. Its name is short, and only the server's account can enter it.
     pub fn make_socket_folder(&self) -> Result<PathBuf> {
         let usual = std::env::temp_dir();
-        let parent =
-            if usual.as_os_str().len() <= MAX_SOCKET_FOLDER_BYTES - 16 { usual } else { "/tmp".into() };
+        let parent = if usual.as_os_str().len() <= MAX_SOCKET_FOLDER_BYTES - 16 {
+            usual
+        } else {
+            "/tmp".into()
+        };
         for _ in 0..20 {
             let path = parent.join(format!("hooks-{:08x}", rand::random::<u32>()));
             match DirBuilder::new().mode(0o700).create(&path) {
@@ -108,7 +131,8 @@ impl Home {
                 }
                 Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => {}
                 Err(error) => {
-                    return Err(error).with_context(|| format!("{} cannot be made", path.display()));
+                    return Err(error)
+                        .with_context(|| format!("{} cannot be made", path.display()));
                 }
             }
         }
@@ -125,7 +149,10 @@ pub fn create_for_all(path: &Path) -> std::io::Result<()> {
 /// The mount point of the disk that holds `path`.
 fn mount_point(path: &Path) -> &Path {
     let disk = |path: &Path| std::fs::metadata(path).ok().map(|meta| meta.dev());
-    path.ancestors().take_while(|folder| disk(folder) == disk(path)).last().unwrap_or(path)
+    path.ancestors()
+        .take_while(|folder| disk(folder) == disk(path))
+        .last()
+        .unwrap_or(path)
 }
 
 #[cfg(test)]
@@ -135,12 +162,20 @@ mod tests {
     #[test]
     fn full_disk_is_reported_even_if_the_log_ends_with_other_errors() {
         let folder = tempfile::tempdir().expect("a folder");
-        let home = Home { base: folder.path().to_owned(), account: None };
+        let home = Home {
+            base: folder.path().to_owned(),
+            account: None,
+        };
         let refused = "FATAL:  the database system is not yet accepting connections\n\
                        DETAIL:  Consistent recovery state has not been yet reached.\n";
-        let full = "PANIC:  could not write to file \"pg_wal/xlogtemp.9\": No space left on device\n";
+        let full =
+            "PANIC:  could not write to file \"pg_wal/xlogtemp.9\": No space left on device\n";
         std::fs::write(home.log(), refused.repeat(9)).expect("a log");
-        assert!(home.complaint().contains("Consistent recovery state"), "{}", home.complaint());
+        assert!(
+            home.complaint().contains("Consistent recovery state"),
+            "{}",
+            home.complaint()
+        );
         std::fs::write(home.log(), format!("{full}{}", refused.repeat(9))).expect("a log");
         let said = home.complaint();
         let disk = mount_point(folder.path()).display().to_string();

@@ -31,7 +31,11 @@ impl Offer {
     /// Returns those of `builds` whose package manager is on `path`, in the same order.
     pub fn all(builds: impl Iterator<Item = Build>, path: &OsStr) -> Vec<Self> {
         let offer = |build: Build| {
-            let program = build.manager.programs().iter().find_map(|name| binaries::on_path(path, name))?;
+            let program = build
+                .manager
+                .programs()
+                .iter()
+                .find_map(|name| binaries::on_path(path, name))?;
             Some(Self { build, program })
         };
         builds.filter_map(offer).collect()
@@ -39,13 +43,19 @@ impl Offer {
 
     /// The name of the package manager's program.
     pub fn manager(&self) -> String {
-        self.program.file_name().unwrap_or_default().to_string_lossy().into_owned()
+        self.program
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned()
     }
 
     /// The command that downloads the archive into `folder`. The package manager's temporary files go there, too,
     /// because the size of the folder shows the progress.
     fn command(&self, folder: &Path) -> Command {
-        let Build { package, version, .. } = self.build;
+        let Build {
+            package, version, ..
+        } = self.build;
         let mut command = Command::new(&self.program);
         match self.build.manager {
             // The server may run as another account, which must be able to read the files.
@@ -72,12 +82,22 @@ impl Offer {
                 .arg(folder.join("cache"))
                 .arg(format!("{package}@{version}")),
             Manager::Pip => command
-                .args(["download", "--quiet", "--no-cache-dir", "--no-deps", "--only-binary=:all:"])
+                .args([
+                    "download",
+                    "--quiet",
+                    "--no-cache-dir",
+                    "--no-deps",
+                    "--only-binary=:all:",
+                ])
                 .args(["--retries=1", "--disable-pip-version-check"])
                 .arg(format!("{package}=={version}"))
                 .env("TMPDIR", folder),
         };
-        command.current_dir(folder).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
+        command
+            .current_dir(folder)
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::piped());
         command.kill_on_drop(true);
         command
     }
@@ -95,7 +115,10 @@ impl Offer {
         let runs = runs.context("this build of PostgreSQL does not run here")?;
         rustix::fs::sync();
         std::os::unix::fs::symlink(ENVIRONMENT, folder.join("finished"))?;
-        Ok(Binaries { dir: folder.join(Manager::Conda.bin()), ..runs })
+        Ok(Binaries {
+            dir: folder.join(Manager::Conda.bin()),
+            ..runs
+        })
     }
 
     async fn run(&self, folder: &Path) -> Result<()> {
@@ -121,14 +144,23 @@ impl Offer {
         if !output.status.success() {
             // The first lines contain the cause; npm adds a stack trace.
             let said = String::from_utf8_lossy(&output.stderr);
-            bail!("{}\n{}", output.status, said.lines().take(4).collect::<Vec<_>>().join("\n"));
+            bail!(
+                "{}\n{}",
+                output.status,
+                said.lines().take(4).collect::<Vec<_>>().join("\n")
+            );
         }
         Ok(())
     }
 
     fn read_archive(&self, folder: &Path, limit: u64) -> Result<Vec<u8>> {
-        let mut files = std::fs::read_dir(folder)?.flatten().map(|entry| entry.path());
-        let archive = files.find(|path| path.extension().is_some_and(|end| end == "tgz" || end == "whl"));
+        let mut files = std::fs::read_dir(folder)?
+            .flatten()
+            .map(|entry| entry.path());
+        let archive = files.find(|path| {
+            path.extension()
+                .is_some_and(|end| end == "tgz" || end == "whl")
+        });
         let archive = archive.with_context(|| format!("{} brought no archive", self.manager()))?;
         let mut bytes = Vec::new();
         File::open(archive)?.take(limit).read_to_end(&mut bytes)?;
@@ -142,7 +174,12 @@ impl std::fmt::Display for Offer {
             Manager::Conda => "the build of conda-forge".to_owned(),
             _ => format!("the package {}, built by a third party", self.build.package),
         };
-        write!(f, "{} MB, with {}: {whose}", self.build.megabytes, self.manager())
+        write!(
+            f,
+            "{} MB, with {}: {whose}",
+            self.build.megabytes,
+            self.manager()
+        )
     }
 }
 

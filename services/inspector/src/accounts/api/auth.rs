@@ -14,9 +14,24 @@ pub async fn login(
     if email.trim().is_empty() || password.is_empty() || email.contains('\0') {
         return Err(Error::invalid("email and password required"));
     }
-    let previous_session = context.caller.browser.as_ref().map(|browser| browser.session_id);
-    let done = sign_in(&context.state, &context.incoming, previous_session, &email, &password).await?;
-    let session::SignedIn { user, csrf, cookies: [session, browser] } = done;
+    let previous_session = context
+        .caller
+        .browser
+        .as_ref()
+        .map(|browser| browser.session_id);
+    let done = sign_in(
+        &context.state,
+        &context.incoming,
+        previous_session,
+        &email,
+        &password,
+    )
+    .await?;
+    let session::SignedIn {
+        user,
+        csrf,
+        cookies: [session, browser],
+    } = done;
     let view = LoginResponse {
         user_id: user.id,
         email: user.email,
@@ -24,7 +39,11 @@ pub async fn login(
         role: user.role,
         csrf_token: csrf,
     };
-    Ok(WithHeader(WithHeader(Json(view), "Set-Cookie", session), "Set-Cookie", browser))
+    Ok(WithHeader(
+        WithHeader(Json(view), "Set-Cookie", session),
+        "Set-Cookie",
+        browser,
+    ))
 }
 
 pub async fn logout(context: RequestContext) -> Result<WithHeader<NoContent>, Error> {
@@ -36,8 +55,16 @@ pub async fn signup(
     context: RequestContext,
     Json(input): Json<SignupRequest>,
 ) -> Result<Created<SignupResponse>, Error> {
-    let signup =
-        Signup { code: &input.code, email: &input.email, name: &input.name, password: &input.password };
+    let signup = Signup {
+        code: &input.code,
+        email: &input.email,
+        name: &input.name,
+        password: &input.password,
+    };
     let user = sign_up(&context.state, &context.incoming, &signup).await?;
-    Ok(Created(SignupResponse { user_id: user.id, email: user.email, role: user.role }))
+    Ok(Created(SignupResponse {
+        user_id: user.id,
+        email: user.email,
+        role: user.role,
+    }))
 }

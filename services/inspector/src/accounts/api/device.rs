@@ -17,10 +17,16 @@ pub async fn start(
     let started = device::start(&context.state, &context.incoming, scopes).await?;
     let uri = format!("{}/device", context.incoming.base_url(&context.state));
     let (config, dev) = (&context.state.config, context.state.dev.as_ref());
-    let subscribe_url = config.inspector.subscribe_url.clone().or_else(|| dev?.subscribe_url.clone());
+    let subscribe_url = config
+        .inspector
+        .subscribe_url
+        .clone()
+        .or_else(|| dev?.subscribe_url.clone());
     let view = PairingCodes {
         subscribe_url: subscribe_url.or_else(|| config.public_url.clone()),
-        ingest_url: dev.and_then(|dev| dev.ingest_url.clone()).or_else(|| config.public_url.clone()),
+        ingest_url: dev
+            .and_then(|dev| dev.ingest_url.clone())
+            .or_else(|| config.public_url.clone()),
         verification_uri_complete: format!("{uri}?user_code={}", started.user_code),
         verification_uri: uri,
         device_code: started.device_code,
@@ -40,7 +46,11 @@ pub async fn poll(
             status: Some(PairingState::Pending),
             ..PollPairingResponse::default()
         })),
-        device::Poll::Ready { token, user_id, scopes } => {
+        device::Poll::Ready {
+            token,
+            user_id,
+            scopes,
+        } => {
             let view = PollPairingResponse {
                 status: None,
                 token: Some(token.expose_secret().to_owned()),
@@ -57,7 +67,8 @@ pub async fn approve(
     context: RequestContext,
     Json(input): Json<ApprovePairingRequest>,
 ) -> Result<Json<ApprovePairingResponse>, Error> {
-    let granted = clean_scopes(&input.granted_scopes).map_err(|error| error.within("granted_scopes"))?;
+    let granted =
+        clean_scopes(&input.granted_scopes).map_err(|error| error.within("granted_scopes"))?;
     device::approve(
         &context.state,
         &context.incoming,
@@ -67,13 +78,21 @@ pub async fn approve(
         &granted,
     )
     .await?;
-    Ok(Json(ApprovePairingResponse { status: PairingState::Approved }))
+    Ok(Json(ApprovePairingResponse {
+        status: PairingState::Approved,
+    }))
 }
 
 pub async fn deny(
     context: RequestContext,
     Json(input): Json<DenyPairingRequest>,
 ) -> Result<NoContent, Error> {
-    device::deny(&context.state, &context.incoming, &context.caller, &input.user_code).await?;
+    device::deny(
+        &context.state,
+        &context.incoming,
+        &context.caller,
+        &input.user_code,
+    )
+    .await?;
     Ok(NoContent)
 }

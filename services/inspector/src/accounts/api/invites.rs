@@ -19,8 +19,16 @@ pub async fn list(
 ) -> Result<Json<Page<Invite>>, Error> {
     let limit = query.limit.unwrap_or(paging::DEFAULT_LIMIT);
     let before = paging::parse_age(paging::decode(query.cursor.as_deref())?)?;
-    let rows = store::invites::list(&*context.connection().await?, query.consumed, before, limit + 1).await?;
-    Ok(Json(paging::page(&context, rows, limit, |row| paging::by_age(row.created_at, row.id))))
+    let rows = store::invites::list(
+        &*context.connection().await?,
+        query.consumed,
+        before,
+        limit + 1,
+    )
+    .await?;
+    Ok(Json(paging::page(&context, rows, limit, |row| {
+        paging::by_age(row.created_at, row.id)
+    })))
 }
 
 pub async fn revoke(context: RequestContext) -> Result<NoContent, Error> {

@@ -6,8 +6,8 @@ use crate::http::caller::Caller;
 use crate::http::error::Error;
 use crate::http::{Created, Json, NoContent, Query, RequestContext};
 use hooks_api::accounts::{
-    ChangePasswordRequest, CreatedToken, Me, NewToken, OwnTokenQuery, Session, Token, TokenOwner, TokenQuery,
-    UpdateMeRequest, User,
+    ChangePasswordRequest, CreatedToken, Me, NewToken, OwnTokenQuery, Session, Token, TokenOwner,
+    TokenQuery, UpdateMeRequest, User,
 };
 use hooks_api::{Page, Role, Timestamp};
 use hooks_core::audit::{Entry, record};
@@ -41,11 +41,16 @@ pub async fn show(context: RequestContext) -> Result<Json<Me>, Error> {
     Ok(Json(view(current_user(&context.caller)?)))
 }
 
-pub async fn rename(context: RequestContext, Json(input): Json<UpdateMeRequest>) -> Result<Json<Me>, Error> {
+pub async fn rename(
+    context: RequestContext,
+    Json(input): Json<UpdateMeRequest>,
+) -> Result<Json<Me>, Error> {
     if input.name.trim().is_empty() {
         return Err(Error::invalid("name: is required"));
     }
-    Ok(Json(view(&users::rename_self(&context, &input.name).await?)))
+    Ok(Json(view(
+        &users::rename_self(&context, &input.name).await?,
+    )))
 }
 
 pub async fn password(
@@ -60,9 +65,26 @@ pub async fn tokens(
     context: RequestContext,
     Query(query): Query<OwnTokenQuery>,
 ) -> Result<Json<Page<Token>>, Error> {
-    let OwnTokenQuery { include_revoked, kind, limit, cursor } = query;
+    let OwnTokenQuery {
+        include_revoked,
+        kind,
+        limit,
+        cursor,
+    } = query;
     let owner = Some(TokenOwner::User(current_user(&context.caller)?.id));
-    Ok(Json(page(&context, TokenQuery { include_revoked, kind, owner, limit, cursor }).await?))
+    Ok(Json(
+        page(
+            &context,
+            TokenQuery {
+                include_revoked,
+                kind,
+                owner,
+                limit,
+                cursor,
+            },
+        )
+        .await?,
+    ))
 }
 
 pub async fn create_token(
@@ -78,21 +100,31 @@ pub async fn revoke_token(context: RequestContext) -> Result<NoContent, Error> {
     let id = match (context.param("id"), &context.caller.token) {
         ("self", Some(token)) => token.id,
         ("self", None) => {
-            return Err(Error::invalid("`self` requires a bearer token; use the token's id instead"));
+            return Err(Error::invalid(
+                "`self` requires a bearer token; use the token's id instead",
+            ));
         }
         _ => context.uuid("id", "token")?,
     };
     if !tokens::revoke(&context, id, Some(owner)).await? {
         let row = store::tokens::get(&*context.connection().await?, id).await?;
-        row.filter(|row| row.owner_user_id == Some(owner)).ok_or(Error::NotFound("token"))?;
+        row.filter(|row| row.owner_user_id == Some(owner))
+            .ok_or(Error::NotFound("token"))?;
     }
     Ok(NoContent)
 }
 
 pub async fn sessions(context: RequestContext) -> Result<Json<Page<Session>>, Error> {
-    let rows =
-        store::sessions::list(&*context.connection().await?, current_user(&context.caller)?.id).await?;
-    let current = context.caller.browser.as_ref().map(|browser| browser.session_id);
+    let rows = store::sessions::list(
+        &*context.connection().await?,
+        current_user(&context.caller)?.id,
+    )
+    .await?;
+    let current = context
+        .caller
+        .browser
+        .as_ref()
+        .map(|browser| browser.session_id);
     let view = |row: store::sessions::Listed| Session {
         id: row.id,
         created_at: Timestamp(row.created_at),
@@ -102,7 +134,10 @@ pub async fn sessions(context: RequestContext) -> Result<Json<Page<Session>>, Er
         user_agent: row.user_agent,
         current: current == Some(row.id),
     };
-    Ok(Json(Page { items: rows.into_iter().map(view).collect(), next: None }))
+    Ok(Json(Page {
+        items: rows.into_iter().map(view).collect(),
+        next: None,
+    }))
 }
 
 pub async fn end_session(context: RequestContext) -> Result<NoContent, Error> {
@@ -112,6 +147,11 @@ pub async fn end_session(context: RequestContext) -> Result<NoContent, Error> {
     if !store::sessions::delete(&db, id, Some(owner)).await? {
         return Err(Error::NotFound("session"));
     }
-    record(&db, &context.actor(), Entry::new("session.delete", format!("session:{id}"))).await?;
+    record(
+        &db,
+        &context.actor(),
+        Entry::new("session.delete", format!("session:{id}")),
+    )
+    .await?;
     Ok(NoContent)
 }

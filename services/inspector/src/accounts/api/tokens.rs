@@ -18,7 +18,9 @@ pub async fn page(context: &RequestContext, query: TokenQuery) -> Result<Page<To
         limit: limit + 1,
     };
     let rows = store::tokens::list(&*context.connection().await?, &filter).await?;
-    Ok(paging::page(context, rows, limit, |row| paging::by_age(row.created_at, row.id)))
+    Ok(paging::page(context, rows, limit, |row| {
+        paging::by_age(row.created_at, row.id)
+    }))
 }
 
 pub async fn list(
@@ -37,7 +39,9 @@ pub async fn create(
 
 pub async fn show(context: RequestContext) -> Result<Json<Token>, Error> {
     let id = context.uuid("id", "token")?;
-    let row = store::tokens::get(&*context.connection().await?, id).await?.ok_or(Error::NotFound("token"))?;
+    let row = store::tokens::get(&*context.connection().await?, id)
+        .await?
+        .ok_or(Error::NotFound("token"))?;
     Ok(Json(row))
 }
 

@@ -18,13 +18,18 @@ pub async fn list(
     if after.contains('\0') {
         return Err(Error::invalid("cursor: must come from a `next` link"));
     }
-    let rows = store::users::list(&*context.connection().await?, query.role, &after, limit + 1).await?;
-    Ok(Json(paging::page(&context, rows, limit, |row| row.email.to_lowercase())))
+    let rows =
+        store::users::list(&*context.connection().await?, query.role, &after, limit + 1).await?;
+    Ok(Json(paging::page(&context, rows, limit, |row| {
+        row.email.to_lowercase()
+    })))
 }
 
 pub async fn show(context: RequestContext) -> Result<Json<User>, Error> {
     let id = context.uuid("id", "user")?;
-    let user = store::users::get(&*context.connection().await?, id).await?.ok_or(Error::NotFound("user"))?;
+    let user = store::users::get(&*context.connection().await?, id)
+        .await?
+        .ok_or(Error::NotFound("user"))?;
     Ok(Json(user))
 }
 
@@ -61,13 +66,21 @@ pub async fn reset_password(
 }
 
 pub async fn connect_link(context: RequestContext) -> Result<Created<CreatedInvite>, Error> {
-    Ok(Created(invites::create_connect_link(&context, context.uuid("id", "user")?).await?))
+    Ok(Created(
+        invites::create_connect_link(&context, context.uuid("id", "user")?).await?,
+    ))
 }
 
 pub async fn oidc_status(context: RequestContext) -> Result<Json<OidcStatus>, Error> {
     let settings = context.state.config.inspector.oidc.as_ref();
     let problem = match settings {
-        Some(settings) => context.state.oidc.check(settings).await.err().map(|failure| failure.to_string()),
+        Some(settings) => context
+            .state
+            .oidc
+            .check(settings)
+            .await
+            .err()
+            .map(|failure| failure.to_string()),
         None => None,
     };
     let issuer = settings.map(|settings| settings.issuer.clone());

@@ -37,7 +37,13 @@ impl From<Failure> for Error {
 }
 
 pub fn settings(context: &RequestContext) -> Result<&OidcSettings, Error> {
-    context.state.config.inspector.oidc.as_ref().ok_or(Error::NotFound("page"))
+    context
+        .state
+        .config
+        .inspector
+        .oidc
+        .as_ref()
+        .ok_or(Error::NotFound("page"))
 }
 
 /// Why a browser goes to the provider.
@@ -66,9 +72,7 @@ pub enum Outcome {
         next: String,
     },
     /// The provider sent no address for a new account. The cookie keeps the invite.
-    NeedsEmail {
-        cookie: String,
-    },
+    NeedsEmail { cookie: String },
 }
 
 /// Returns the address at the provider, and the cookie to set.
@@ -77,8 +81,21 @@ pub async fn start(context: &RequestContext, purpose: Purpose<'_>) -> Result<(Ur
     attempt(context, rate_limit::OIDC_START, async {
         let request = new_request(context, purpose).await?;
         let secret = random_text();
-        let url = context.state.oidc.authorization_url(settings, Seed(&secret)).await?;
-        Ok((url, save(context, &*context.connection().await?, Seed(&secret), &request).await?))
+        let url = context
+            .state
+            .oidc
+            .authorization_url(settings, Seed(&secret))
+            .await?;
+        Ok((
+            url,
+            save(
+                context,
+                &*context.connection().await?,
+                Seed(&secret),
+                &request,
+            )
+            .await?,
+        ))
     })
     .await
 }
@@ -90,14 +107,24 @@ pub async fn finish(context: &RequestContext) -> Result<Outcome, Error> {
     attempt(context, rate_limit::LOGIN_ADDRESS, async {
         let seed = seed(context)?;
         if !seed.matches_state(query.get("state").unwrap_or_default()) {
-            return Err(Error::Forbidden("the `state` belongs to another sign-in; sign in again"));
+            return Err(Error::Forbidden(
+                "the `state` belongs to another sign-in; sign in again",
+            ));
         }
-        let request = store::oidc::take(&*context.connection().await?, &seed.hash()).await?.ok_or(ENDED)?;
+        let request = store::oidc::take(&*context.connection().await?, &seed.hash())
+            .await?
+            .ok_or(ENDED)?;
         if let Some(code) = query.get("error") {
             return Err(Failure::denied(code).into());
         }
-        let code = query.get("code").ok_or(Error::Forbidden("the provider sent no code; sign in again"))?;
-        let identity = context.state.oidc.identify(settings, seed, code, request.invite_id.is_some()).await?;
+        let code = query
+            .get("code")
+            .ok_or(Error::Forbidden("the provider sent no code; sign in again"))?;
+        let identity = context
+            .state
+            .oidc
+            .identify(settings, seed, code, request.invite_id.is_some())
+            .await?;
         let db = context.connection().await?;
         transaction(&db, admit(context, &db, request, &identity)).await
     })
@@ -119,12 +146,19 @@ async fn attempt<T>(
     let Err(error) = &result else { return result };
     let db = context.connection().await?;
     if !matches!(error, Error::RateLimited(_))
-        || rate_limit::take(&db, rate_limit::LIMITED_LOGIN, &address).await.is_ok()
+        || rate_limit::take(&db, rate_limit::LIMITED_LOGIN, &address)
+            .await
+            .is_ok()
     {
-        let reason: String =
-            error.to_string().chars().filter(|c| !c.is_control()).take(MAX_REASON_CHARS).collect();
-        let entry =
-            Entry::new("session.create", "single sign-on").rejected().details(json!({ "reason": reason }));
+        let reason: String = error
+            .to_string()
+            .chars()
+            .filter(|c| !c.is_control())
+            .take(MAX_REASON_CHARS)
+            .collect();
+        let entry = Entry::new("session.create", "single sign-on")
+            .rejected()
+            .details(json!({ "reason": reason }));
         record(&db, &context.actor(), entry).await?;
     }
     result
@@ -136,19 +170,37 @@ fn seed(context: &RequestContext) -> Result<Seed<'_>, Error> {
 
 async fn new_request(context: &RequestContext, purpose: Purpose<'_>) -> Result<Request, Error> {
     let db = context.connection().await?;
-    let to = |path: &str| Request { next_path: path.to_owned(), ..Request::default() };
+    let to = |path: &str| Request {
+        next_path: path.to_owned(),
+        ..Request::default()
+    };
     Ok(match purpose {
-        Purpose::SignIn { next } => to(if next.len() <= MAX_NEXT_BYTES { next } else { "/" }),
-        Purpose::Connect { session_id } => Request { session_id: Some(session_id), ..to("/me") },
+        Purpose::SignIn { next } => to(if next.len() <= MAX_NEXT_BYTES {
+            next
+        } else {
+            "/"
+        }),
+        Purpose::Connect { session_id } => Request {
+            session_id: Some(session_id),
+            ..to("/me")
+        },
         Purpose::UseInvite { code } => {
-            let invite = signup::usable(store::invites::look(&db, &hooks_core::invite::hash(code)).await?)?;
-            Request { invite_id: Some(invite.id), ..to("/") }
+            let invite =
+                signup::usable(store::invites::look(&db, &hooks_core::invite::hash(code)).await?)?;
+            Request {
+                invite_id: Some(invite.id),
+                ..to("/")
+            }
         }
         Purpose::JoinAs { email } => {
             signup::check_email(email)?;
             let hash = seed(context)?.hash();
             let invite_id = store::oidc::take(&db, &hash).await?.ok_or(ENDED)?.invite_id;
-            Request { invite_id, email: Some(email.to_owned()), ..to("/") }
+            Request {
+                invite_id,
+                email: Some(email.to_owned()),
+                ..to("/")
+            }
         }
     })
 }
@@ -161,7 +213,12 @@ async fn save(
     request: &Request,
 ) -> Result<String, Error> {
     store::oidc::create(db, &seed.hash(), request, LIFETIME).await?;
-    Ok(set_cookie(COOKIE, seed.0, LIFETIME.as_secs(), context.incoming.secure_cookies(&context.state)))
+    Ok(set_cookie(
+        COOKIE,
+        seed.0,
+        LIFETIME.as_secs(),
+        context.incoming.secure_cookies(&context.state),
+    ))
 }
 
 /// Selects the account and begins its session. Must run in a transaction.
@@ -172,22 +229,36 @@ async fn admit(
     identity: &Identity,
 ) -> Result<Outcome, Error> {
     let settings = settings(context)?;
-    let session_id = context.caller.browser.as_ref().map(|browser| browser.session_id);
+    let session_id = context
+        .caller
+        .browser
+        .as_ref()
+        .map(|browser| browser.session_id);
     let known = store::oidc::lock_user(db, &settings.issuer, &identity.subject).await?;
     let user_id = if let Some(id) = request.invite_id {
         let invite = signup::usable(store::invites::claim(db, id).await?)?;
         expect_unused(known, invite.connects_user)?;
-        let sent = identity.email.as_deref().filter(|email| signup::check_email(email).is_ok());
+        let sent = identity
+            .email
+            .as_deref()
+            .filter(|email| signup::check_email(email).is_ok());
         match (invite.connects_user, sent.or(request.email.as_deref())) {
             (Some(user_id), _) => {
                 store::invites::consume(db, id, user_id).await?;
                 user_id
             }
             (None, Some(email)) => {
-                signup::join(db, &context.incoming, &invite, email, name(identity, email), password::NONE)
-                    .await?
-                    .ok_or_else(email_in_use)?
-                    .id
+                signup::join(
+                    db,
+                    &context.incoming,
+                    &invite,
+                    email,
+                    name(identity, email),
+                    password::NONE,
+                )
+                .await?
+                .ok_or_else(email_in_use)?
+                .id
             }
             (None, None) => {
                 return Ok(Outcome::NeedsEmail {
@@ -197,13 +268,20 @@ async fn admit(
         }
     } else if let Some(id) = request.session_id {
         // Read again, because the session may have ended during the exchange.
-        let session = store::sessions::find(db, id).await?.filter(|_| session_id == Some(id)).ok_or(ENDED)?;
+        let session = store::sessions::find(db, id)
+            .await?
+            .filter(|_| session_id == Some(id))
+            .ok_or(ENDED)?;
         expect_unused(known, Some(session.user_id))?;
         session.user_id
     } else {
-        known.ok_or(Error::Forbidden("You have no account here. Ask an administrator for an invite."))?
+        known.ok_or(Error::Forbidden(
+            "You have no account here. Ask an administrator for an invite.",
+        ))?
     };
-    let user = store::users::get(db, user_id).await?.filter(|user| user.deactivated_at.is_none());
+    let user = store::users::get(db, user_id)
+        .await?
+        .filter(|user| user.deactivated_at.is_none());
     let user = user.ok_or(Error::Forbidden("this account is deactivated"))?;
     // Of what has stopped, only tokens work again.
     if store::oidc::is_unverified(db, user.id).await? {
@@ -215,7 +293,10 @@ async fn admit(
     }
     store::oidc::verify(db, user.id, settings, &identity.subject, password::NONE).await?;
     let session = session::begin(&context.state, db, &context.incoming, session_id, user).await?;
-    Ok(Outcome::SignedIn { session: Box::new(session), next: request.next_path })
+    Ok(Outcome::SignedIn {
+        session: Box::new(session),
+        next: request.next_path,
+    })
 }
 
 /// Fails if the identity belongs to an account other than `wanted`.
@@ -229,8 +310,16 @@ fn expect_unused(known: Option<Uuid>, wanted: Option<Uuid>) -> Result<(), Error>
 }
 
 fn name<'a>(identity: &'a Identity, email: &'a str) -> &'a str {
-    let candidates = identity.name.as_deref().map(str::trim).into_iter().chain([email]);
-    candidates.filter(|name| !name.is_empty()).find(|name| signup::check_name(name).is_ok()).unwrap_or("User")
+    let candidates = identity
+        .name
+        .as_deref()
+        .map(str::trim)
+        .into_iter()
+        .chain([email]);
+    candidates
+        .filter(|name| !name.is_empty())
+        .find(|name| signup::check_name(name).is_ok())
+        .unwrap_or("User")
 }
 
 fn email_in_use() -> Error {
@@ -262,6 +351,9 @@ async fn before_connecting(
         "issuer": issuer, "subject": identity.subject, "invite": request.invite_id, "sessions_ended": sessions,
         "tokens_revoked": revoked,
     }));
-    let caller = Caller { user: Some(user.clone()), ..Caller::default() };
+    let caller = Caller {
+        user: Some(user.clone()),
+        ..Caller::default()
+    };
     Ok(record(db, &caller.actor(&context.incoming.origin), entry).await?)
 }

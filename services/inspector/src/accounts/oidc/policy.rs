@@ -20,7 +20,9 @@ impl Policy {
         let snapshot = sources.current();
         let oidc = snapshot.config().inspector.oidc.as_ref();
         Self {
-            required_issuer: oidc.filter(|oidc| oidc.required).map(|oidc| oidc.issuer.clone()),
+            required_issuer: oidc
+                .filter(|oidc| oidc.required)
+                .map(|oidc| oidc.issuer.clone()),
             recheck_after: oidc.map(|oidc| oidc.recheck_after),
         }
     }
@@ -53,7 +55,8 @@ impl StoredPolicy {
         let db = pool.get().await?;
         let mut stored = self.0.lock().await;
         let policy = Policy::current(sources);
-        store::oidc::set_policy(&db, policy.required_issuer.as_deref(), policy.recheck_after).await?;
+        store::oidc::set_policy(&db, policy.required_issuer.as_deref(), policy.recheck_after)
+            .await?;
         *stored = Some(policy);
         Ok(())
     }

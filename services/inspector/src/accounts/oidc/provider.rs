@@ -12,9 +12,9 @@ use openidconnect::core::{
 };
 use openidconnect::{
     AccessToken, AsyncHttpClient, AuthType, AuthorizationCode, ClaimsVerificationError, ClientId,
-    ClientSecret, CsrfToken, DiscoveryError, EndpointMaybeSet, EndpointNotSet, EndpointSet, HttpRequest,
-    HttpResponse, IssuerUrl, Nonce, OAuth2TokenResponse as _, PkceCodeChallenge, PkceCodeVerifier,
-    RedirectUrl, RequestTokenError, Scope, SubjectIdentifier, TokenResponse as _,
+    ClientSecret, CsrfToken, DiscoveryError, EndpointMaybeSet, EndpointNotSet, EndpointSet,
+    HttpRequest, HttpResponse, IssuerUrl, Nonce, OAuth2TokenResponse as _, PkceCodeChallenge,
+    PkceCodeVerifier, RedirectUrl, RequestTokenError, Scope, SubjectIdentifier, TokenResponse as _,
 };
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
@@ -57,8 +57,10 @@ pub enum Failure {
 impl Failure {
     /// Anybody can put an `error` into a link, so only what looks like a code is shown.
     pub fn denied(code: &str) -> Self {
-        let is_code =
-            code.len() <= 64 && code.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+        let is_code = code.len() <= 64
+            && code
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
         Self::Denied(if is_code { code } else { "unknown error" }.to_owned())
     }
 }
@@ -89,7 +91,10 @@ impl Seed<'_> {
     }
 
     pub fn matches_state(self, state: &str) -> bool {
-        self.derive("state").as_bytes().ct_eq(state.as_bytes()).into()
+        self.derive("state")
+            .as_bytes()
+            .ct_eq(state.as_bytes())
+            .into()
     }
 
     fn derive(self, label: &str) -> String {
@@ -106,12 +111,23 @@ pub struct Provider {
 
 impl Provider {
     /// Where the browser signs in.
-    pub async fn authorization_url(&self, settings: &OidcSettings, seed: Seed<'_>) -> Result<Url, Failure> {
+    pub async fn authorization_url(
+        &self,
+        settings: &OidcSettings,
+        seed: Seed<'_>,
+    ) -> Result<Url, Failure> {
         let client = self.cached(settings).await?.client(settings)?;
-        let (state, nonce) = (CsrfToken::new(seed.derive("state")), Nonce::new(seed.derive("nonce")));
+        let (state, nonce) = (
+            CsrfToken::new(seed.derive("state")),
+            Nonce::new(seed.derive("nonce")),
+        );
         let verifier = PkceCodeVerifier::new(seed.derive("verifier"));
         let (url, ..) = client
-            .authorize_url(CoreAuthenticationFlow::AuthorizationCode, move || state, move || nonce)
+            .authorize_url(
+                CoreAuthenticationFlow::AuthorizationCode,
+                move || state,
+                move || nonce,
+            )
             .add_scopes(["email", "profile"].map(|scope| Scope::new(scope.to_owned())))
             .set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&verifier))
             .url();
@@ -128,7 +144,9 @@ impl Provider {
     ) -> Result<Identity, Failure> {
         let provider = self.cached(settings).await?;
         let tokens = provider.exchange(settings, seed, code).await?;
-        let token = tokens.id_token().ok_or_else(|| unusable("it sent no ID token"))?;
+        let token = tokens
+            .id_token()
+            .ok_or_else(|| unusable("it sent no ID token"))?;
         let claims = match provider.verify(settings, seed, token) {
             // A new key can have the id of the old one, or none.
             Err(ClaimsVerificationError::SignatureVerification(_)) if self.take_key_refresh() => {
@@ -140,14 +158,21 @@ impl Provider {
         let mut identity = Identity {
             subject: claims.subject().to_string(),
             email: claims.email().map(|email| email.to_string()),
-            name: claims.name().and_then(|name| name.get(None)).map(|name| name.to_string()),
+            name: claims
+                .name()
+                .and_then(|name| name.get(None))
+                .map(|name| name.to_string()),
         };
         if needs_email
             && identity.email.is_none()
-            && let Some(info) = provider.user_info(settings, tokens.access_token(), claims.subject()).await
+            && let Some(info) = provider
+                .user_info(settings, tokens.access_token(), claims.subject())
+                .await
         {
             identity.email = info.email().map(|email| email.to_string());
-            identity.name = identity.name.or_else(|| Some(info.name()?.get(None)?.to_string()));
+            identity.name = identity
+                .name
+                .or_else(|| Some(info.name()?.get(None)?.to_string()));
         }
         Ok(identity)
     }
@@ -177,20 +202,32 @@ impl Provider {
     async fn discover(&self, settings: &OidcSettings) -> Result<Arc<Discovered>, Failure> {
         let issuer = IssuerUrl::new(settings.issuer.clone()).map_err(unusable)?;
         let http = Http::new(issuer.url())?;
-        let metadata =
-            CoreProviderMetadata::discover_async(issuer, &http).await.map_err(|error| match error {
+        let metadata = CoreProviderMetadata::discover_async(issuer, &http)
+            .await
+            .map_err(|error| match error {
                 DiscoveryError::Request(failure) => failure,
                 // This message has both issuers.
                 DiscoveryError::Validation(message) => unusable(message),
-                DiscoveryError::Parse(error) => {
-                    unusable(format!("its discovery document or keys are invalid: {error}"))
-                }
+                DiscoveryError::Parse(error) => unusable(format!(
+                    "its discovery document or keys are invalid: {error}"
+                )),
                 other => unusable(other),
             })?;
         http.check(metadata.authorization_endpoint().url())?;
-        http.check(metadata.token_endpoint().ok_or_else(|| unusable("it has no token endpoint"))?.url())?;
-        metadata.userinfo_endpoint().map_or(Ok(()), |endpoint| http.check(endpoint.url()))?;
-        let discovered = Arc::new(Discovered { metadata, http, at: Instant::now() });
+        http.check(
+            metadata
+                .token_endpoint()
+                .ok_or_else(|| unusable("it has no token endpoint"))?
+                .url(),
+        )?;
+        metadata
+            .userinfo_endpoint()
+            .map_or(Ok(()), |endpoint| http.check(endpoint.url()))?;
+        let discovered = Arc::new(Discovered {
+            metadata,
+            http,
+            at: Instant::now(),
+        });
         *self.discovered.lock() = Some(discovered.clone());
         Ok(discovered)
     }
@@ -205,15 +242,26 @@ struct Discovered {
 
 impl Discovered {
     fn client(&self, settings: &OidcSettings) -> Result<Client, Failure> {
-        let only_post = self.metadata.token_endpoint_auth_methods_supported().is_some_and(|methods| {
-            methods.contains(&CoreClientAuthMethod::ClientSecretPost)
-                && !methods.contains(&CoreClientAuthMethod::ClientSecretBasic)
-        });
+        let only_post = self
+            .metadata
+            .token_endpoint_auth_methods_supported()
+            .is_some_and(|methods| {
+                methods.contains(&CoreClientAuthMethod::ClientSecretPost)
+                    && !methods.contains(&CoreClientAuthMethod::ClientSecretBasic)
+            });
         let id = ClientId::new(settings.client_id.clone());
         let secret = ClientSecret::new(settings.client_secret.expose_secret().to_owned());
-        Ok(CoreClient::from_provider_metadata(self.metadata.clone(), id, Some(secret))
-            .set_auth_type(if only_post { AuthType::RequestBody } else { AuthType::BasicAuth })
-            .set_redirect_uri(RedirectUrl::new(settings.redirect_url.clone()).map_err(unusable)?))
+        Ok(
+            CoreClient::from_provider_metadata(self.metadata.clone(), id, Some(secret))
+                .set_auth_type(if only_post {
+                    AuthType::RequestBody
+                } else {
+                    AuthType::BasicAuth
+                })
+                .set_redirect_uri(
+                    RedirectUrl::new(settings.redirect_url.clone()).map_err(unusable)?,
+                ),
+        )
     }
 
     async fn exchange(
@@ -223,14 +271,21 @@ impl Discovered {
         code: &str,
     ) -> Result<CoreTokenResponse, Failure> {
         let client = self.client(settings)?;
-        let request = client.exchange_code(AuthorizationCode::new(code.to_owned())).map_err(unusable)?;
+        let request = client
+            .exchange_code(AuthorizationCode::new(code.to_owned()))
+            .map_err(unusable)?;
         let request = request.set_pkce_verifier(PkceCodeVerifier::new(seed.derive("verifier")));
-        request.request_async(&self.http).await.map_err(|error| match error {
-            RequestTokenError::Request(failure) => failure,
-            RequestTokenError::ServerResponse(response) => Failure::denied(response.error().as_ref()),
-            // The details can quote a token.
-            _ => unusable("the response of its token endpoint is invalid"),
-        })
+        request
+            .request_async(&self.http)
+            .await
+            .map_err(|error| match error {
+                RequestTokenError::Request(failure) => failure,
+                RequestTokenError::ServerResponse(response) => {
+                    Failure::denied(response.error().as_ref())
+                }
+                // The details can quote a token.
+                _ => unusable("the response of its token endpoint is invalid"),
+            })
     }
 
     fn verify(
@@ -252,10 +307,14 @@ impl Discovered {
         let claims = token.claims(&verifier, &Nonce::new(seed.derive("nonce")))?;
         // The crate checks neither of these.
         if claims.authorized_party().is_some_and(|party| *party != id) {
-            return Err(ClaimsVerificationError::InvalidAudience("`azp` names another client".to_owned()));
+            return Err(ClaimsVerificationError::InvalidAudience(
+                "`azp` names another client".to_owned(),
+            ));
         }
         if !(1..=MAX_SUBJECT_BYTES).contains(&claims.subject().len()) {
-            return Err(ClaimsVerificationError::InvalidSubject("`sub` is empty or too long".to_owned()));
+            return Err(ClaimsVerificationError::InvalidSubject(
+                "`sub` is empty or too long".to_owned(),
+            ));
         }
         Ok(claims.clone())
     }
@@ -268,7 +327,9 @@ impl Discovered {
         subject: &SubjectIdentifier,
     ) -> Option<CoreUserInfoClaims> {
         let client = self.client(settings).ok()?;
-        let request = client.user_info(token.clone(), Some(subject.clone())).ok()?;
+        let request = client
+            .user_info(token.clone(), Some(subject.clone()))
+            .ok()?;
         request.request_async(&self.http).await.ok()
     }
 }
@@ -289,8 +350,15 @@ impl Http {
             .user_agent(concat!("hooks/", env!("CARGO_PKG_VERSION")))
             .redirect(reqwest::redirect::Policy::none())
             .timeout(REQUEST_TIMEOUT);
-        let builder = if is_loopback(issuer) { builder.no_proxy() } else { builder };
-        Ok(Self { client: builder.build().map_err(request_failed)?, is_plain: issuer.scheme() == "http" })
+        let builder = if is_loopback(issuer) {
+            builder.no_proxy()
+        } else {
+            builder
+        };
+        Ok(Self {
+            client: builder.build().map_err(request_failed)?,
+            is_plain: issuer.scheme() == "http",
+        })
     }
 
     fn check(&self, url: &Url) -> Result<(), Failure> {
@@ -306,14 +374,19 @@ impl Http {
         self.check(request.url())?;
         let mut received = self.client.execute(request).await.map_err(request_failed)?;
         if received.status().is_redirection() {
-            return Err(unusable(format!("{} responds with a redirect", received.url())));
+            return Err(unusable(format!(
+                "{} responds with a redirect",
+                received.url()
+            )));
         }
         let mut response = HttpResponse::new(Vec::new());
         *response.status_mut() = received.status();
         response.headers_mut().clone_from(received.headers());
         while let Some(piece) = received.chunk().await.map_err(request_failed)? {
             if response.body().len() + piece.len() > MAX_RESPONSE_BYTES {
-                return Err(unusable(format!("its response is longer than {MAX_RESPONSE_BYTES} bytes")));
+                return Err(unusable(format!(
+                    "its response is longer than {MAX_RESPONSE_BYTES} bytes"
+                )));
             }
             response.body_mut().extend_from_slice(&piece);
         }

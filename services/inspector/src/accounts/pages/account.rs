@@ -37,12 +37,19 @@ pub(super) async fn view(
     let me = user(context)?;
     let own = read_tokens(
         context,
-        TokenQuery { owner: Some(TokenOwner::User(me.id)), ..context.query.deserialize()? },
+        TokenQuery {
+            owner: Some(TokenOwner::User(me.id)),
+            ..context.query.deserialize()?
+        },
     )
     .await?;
     let db = context.connection().await?;
     let mut sessions = store::sessions::list(&db, me.id).await?;
-    let here = context.caller.browser.as_ref().map(|browser| browser.session_id);
+    let here = context
+        .caller
+        .browser
+        .as_ref()
+        .map(|browser| browser.session_id);
     sessions.sort_by_key(|session| here != Some(session.id));
     let stored = store::users::by_email(&db, &me.email).await?;
     let has_password = stored.is_some_and(|(_, hash)| hash != NO_PASSWORD);
@@ -106,7 +113,12 @@ pub(super) async fn view(
             } }))
         }
     };
-    Ok(page_with(context, LIST.0, button(context, "/logout", "Sign out", "", None), content))
+    Ok(page_with(
+        context,
+        LIST.0,
+        button(context, "/logout", "Sign out", "", None),
+        content,
+    ))
 }
 
 fn session_table(context: &RequestContext, sessions: &[Listed], here: Option<Uuid>) -> Markup {
@@ -134,7 +146,10 @@ fn session_table(context: &RequestContext, sessions: &[Listed], here: Option<Uui
 /// name the ones they descend from.
 fn browser_name(agent: &str) -> String {
     let find = |known: &[(&str, &'static str)]| {
-        known.iter().find(|(part, _)| agent.contains(part)).map(|(_, name)| *name)
+        known
+            .iter()
+            .find(|(part, _)| agent.contains(part))
+            .map(|(_, name)| *name)
     };
     let browser = find(&[
         ("Edg/", "Edge"),
@@ -173,11 +188,14 @@ pub async fn revoke_token(context: RequestContext) -> Result<Response, Error> {
 pub async fn password(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let given = |name: &str| form.get(name).unwrap_or_default().to_owned();
-    match users::change_own_password(&context, &given("current_password"), &given("new_password")).await {
+    match users::change_own_password(&context, &given("current_password"), &given("new_password"))
+        .await
+    {
         Ok(()) => Ok(Response::see("/me?done=changed")),
-        Err(error) if error.status() < 500 => {
-            Ok(Response { status: error.status(), ..view(&context, Some(&error), None).await? })
-        }
+        Err(error) if error.status() < 500 => Ok(Response {
+            status: error.status(),
+            ..view(&context, Some(&error), None).await?
+        }),
         Err(error) => Err(error),
     }
 }
@@ -194,7 +212,8 @@ mod tests {
     fn browsers_have_short_names() {
         let chrome = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) \
                       Chrome/120.0 Safari/537.36";
-        let edge = "Mozilla/5.0 (Windows NT 10.0) AppleWebKit/537.36 Chrome/120.0 Safari/537.36 Edg/120.0";
+        let edge =
+            "Mozilla/5.0 (Windows NT 10.0) AppleWebKit/537.36 Chrome/120.0 Safari/537.36 Edg/120.0";
         assert_eq!(
             [chrome, edge, "curl/8", ""].map(browser_name),
             ["Chrome on Linux", "Edge on Windows", "curl/8", "Unknown"]

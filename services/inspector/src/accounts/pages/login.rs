@@ -27,7 +27,9 @@ pub(super) fn safe_next(next: Option<&str>) -> &str {
 /// The button for single sign-on, if that is configured. Its cookie belongs to the host of `redirect_url`, so on other
 /// hosts the button leads to `page` there.
 fn provider_form(context: &RequestContext, page: &str, fields: Markup) -> Markup {
-    let Some(oidc) = &context.state.config.inspector.oidc else { return html! {} };
+    let Some(oidc) = &context.state.config.inspector.oidc else {
+        return html! {};
+    };
     let label = format!("Sign in with {}", oidc.provider_name());
     html! {
         @if shares_cookies(&oidc.redirect_url, &context.incoming.host) {
@@ -75,8 +77,16 @@ pub async fn login(context: RequestContext) -> Result<Response, Error> {
         Err(_) => true,
     };
     match has_accounts {
-        true => Ok(anonymous_page(200, "Sign in", login_form(&context, next, "", None))),
-        false => Ok(anonymous_page(200, "Create the first account", first_visit(&context))),
+        true => Ok(anonymous_page(
+            200,
+            "Sign in",
+            login_form(&context, next, "", None),
+        )),
+        false => Ok(anonymous_page(
+            200,
+            "Create the first account",
+            first_visit(&context),
+        )),
     }
 }
 
@@ -114,17 +124,35 @@ fn first_visit(context: &RequestContext) -> Markup {
 pub async fn sign_in(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let next = safe_next(form.get("next"));
-    let (email, password) = (form.get("email").unwrap_or_default(), form.get("password").unwrap_or_default());
-    let old_session = context.caller.browser.as_ref().map(|browser| browser.session_id);
+    let (email, password) = (
+        form.get("email").unwrap_or_default(),
+        form.get("password").unwrap_or_default(),
+    );
+    let old_session = context
+        .caller
+        .browser
+        .as_ref()
+        .map(|browser| browser.session_id);
     let done = if email.contains('\0') {
         Err(Error::BadCredentials)
     } else {
-        begin_session(&context.state, &context.incoming, old_session, email, password).await
+        begin_session(
+            &context.state,
+            &context.incoming,
+            old_session,
+            email,
+            password,
+        )
+        .await
     };
     match done {
         Ok(signed_in) => Ok(continue_to(next, signed_in)),
         Err(error @ (Error::BadCredentials | Error::Forbidden(_) | Error::RateLimited(_))) => {
-            Ok(anonymous_page(error.status(), "Sign in", login_form(&context, next, email, Some(&error))))
+            Ok(anonymous_page(
+                error.status(),
+                "Sign in",
+                login_form(&context, next, email, Some(&error)),
+            ))
         }
         Err(error) => Err(error),
     }
@@ -135,7 +163,9 @@ pub(super) fn continue_to(next: &str, signed_in: SignedIn) -> Response {
     signed_in
         .cookies
         .into_iter()
-        .fold(Response::see(next), |response, cookie| response.with("Set-Cookie", cookie))
+        .fold(Response::see(next), |response, cookie| {
+            response.with("Set-Cookie", cookie)
+        })
 }
 
 fn offers_link(context: &RequestContext) -> bool {
@@ -180,12 +210,17 @@ pub async fn enter(context: RequestContext) -> Result<Response, Error> {
 
 pub async fn use_link(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
-    let old_session = context.caller.browser.as_ref().map(|browser| browser.session_id);
+    let old_session = context
+        .caller
+        .browser
+        .as_ref()
+        .map(|browser| browser.session_id);
     let code = form.get("code").unwrap_or_default();
-    let response = match login_link::sign_in(&context.state, &context.incoming, old_session, code).await? {
-        Some(signed_in) => continue_to("/", signed_in),
-        None => ended_link(&context),
-    };
+    let response =
+        match login_link::sign_in(&context.state, &context.incoming, old_session, code).await? {
+            Some(signed_in) => continue_to("/", signed_in),
+            None => ended_link(&context),
+        };
     Ok(without_referrer(response))
 }
 
@@ -247,7 +282,11 @@ pub async fn signup(context: RequestContext) -> Result<Response, Error> {
             provider_form(&context, &here, invite_field(code)),
         ));
     }
-    Ok(anonymous_page(200, "Create your account", signup_form(&context, code, "", "", None)))
+    Ok(anonymous_page(
+        200,
+        "Create your account",
+        signup_form(&context, code, "", "", None),
+    ))
 }
 
 pub async fn sign_up(context: RequestContext) -> Result<Response, Error> {
@@ -263,10 +302,19 @@ pub async fn sign_up(context: RequestContext) -> Result<Response, Error> {
         Ok(user) => {
             // Not a sign-in with the password, because a stranger may have used up the attempts of this address.
             let db = context.connection().await?;
-            Ok(continue_to("/", session::begin(&context.state, &db, &context.incoming, None, user).await?))
+            Ok(continue_to(
+                "/",
+                session::begin(&context.state, &db, &context.incoming, None, user).await?,
+            ))
         }
         Err(error) if error.status() < 500 => {
-            let again = signup_form(&context, signup.code, signup.email, signup.name, Some(&error));
+            let again = signup_form(
+                &context,
+                signup.code,
+                signup.email,
+                signup.name,
+                Some(&error),
+            );
             Ok(anonymous_page(error.status(), "Create your account", again))
         }
         Err(error) => Err(error),
@@ -281,7 +329,9 @@ pub async fn device(context: RequestContext) -> Result<Response, Error> {
     let content = match code.is_empty() {
         true => code_form("", None),
         false => match device::open(find_pairing(&context, &code).await?) {
-            Ok(pairing) => pairing_form(&context, &code, &pairing, &pairing.requested_scopes, None).await?,
+            Ok(pairing) => {
+                pairing_form(&context, &code, &pairing, &pairing.requested_scopes, None).await?
+            }
             Err(error) => code_form(&code, Some(&error)),
         },
     };
@@ -306,7 +356,12 @@ fn code_form(code: &str, error: Option<&Error>) -> Markup {
             div.buttons { button.first { "Continue" } }
         }
     };
-    with_errors(error.map(|error| Error::invalid_field("user_code", error)).as_ref(), form)
+    with_errors(
+        error
+            .map(|error| Error::invalid_field("user_code", error))
+            .as_ref(),
+        form,
+    )
 }
 
 async fn pairing_form(
@@ -317,7 +372,9 @@ async fn pairing_form(
     error: Option<&Error>,
 ) -> Result<Markup, Error> {
     let user = context.caller.user.as_ref().ok_or(Error::Unauthorized)?;
-    let is_connected = store::oidc::issuer(&*context.connection().await?, user.id).await?.is_some();
+    let is_connected = store::oidc::issuer(&*context.connection().await?, user.id)
+        .await?
+        .is_some();
     let may_grant = |scope: &str| may_grant_scope(user, scope);
     let form = html! {
         p.note {
@@ -360,8 +417,15 @@ pub async fn decide_device(context: RequestContext) -> Result<Response, Error> {
     }
     let granted: Vec<String> = form.all("granted_scopes").map(str::to_owned).collect();
     let password = form.get("password").unwrap_or_default();
-    let done =
-        device::approve(&context.state, &context.incoming, &context.caller, &code, password, &granted).await;
+    let done = device::approve(
+        &context.state,
+        &context.incoming,
+        &context.caller,
+        &code,
+        password,
+        &granted,
+    )
+    .await;
     let error = match done {
         Ok(()) => return Ok(Response::see("/device?done=approved")),
         Err(error) if error.status() < 500 => error,
@@ -384,7 +448,15 @@ mod tests {
     #[test]
     fn a_sign_in_leads_nowhere_but_here() {
         assert_eq!(safe_next(Some("/events?source=a")), "/events?source=a");
-        for bad in ["//evil.com", "/\\evil.com", "https://evil.com", "evil", "/\t/evil.com", "/\nx", ""] {
+        for bad in [
+            "//evil.com",
+            "/\\evil.com",
+            "https://evil.com",
+            "evil",
+            "/\t/evil.com",
+            "/\nx",
+            "",
+        ] {
             assert_eq!(safe_next(Some(bad)), "/", "{bad:?}");
         }
     }

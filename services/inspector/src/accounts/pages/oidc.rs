@@ -14,8 +14,12 @@ pub async fn start(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let purpose = match (form.get("code"), form.get("email")) {
         (Some(code), _) => Purpose::UseInvite { code: code.trim() },
-        (None, Some(email)) => Purpose::JoinAs { email: email.trim() },
-        (None, None) => Purpose::SignIn { next: safe_next(form.get("next")) },
+        (None, Some(email)) => Purpose::JoinAs {
+            email: email.trim(),
+        },
+        (None, None) => Purpose::SignIn {
+            next: safe_next(form.get("next")),
+        },
     };
     match (to_provider(&context, purpose).await, form.get("email")) {
         (Err(error @ Error::Invalid(_)), Some(email)) => Ok(email_page(email, Some(&error))),
@@ -26,13 +30,25 @@ pub async fn start(context: RequestContext) -> Result<Response, Error> {
 /// A route of its own, because public routes do not check the session's CSRF token.
 pub async fn connect(context: RequestContext) -> Result<Response, Error> {
     flow::settings(&context)?;
-    let session_id = context.caller.browser.as_ref().ok_or(Error::Unauthorized)?.session_id;
+    let session_id = context
+        .caller
+        .browser
+        .as_ref()
+        .ok_or(Error::Unauthorized)?
+        .session_id;
     let form = context.form()?;
-    match users::confirm_password(&context, form.get("password").unwrap_or_default(), "user.connect").await {
+    match users::confirm_password(
+        &context,
+        form.get("password").unwrap_or_default(),
+        "user.connect",
+    )
+    .await
+    {
         Ok(_) => to_provider(&context, Purpose::Connect { session_id }).await,
-        Err(error) if error.status() < 500 => {
-            Ok(Response { status: error.status(), ..account::view(&context, None, Some(&error)).await? })
-        }
+        Err(error) if error.status() < 500 => Ok(Response {
+            status: error.status(),
+            ..account::view(&context, None, Some(&error)).await?
+        }),
         Err(error) => Err(error),
     }
 }
@@ -61,5 +77,9 @@ fn email_page(email: &str, error: Option<&Error>) -> Response {
         label { "Email" input type="email" name="email" value=(email) required autocomplete="email" autofocus; }
         button.first { "Create account" }
     } };
-    anonymous_page(error.map_or(200, Error::status), "Create your account", with_errors(error, form))
+    anonymous_page(
+        error.map_or(200, Error::status),
+        "Create your account",
+        with_errors(error, form),
+    )
 }

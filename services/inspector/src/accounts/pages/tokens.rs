@@ -12,7 +12,9 @@ use crate::ui::layout::{csrf, detail, page_with};
 use crate::ui::words::{Tone, status, when, when_or};
 use hooks_api::TokenKind;
 use hooks_api::accounts::{CreatedToken, NewToken, Token, credential_in_body_warning};
-use hooks_core::token::{ACCOUNT_SCOPE, ADMIN_SCOPE, CREDENTIALS_SCOPE, OPERATOR_SCOPE, is_special};
+use hooks_core::token::{
+    ACCOUNT_SCOPE, ADMIN_SCOPE, CREDENTIALS_SCOPE, OPERATOR_SCOPE, is_special,
+};
 use maud::{Markup, html};
 use std::collections::HashMap;
 use uuid::Uuid;
@@ -30,7 +32,10 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
     }
     let found = read_page(&context, context.query.deserialize()?).await?;
     let users = store::users::list(&*context.connection().await?, None, "", MAX_USERS).await?;
-    let owners: Owners = users.into_iter().map(|user| (user.id, user.email)).collect();
+    let owners: Owners = users
+        .into_iter()
+        .map(|user| (user.id, user.email))
+        .collect();
     let ended = context.query.flag("include_revoked");
     let content = html! {
         @if context.query.has("owner") {
@@ -48,7 +53,12 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
 }
 
 /// A table with a button to revoke each token under `path`. `owners` is missing on the account page.
-pub fn table(context: &RequestContext, tokens: &[Token], owners: Option<&Owners>, path: &str) -> Markup {
+pub fn table(
+    context: &RequestContext,
+    tokens: &[Token],
+    owners: Option<&Owners>,
+    path: &str,
+) -> Markup {
     html! { div.card.scroll { table.rows {
         thead { tr {
             th { "Name" } th { "Type" } th { "Access" }
@@ -127,8 +137,13 @@ pub fn form_page(
 ) -> Response {
     let own = list.1 != LIST.1;
     let kind = given.get("kind").unwrap_or("listener");
-    let days =
-        [("", "Never"), ("7", "In 7 days"), ("30", "In 30 days"), ("90", "In 90 days"), ("365", "In a year")];
+    let days = [
+        ("", "Never"),
+        ("7", "In 7 days"),
+        ("30", "In 30 days"),
+        ("90", "In 90 days"),
+        ("365", "In a year"),
+    ];
     let action = if own { "/me/tokens" } else { "/tokens" };
     let content = html! {
         form.card.stack method="post" action=(action) {
@@ -218,7 +233,9 @@ fn scope_boxes(context: &RequestContext, legend: &str, chosen: &[&str], own: boo
 
 /// A checkbox for each source. Chosen sources that are not configured any more stay in the list.
 pub fn source_boxes(names: &[String], chosen: &[&str]) -> Markup {
-    let gone = chosen.iter().filter(|name| !names.iter().any(|known| known == *name) && !is_special(name));
+    let gone = chosen
+        .iter()
+        .filter(|name| !names.iter().any(|known| known == *name) && !is_special(name));
     html! { div.choices { @for name in names.iter().map(String::as_str).chain(gone.copied()) {
         (check("checkbox", "scopes", name, name, "", chosen.contains(&name)))
     } } }
@@ -244,9 +261,10 @@ pub async fn create_in(context: &RequestContext, list: (&str, &str)) -> Result<R
     };
     match result {
         Ok(result) => Ok(created(context, list, &result)),
-        Err(error) if error.status() < 500 => {
-            Ok(Response { status: error.status(), ..form_page(context, list, &form, Some(&error)) })
-        }
+        Err(error) if error.status() < 500 => Ok(Response {
+            status: error.status(),
+            ..form_page(context, list, &form, Some(&error))
+        }),
         Err(error) => Err(error),
     }
 }

@@ -27,8 +27,9 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
     let open = store::invites::list(&db, Some(false), None, MAX_ROWS).await?;
     drop(db);
     let active = users.iter().filter(|user| user.deactivated_at.is_none());
-    let mut exposed: Vec<String> =
-        active.flat_map(|user| credential_in_body_for(&context, user.role, &user.sources)).collect();
+    let mut exposed: Vec<String> = active
+        .flat_map(|user| credential_in_body_for(&context, user.role, &user.sources))
+        .collect();
     exposed.sort();
     exposed.dedup();
     let content = html! {
@@ -119,7 +120,9 @@ fn access_fields(context: &RequestContext, role: Role, scopes: &[&str]) -> Marku
 fn card(context: &RequestContext, user: &User, sent: Option<&Pairs>) -> Markup {
     let action = |name: &str| format!("/users/{}/{name}", user.id);
     let entered = |name: &str| sent.and_then(|sent| sent.raw(name));
-    let role = entered("role").and_then(|role| role.parse().ok()).unwrap_or(user.role);
+    let role = entered("role")
+        .and_then(|role| role.parse().ok())
+        .unwrap_or(user.role);
     let scopes: Vec<&str> = match sent.filter(|sent| sent.raw("scopes").is_some()) {
         Some(sent) => sent.all("scopes").collect(),
         None => user.sources.iter().map(String::as_str).collect(),
@@ -175,7 +178,12 @@ fn invite_page(context: &RequestContext, given: &Pairs, error: Option<&Error>) -
             div.buttons { button.first { "Create invite" } a.button href="/users" { "Cancel" } }
         }
     };
-    detail(context, LIST, "Invite a user", with_renamed_errors(error, &FIELD_NAMES, content))
+    detail(
+        context,
+        LIST,
+        "Invite a user",
+        with_renamed_errors(error, &FIELD_NAMES, content),
+    )
 }
 
 fn scopes_in(form: &Pairs) -> Vec<String> {
@@ -185,11 +193,18 @@ fn scopes_in(form: &Pairs) -> Vec<String> {
 pub async fn invite(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let role = form.value("role")?.ok_or(Error::invalid("choose a role"))?;
-    let invite = NewInvite { role, sources: Some(scopes_in(&form)), ttl_seconds: None };
+    let invite = NewInvite {
+        role,
+        sources: Some(scopes_in(&form)),
+        ttl_seconds: None,
+    };
     let created = match invites::create(&context, invite).await {
         Ok(created) => created,
         Err(error) if error.status() < 500 => {
-            return Ok(Response { status: error.status(), ..invite_page(&context, &form, Some(&error)) });
+            return Ok(Response {
+                status: error.status(),
+                ..invite_page(&context, &form, Some(&error))
+            });
         }
         Err(error) => return Err(error),
     };
@@ -237,7 +252,11 @@ pub async fn change(context: RequestContext) -> Result<Response, Error> {
 }
 
 pub async fn deactivate(context: RequestContext) -> Result<Response, Error> {
-    let confirm = context.form()?.get("confirm").unwrap_or_default().to_owned();
+    let confirm = context
+        .form()?
+        .get("confirm")
+        .unwrap_or_default()
+        .to_owned();
     let id = context.uuid("id", "user")?;
     match users::deactivate(&context, id, &confirm).await {
         Ok(ended) => Ok(after_change("deactivated", id, &ended.unowned_tokens)),
@@ -246,25 +265,45 @@ pub async fn deactivate(context: RequestContext) -> Result<Response, Error> {
 }
 
 /// Shows the forms of one user with what was wrong with the input.
-async fn card_again(context: &RequestContext, id: uuid::Uuid, error: Error) -> Result<Response, Error> {
+async fn card_again(
+    context: &RequestContext,
+    id: uuid::Uuid,
+    error: Error,
+) -> Result<Response, Error> {
     if !matches!(error, Error::Invalid(_) | Error::Conflict { .. }) {
         return Err(error);
     }
-    let user = store::users::get(&*context.connection().await?, id).await?.ok_or(Error::NotFound("user"))?;
-    let content =
-        with_renamed_errors(Some(&error), &FIELD_NAMES, card(context, &user, Some(&context.form()?)));
-    Ok(Response { status: error.status(), ..detail(context, LIST, &user.name, content) })
+    let user = store::users::get(&*context.connection().await?, id)
+        .await?
+        .ok_or(Error::NotFound("user"))?;
+    let content = with_renamed_errors(
+        Some(&error),
+        &FIELD_NAMES,
+        card(context, &user, Some(&context.form()?)),
+    );
+    Ok(Response {
+        status: error.status(),
+        ..detail(context, LIST, &user.name, content)
+    })
 }
 
 /// Returns to the list, which then shows the tokens that the user has left behind.
 fn after_change(done: &str, user: uuid::Uuid, unowned: &[Token]) -> Response {
-    let tokens = if unowned.is_empty() { String::new() } else { format!("&tokens_of={user}") };
+    let tokens = if unowned.is_empty() {
+        String::new()
+    } else {
+        format!("&tokens_of={user}")
+    };
     Response::see(format!("/users?done={done}{tokens}"))
 }
 
 /// The tokens without an owner that the user in `tokens_of` created.
 async fn unowned_tokens(context: &RequestContext) -> Result<Markup, Error> {
-    let Some(user) = context.query.get("tokens_of").and_then(|id| id.parse().ok()) else {
+    let Some(user) = context
+        .query
+        .get("tokens_of")
+        .and_then(|id| id.parse().ok())
+    else {
         return Ok(html! {});
     };
     let tokens = store::tokens::created_by(&*context.connection().await?, user).await?;

@@ -103,7 +103,10 @@ pub struct InviteRecord<'a> {
 }
 
 /// Creates an invite. Returns when it was created and when it expires.
-pub async fn create(db: &Connection, new: &InviteRecord<'_>) -> Result<(Timestamp, Timestamp), StoreError> {
+pub async fn create(
+    db: &Connection,
+    new: &InviteRecord<'_>,
+) -> Result<(Timestamp, Timestamp), StoreError> {
     let statement = db.statement(CREATE).await?;
     let row = db
         .query_one(
@@ -144,7 +147,17 @@ pub enum Revoked {
 }
 
 /// Revokes an invite by its id or by the hash of its code.
-pub async fn revoke(db: &Connection, id: Option<Uuid>, code_hash: &[u8]) -> Result<Revoked, StoreError> {
-    let Some(row) = db.row(REVOKE, &[&id, &code_hash]).await? else { return Ok(Revoked::Unknown) };
-    Ok(if row.try_get("consumed")? { Revoked::Consumed } else { Revoked::Done(row.try_get("id")?) })
+pub async fn revoke(
+    db: &Connection,
+    id: Option<Uuid>,
+    code_hash: &[u8],
+) -> Result<Revoked, StoreError> {
+    let Some(row) = db.row(REVOKE, &[&id, &code_hash]).await? else {
+        return Ok(Revoked::Unknown);
+    };
+    Ok(if row.try_get("consumed")? {
+        Revoked::Consumed
+    } else {
+        Revoked::Done(row.try_get("id")?)
+    })
 }

@@ -28,17 +28,29 @@ pub async fn exists(
     hash: &[u8],
     within: Duration,
 ) -> Result<bool, StoreError> {
-    Ok(db.row(FIND, &[&user_id, &hash, &within.as_secs_f64()]).await?.is_some())
+    Ok(db
+        .row(FIND, &[&user_id, &hash, &within.as_secs_f64()])
+        .await?
+        .is_some())
 }
 
 /// Records a sign-in, and keeps at most `limit` browsers of this user.
-pub async fn record(db: &Connection, user_id: Uuid, hash: &[u8], limit: i64) -> Result<(), StoreError> {
+pub async fn record(
+    db: &Connection,
+    user_id: Uuid,
+    hash: &[u8],
+    limit: i64,
+) -> Result<(), StoreError> {
     db.run(RECORD, &[&user_id, &hash]).await?;
     db.run(KEEP_NEWEST, &[&user_id, &limit]).await?;
     Ok(())
 }
 
-pub async fn keep_one(db: &Connection, user_id: Uuid, hash: Option<&[u8]>) -> Result<(), StoreError> {
+pub async fn keep_one(
+    db: &Connection,
+    user_id: Uuid,
+    hash: Option<&[u8]>,
+) -> Result<(), StoreError> {
     db.run(KEEP_ONE, &[&user_id, &hash]).await?;
     Ok(())
 }

@@ -21,21 +21,38 @@ hooks_core::statements! {
 }
 
 /// Takes one, or returns how many seconds to wait for it.
-pub async fn take(db: &Connection, key: &str, burst: u32, seconds: u32) -> Result<Option<f64>, StoreError> {
+pub async fn take(
+    db: &Connection,
+    key: &str,
+    burst: u32,
+    seconds: u32,
+) -> Result<Option<f64>, StoreError> {
     let (burst, seconds) = (f64::from(burst), f64::from(seconds));
     if db.row(TAKE, &[&key, &burst, &seconds]).await?.is_some() {
         return Ok(None);
     }
-    Ok(Some(wait(db, key, burst, seconds).await?.unwrap_or(seconds)))
+    Ok(Some(
+        wait(db, key, burst, seconds).await?.unwrap_or(seconds),
+    ))
 }
 
 /// Whether the bucket has one left. Only reads, so it is safe for requests that anyone can repeat at will.
-pub async fn has_one(db: &Connection, key: &str, burst: u32, seconds: u32) -> Result<bool, StoreError> {
+pub async fn has_one(
+    db: &Connection,
+    key: &str,
+    burst: u32,
+    seconds: u32,
+) -> Result<bool, StoreError> {
     let wait = wait(db, key, f64::from(burst), f64::from(seconds)).await?;
     Ok(wait.is_none_or(|wait| wait <= 0.0))
 }
 
-async fn wait(db: &Connection, key: &str, burst: f64, seconds: f64) -> Result<Option<f64>, StoreError> {
+async fn wait(
+    db: &Connection,
+    key: &str,
+    burst: f64,
+    seconds: f64,
+) -> Result<Option<f64>, StoreError> {
     let row = db.row(WAIT, &[&key, &burst, &seconds]).await?;
     Ok(row.map(|row| row.try_get("wait")).transpose()?)
 }

@@ -70,8 +70,24 @@ pub async fn create(
     request: &Request,
     lifetime: Duration,
 ) -> Result<(), StoreError> {
-    let Request { invite_id, session_id, email, next_path } = request;
-    db.run(CREATE, &[&cookie_hash, invite_id, session_id, email, next_path, &lifetime.as_secs_f64()]).await?;
+    let Request {
+        invite_id,
+        session_id,
+        email,
+        next_path,
+    } = request;
+    db.run(
+        CREATE,
+        &[
+            &cookie_hash,
+            invite_id,
+            session_id,
+            email,
+            next_path,
+            &lifetime.as_secs_f64(),
+        ],
+    )
+    .await?;
     Ok(())
 }
 
@@ -79,8 +95,16 @@ pub async fn take(db: &Connection, cookie_hash: &[u8]) -> Result<Option<Request>
     Ok(db.find(TAKE, &[&cookie_hash]).await?)
 }
 
-pub async fn lock_user(db: &Connection, issuer: &str, subject: &str) -> Result<Option<Uuid>, StoreError> {
-    Ok(db.row(LOCK_USER, &[&issuer, &subject]).await?.map(|row| row.try_get("id")).transpose()?)
+pub async fn lock_user(
+    db: &Connection,
+    issuer: &str,
+    subject: &str,
+) -> Result<Option<Uuid>, StoreError> {
+    Ok(db
+        .row(LOCK_USER, &[&issuer, &subject])
+        .await?
+        .map(|row| row.try_get("id"))
+        .transpose()?)
 }
 
 pub async fn verify(
@@ -91,13 +115,21 @@ pub async fn verify(
     password_hash: &str,
 ) -> Result<(), StoreError> {
     let seconds = settings.recheck_after.as_secs_f64();
-    db.run(VERIFY, &[&user, &settings.issuer, &subject, &seconds, &password_hash]).await?;
+    db.run(
+        VERIFY,
+        &[&user, &settings.issuer, &subject, &seconds, &password_hash],
+    )
+    .await?;
     Ok(())
 }
 
 /// None if the user is not connected.
 pub async fn issuer(db: &Connection, user: Uuid) -> Result<Option<String>, StoreError> {
-    Ok(db.row(ISSUER, &[&user]).await?.map(|row| row.try_get("oidc_issuer")).transpose()?)
+    Ok(db
+        .row(ISSUER, &[&user])
+        .await?
+        .map(|row| row.try_get("oidc_issuer"))
+        .transpose()?)
 }
 
 /// Whether the user has no access until they sign in at the provider.
@@ -112,14 +144,22 @@ pub async fn set_policy(
     recheck_after: Option<Duration>,
 ) -> Result<(), StoreError> {
     let seconds = recheck_after.map(|time| time.as_secs_f64());
-    if db.row(POLICY_DIFFERS, &[&required_issuer, &seconds]).await?.is_some() {
+    if db
+        .row(POLICY_DIFFERS, &[&required_issuer, &seconds])
+        .await?
+        .is_some()
+    {
         db.run(SET_POLICY, &[&required_issuer, &seconds]).await?;
     }
     Ok(())
 }
 
 pub async fn unconnected(db: &Connection, issuer: Option<&str>) -> Result<Vec<String>, StoreError> {
-    db.rows(UNCONNECTED, &[&issuer]).await?.iter().map(|row| Ok(row.try_get("email")?)).collect()
+    db.rows(UNCONNECTED, &[&issuer])
+        .await?
+        .iter()
+        .map(|row| Ok(row.try_get("email")?))
+        .collect()
 }
 
 pub async fn stopping_tokens(db: &Connection) -> Result<Vec<StoppingToken>, StoreError> {

@@ -55,14 +55,24 @@ pub struct Pairing {
 
 pub async fn create(db: &Connection, new: &NewPairing<'_>) -> Result<(), StoreError> {
     let lifetime = f64::from(new.lifetime);
-    let params: [&(dyn tokio_postgres::types::ToSql + Sync); 7] =
-        [&new.id, &new.device_hash, &new.user_code, &new.scopes, &lifetime, &new.address, &new.user_agent];
+    let params: [&(dyn tokio_postgres::types::ToSql + Sync); 7] = [
+        &new.id,
+        &new.device_hash,
+        &new.user_code,
+        &new.scopes,
+        &lifetime,
+        &new.address,
+        &new.user_agent,
+    ];
     db.run(CREATE, &params).await?;
     Ok(())
 }
 
 /// The pairing of a device code, locked until the end of the transaction.
-pub async fn lock_by_device(db: &Connection, device_hash: &[u8]) -> Result<Option<Pairing>, StoreError> {
+pub async fn lock_by_device(
+    db: &Connection,
+    device_hash: &[u8],
+) -> Result<Option<Pairing>, StoreError> {
     Ok(db.find(LOCK_BY_DEVICE, &[&device_hash]).await?)
 }
 

@@ -66,7 +66,18 @@ pub async fn find(db: &Connection, id: Uuid) -> Result<Option<Found>, StoreError
 
 pub async fn create(db: &Connection, new: &NewSession<'_>) -> Result<(), StoreError> {
     let ttl = new.ttl.as_secs_f64();
-    db.run(CREATE, &[&new.id, &new.user_id, &new.secret_hash, &ttl, &new.address, &new.user_agent]).await?;
+    db.run(
+        CREATE,
+        &[
+            &new.id,
+            &new.user_id,
+            &new.secret_hash,
+            &ttl,
+            &new.address,
+            &new.user_agent,
+        ],
+    )
+    .await?;
     Ok(())
 }
 
@@ -81,7 +92,11 @@ pub async fn delete(db: &Connection, id: Uuid, owner: Option<Uuid>) -> Result<bo
 }
 
 /// Ends all sessions of a user except one. Returns their number.
-pub async fn delete_by_user(db: &Connection, user_id: Uuid, but: Option<Uuid>) -> Result<u64, StoreError> {
+pub async fn delete_by_user(
+    db: &Connection,
+    user_id: Uuid,
+    but: Option<Uuid>,
+) -> Result<u64, StoreError> {
     Ok(db.run(DELETE_BY_USER, &[&user_id, &but]).await?)
 }
 

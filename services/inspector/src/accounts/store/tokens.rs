@@ -83,7 +83,8 @@ pub async fn find(
     secret_hash: &[u8],
 ) -> Result<Option<(Token, Option<String>)>, StoreError> {
     let row = db.row(FIND, &[&secret_hash]).await?;
-    row.map(|row| Ok((Token::try_from_row(&row)?, row.try_get("ended")?))).transpose()
+    row.map(|row| Ok((Token::try_from_row(&row)?, row.try_get("ended")?)))
+        .transpose()
 }
 
 /// Records that the token is used, at most once per minute.
@@ -127,7 +128,18 @@ pub async fn list(db: &Connection, filter: &TokenFilter) -> Result<Vec<Token>, S
     };
     let (at, id) = filter.before.unzip();
     Ok(db
-        .list(LIST, &[&system, &owner, &filter.kind, &filter.include_ended, &at, &id, &filter.limit])
+        .list(
+            LIST,
+            &[
+                &system,
+                &owner,
+                &filter.kind,
+                &filter.include_ended,
+                &at,
+                &id,
+                &filter.limit,
+            ],
+        )
         .await?)
 }
 

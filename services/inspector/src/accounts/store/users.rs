@@ -71,13 +71,24 @@ pub async fn get(db: &Connection, id: Uuid) -> Result<Option<User>, StoreError> 
 /// The user and their password hash.
 pub async fn by_email(db: &Connection, email: &str) -> Result<Option<(User, String)>, StoreError> {
     let row = db.row(BY_EMAIL, &[&email]).await?;
-    row.map(|row| Ok((User::try_from_row(&row)?, row.try_get("password_hash")?))).transpose()
+    row.map(|row| Ok((User::try_from_row(&row)?, row.try_get("password_hash")?)))
+        .transpose()
 }
 
 /// False if the address is taken.
 pub async fn create(db: &Connection, user: &User, password_hash: &str) -> Result<bool, StoreError> {
     let stored = db
-        .run(CREATE, &[&user.id, &user.email, &user.name, &user.role, &user.sources, &password_hash])
+        .run(
+            CREATE,
+            &[
+                &user.id,
+                &user.email,
+                &user.name,
+                &user.role,
+                &user.sources,
+                &password_hash,
+            ],
+        )
         .await?;
     Ok(stored == 1)
 }
@@ -97,16 +108,26 @@ pub async fn update(
     id: Uuid,
     change: &UpdateUserRequest,
 ) -> Result<Option<User>, StoreError> {
-    Ok(db.find(UPDATE, &[&id, &change.name, &change.role, &change.sources]).await?)
+    Ok(db
+        .find(UPDATE, &[&id, &change.name, &change.role, &change.sources])
+        .await?)
 }
 
-pub async fn set_password(db: &Connection, id: Uuid, password_hash: &str) -> Result<bool, StoreError> {
+pub async fn set_password(
+    db: &Connection,
+    id: Uuid,
+    password_hash: &str,
+) -> Result<bool, StoreError> {
     Ok(db.run(SET_PASSWORD, &[&id, &password_hash]).await? == 1)
 }
 
 /// Locks the active administrators in a fixed order, so that two of them cannot remove each other at the same time.
 pub async fn lock_admins(db: &Connection) -> Result<Vec<Uuid>, StoreError> {
-    db.rows(LOCK_ADMINS, &[]).await?.iter().map(|row| Ok(row.try_get("id")?)).collect()
+    db.rows(LOCK_ADMINS, &[])
+        .await?
+        .iter()
+        .map(|row| Ok(row.try_get("id")?))
+        .collect()
 }
 
 /// False if they already are deactivated.

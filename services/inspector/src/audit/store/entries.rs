@@ -71,7 +71,12 @@ impl AuditFilter {
     /// Whether an index leads straight to the matching rows.
     fn is_narrow(&self) -> bool {
         let more = self.actor.is_some() || self.actor_id.is_some() || self.outcome.is_some();
-        self.subject.is_some() || self.action.as_ref().is_some_and(|name| !name.ends_with('.')) && !more
+        self.subject.is_some()
+            || self
+                .action
+                .as_ref()
+                .is_some_and(|name| !name.ends_with('.'))
+                && !more
     }
 }
 
@@ -84,7 +89,9 @@ pub struct AuditPage {
 }
 
 pub async fn page(db: &Connection, filter: &AuditFilter) -> Result<AuditPage, StoreError> {
-    let Some((mut lower, mut upper)) = bounds(db).await? else { return Ok(AuditPage::default()) };
+    let Some((mut lower, mut upper)) = bounds(db).await? else {
+        return Ok(AuditPage::default());
+    };
     if let Some(from) = filter.from {
         lower = first_at(db, lower, upper, from.saturating_sub(SLACK)).await?;
     }
@@ -92,7 +99,11 @@ pub async fn page(db: &Connection, filter: &AuditFilter) -> Result<AuditPage, St
         upper = first_at(db, lower, upper, until.saturating_add(SLACK)).await?;
     }
     upper = filter.before.map_or(upper, |before| upper.min(before));
-    let floor = if filter.is_narrow() { lower } else { lower.max(upper.saturating_sub(SCAN_LIMIT)) };
+    let floor = if filter.is_narrow() {
+        lower
+    } else {
+        lower.max(upper.saturating_sub(SCAN_LIMIT))
+    };
     let mut rows = list(db, filter, floor, upper).await?;
     // One extra row tells whether there are more.
     if rows.len() as i64 > filter.limit {
@@ -100,11 +111,17 @@ pub async fn page(db: &Connection, filter: &AuditFilter) -> Result<AuditPage, St
         let next = rows.last().map(|row| row.id);
         return Ok(AuditPage { rows, next });
     }
-    Ok(AuditPage { rows, next: (floor > lower).then_some(floor) })
+    Ok(AuditPage {
+        rows,
+        next: (floor > lower).then_some(floor),
+    })
 }
 
 pub async fn get(db: &Connection, id: i64) -> Result<Option<AuditRow>, StoreError> {
-    let filter = AuditFilter { limit: 1, ..AuditFilter::default() };
+    let filter = AuditFilter {
+        limit: 1,
+        ..AuditFilter::default()
+    };
     Ok(list(db, &filter, id, id.saturating_add(1)).await?.pop())
 }
 
@@ -131,15 +148,23 @@ async fn list(
 }
 
 /// What was done to these subjects.
-pub async fn by_subjects(db: &Connection, subjects: &[String]) -> Result<Vec<AuditRow>, StoreError> {
+pub async fn by_subjects(
+    db: &Connection,
+    subjects: &[String],
+) -> Result<Vec<AuditRow>, StoreError> {
     Ok(db.list(FOR_SUBJECTS, &[&subjects]).await?)
 }
 
 /// The lowest id, and the highest plus one.
 async fn bounds(db: &Connection) -> Result<Option<(i64, i64)>, StoreError> {
-    let Some(row) = db.row(BOUNDS, &[]).await? else { return Ok(None) };
-    let (lowest, highest): (Option<i64>, Option<i64>) = (row.try_get("lowest")?, row.try_get("highest")?);
-    Ok(lowest.zip(highest).map(|(lowest, highest)| (lowest, highest + 1)))
+    let Some(row) = db.row(BOUNDS, &[]).await? else {
+        return Ok(None);
+    };
+    let (lowest, highest): (Option<i64>, Option<i64>) =
+        (row.try_get("lowest")?, row.try_get("highest")?);
+    Ok(lowest
+        .zip(highest)
+        .map(|(lowest, highest)| (lowest, highest + 1)))
 }
 
 /// The first id in [low, high) whose row was written at `timestamp` or later, else `high`. A binary search, since ids
@@ -157,7 +182,11 @@ async fn first_at(
             continue;
         };
         let (id, at): (i64, OffsetDateTime) = (row.try_get("id")?, row.try_get("at")?);
-        if at < timestamp { low = id + 1 } else { high = middle }
+        if at < timestamp {
+            low = id + 1
+        } else {
+            high = middle
+        }
     }
     Ok(low)
 }

@@ -55,7 +55,17 @@ pub(super) async fn contents(
     received: Range<OffsetDateTime>,
 ) -> Result<Vec<Content>, StoreError> {
     Ok(db
-        .list(CONTENTS, &[&source, &after, &received.start, &received.end, &BATCH_EVENTS, &BATCH_BYTES])
+        .list(
+            CONTENTS,
+            &[
+                &source,
+                &after,
+                &received.start,
+                &received.end,
+                &BATCH_EVENTS,
+                &BATCH_BYTES,
+            ],
+        )
         .await?)
 }
 
@@ -78,13 +88,28 @@ pub(super) async fn rejected(
     until: Option<Timestamp>,
 ) -> Result<Vec<Rejected>, StoreError> {
     let (from, until) = (from.map(|from| from.0), until.map(|until| until.0));
-    Ok(db.list(REJECTED, &[&after, &sources, &from, &until, &BATCH_REJECTED]).await?)
+    Ok(db
+        .list(
+            REJECTED,
+            &[&after, &sources, &from, &until, &BATCH_REJECTED],
+        )
+        .await?)
 }
 
 /// None if the event is missing or erased.
-pub(super) async fn find(db: &Connection, event: &EventKey) -> Result<Option<PlannedEvent>, StoreError> {
-    let Some(day) = day_containing(db, &event.source, event.sequence).await? else { return Ok(None) };
-    Ok(db.find(INTACT, &[&event.source, &event.sequence, &day.start(), &day.end()]).await?)
+pub(super) async fn find(
+    db: &Connection,
+    event: &EventKey,
+) -> Result<Option<PlannedEvent>, StoreError> {
+    let Some(day) = day_containing(db, &event.source, event.sequence).await? else {
+        return Ok(None);
+    };
+    Ok(db
+        .find(
+            INTACT,
+            &[&event.source, &event.sequence, &day.start(), &day.end()],
+        )
+        .await?)
 }
 
 /// A day between the times whose events cannot be read now, but will return to the log.
@@ -93,16 +118,30 @@ pub(super) async fn returning_day(
     from: Option<Timestamp>,
     until: Option<Timestamp>,
 ) -> Result<Option<Date>, StoreError> {
-    let row = db.row(RETURNING_DAY, &[&from.map(|from| from.0), &until.map(|until| until.0)]).await?;
+    let row = db
+        .row(
+            RETURNING_DAY,
+            &[&from.map(|from| from.0), &until.map(|until| until.0)],
+        )
+        .await?;
     Ok(row.map(|row| row.try_get("day")).transpose()?)
 }
 
 /// Needs a transaction.
-pub(super) async fn erase(db: &Connection, erasure: &NewErasure) -> Result<ErasureResult, StoreError> {
+pub(super) async fn erase(
+    db: &Connection,
+    erasure: &NewErasure,
+) -> Result<ErasureResult, StoreError> {
     let _longer = allow_longer(db).await?;
-    let (sources, sequences): (Vec<&str>, Vec<i64>) =
-        erasure.events.iter().map(|event| (event.source.as_str(), event.sequence)).unzip();
+    let (sources, sequences): (Vec<&str>, Vec<i64>) = erasure
+        .events
+        .iter()
+        .map(|event| (event.source.as_str(), event.sequence))
+        .unzip();
     // The index comes first, because deliveries wait from the next statement on.
     index::remove(db, &erasure.events).await?;
-    Ok(db.find(ERASE, &[&sources, &sequences, &erasure.rejected_requests]).await?.unwrap_or_default())
+    Ok(db
+        .find(ERASE, &[&sources, &sequences, &erasure.rejected_requests])
+        .await?
+        .unwrap_or_default())
 }

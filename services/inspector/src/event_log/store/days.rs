@@ -17,7 +17,12 @@ hooks_core::statements! {
 pub const MAX_DAYS: i64 = 30;
 
 /// The days between `from` and `to` on which any of the sources has events, newest first.
-pub async fn days(db: &Connection, sources: &[String], from: Date, to: Date) -> Result<Vec<Day>, StoreError> {
+pub async fn days(
+    db: &Connection,
+    sources: &[String],
+    from: Date,
+    to: Date,
+) -> Result<Vec<Day>, StoreError> {
     // One extra day tells whether there is a next page.
     let limit = MAX_DAYS + 1;
     let rows = db.rows(DAYS, &[&sources, &from, &to, &limit]).await?;

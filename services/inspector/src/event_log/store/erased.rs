@@ -28,14 +28,28 @@ pub struct ErasedEvent {
 }
 
 /// None if the event does not exist or was not erased.
-pub async fn show(db: &Connection, source: &str, sequence: i64) -> Result<Option<ErasedEvent>, StoreError> {
-    let Some(day) = day_containing(db, source, sequence).await? else { return Ok(None) };
-    Ok(db.list(SHOW, &[&source, &sequence, &day.start(), &day.end()]).await?.pop())
+pub async fn show(
+    db: &Connection,
+    source: &str,
+    sequence: i64,
+) -> Result<Option<ErasedEvent>, StoreError> {
+    let Some(day) = day_containing(db, source, sequence).await? else {
+        return Ok(None);
+    };
+    Ok(db
+        .list(SHOW, &[&source, &sequence, &day.start(), &day.end()])
+        .await?
+        .pop())
 }
 
 /// Those of the events, each given by source and sequence, that were erased.
-pub async fn among(db: &Connection, events: &[(&str, i64)]) -> Result<HashSet<(String, i64)>, StoreError> {
+pub async fn among(
+    db: &Connection,
+    events: &[(&str, i64)],
+) -> Result<HashSet<(String, i64)>, StoreError> {
     let (sources, sequences): (Vec<&str>, Vec<i64>) = events.iter().copied().unzip();
     let rows = db.rows(AMONG, &[&sources, &sequences]).await?;
-    rows.iter().map(|row| Ok((row.try_get("source")?, row.try_get("sequence")?))).collect()
+    rows.iter()
+        .map(|row| Ok((row.try_get("source")?, row.try_get("sequence")?)))
+        .collect()
 }

@@ -61,7 +61,11 @@ pub struct EventRow {
 
 impl EventRow {
     pub fn position(&self) -> ListPosition {
-        ListPosition { at: self.received_at, source: self.source.clone(), sequence: self.sequence }
+        ListPosition {
+            at: self.received_at,
+            source: self.source.clone(),
+            sequence: self.sequence,
+        }
     }
 
     /// The provider's id, else the relay's event id.
@@ -87,7 +91,11 @@ impl ListPosition {
     /// Whether the list shows this event above the other one.
     pub fn is_before(&self, other: &Self) -> bool {
         let key = |position: &Self| {
-            (std::cmp::Reverse(position.at), position.source.clone(), std::cmp::Reverse(position.sequence))
+            (
+                std::cmp::Reverse(position.at),
+                position.source.clone(),
+                std::cmp::Reverse(position.sequence),
+            )
         };
         key(self) < key(other)
     }
@@ -129,7 +137,10 @@ pub async fn ranges(db: &Connection, filter: &DayFilter<'_>) -> Result<Vec<Range
         &day.end(),
     ];
     let ranges: Vec<Range> = db.list(RANGES, &params).await?;
-    Ok(ranges.into_iter().filter(|range| range.after < range.last).collect())
+    Ok(ranges
+        .into_iter()
+        .filter(|range| range.after < range.last)
+        .collect())
 }
 
 /// The newest events in these ranges of a day.
@@ -142,7 +153,12 @@ pub async fn list(
     let sources: Vec<&str> = ranges.iter().map(|range| range.source.as_str()).collect();
     let after: Vec<i64> = ranges.iter().map(|range| range.after).collect();
     let last: Vec<i64> = ranges.iter().map(|range| range.last).collect();
-    Ok(db.list(LIST, &[&sources, &after, &last, &day.start(), &day.end(), &limit]).await?)
+    Ok(db
+        .list(
+            LIST,
+            &[&sources, &after, &last, &day.start(), &day.end(), &limit],
+        )
+        .await?)
 }
 
 /// A candidate from the index, with the data to compare: headers, and the body if it was asked for.
@@ -159,7 +175,10 @@ pub struct Hit {
 
 impl Hit {
     /// The event as filters see it. `headers` are its decoded headers.
-    pub fn filter_input<'a>(&'a self, headers: &'a [hooks_core::event::Header]) -> hooks_filter::Event<'a> {
+    pub fn filter_input<'a>(
+        &'a self,
+        headers: &'a [hooks_core::event::Header],
+    ) -> hooks_filter::Event<'a> {
         hooks_filter::Event {
             event_type: self.row.event_type.as_deref(),
             method: &self.row.method,
@@ -184,10 +203,23 @@ pub async fn hits(
     if found.is_empty() {
         return Ok(Vec::new());
     }
-    let (sources, sequences): (Vec<&str>, Vec<i64>) =
-        found.iter().map(|(source, sequence)| (source.as_str(), sequence)).unzip();
+    let (sources, sequences): (Vec<&str>, Vec<i64>) = found
+        .iter()
+        .map(|(source, sequence)| (source.as_str(), sequence))
+        .unzip();
     Ok(db
-        .list(SEARCH, &[&sources, &sequences, &day.start(), &day.end(), &limit, &with_bodies, &HIT_BYTES])
+        .list(
+            SEARCH,
+            &[
+                &sources,
+                &sequences,
+                &day.start(),
+                &day.end(),
+                &limit,
+                &with_bodies,
+                &HIT_BYTES,
+            ],
+        )
         .await?)
 }
 
@@ -212,8 +244,20 @@ pub async fn show_on_day(
     day: Day,
     max_body_bytes: i64,
 ) -> Result<Option<(Event, i64)>, StoreError> {
-    let row = db.row(SHOW, &[&source, &sequence, &day.start(), &day.end(), &max_body_bytes]).await?;
-    row.map(|row| Ok((Event::try_from_row(&row)?, row.try_get("body_bytes")?))).transpose()
+    let row = db
+        .row(
+            SHOW,
+            &[
+                &source,
+                &sequence,
+                &day.start(),
+                &day.end(),
+                &max_body_bytes,
+            ],
+        )
+        .await?;
+    row.map(|row| Ok((Event::try_from_row(&row)?, row.try_get("body_bytes")?)))
+        .transpose()
 }
 
 /// The newest events of a day before a sequence, newest first. Stops when their bodies reach `bytes`.
@@ -225,7 +269,12 @@ pub async fn newest(
     limit: i64,
     bytes: i64,
 ) -> Result<Vec<Event>, StoreError> {
-    Ok(db.list(NEWEST, &[&source, &before, &day.start(), &day.end(), &limit, &bytes]).await?)
+    Ok(db
+        .list(
+            NEWEST,
+            &[&source, &before, &day.start(), &day.end(), &limit, &bytes],
+        )
+        .await?)
 }
 
 /// The body of an event, and its encoded headers, unless it was erased.
@@ -237,12 +286,19 @@ pub async fn body(
     let Some(day) = hooks_core::event_days::day_containing(db, source, sequence).await? else {
         return Ok(None);
     };
-    let row = db.row(BODY, &[&source, &sequence, &day.start(), &day.end()]).await?;
-    row.map(|row| Ok((row.try_get("body")?, row.try_get("headers")?))).transpose()
+    let row = db
+        .row(BODY, &[&source, &sequence, &day.start(), &day.end()])
+        .await?;
+    row.map(|row| Ok((row.try_get("body")?, row.try_get("headers")?)))
+        .transpose()
 }
 
 /// The duplicates of an event.
-pub async fn duplicates(db: &Connection, source: &str, sequence: i64) -> Result<Duplicates, StoreError> {
+pub async fn duplicates(
+    db: &Connection,
+    source: &str,
+    sequence: i64,
+) -> Result<Duplicates, StoreError> {
     Ok(duplicates::for_event(db, source, sequence).await?)
 }
 
@@ -256,9 +312,17 @@ pub async fn push_states(
     }
     let sources: Vec<&str> = rows.iter().map(|row| row.source.as_str()).collect();
     let sequences: Vec<i64> = rows.iter().map(|row| row.sequence).collect();
-    let read =
-        |row: &Row| Ok(((row.try_get("source")?, row.try_get("sequence")?), PushState::try_from_row(row)?));
-    db.rows(PUSH, &[&sources, &sequences]).await?.iter().map(read).collect()
+    let read = |row: &Row| {
+        Ok((
+            (row.try_get("source")?, row.try_get("sequence")?),
+            PushState::try_from_row(row)?,
+        ))
+    };
+    db.rows(PUSH, &[&sources, &sequences])
+        .await?
+        .iter()
+        .map(read)
+        .collect()
 }
 
 /// The events of a source after `sequence` and up to `last` that were received on `day` or the day before, oldest
@@ -271,5 +335,7 @@ pub async fn after(
     day: Day,
 ) -> Result<Vec<EventRow>, StoreError> {
     let from = day.start() - time::Duration::DAY;
-    Ok(db.list(AFTER, &[&source, &sequence, &last, &from, &day.end()]).await?)
+    Ok(db
+        .list(AFTER, &[&source, &sequence, &last, &from, &day.end()])
+        .await?)
 }

@@ -10,5 +10,11 @@ use hooks_core::db::Sql;
 
 /// The statements of this folder. Tests prepare each one and check its plan.
 pub fn statements() -> Vec<Sql> {
-    [days::STATEMENTS, erased::STATEMENTS, events::STATEMENTS, summaries::STATEMENTS].concat()
+    [
+        days::STATEMENTS,
+        erased::STATEMENTS,
+        events::STATEMENTS,
+        summaries::STATEMENTS,
+    ]
+    .concat()
 }

@@ -38,5 +38,17 @@ pub async fn read(
     let sources: Vec<&str> = events.iter().map(|event| event.source).collect();
     let sequences: Vec<i64> = events.iter().map(|event| event.sequence).collect();
     let with_body: Vec<bool> = events.iter().map(|event| event.with_body).collect();
-    Ok(db.list(READ, &[&sources, &sequences, &with_body, &day.start(), &day.end(), &max_body_bytes]).await?)
+    Ok(db
+        .list(
+            READ,
+            &[
+                &sources,
+                &sequences,
+                &with_body,
+                &day.start(),
+                &day.end(),
+                &max_body_bytes,
+            ],
+        )
+        .await?)
 }

@@ -53,18 +53,45 @@ pub enum Show {
 }
 
 impl Show {
-    fn text(self, context: &RequestContext, row: &EventRow, push: &PushState, titles: &Titles) -> String {
+    fn text(
+        self,
+        context: &RequestContext,
+        row: &EventRow,
+        push: &PushState,
+        titles: &Titles,
+    ) -> String {
         match self {
-            Self::Json => serde_json::to_string(&summary(context, row, push.clone())).unwrap_or_default(),
+            Self::Json => {
+                serde_json::to_string(&summary(context, row, push.clone())).unwrap_or_default()
+            }
             Self::Row(show) => show(context, row, push, titles),
         }
     }
 }
 
-pub async fn live(context: RequestContext, Query(query): Query<LiveEventQuery>) -> Result<Response, Error> {
+pub async fn live(
+    context: RequestContext,
+    Query(query): Query<LiveEventQuery>,
+) -> Result<Response, Error> {
     // `stream_events` reads `after`, because an empty position differs from a missing one.
-    let LiveEventQuery { source, q, event_type, delivery_id, from, until, after: _ } = query;
-    let query = EventQuery { source, q, event_type, delivery_id, from, until, ..EventQuery::default() };
+    let LiveEventQuery {
+        source,
+        q,
+        event_type,
+        delivery_id,
+        from,
+        until,
+        after: _,
+    } = query;
+    let query = EventQuery {
+        source,
+        q,
+        event_type,
+        delivery_id,
+        from,
+        until,
+        ..EventQuery::default()
+    };
     let filter = event_filter(&context, query)?;
     stream_events(context, filter, Show::Json).await
 }
@@ -104,10 +131,17 @@ pub async fn stream_events(
 
 /// Where the stream starts. After a reconnect, `Last-Event-ID` is newer than the position in the URL.
 fn after(context: &RequestContext) -> Result<Option<Position>, Error> {
-    let header = context.incoming.header("last-event-id").map(|text| ("Last-Event-ID", text));
+    let header = context
+        .incoming
+        .header("last-event-id")
+        .map(|text| ("Last-Event-ID", text));
     let given = header.or_else(|| context.query.raw("after").map(|text| ("after", text)));
-    let Some((name, text)) = given else { return Ok(None) };
-    text.parse().map(Some).map_err(|error| Error::invalid(format!("{name}: {error}")))
+    let Some((name, text)) = given else {
+        return Ok(None);
+    };
+    text.parse()
+        .map(Some)
+        .map_err(|error| Error::invalid(format!("{name}: {error}")))
 }
 
 struct Followed {
@@ -137,11 +171,22 @@ struct Reader {
 impl Reader {
     /// Fetches the events between the client's position and the heads.
     async fn begin(&mut self, after: Option<Position>, heads: &[Head]) -> Result<(), Error> {
-        let heads: Vec<&Head> = heads.iter().filter(|head| self.concerns(&head.source)).collect();
-        let seen =
-            |head: &Head| after.as_ref().and_then(|after| after.get(&head.source)).unwrap_or(head.sequence);
-        self.position = Position::from_heads(heads.iter().map(|head| (head.source.as_str(), seen(head))));
-        let elsewhere: Vec<&Head> = heads.into_iter().filter(|head| seen(head) != head.sequence).collect();
+        let heads: Vec<&Head> = heads
+            .iter()
+            .filter(|head| self.concerns(&head.source))
+            .collect();
+        let seen = |head: &Head| {
+            after
+                .as_ref()
+                .and_then(|after| after.get(&head.source))
+                .unwrap_or(head.sequence)
+        };
+        self.position =
+            Position::from_heads(heads.iter().map(|head| (head.source.as_str(), seen(head))));
+        let elsewhere: Vec<&Head> = heads
+            .into_iter()
+            .filter(|head| seen(head) != head.sequence)
+            .collect();
         if elsewhere.is_empty() {
             return Ok(());
         }
@@ -149,10 +194,12 @@ impl Reader {
         for head in elsewhere {
             self.waiting.extend(since(&db, head, seen(head)).await?);
         }
-        self.waiting.make_contiguous().sort_by_key(|update| match update {
-            LiveUpdate::Event(row, _) => Some(row.received_at),
-            LiveUpdate::Jump { .. } => None,
-        });
+        self.waiting
+            .make_contiguous()
+            .sort_by_key(|update| match update {
+                LiveUpdate::Event(row, _) => Some(row.received_at),
+                LiveUpdate::Jump { .. } => None,
+            });
         Ok(())
     }
 
@@ -218,7 +265,8 @@ impl Reader {
             Ok(true) if read_at.elapsed() < MAX_WAIT => Some(self.received(&row).await),
             Ok(true) => {
                 let row =
-                    async { read_again(&*self.context.state.connection().await.ok()?, &row).await }.await;
+                    async { read_again(&*self.context.state.connection().await.ok()?, &row).await }
+                        .await;
                 Some(match row {
                     Some(row) => self.received(&row).await,
                     None => self.missed(),
@@ -243,7 +291,12 @@ impl Reader {
         match self.show {
             Show::Json => Ok(Titles::default()),
             Show::Row(_) => {
-                Titles::read(&*state.connection().await?, &state.schemes, &[row.position()]).await
+                Titles::read(
+                    &*state.connection().await?,
+                    &state.schemes,
+                    &[row.position()],
+                )
+                .await
             }
         }
     }
@@ -256,7 +309,11 @@ impl Reader {
         }
         let push = PushState::default();
         let text = self.show.text(&self.context, row, &push, &titles);
-        self.followed.push_back(Followed { row: row.clone(), push, until: Instant::now() + LOOK_FOR });
+        self.followed.push_back(Followed {
+            row: row.clone(),
+            push,
+            until: Instant::now() + LOOK_FOR,
+        });
         format!("event: received\nid: {}\ndata: {text}\n\n", self.position)
     }
 
@@ -270,9 +327,9 @@ impl Reader {
     async fn is_still_allowed(&self) -> bool {
         let caller = &self.context.caller;
         match accounts::again(&self.context.state, caller).await {
-            Ok(now) => {
-                now.is_some_and(|now| now.may_read() && now.visible_sources() == caller.visible_sources())
-            }
+            Ok(now) => now.is_some_and(|now| {
+                now.may_read() && now.visible_sources() == caller.visible_sources()
+            }),
             Err(_) => true,
         }
     }
@@ -285,39 +342,66 @@ impl Reader {
         if !plain || filter.search.is_empty() {
             return Ok(plain);
         }
-        let has_words =
-            row.erased_at.is_none() && filter.search.has_words(&row.ids(), row.event_type.as_deref());
+        let has_words = row.erased_at.is_none()
+            && filter
+                .search
+                .has_words(&row.ids(), row.event_type.as_deref());
         if !has_words || !filter.search.needs_event() {
             return Ok(has_words);
         }
         let db = self.context.state.connection().await?;
         let day = Day::containing(row.received_at);
-        let max_body_bytes = if filter.search.needs_body() { i64::MAX } else { 0 };
-        let found = events::show_on_day(&db, &row.source, row.sequence, day, max_body_bytes).await?;
-        let (Some((event, _)), filter, row) = (found, filter.clone(), row.clone()) else { return Ok(false) };
+        let max_body_bytes = if filter.search.needs_body() {
+            i64::MAX
+        } else {
+            0
+        };
+        let found =
+            events::show_on_day(&db, &row.source, row.sequence, day, max_body_bytes).await?;
+        let (Some((event, _)), filter, row) = (found, filter.clone(), row.clone()) else {
+            return Ok(false);
+        };
         // Parsing a large body takes a while, which must not hold up other requests.
-        let matches = tokio::task::spawn_blocking(move || filter.matches(&row, &filter_input(&event)));
+        let matches =
+            tokio::task::spawn_blocking(move || filter.matches(&row, &filter_input(&event)));
         Ok(matches.await.unwrap_or(false))
     }
 
     /// Messages for events whose deliveries have changed. If the database does not respond, the next check catches up.
     async fn changes(&mut self) -> String {
-        let rows: Vec<EventRow> = self.followed.iter().map(|followed| followed.row.clone()).collect();
-        let Ok(db) = self.context.state.connection().await else { return String::new() };
-        let Ok(mut states) = events::push_states(&db, &rows).await else { return String::new() };
-        let keys: Vec<_> = rows.iter().map(|row| (row.source.as_str(), row.sequence)).collect();
-        let Ok(erased) = erased::among(&db, &keys).await else { return String::new() };
+        let rows: Vec<EventRow> = self
+            .followed
+            .iter()
+            .map(|followed| followed.row.clone())
+            .collect();
+        let Ok(db) = self.context.state.connection().await else {
+            return String::new();
+        };
+        let Ok(mut states) = events::push_states(&db, &rows).await else {
+            return String::new();
+        };
+        let keys: Vec<_> = rows
+            .iter()
+            .map(|row| (row.source.as_str(), row.sequence))
+            .collect();
+        let Ok(erased) = erased::among(&db, &keys).await else {
+            return String::new();
+        };
         let mut text = String::new();
         for followed in &mut self.followed {
             let key = (followed.row.source.clone(), followed.row.sequence);
             let push = states.remove(&key).unwrap_or_default();
             let was_erased = followed.row.erased_at.is_none() && erased.contains(&key);
             if was_erased {
-                let Some(row) = read_again(&db, &followed.row).await else { continue };
+                let Some(row) = read_again(&db, &followed.row).await else {
+                    continue;
+                };
                 followed.row = row;
             }
             if was_erased || push != followed.push {
-                let row = self.show.text(&self.context, &followed.row, &push, &Titles::default());
+                let row = self
+                    .show
+                    .text(&self.context, &followed.row, &push, &Titles::default());
                 text.push_str(&format!("event: changed\ndata: {row}\n\n"));
                 followed.push = push;
             }
@@ -331,5 +415,8 @@ impl Reader {
 /// The event as it is stored now. None if it is gone, or if the database does not respond.
 async fn read_again(db: &Connection, row: &EventRow) -> Option<EventRow> {
     let day = Day::containing(row.received_at);
-    events::after(db, &row.source, row.sequence - 1, row.sequence, day).await.ok()?.pop()
+    events::after(db, &row.source, row.sequence - 1, row.sequence, day)
+        .await
+        .ok()?
+        .pop()
 }

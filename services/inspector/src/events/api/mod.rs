@@ -13,8 +13,8 @@ use crate::{event_log, push, sources};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hooks_api::events::{
-    CompletionQuery, Completions, EventDetail, EventQuery, EventSummary, ExcludedSubscription, Header,
-    PushState, ReplayResult, ReplayTargets,
+    CompletionQuery, Completions, EventDetail, EventQuery, EventSummary, ExcludedSubscription,
+    Header, PushState, ReplayResult, ReplayTargets,
 };
 use hooks_api::push::Delivery;
 use hooks_api::{Page, Timestamp};
@@ -50,7 +50,8 @@ pub fn summary(context: &RequestContext, row: &EventRow, push: PushState) -> Eve
 
 /// Builds the filter from the query parameters. Pages and API use the same names.
 pub fn event_filter(context: &RequestContext, query: EventQuery) -> Result<EventFilter, Error> {
-    let search = Search::parse(query.q.as_deref().unwrap_or_default()).map_err(|error| error.within("q"))?;
+    let search =
+        Search::parse(query.q.as_deref().unwrap_or_default()).map_err(|error| error.within("q"))?;
     let words = [query.event_type, query.delivery_id].into_iter().flatten();
     Ok(EventFilter {
         source: query.source,
@@ -67,15 +68,25 @@ pub fn event_filter(context: &RequestContext, query: EventQuery) -> Result<Event
 
 /// The cursor of a position in the list.
 pub fn cursor_key(position: &ListPosition) -> (i128, &str, i64) {
-    (position.at.unix_timestamp_nanos(), &position.source, position.sequence)
+    (
+        position.at.unix_timestamp_nanos(),
+        &position.source,
+        position.sequence,
+    )
 }
 
 pub fn parse_cursor_key(key: Option<(i128, String, i64)>) -> Result<Option<ListPosition>, Error> {
-    let Some((nanos, source, sequence)) = key else { return Ok(None) };
+    let Some((nanos, source, sequence)) = key else {
+        return Ok(None);
+    };
     let at = OffsetDateTime::from_unix_timestamp_nanos(nanos).ok();
     let at = at.filter(|at| (1970..=9999).contains(&at.year()) && !source.contains('\0'));
     let at = at.ok_or(Error::invalid("cursor: must come from a `next` link"))?;
-    Ok(Some(ListPosition { at, source, sequence }))
+    Ok(Some(ListPosition {
+        at,
+        source,
+        sequence,
+    }))
 }
 
 pub async fn list(
@@ -95,19 +106,29 @@ pub async fn list(
     } else {
         Titles::default()
     };
-    let next = page.next.as_ref().map(|position| paging::link(&context, &cursor_key(position)));
+    let next = page
+        .next
+        .as_ref()
+        .map(|position| paging::link(&context, &cursor_key(position)));
     let items = page.rows.into_iter().map(|(row, push)| EventSummary {
         summary: titles.get(&row.source, row.sequence).map(Title::text),
         ..summary(&context, &row, push)
     });
-    Ok(Json(Page { items: items.collect(), next }))
+    Ok(Json(Page {
+        items: items.collect(),
+        next,
+    }))
 }
 
 pub async fn completions(
     context: RequestContext,
     Query(query): Query<CompletionQuery>,
 ) -> Result<Json<Completions>, Error> {
-    let filter = EventFilter { source: query.source, without_system: true, ..EventFilter::default() };
+    let filter = EventFilter {
+        source: query.source,
+        without_system: true,
+        ..EventFilter::default()
+    };
     let db = context.reader().await?;
     let mut sources = sources::visible_sources(&db, &context.caller.visible_sources()).await?;
     sources.retain(|source| filter.covers(source));
@@ -118,7 +139,13 @@ pub async fn completions(
 
 /// The event of this path, and the size of its body.
 pub async fn find(context: &RequestContext, max_body_bytes: i64) -> Result<(Event, i64), Error> {
-    find_one(context, context.param("source"), context.sequence()?, max_body_bytes).await
+    find_one(
+        context,
+        context.param("source"),
+        context.sequence()?,
+        max_body_bytes,
+    )
+    .await
 }
 
 /// Returns an event and the size of its body. Events that the caller may not see are reported as missing.
@@ -132,7 +159,8 @@ pub async fn find_one(
         return Err(Error::NotFound("event"));
     }
     let found =
-        event_log::store::events::show(&*context.reader().await?, source, sequence, max_body_bytes).await?;
+        event_log::store::events::show(&*context.reader().await?, source, sequence, max_body_bytes)
+            .await?;
     match found {
         Some(found) => Ok(found),
         None => Err(missing(context, source, sequence).await),
@@ -142,7 +170,10 @@ pub async fn find_one(
 /// The reason why an event that the caller may see was not found.
 async fn missing(context: &RequestContext, source: &str, sequence: i64) -> Error {
     let erased = find_erased(context, source, sequence).await;
-    erased.err().unwrap_or_else(|| Error::EventErased { source_name: source.to_owned(), sequence })
+    erased.err().unwrap_or_else(|| Error::EventErased {
+        source_name: source.to_owned(),
+        sequence,
+    })
 }
 
 /// What remains of an event after [`Error::EventErased`], which has checked the caller's access.
@@ -151,30 +182,43 @@ pub async fn find_erased(
     source: &str,
     sequence: i64,
 ) -> Result<ErasedEvent, Error> {
-    erased::show(&*context.reader().await?, source, sequence).await?.ok_or(Error::NotFound("event"))
+    erased::show(&*context.reader().await?, source, sequence)
+        .await?
+        .ok_or(Error::NotFound("event"))
 }
 
 pub async fn show(context: RequestContext) -> Result<Json<EventDetail>, Error> {
     let (event, body_bytes, erased_at) = match find(&context, MAX_INLINE_BODY).await {
         Ok((event, body_bytes)) => (event, body_bytes, None),
-        Err(Error::EventErased { source_name, sequence }) => {
+        Err(Error::EventErased {
+            source_name,
+            sequence,
+        }) => {
             let erased = find_erased(&context, &source_name, sequence).await?;
             (erased.event, 0, Some(Timestamp(erased.erased_at)))
         }
         Err(error) => return Err(error),
     };
     let db = context.connection().await?;
-    let deliveries = push::store::deliveries::ids_by_event(&db, &event.source, event.sequence).await?;
+    let deliveries =
+        push::store::deliveries::ids_by_event(&db, &event.source, event.sequence).await?;
     let deliveries = push::store::deliveries::by_ids(&db, &deliveries).await?;
     let excluded = match erased_at {
         None => excluded(&db, &event, body_bytes, &deliveries).await?,
         Some(_) => Vec::new(),
     };
     let listeners = sources::store::listeners::listeners(&db, Some(&event.source)).await?;
-    let duplicates = event_log::store::events::duplicates(&db, &event.source, event.sequence).await?;
+    let duplicates =
+        event_log::store::events::duplicates(&db, &event.source, event.sequence).await?;
     let schemes = &context.state.schemes;
-    let headers = schemes.shown_headers(&event.source, &event.target, &event.headers).into_iter();
-    let headers = headers.map(|(name, value)| Header { masked: value.contains(MASK), name, value });
+    let headers = schemes
+        .shown_headers(&event.source, &event.target, &event.headers)
+        .into_iter();
+    let headers = headers.map(|(name, value)| Header {
+        masked: value.contains(MASK),
+        name,
+        value,
+    });
     let view = EventDetail {
         headers: headers.collect(),
         path: schemes.shown_target(&event.source, &event.target),
@@ -191,7 +235,10 @@ pub async fn show(context: RequestContext) -> Result<Json<EventDetail>, Error> {
         deliveries,
         excluded,
         duplicates,
-        listeners_past: listeners.iter().filter(|listener| listener.cursor >= event.sequence).count() as i64,
+        listeners_past: listeners
+            .iter()
+            .filter(|listener| listener.cursor >= event.sequence)
+            .count() as i64,
         sequence: event.sequence,
         event_id: event.event_id,
         event_type: event.event_type,
@@ -209,8 +256,11 @@ async fn excluded(
     deliveries: &[Delivery],
 ) -> Result<Vec<ExcludedSubscription>, Error> {
     let mut without = push::subscriptions::list(db, Some(&event.source)).await?;
-    without
-        .retain(|subscription| deliveries.iter().all(|delivery| delivery.subscription_id != subscription.id));
+    without.retain(|subscription| {
+        deliveries
+            .iter()
+            .all(|delivery| delivery.subscription_id != subscription.id)
+    });
     let exclusions = push::filter::stored_exclusions(db, event, body_bytes, &without).await?;
     let excluded = without.into_iter().filter_map(|subscription| {
         Some(ExcludedSubscription {
@@ -228,9 +278,15 @@ pub async fn body(context: RequestContext) -> Result<Response, Error> {
     if !context.caller.visible_sources().covers(&source) || source.contains('\0') {
         return Err(Error::NotFound("event"));
     }
-    let found = event_log::store::events::body(&*context.reader().await?, &source, sequence).await?;
-    let Some((body, _)) = found else { return Err(missing(&context, &source, sequence).await) };
-    let name = format!("attachment; filename=\"{}-{sequence}.bin\"", file_name(&source));
+    let found =
+        event_log::store::events::body(&*context.reader().await?, &source, sequence).await?;
+    let Some((body, _)) = found else {
+        return Err(missing(&context, &source, sequence).await);
+    };
+    let name = format!(
+        "attachment; filename=\"{}-{sequence}.bin\"",
+        file_name(&source)
+    );
     Ok(Response::new(200, "application/octet-stream", body)
         .with("Content-Disposition", name)
         .with("Content-Security-Policy", "default-src 'none'; sandbox"))
@@ -238,7 +294,16 @@ pub async fn body(context: RequestContext) -> Result<Response, Error> {
 
 /// Configured source names are safe in a file name, but the log may contain others.
 fn file_name(source: &str) -> String {
-    source.chars().map(|c| if c.is_ascii_alphanumeric() || "-_.".contains(c) { c } else { '_' }).collect()
+    source
+        .chars()
+        .map(|c| {
+            if c.is_ascii_alphanumeric() || "-_.".contains(c) {
+                c
+            } else {
+                '_'
+            }
+        })
+        .collect()
 }
 
 /// The media type of the body in lower case, without parameters.
@@ -253,5 +318,7 @@ pub async fn replay(
     Json(targets): Json<ReplayTargets>,
 ) -> Result<Json<ReplayResult>, Error> {
     let (source, sequence) = (context.param("source").to_owned(), context.sequence()?);
-    Ok(Json(crate::events::replay::replay(&context, &source, sequence, &targets).await?))
+    Ok(Json(
+        crate::events::replay::replay(&context, &source, sequence, &targets).await?,
+    ))
 }

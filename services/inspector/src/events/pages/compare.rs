@@ -43,7 +43,9 @@ fn compare(old: Vec<Named>, new: Vec<Named>) -> Comparison {
         }
     }
     let gone = old.into_iter().filter(|(name, _)| known.contains_key(name));
-    found.different.extend(gone.map(|(name, value)| (name, Some(value), None)));
+    found
+        .different
+        .extend(gone.map(|(name, value)| (name, Some(value), None)));
     found
 }
 
@@ -53,10 +55,15 @@ fn flatten(path: &str, value: &Json<'_>, out: &mut Vec<Named>) {
         _ if out.len() >= MAX_FIELDS => {}
         Json::Object(members) if !members.is_empty() => {
             let dot = if path.is_empty() { "" } else { "." };
-            members.iter().for_each(|(name, value)| flatten(&format!("{path}{dot}{name}"), value, out));
+            members
+                .iter()
+                .for_each(|(name, value)| flatten(&format!("{path}{dot}{name}"), value, out));
         }
         Json::Array(items) if !items.is_empty() => {
-            items.iter().enumerate().for_each(|(at, value)| flatten(&format!("{path}[{at}]"), value, out));
+            items
+                .iter()
+                .enumerate()
+                .for_each(|(at, value)| flatten(&format!("{path}[{at}]"), value, out));
         }
         scalar => out.push((path.to_owned(), scalar.line())),
     }
@@ -69,7 +76,9 @@ fn payload(event: &Event, body_bytes: i64) -> Vec<Named> {
         fields = numbered(fields.into_iter());
     } else if content_type(event) == "application/x-www-form-urlencoded" {
         let pairs = url::form_urlencoded::parse(&event.body).take(MAX_FIELDS);
-        fields.extend(numbered(pairs.map(|(name, value)| (name.into_owned(), value.into_owned()))));
+        fields.extend(numbered(
+            pairs.map(|(name, value)| (name.into_owned(), value.into_owned())),
+        ));
     } else {
         fields.push(("size".to_owned(), format!("{} bytes", grouped(body_bytes))));
         fields.push(("SHA-256".to_owned(), hex::encode(&event.body_sha256)));
@@ -78,17 +87,30 @@ fn payload(event: &Event, body_bytes: i64) -> Vec<Named> {
 }
 
 fn headers(context: &RequestContext, event: &Event) -> Vec<Named> {
-    let shown = context.state.schemes.shown_headers(&event.source, &event.target, &event.headers).into_iter();
+    let shown = context
+        .state
+        .schemes
+        .shown_headers(&event.source, &event.target, &event.headers)
+        .into_iter();
     numbered(shown.map(|(name, value)| (name.to_ascii_lowercase(), value)))
 }
 
 /// Tells repeated names apart.
 fn numbered(fields: impl Iterator<Item = Named>) -> Vec<Named> {
     let mut seen: HashMap<String, usize> = HashMap::new();
-    let name = |name: String, n: usize| if n == 1 { name } else { format!("{name} ({n})") };
+    let name = |name: String, n: usize| {
+        if n == 1 {
+            name
+        } else {
+            format!("{name} ({n})")
+        }
+    };
     fields
         .map(|(field, value)| {
-            let n = seen.entry(field.clone()).and_modify(|n| *n += 1).or_insert(1);
+            let n = seen
+                .entry(field.clone())
+                .and_modify(|n| *n += 1)
+                .or_insert(1);
             (name(field, *n), value)
         })
         .collect()
@@ -99,7 +121,9 @@ async fn previous(context: &RequestContext, event: &Event) -> Result<Option<(Str
     let kind = event.event_type.clone();
     let filter = EventFilter {
         source: Some(event.source.clone()),
-        search: kind.iter().fold(Search::default(), |search, kind| search.and(kind)),
+        search: kind
+            .iter()
+            .fold(Search::default(), |search, kind| search.and(kind)),
         behind: Some(ListPosition {
             at: event.received_at,
             source: event.source.clone(),
@@ -108,7 +132,12 @@ async fn previous(context: &RequestContext, event: &Event) -> Result<Option<(Str
         limit: 50,
         ..EventFilter::default()
     };
-    let page = list(&*context.reader().await?, &context.caller.visible_sources(), &filter).await?;
+    let page = list(
+        &*context.reader().await?,
+        &context.caller.visible_sources(),
+        &filter,
+    )
+    .await?;
     let same = page
         .rows
         .into_iter()
@@ -124,7 +153,10 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
         // A number is an event of the same source.
         Some(text) => {
             let (source, sequence) = text.rsplit_once('/').unwrap_or((&event.source, text));
-            let sequence = sequence.trim_start_matches('#').parse().map_err(|_| Error::NotFound("event"))?;
+            let sequence = sequence
+                .trim_start_matches('#')
+                .parse()
+                .map_err(|_| Error::NotFound("event"))?;
             Some((source.to_owned(), sequence))
         }
         None => previous(&context, &event).await?,
@@ -177,7 +209,11 @@ fn label(event: &Event) -> String {
 
 fn apart(event: &Event, old: &Event) -> String {
     let seconds = (event.received_at - old.received_at).as_seconds_f64();
-    format!("{} {}", duration(seconds.abs()), if seconds < 0.0 { "later" } else { "earlier" })
+    format!(
+        "{} {}",
+        duration(seconds.abs()),
+        if seconds < 0.0 { "later" } else { "earlier" }
+    )
 }
 
 fn cut(value: &str) -> String {
@@ -188,7 +224,8 @@ fn cut(value: &str) -> String {
 }
 
 fn table(found: &Comparison) -> Markup {
-    let value = |value: &Option<String>| html! { @if let Some(value) = value { code { (cut(value)) } } };
+    let value =
+        |value: &Option<String>| html! { @if let Some(value) = value { code { (cut(value)) } } };
     html! {
         @if found.different.is_empty() { p.faint { "No differences." } }
         @else { div.card.scroll { table.rows.compared {
@@ -227,9 +264,16 @@ pub async fn pick(context: RequestContext) -> Result<Response, Error> {
     let [(old_source, old), (source, sequence)] = ids.as_slice() else {
         return Err(Error::invalid("select two events to compare"));
     };
-    let with = if old_source == source { old.to_string() } else { format!("{old_source}/{old}") };
+    let with = if old_source == source {
+        old.to_string()
+    } else {
+        format!("{old_source}/{old}")
+    };
     let query = crate::http::Pairs::from_slice(&[("with", &with)]);
-    Ok(Response::see(format!("{}/compare?{query}", event_path(source, *sequence, ""))))
+    Ok(Response::see(format!(
+        "{}/compare?{query}",
+        event_path(source, *sequence, "")
+    )))
 }
 
 #[cfg(test)]
@@ -238,7 +282,11 @@ mod tests {
 
     fn fields(value: serde_json::Value) -> Vec<Named> {
         let mut fields = Vec::new();
-        flatten("", &Json::parse(value.to_string().as_bytes()).expect("JSON"), &mut fields);
+        flatten(
+            "",
+            &Json::parse(value.to_string().as_bytes()).expect("JSON"),
+            &mut fields,
+        );
         fields
     }
 
@@ -252,7 +300,11 @@ mod tests {
         });
         let found = compare(fields(old), fields(new));
         let row = |name: &str, old: Option<&str>, new: Option<&str>| {
-            (name.to_owned(), old.map(str::to_owned), new.map(str::to_owned))
+            (
+                name.to_owned(),
+                old.map(str::to_owned),
+                new.map(str::to_owned),
+            )
         };
         assert_eq!(
             found.different,
@@ -269,9 +321,20 @@ mod tests {
     #[test]
     fn repeated_headers_are_compared_one_by_one() {
         let many = |values: [&str; 2]| {
-            numbered(values.iter().map(|value| ("x-one".to_owned(), (*value).to_owned())))
+            numbered(
+                values
+                    .iter()
+                    .map(|value| ("x-one".to_owned(), (*value).to_owned())),
+            )
         };
         let found = compare(many(["1", "2"]), many(["1", "3"]));
-        assert_eq!(found.different, [("x-one (2)".to_owned(), Some("2".to_owned()), Some("3".to_owned()))]);
+        assert_eq!(
+            found.different,
+            [(
+                "x-one (2)".to_owned(),
+                Some("2".to_owned()),
+                Some("3".to_owned())
+            )]
+        );
     }
 }

@@ -9,7 +9,13 @@ use maud::{Markup, html};
 /// A longer body goes into the command as a file.
 const MAX_INLINE_BODY_BYTES: usize = 100_000;
 /// Headers that curl sets itself.
-const LEFT_OUT: [&str; 5] = ["host", "content-length", "connection", "transfer-encoding", "accept-encoding"];
+const LEFT_OUT: [&str; 5] = [
+    "host",
+    "content-length",
+    "connection",
+    "transfer-encoding",
+    "accept-encoding",
+];
 
 /// The command. A body that cannot be part of it has to be downloaded.
 pub fn show(context: &RequestContext, data: &EventData) -> Markup {
@@ -30,13 +36,19 @@ fn quote(text: &str) -> String {
 /// Leaves credentials out. Bodies that are long or not plain text are read from a file.
 fn command(context: &RequestContext, event: &Event, is_whole: bool) -> (String, bool) {
     let mut out = format!("curl -X {}", event.method);
-    for (name, value) in context.state.schemes.shown_headers(&event.source, &event.target, &event.headers) {
+    for (name, value) in
+        context
+            .state
+            .schemes
+            .shown_headers(&event.source, &event.target, &event.headers)
+    {
         if !value.contains(MASK) && !LEFT_OUT.contains(&name.to_ascii_lowercase().as_str()) {
             out.push_str(&format!(" \\\n  -H {}", quote(&format!("{name}: {value}"))));
         }
     }
     let text = std::str::from_utf8(&event.body).ok();
-    let text = text.filter(|text| is_whole && text.len() < MAX_INLINE_BODY_BYTES && !text.contains('\0'));
+    let text =
+        text.filter(|text| is_whole && text.len() < MAX_INLINE_BODY_BYTES && !text.contains('\0'));
     match text {
         Some("") => {}
         // With `--data-binary`, a body such as `@/etc/passwd` would name a local file.

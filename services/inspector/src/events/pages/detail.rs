@@ -15,7 +15,10 @@ use maud::{Markup, html};
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let data = match EventData::read(&context).await {
-        Err(Error::EventErased { source_name, sequence }) => {
+        Err(Error::EventErased {
+            source_name,
+            sequence,
+        }) => {
             return super::erased::show(&context, &source_name, sequence).await;
         }
         data => data?,
@@ -73,8 +76,14 @@ fn about(context: &RequestContext, data: &EventData, title: &Title) -> Markup {
 
 fn facts(context: &RequestContext, data: &EventData) -> Markup {
     let event = &data.event;
-    let request =
-        format!("{} {}", event.method, context.state.schemes.shown_target(&event.source, &event.target));
+    let request = format!(
+        "{} {}",
+        event.method,
+        context
+            .state
+            .schemes
+            .shown_target(&event.source, &event.target)
+    );
     html! { div.card { dl.facts {
         dt { "Event id" } dd { (copyable("event-id", &event.event_id)) }
         dt { "Provider's id" } dd { (copyable("provider-id", event.delivery_id())) }
@@ -119,5 +128,6 @@ pub async fn raw(context: RequestContext) -> Result<Response, Error> {
     if !crate::ui::body::is_image(&kind) {
         return crate::events::api::body(context).await;
     }
-    Ok(Response::new(200, &kind, event.body).with("Content-Security-Policy", "default-src 'none'; sandbox"))
+    Ok(Response::new(200, &kind, event.body)
+        .with("Content-Security-Policy", "default-src 'none'; sandbox"))
 }

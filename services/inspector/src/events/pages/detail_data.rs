@@ -50,31 +50,44 @@ impl EventData {
         let ids = push::store::deliveries::ids_by_event(&db, source, sequence).await?;
         let subscriptions = subscriptions::list(&db, Some(source)).await?;
         let listeners = sources::store::listeners::listeners(&db, Some(source)).await?;
-        let had_listener = sources::store::listeners::had_listener(&db, source, event.received_at).await?;
+        let had_listener =
+            sources::store::listeners::had_listener(&db, source, event.received_at).await?;
         let duplicates = event_log::store::events::duplicates(&db, source, sequence).await?;
-        let subjects: Vec<String> =
-            ids.iter().map(DeliveryId::to_string).chain([format!("{source}/{sequence}")]).collect();
+        let subjects: Vec<String> = ids
+            .iter()
+            .map(DeliveryId::to_string)
+            .chain([format!("{source}/{sequence}")])
+            .collect();
         let actions = match context.caller.is_admin() {
             true => audit::store::entries::by_subjects(&db, &subjects).await?,
             false => Vec::new(),
         };
         let deliveries = details(context, &db, &ids).await?;
         let has_it = |id: &SubscriptionId| {
-            deliveries.iter().any(|detail: &DeliveryDetail| detail.delivery.subscription_id == *id)
+            deliveries
+                .iter()
+                .any(|detail: &DeliveryDetail| detail.delivery.subscription_id == *id)
         };
-        let without: Vec<Subscription> =
-            subscriptions.iter().filter(|subscription| !has_it(&subscription.id)).cloned().collect();
+        let without: Vec<Subscription> = subscriptions
+            .iter()
+            .filter(|subscription| !has_it(&subscription.id))
+            .cloned()
+            .collect();
         let mut excluded = stored_exclusions(&db, &event, body_bytes, &subscriptions).await?;
         let excluding = excluded.keys().cloned().collect();
         let behind = without.iter().filter(|subscription| {
             subscription.cursor < sequence && !excluded.contains_key(&subscription.id)
         });
         let behind: Vec<Subscription> = behind.cloned().collect();
-        let status = if behind.is_empty() { Vec::new() } else { status::read(&db, &behind).await? };
+        let status = if behind.is_empty() {
+            Vec::new()
+        } else {
+            status::read(&db, &behind).await?
+        };
         let ahead = behind.into_iter().zip(status).collect();
-        let filtered = without
-            .iter()
-            .filter_map(|subscription| Some((subscription.clone(), excluded.remove(&subscription.id)?)));
+        let filtered = without.iter().filter_map(|subscription| {
+            Some((subscription.clone(), excluded.remove(&subscription.id)?))
+        });
         let filtered = filtered.collect();
         let is_body_masked = context.state.schemes.mask_body(&mut event);
         Ok(Self {
@@ -97,14 +110,18 @@ impl EventData {
     /// not known.
     pub fn targeted_listeners(&self) -> impl Iterator<Item = &Listener> {
         let event = &self.event;
-        self.listeners
-            .iter()
-            .filter(|listener| listener.cursor < event.sequence || listener.since.0 <= event.received_at)
+        self.listeners.iter().filter(|listener| {
+            listener.cursor < event.sequence || listener.since.0 <= event.received_at
+        })
     }
 
     /// Seconds until the page refreshes the event's status.
     pub fn refresh_seconds(&self) -> i32 {
         let is_open = |detail: &DeliveryDetail| !detail.delivery.state.is_final();
-        if !self.ahead.is_empty() || self.deliveries.iter().any(is_open) { 2 } else { 15 }
+        if !self.ahead.is_empty() || self.deliveries.iter().any(is_open) {
+            2
+        } else {
+            15
+        }
     }
 }

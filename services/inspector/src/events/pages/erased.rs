@@ -14,7 +14,11 @@ use crate::ui::links::event_name;
 use crate::ui::words::{Tone, exact, full, full_or, when};
 use maud::html;
 
-pub async fn show(context: &RequestContext, source: &str, sequence: i64) -> Result<Response, Error> {
+pub async fn show(
+    context: &RequestContext,
+    source: &str,
+    sequence: i64,
+) -> Result<Response, Error> {
     let ErasedEvent { event, erased_at } = find_erased(context, source, sequence).await?;
     let deliveries = {
         let db = context.connection().await?;

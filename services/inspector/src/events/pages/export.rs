@@ -21,18 +21,32 @@ const CHUNK_BYTES: i64 = 4 << 20;
 pub async fn download(context: RequestContext) -> Result<Response, Error> {
     let filter = parse_filter(&context, &context.query, PAGE_EVENTS)?;
     let runtime = context.state.runtime.clone();
-    let export = Export { context, filter, listed: Vec::new(), has_more: true, endings: Endings::default() };
+    let export = Export {
+        context,
+        filter,
+        listed: Vec::new(),
+        has_more: true,
+        endings: Endings::default(),
+    };
     // Statements run on the runtime that owns the connections.
     let chunks = stream::try_unfold(Some(export), move |export| {
         let step = export.map(|export| runtime.spawn(export.step()));
         async move {
             let Some(step) = step else { return Ok(None) };
-            step.await?.map(Some).map_err(|error| std::io::Error::other(error.to_string()))
+            step.await?
+                .map(Some)
+                .map_err(|error| std::io::Error::other(error.to_string()))
         }
     });
-    Ok(Response::stream(MEDIA_TYPE, chunks.try_filter(|chunk| ready(!chunk.is_empty())))
-        .with("Content-Disposition", "attachment; filename=\"events.jsonl\"")
-        .with("X-Accel-Buffering", "no"))
+    Ok(Response::stream(
+        MEDIA_TYPE,
+        chunks.try_filter(|chunk| ready(!chunk.is_empty())),
+    )
+    .with(
+        "Content-Disposition",
+        "attachment; filename=\"events.jsonl\"",
+    )
+    .with("X-Accel-Buffering", "no"))
 }
 
 struct Export {
@@ -63,9 +77,13 @@ impl Export {
     async fn check_access(&self) -> Result<(), Error> {
         let caller = &self.context.caller;
         let now = accounts::again(&self.context.state, caller).await?;
-        let is_same =
-            now.is_some_and(|now| now.may_read() && now.visible_sources() == caller.visible_sources());
-        if is_same { Ok(()) } else { Err(Error::Unauthorized) }
+        let is_same = now
+            .is_some_and(|now| now.may_read() && now.visible_sources() == caller.visible_sources());
+        if is_same {
+            Ok(())
+        } else {
+            Err(Error::Unauthorized)
+        }
     }
 
     async fn read_page(&mut self) -> Result<(), Error> {
@@ -83,8 +101,10 @@ impl Export {
             bytes += row.body_bytes;
             bytes > CHUNK_BYTES
         });
-        let rows: Vec<EventRow> =
-            self.listed.drain(..last.map_or(self.listed.len(), |last| last + 1)).collect();
+        let rows: Vec<EventRow> = self
+            .listed
+            .drain(..last.map_or(self.listed.len(), |last| last + 1))
+            .collect();
         let db = self.context.reader().await?;
         let mut reads = Vec::new();
         for row in &rows {
@@ -100,7 +120,10 @@ impl Export {
         // Erased events are not found, nor are those that retention has deleted since they were listed.
         for (event, _) in try_join_all(reads).await?.into_iter().flatten() {
             chunk.extend(self.endings.before_line());
-            chunk.extend(open_line(&event, &self.context.state.schemes.locations(&event.source)));
+            chunk.extend(open_line(
+                &event,
+                &self.context.state.schemes.locations(&event.source),
+            ));
         }
         Ok(chunk)
     }

@@ -28,20 +28,32 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
     let db = context.reader().await?;
     let visible = context.caller.visible_sources();
     let heads = visible_heads(&context, &db).await?;
-    if let Some(path) = context.query.get("q").and_then(|text| named_event(text, &heads)) {
+    if let Some(path) = context
+        .query
+        .get("q")
+        .and_then(|text| named_event(text, &heads))
+    {
         return Ok(Response::see(path));
     }
     let query = context.query.only(&EVENT_FILTERS);
     let (found, error_text) = match parse_filter(&context, &query, ROWS) {
         Ok(filter) => {
-            let filter = EventFilter { behind: parse_cursor_key(paging::cursor(&context)?)?, ..filter };
+            let filter = EventFilter {
+                behind: parse_cursor_key(paging::cursor(&context)?)?,
+                ..filter
+            };
             (Some(read(&db, &visible, &filter).await?), None)
         }
         Err(error) => (None, Some(error.to_string())),
     };
     let next = found.as_ref().and_then(|page| page.next.as_ref());
     let next = next.map(|position| paging::link(&context, &cursor_key(position)));
-    let titles = titles(&context, &db, found.as_ref().unwrap_or(&FoundEvents::default())).await?;
+    let titles = titles(
+        &context,
+        &db,
+        found.as_ref().unwrap_or(&FoundEvents::default()),
+    )
+    .await?;
     let live = LiveStream::new(&context, &heads, context.query.has("cursor"));
     let sources: Vec<&str> = heads.iter().map(|head| head.source.as_str()).collect();
     let content = html! {
@@ -95,11 +107,23 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
 /// Read the heads before the rows, so that the live stream may repeat an event but never skips one.
 pub async fn visible_heads(context: &RequestContext, db: &Connection) -> Result<Vec<Head>, Error> {
     let visible = context.caller.visible_sources();
-    Ok(heads(db).await?.into_iter().filter(|head| visible.covers(&head.source)).collect())
+    Ok(heads(db)
+        .await?
+        .into_iter()
+        .filter(|head| visible.covers(&head.source))
+        .collect())
 }
 
-pub async fn titles(context: &RequestContext, db: &Connection, found: &FoundEvents) -> Result<Titles, Error> {
-    let events: Vec<_> = found.rows.iter().map(|(event, _)| event.position()).collect();
+pub async fn titles(
+    context: &RequestContext,
+    db: &Connection,
+    found: &FoundEvents,
+) -> Result<Titles, Error> {
+    let events: Vec<_> = found
+        .rows
+        .iter()
+        .map(|(event, _)| event.position())
+        .collect();
     Titles::read(db, &context.state.schemes, &events).await
 }
 
@@ -115,13 +139,20 @@ pub fn with_query(path: &str, query: &Pairs) -> String {
 fn named_event(text: &str, heads: &[Head]) -> Option<String> {
     let (source, sequence) = text.trim().split_once(['/', '#'])?;
     let head = heads.iter().find(|head| head.source == source.trim_end())?;
-    let sequence = sequence.parse().ok().filter(|sequence| (1..=head.sequence).contains(sequence))?;
+    let sequence = sequence
+        .parse()
+        .ok()
+        .filter(|sequence| (1..=head.sequence).contains(sequence))?;
     Some(event_path(&head.source, sequence, ""))
 }
 
 /// Says why a search may have found less than the user expects.
 fn search_advice(context: &RequestContext, found: &FoundEvents) -> Markup {
-    let search = context.query.get("q").and_then(|text| EventSearch::parse(text).ok()).unwrap_or_default();
+    let search = context
+        .query
+        .get("q")
+        .and_then(|text| EventSearch::parse(text).ok())
+        .unwrap_or_default();
     html! {
         @if let Some(hint) = search.hint().filter(|_| found.rows.is_empty()) { p.note { (prose(hint)) } }
         @else if !search.values().is_empty() { p.hint {
@@ -139,7 +170,11 @@ fn searched_back_to(page: &FoundEvents) -> Markup {
 }
 
 /// The filter of the list. The relay's own events are hidden among those of providers.
-pub fn parse_filter(context: &RequestContext, query: &Pairs, limit: usize) -> Result<EventFilter, Error> {
+pub fn parse_filter(
+    context: &RequestContext,
+    query: &Pairs,
+    limit: usize,
+) -> Result<EventFilter, Error> {
     Ok(EventFilter {
         without_system: true,
         limit,
@@ -148,11 +183,15 @@ pub fn parse_filter(context: &RequestContext, query: &Pairs, limit: usize) -> Re
 }
 
 fn empty_message(context: &RequestContext, heads: &[Head], next: Option<&str>) -> Markup {
-    let mut own = heads.iter().filter(|head| head.source != hooks_core::config::SYSTEM_SOURCE);
-    let unused = own
-        .clone()
-        .find(|head| head.sequence == 0 && context.query.get("source") == Some(head.source.as_str()));
-    let example = unused.or(own.next()).map_or("SOURCE", |head| head.source.as_str());
+    let mut own = heads
+        .iter()
+        .filter(|head| head.source != hooks_core::config::SYSTEM_SOURCE);
+    let unused = own.clone().find(|head| {
+        head.sequence == 0 && context.query.get("source") == Some(head.source.as_str())
+    });
+    let example = unused
+        .or(own.next())
+        .map_or("SOURCE", |head| head.source.as_str());
     html! {
         @if let Some(next) = next {
             "No events match in this period. Older ones may. "
@@ -190,7 +229,11 @@ impl LiveStream {
         let path = |path: &str, names: &[&str]| with_query(path, &context.query.only(names));
         Self {
             stream: path("/events/live", &["source", "q", "from", "until"]),
-            after: Position::from_heads(heads.iter().map(|head| (head.source.as_str(), head.sequence))),
+            after: Position::from_heads(
+                heads
+                    .iter()
+                    .map(|head| (head.source.as_str(), head.sequence)),
+            ),
             newest: only_counts.then(|| path("/events", &EVENT_FILTERS)),
         }
     }
@@ -211,7 +254,10 @@ pub fn search_form(context: &RequestContext, placeholder: &str, buttons: Markup)
 
 /// One search box, and everything else as links or choices beside it.
 fn filters(context: &RequestContext, sources: &[&str]) -> Markup {
-    let active = EVENT_FILTERS.iter().filter(|name| **name != "q" && context.query.has(name)).count();
+    let active = EVENT_FILTERS
+        .iter()
+        .filter(|name| **name != "q" && context.query.has(name))
+        .count();
     let hint = "Search any value, such as cus_123 or ada@example.com, or a field, such as body.amount>=1000";
     let buttons = html! {
         button { "Search" }
@@ -239,7 +285,11 @@ fn filters(context: &RequestContext, sources: &[&str]) -> Markup {
 /// Offers administrators to create a subscription whose filter is the current search.
 fn subscribe_link(context: &RequestContext) -> Markup {
     let is_filter = |text: &&str| Search::parse(text).is_ok_and(|search| search.is_filter());
-    let filter = context.query.get("q").filter(|_| context.caller.is_admin()).filter(is_filter);
+    let filter = context
+        .query
+        .get("q")
+        .filter(|_| context.caller.is_admin())
+        .filter(is_filter);
     html! { @if let Some(filter) = filter {
         @let query = context.query.only(&["source"]).with("where", Some(filter));
         p.search-action { a href=(format!("/push?new&{query}")) { "Use as subscription filter" } }
@@ -252,11 +302,18 @@ pub fn row(event: &EventRow, push: &PushState, titles: &Titles, query: &str) -> 
 }
 
 /// A row that is marked if its event is open beside the list.
-pub fn marked_row(event: &EventRow, push: &PushState, titles: &Titles, query: &str, is_open: bool) -> Markup {
+pub fn marked_row(
+    event: &EventRow,
+    push: &PushState,
+    titles: &Titles,
+    query: &str,
+    is_open: bool,
+) -> Markup {
     let (source, sequence) = (event.source.as_str(), event.sequence);
     let href = event_path(source, sequence, query);
     // The relay needs a moment to create the deliveries of a new event.
-    let is_new = push.total() == 0 && event.received_at > OffsetDateTime::now_utc() - Duration::seconds(10);
+    let is_new =
+        push.total() == 0 && event.received_at > OffsetDateTime::now_utc() - Duration::seconds(10);
     html! { tr id=(format!("event-{}-{sequence}", encode(source))) {
         td.pick {
             input type="checkbox" name="id" value=(format!("{source}/{sequence}"))
@@ -280,7 +337,10 @@ pub fn marked_row(event: &EventRow, push: &PushState, titles: &Titles, query: &s
 pub async fn live(context: RequestContext) -> Result<Response, Error> {
     let show = |context: &RequestContext, event: &EventRow, push: &PushState, titles: &Titles| {
         let query = context.query.only(&EVENT_FILTERS).to_string();
-        let row = crate::http::prefix::in_html(&context.incoming.prefix, &row(event, push, titles, &query).0);
+        let row = crate::http::prefix::in_html(
+            &context.incoming.prefix,
+            &row(event, push, titles, &query).0,
+        );
         serde_json::json!({"row": row}).to_string()
     };
     let filter = parse_filter(&context, &context.query, 0)?;

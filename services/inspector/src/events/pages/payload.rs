@@ -44,15 +44,39 @@ impl Tab {
 }
 
 /// `here` is the path of the event's page.
-pub fn show(context: &RequestContext, data: &EventData, links: &ValueLinks<'_>, here: &str) -> Markup {
+pub fn show(
+    context: &RequestContext,
+    data: &EventData,
+    links: &ValueLinks<'_>,
+    here: &str,
+) -> Markup {
     let event = &data.event;
     let has_body = (1..=MAX_BODY).contains(&data.body_bytes);
-    let views = if has_body { body::views(&content_type(event), &event.body) } else { Vec::new() };
-    let tabs: Vec<Tab> = views.into_iter().map(Tab::Body).chain([Tab::Headers, Tab::Curl]).collect();
+    let views = if has_body {
+        body::views(&content_type(event), &event.body)
+    } else {
+        Vec::new()
+    };
+    let tabs: Vec<Tab> = views
+        .into_iter()
+        .map(Tab::Body)
+        .chain([Tab::Headers, Tab::Curl])
+        .collect();
     let requested = context.query.get("view");
-    let chosen = tabs.iter().copied().find(|tab| requested == Some(tab.name())).unwrap_or(tabs[0]);
-    let link =
-        |tab: Tab| format!("{here}?{}", context.query.only(&EVENT_FILTERS).with("view", Some(tab.name())));
+    let chosen = tabs
+        .iter()
+        .copied()
+        .find(|tab| requested == Some(tab.name()))
+        .unwrap_or(tabs[0]);
+    let link = |tab: Tab| {
+        format!(
+            "{here}?{}",
+            context
+                .query
+                .only(&EVENT_FILTERS)
+                .with("view", Some(tab.name()))
+        )
+    };
     html! { section.payload aria-labelledby="payload-title" {
         div.head {
             h2 id="payload-title" { "Payload" }
@@ -91,7 +115,10 @@ fn json(event: &Event, links: &ValueLinks<'_>) -> Markup {
 }
 
 fn headers(context: &RequestContext, event: &Event, links: &ValueLinks<'_>) -> Markup {
-    let shown = context.state.schemes.shown_headers(&event.source, &event.target, &event.headers);
+    let shown = context
+        .state
+        .schemes
+        .shown_headers(&event.source, &event.target, &event.headers);
     html! {
         div.json.text id="body" tabindex="0" {
             @for (name, value) in shown {

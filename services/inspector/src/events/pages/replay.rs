@@ -31,11 +31,14 @@ pub fn menu(context: &RequestContext, data: &EventData, here: &str) -> Markup {
     let has_it = |subscription: &Subscription| {
         let mut all = data.deliveries.iter().map(|detail| &detail.delivery);
         all.any(|delivery| {
-            delivery.subscription_id == subscription.id && delivery.state == DeliveryState::Delivered
+            delivery.subscription_id == subscription.id
+                && delivery.state == DeliveryState::Delivered
         })
     };
-    let matching =
-        data.subscriptions.iter().filter(|subscription| !data.excluding.contains(&subscription.id));
+    let matching = data
+        .subscriptions
+        .iter()
+        .filter(|subscription| !data.excluding.contains(&subscription.id));
     let preferred = matching.min_by_key(|subscription| has_it(subscription));
     html! { @if may_replay(context) { details.menu id="replay" {
         summary.button { "Replay…" }
@@ -63,8 +66,14 @@ fn targets(
     one_source: bool,
 ) -> Markup {
     let push = context.caller.is_operator() && !subscriptions.is_empty();
-    let has_filter = subscriptions.iter().any(|subscription| subscription.settings.r#where.is_some());
-    let all = if has_filter { "All subscriptions whose filter matches" } else { "All subscriptions" };
+    let has_filter = subscriptions
+        .iter()
+        .any(|subscription| subscription.settings.r#where.is_some());
+    let all = if has_filter {
+        "All subscriptions whose filter matches"
+    } else {
+        "All subscriptions"
+    };
     html! { fieldset {
         legend { "Send to" }
         label.check {
@@ -100,7 +109,9 @@ fn target(form: &Pairs) -> Result<ReplayTargets, Error> {
         Some("listeners") => PushTargets::None,
         Some("all") => PushTargets::All,
         Some("subscription") => {
-            let id = form.text("subscription")?.ok_or(Error::invalid("choose a subscription"))?;
+            let id = form
+                .text("subscription")?
+                .ok_or(Error::invalid("choose a subscription"))?;
             PushTargets::Only(vec![id.into()])
         }
         _ => return Err(Error::invalid("choose who receives the event")),
@@ -118,7 +129,9 @@ pub async fn single(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let replayed = replay(&context, &source, sequence, &target(&form)?).await?;
     if replayed.is_filtered_out() && !context.caller.is_admin() {
-        return Err(Error::invalid("nothing was sent, because the filter excludes this event"));
+        return Err(Error::invalid(
+            "nothing was sent, because the filter excludes this event",
+        ));
     }
     if replayed.is_filtered_out() {
         return Err(Error::invalid(
@@ -126,7 +139,10 @@ pub async fn single(context: RequestContext) -> Result<Response, Error> {
              \"Ignore its filter\"",
         ));
     }
-    let query = context.query.only(&EVENT_FILTERS).with("done", Some("replayed"));
+    let query = context
+        .query
+        .only(&EVENT_FILTERS)
+        .with("done", Some("replayed"));
     Ok(Response::see(event_path(&source, sequence, &query)))
 }
 
@@ -137,11 +153,17 @@ pub fn chosen(pairs: &Pairs) -> Result<Vec<(String, i64)>, Error> {
         let sequence = sequence.parse().ok().filter(|n| *n > 0)?;
         (!source.contains('\0')).then(|| (source.to_owned(), sequence))
     };
-    let ids: Vec<_> = pairs.all("id").map(read).collect::<Option<_>>().ok_or(Error::NotFound("event"))?;
+    let ids: Vec<_> = pairs
+        .all("id")
+        .map(read)
+        .collect::<Option<_>>()
+        .ok_or(Error::NotFound("event"))?;
     match ids.len() {
         0 => Err(Error::invalid("select at least one event")),
         1..=MAX_EVENTS => Ok(ids),
-        _ => Err(Error::invalid(format!("select at most {MAX_EVENTS} events"))),
+        _ => Err(Error::invalid(format!(
+            "select at most {MAX_EVENTS} events"
+        ))),
     }
 }
 
@@ -151,7 +173,10 @@ async fn searched(context: &RequestContext) -> Result<Vec<(String, i64)>, Error>
     let (db, began, mut ids) = (context.reader().await?, Instant::now(), Vec::new());
     loop {
         let page = crate::events::list(&db, &context.caller.visible_sources(), &filter).await?;
-        let rows = page.rows.into_iter().filter(|(row, _)| row.erased_at.is_none());
+        let rows = page
+            .rows
+            .into_iter()
+            .filter(|(row, _)| row.erased_at.is_none());
         ids.extend(rows.map(|(row, _)| (row.source, row.sequence)));
         if ids.len() > MAX_EVENTS {
             return Err(Error::invalid(format!(
@@ -163,7 +188,9 @@ async fn searched(context: &RequestContext) -> Result<Vec<(String, i64)>, Error>
             return Ok(ids);
         }
         if began.elapsed() > SEARCH_TIME {
-            return Err(Error::invalid("the search takes too long: choose a source or a shorter period"));
+            return Err(Error::invalid(
+                "the search takes too long: choose a source or a shorter period",
+            ));
         }
         filter.behind = page.next;
     }
@@ -174,15 +201,25 @@ async fn shares(
     context: &RequestContext,
     ids: &[(String, i64)],
 ) -> Result<HashMap<SubscriptionId, (i64, i64)>, Error> {
-    let to = ReplayTargets { push: PushTargets::All, dry_run: true, ..ReplayTargets::default() };
+    let to = ReplayTargets {
+        push: PushTargets::All,
+        dry_run: true,
+        ..ReplayTargets::default()
+    };
     let mut shares: HashMap<SubscriptionId, (i64, i64)> = HashMap::new();
     for (source, sequence) in ids {
         let planned = match replay(context, source, *sequence, &to).await {
             Err(Error::NotFound(_) | Error::EventErased { .. }) => continue,
             planned => planned?,
         };
-        planned.recipients.into_iter().for_each(|id| shares.entry(id).or_default().0 += 1);
-        planned.filtered_out.into_iter().for_each(|id| shares.entry(id).or_default().1 += 1);
+        planned
+            .recipients
+            .into_iter()
+            .for_each(|id| shares.entry(id).or_default().0 += 1);
+        planned
+            .filtered_out
+            .into_iter()
+            .for_each(|id| shares.entry(id).or_default().1 += 1);
     }
     Ok(shares)
 }
@@ -192,26 +229,42 @@ async fn shares(
 pub async fn plan(context: RequestContext) -> Result<Response, Error> {
     let query = &context.query;
     let is_search = !query.has("id") && EVENT_FILTERS.iter().any(|name| query.has(name));
-    let ids = if is_search { searched(&context).await? } else { chosen(query)? };
+    let ids = if is_search {
+        searched(&context).await?
+    } else {
+        chosen(query)?
+    };
     if ids.is_empty() {
         return Err(Error::invalid("no events match this search"));
     }
     let visible_sources = context.caller.visible_sources();
-    if ids.iter().any(|(source, _)| !visible_sources.covers(source)) {
+    if ids
+        .iter()
+        .any(|(source, _)| !visible_sources.covers(source))
+    {
         return Err(Error::NotFound("event"));
     }
     let sources: BTreeSet<&str> = ids.iter().map(|(source, _)| source.as_str()).collect();
     let mut subscriptions = visible(&context, None).await?;
     subscriptions.retain(|subscription| sources.contains(subscription.source.as_str()));
-    let mut listeners = sources::store::listeners::listeners(&*context.connection().await?, None).await?;
+    let mut listeners =
+        sources::store::listeners::listeners(&*context.connection().await?, None).await?;
     listeners.retain(|listener| sources.contains(listener.source.as_str()));
-    let shares = if context.caller.is_operator() { shares(&context, &ids).await? } else { HashMap::new() };
-    let matching =
-        subscriptions.iter().find(|subscription| matches!(shares.get(&subscription.id), Some((_, 0))));
+    let shares = if context.caller.is_operator() {
+        shares(&context, &ids).await?
+    } else {
+        HashMap::new()
+    };
+    let matching = subscriptions
+        .iter()
+        .find(|subscription| matches!(shares.get(&subscription.id), Some((_, 0))));
     let matching = matching.map(|subscription| subscription.id.as_str());
     let (from, until) = (query.period_start()?, query.timestamp("until")?);
     let title = format!("Replay {}", counted(ids.len() as i64, "event"));
-    let names: Vec<_> = ids.iter().map(|(source, sequence)| format!("{source}/{sequence}")).collect();
+    let names: Vec<_> = ids
+        .iter()
+        .map(|(source, sequence)| format!("{source}/{sequence}"))
+        .collect();
     let content = html! { form.card.narrow method="post" action="/events/replay" {
         details open[!is_search] { summary { (counted(ids.len() as i64, "event")) } p { (names.join(", ")) } }
         dl.facts {
@@ -245,11 +298,14 @@ pub async fn many(context: RequestContext) -> Result<Response, Error> {
             Ok(replayed) if replayed.is_sent() => sent += 1,
             Ok(replayed) if replayed.is_filtered_out() => filtered += 1,
             // It is being sent already, or has expired since.
-            Ok(_) | Err(Error::Conflict { .. } | Error::NotFound(_) | Error::EventErased { .. }) => {
+            Ok(_)
+            | Err(Error::Conflict { .. } | Error::NotFound(_) | Error::EventErased { .. }) => {
                 skipped += 1
             }
             Err(error) => return Err(error),
         }
     }
-    Ok(Response::see(format!("/events?done=replayed_events&n={sent}&filtered={filtered}&skipped={skipped}")))
+    Ok(Response::see(format!(
+        "/events?done=replayed_events&n={sent}&filtered={filtered}&skipped={skipped}"
+    )))
 }

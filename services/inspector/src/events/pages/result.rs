@@ -27,8 +27,11 @@ pub fn show(context: &RequestContext, data: &EventData) -> Markup {
         Tone::Idle => 3,
         _ => 4,
     });
-    let mut lines: Vec<Markup> =
-        deliveries.iter().enumerate().map(|(at, detail)| line(context, detail, at == 0)).collect();
+    let mut lines: Vec<Markup> = deliveries
+        .iter()
+        .enumerate()
+        .map(|(at, detail)| line(context, detail, at == 0))
+        .collect();
     let open = deliveries
         .iter()
         .filter(|detail| matches!(tone(detail.delivery.state), Tone::Bad | Tone::Busy))
@@ -48,7 +51,11 @@ pub fn show(context: &RequestContext, data: &EventData) -> Markup {
         );
     }
     if lines.is_empty() {
-        lines.extend(data.listeners.iter().map(|listener| listener_line(listener, &data.event)));
+        lines.extend(
+            data.listeners
+                .iter()
+                .map(|listener| listener_line(listener, &data.event)),
+        );
         if lines.is_empty() && data.had_listener {
             let words = html! {
                 strong { "A listener was connected at that time." }
@@ -105,8 +112,16 @@ fn listener_line(listener: &Listener, event: &Event) -> Markup {
             html! { strong { "Sent to " (listener.token_name.as_deref().unwrap_or("a listener")) "." } },
             html! {},
         ),
-        1 => finding(Tone::Busy, html! { strong { (name) " receives it next." } }, html! {}),
-        more => finding(Tone::Busy, html! { strong { (name) " is " (more) " events behind." } }, html! {}),
+        1 => finding(
+            Tone::Busy,
+            html! { strong { (name) " receives it next." } },
+            html! {},
+        ),
+        more => finding(
+            Tone::Busy,
+            html! { strong { (name) " is " (more) " events behind." } },
+            html! {},
+        ),
     }
 }
 

@@ -20,7 +20,11 @@ pub async fn page(
     title: &str,
     content: Markup,
 ) -> Result<Response, Error> {
-    let at = ListPosition { at: event.received_at, source: event.source.clone(), sequence: event.sequence };
+    let at = ListPosition {
+        at: event.received_at,
+        source: event.source.clone(),
+        sequence: event.sequence,
+    };
     let is_refresh = context.incoming.is_background();
     let content = html! { (content) @if !is_refresh { (neighbours(context, &at).await?) } };
     let beside = match has_list(context) {
@@ -28,13 +32,22 @@ pub async fn page(
         false => whole_list(context, &at).await?,
     };
     let list = with_query("/events", &context.query.only(&EVENT_FILTERS));
-    Ok(detail_beside(context, ("Events", &list), title, content, beside))
+    Ok(detail_beside(
+        context,
+        ("Events", &list),
+        title,
+        content,
+        beside,
+    ))
 }
 
 /// Links to the events before and after this one in the list that led here.
 async fn neighbours(context: &RequestContext, at: &ListPosition) -> Result<Markup, Error> {
     let (db, visible) = (context.reader().await?, context.caller.visible_sources());
-    let query = context.query.only(&[&EVENT_FILTERS[..], &["view"]].concat()).to_string();
+    let query = context
+        .query
+        .only(&[&EVENT_FILTERS[..], &["view"]].concat())
+        .to_string();
     let link = |row: Option<EventRow>, key: &str, text: &str| {
         let href = row.map(|row| event_path(&row.source, row.sequence, &query));
         html! { @match href {
@@ -53,9 +66,17 @@ async fn neighbours(context: &RequestContext, at: &ListPosition) -> Result<Marku
 /// The event's own row, from which the open list takes the current result.
 async fn own_row(context: &RequestContext, at: &ListPosition) -> Result<Markup, Error> {
     let db = context.connection().await?;
-    let range = Range { source: at.source.clone(), after: at.sequence - 1, last: at.sequence };
+    let range = Range {
+        source: at.source.clone(),
+        after: at.sequence - 1,
+        last: at.sequence,
+    };
     let rows = events::list(&db, Day::containing(at.at), &[range], 1).await?;
-    let push = events::push_states(&db, &rows).await?.into_values().next().unwrap_or_default();
+    let push = events::push_states(&db, &rows)
+        .await?
+        .into_values()
+        .next()
+        .unwrap_or_default();
     Ok(html! { table id="own-row" hidden { tbody {
         @for event in &rows { (row(event, &push, &Titles::default(), "")) }
     } } })
@@ -64,18 +85,26 @@ async fn own_row(context: &RequestContext, at: &ListPosition) -> Result<Markup, 
 /// The newest page of the list. If the event is older, the page that begins with it. Nothing if the filter is invalid.
 async fn whole_list(context: &RequestContext, at: &ListPosition) -> Result<Markup, Error> {
     let query = context.query.only(&EVENT_FILTERS);
-    let Ok(filter) = list::parse_filter(context, &query, ROWS) else { return Ok(html! {}) };
+    let Ok(filter) = list::parse_filter(context, &query, ROWS) else {
+        return Ok(html! {});
+    };
     let (db, visible) = (context.reader().await?, context.caller.visible_sources());
     let heads = list::visible_heads(context, &db).await?;
     let mut found = log::list(&db, &visible, &filter).await?;
     let is_older = found.next.as_ref().is_some_and(|end| end.is_before(at));
     if is_older {
-        let behind = Some(ListPosition { sequence: at.sequence + 1, ..at.clone() });
+        let behind = Some(ListPosition {
+            sequence: at.sequence + 1,
+            ..at.clone()
+        });
         found = log::list(&db, &visible, &EventFilter { behind, ..filter }).await?;
     }
     let titles = list::titles(context, &db, &found).await?;
     let live = LiveStream::new(context, &heads, is_older);
-    let next = found.next.as_ref().map(|end| query.with("cursor", Some(&paging::encode(&cursor_key(end)))));
+    let next = found
+        .next
+        .as_ref()
+        .map(|end| query.with("cursor", Some(&paging::encode(&cursor_key(end)))));
     let is_current = |event: &EventRow| event.position() == *at;
     Ok(html! { section id="beside" aria-label="List of events" {
         (search_form(context, "Search any value", live_state()))

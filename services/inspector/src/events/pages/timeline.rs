@@ -25,9 +25,16 @@ struct Step {
 
 pub fn show(context: &RequestContext, data: &EventData) -> Markup {
     let received = data.event.received_at;
-    let mut steps: Vec<Step> =
-        data.deliveries.iter().flat_map(|detail| delivery_steps(detail, &data.actions)).collect();
-    steps.extend(data.actions.iter().filter_map(|row| operator_step(row, data)));
+    let mut steps: Vec<Step> = data
+        .deliveries
+        .iter()
+        .flat_map(|detail| delivery_steps(detail, &data.actions))
+        .collect();
+    steps.extend(
+        data.actions
+            .iter()
+            .filter_map(|row| operator_step(row, data)),
+    );
     steps.extend(data.duplicates.latest.iter().map(|at| Step {
         at: at.0,
         tone: None,
@@ -76,8 +83,11 @@ fn step_sign(tone: Option<Tone>) -> Markup {
 }
 
 fn clock(at: OffsetDateTime) -> Markup {
-    let text =
-        at.format(format_description!("[hour]:[minute]:[second].[subsecond digits:3]")).unwrap_or_default();
+    let text = at
+        .format(format_description!(
+            "[hour]:[minute]:[second].[subsecond digits:3]"
+        ))
+        .unwrap_or_default();
     html! { time datetime=(Timestamp(at)) title={ (to_the_second(at)) " UTC" } data-local="exact" { (text) } }
 }
 
@@ -91,9 +101,9 @@ fn delivery_steps(detail: &DeliveryDetail, actions: &[AuditRow]) -> Vec<Step> {
     let delivery = &detail.delivery;
     // An operator's retry is a step between two tries.
     let retried_between = |a: &Try<'_>, b: &Try<'_>| {
-        actions
-            .iter()
-            .any(|row| row.subject == delivery.id.as_str() && (time_of(a)..time_of(b)).contains(&row.at))
+        actions.iter().any(|row| {
+            row.subject == delivery.id.as_str() && (time_of(a)..time_of(b)).contains(&row.at)
+        })
     };
     let all = detail.tries();
     let runs = all.chunk_by(|(_, a), (_, b)| same_result(a, b) && !retried_between(a, b));
@@ -101,7 +111,9 @@ fn delivery_steps(detail: &DeliveryDetail, actions: &[AuditRow]) -> Vec<Step> {
     let end = match delivery.state {
         DeliveryState::Failed => "Gave up on ",
         DeliveryState::Cancelled => "Cancelled for ",
-        DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Delivered => return steps,
+        DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Delivered => {
+            return steps;
+        }
     };
     if let Some(at) = delivery.completed_at {
         steps.push(Step {
@@ -124,7 +136,11 @@ fn run_step(detail: &DeliveryDetail, run: &[(i32, Try<'_>)]) -> Step {
         Try::Unsent(unsent) => (tries::folded(run, html! { (name) " was not sent a request: " (unsent.reason) })),
     } };
     let good = matches!(first, Try::Sent(attempt) if attempt.outcome == Outcome::Succeeded);
-    Step { at: time_of(first), tone: Some(if good { Tone::Good } else { Tone::Bad }), what }
+    Step {
+        at: time_of(first),
+        tone: Some(if good { Tone::Good } else { Tone::Bad }),
+        what,
+    }
 }
 
 fn attempt_result(subscription: &str, attempt: &Attempt, with_duration: bool) -> Markup {
@@ -149,7 +165,10 @@ fn attempt_result(subscription: &str, attempt: &Attempt, with_duration: bool) ->
 
 fn operator_step(row: &AuditRow, data: &EventData) -> Option<Step> {
     let subscription = || {
-        let found = data.deliveries.iter().find(|detail| detail.delivery.id.as_str() == row.subject)?;
+        let found = data
+            .deliveries
+            .iter()
+            .find(|detail| detail.delivery.id.as_str() == row.subject)?;
         Some(found.delivery.subscription_name.as_str())
     };
     let what = match row.action.as_str() {
@@ -157,7 +176,11 @@ fn operator_step(row: &AuditRow, data: &EventData) -> Option<Step> {
         "delivery.retry" => format!("{} retried {}", row.actor, subscription()?),
         _ => return None,
     };
-    Some(Step { at: row.at, tone: None, what: html! { (what) } })
+    Some(Step {
+        at: row.at,
+        tone: None,
+        what: html! { (what) },
+    })
 }
 
 /// The next attempt, if its time is known.
@@ -176,12 +199,18 @@ fn unrecorded(context: &RequestContext, data: &EventData) -> Markup {
     let silent = |detail: &&DeliveryDetail| {
         let last = detail.attempt_history.last();
         last.is_some_and(|last| {
-            last.status >= Some(400) && last.outcome != Outcome::Succeeded && last.response.is_none()
+            last.status >= Some(400)
+                && last.outcome != Outcome::Succeeded
+                && last.response.is_none()
         })
     };
     let failing = data.deliveries.iter().find(silent);
     let found = failing.and_then(|detail| {
-        data.subscriptions.iter().find(|subscription| subscription.id == detail.delivery.subscription_id)
+        data.subscriptions
+            .iter()
+            .find(|subscription| subscription.id == detail.delivery.subscription_id)
     });
-    found.map(|subscription| offer_to_record(context, subscription)).unwrap_or_default()
+    found
+        .map(|subscription| offer_to_record(context, subscription))
+        .unwrap_or_default()
 }

@@ -26,12 +26,17 @@ pub struct ValueLinks<'a> {
 
 impl<'a> ValueLinks<'a> {
     pub fn new(event: &'a Event) -> Self {
-        Self { source: &event.source, document: Document::event(&filter_input(event)) }
+        Self {
+            source: &event.source,
+            document: Document::event(&filter_input(event)),
+        }
     }
 
     /// The text, as a link if the search finds the value. `path` is as in a search.
     pub fn link(&self, path: &str, value: &str, class: &str, text: &str) -> Markup {
-        let finds = |search: &String| Filter::read(search).is_ok_and(|filter| filter.matches(&self.document));
+        let finds = |search: &String| {
+            Filter::read(search).is_ok_and(|filter| filter.matches(&self.document))
+        };
         html! { @match search_for(path, value).filter(finds) {
             Some(search) => {
                 a class=(class) title=(format!("Find events with {search}"))
@@ -43,23 +48,42 @@ impl<'a> ValueLinks<'a> {
 
     /// The value on many lines, or None if it is too large. Its text content is the JSON.
     pub fn json(&self, value: &Json<'_>) -> Option<Markup> {
-        (count(value) <= MAX_VALUES)
-            .then(|| self.lines(&ValuePath { name: None, path: "body".to_owned(), depth: 0 }, value, true))
+        (count(value) <= MAX_VALUES).then(|| {
+            self.lines(
+                &ValuePath {
+                    name: None,
+                    path: "body".to_owned(),
+                    depth: 0,
+                },
+                value,
+                true,
+            )
+        })
     }
 
     fn lines(&self, location: &ValuePath, value: &Json<'_>, last: bool) -> Markup {
         // The spaces are for copying. The style sheet indents, so that wrapped lines keep their indent.
-        let indent = html! { @if location.depth > 0 { span.indent { ("  ".repeat(location.depth)) } } };
-        let start =
-            html! { (indent) @if let Some(name) = &location.name { span.key { (quoted(name)) } ": " } };
+        let indent =
+            html! { @if location.depth > 0 { span.indent { ("  ".repeat(location.depth)) } } };
+        let start = html! { (indent) @if let Some(name) = &location.name { span.key { (quoted(name)) } ": " } };
         let comma = if last { "\n" } else { ",\n" };
         let (open, close, members) = match value {
-            Json::Object(members) if !members.is_empty() => {
-                ('{', '}', members.iter().map(|(name, value)| (location.member(name), value)).collect())
-            }
-            Json::Array(items) if !items.is_empty() => {
-                ('[', ']', items.iter().map(|value| (location.item(), value)).collect::<Vec<_>>())
-            }
+            Json::Object(members) if !members.is_empty() => (
+                '{',
+                '}',
+                members
+                    .iter()
+                    .map(|(name, value)| (location.member(name), value))
+                    .collect(),
+            ),
+            Json::Array(items) if !items.is_empty() => (
+                '[',
+                ']',
+                items
+                    .iter()
+                    .map(|value| (location.item(), value))
+                    .collect::<Vec<_>>(),
+            ),
             _ => return html! { div { (start) (self.scalar(&location.path, value)) (comma) } },
         };
         let length = members.len();
@@ -69,9 +93,14 @@ impl<'a> ValueLinks<'a> {
             } }
             div { (indent) (close) (comma) }
         };
-        let open_depth = if matches!(value, Json::Object(_)) { SUBJECT_DEPTH } else { 0 };
+        let open_depth = if matches!(value, Json::Object(_)) {
+            SUBJECT_DEPTH
+        } else {
+            0
+        };
         // The style sheet adds the number of members to a folded line, so that the text content stays JSON.
-        let folded = location.depth > open_depth && (length > MAX_MEMBERS || location.depth == MAX_DEPTH);
+        let folded =
+            location.depth > open_depth && (length > MAX_MEMBERS || location.depth == MAX_DEPTH);
         html! {
             @if folded { details {
                 summary data-more=(format!("… {length}")) { (start) (open) span hidden { "\n" } } (inside)
@@ -81,7 +110,11 @@ impl<'a> ValueLinks<'a> {
     }
 
     fn scalar(&self, path: &str, value: &Json<'_>) -> Markup {
-        let class = if matches!(value, Json::Text(_)) { "string" } else { "number" };
+        let class = if matches!(value, Json::Text(_)) {
+            "string"
+        } else {
+            "number"
+        };
         let line = value.line();
         let text = match serde_json::from_str(&line) {
             Ok(Value::String(text)) => text,
@@ -101,13 +134,27 @@ struct ValuePath {
 
 impl ValuePath {
     fn member(&self, name: &str) -> Self {
-        let plain = name.chars().all(|c| c.is_alphanumeric() || matches!(c, '_' | '-'));
-        let path = if plain { format!("{}.{name}", self.path) } else { format!("{}.\"{name}\"", self.path) };
-        Self { name: Some(name.to_owned()), path, depth: self.depth + 1 }
+        let plain = name
+            .chars()
+            .all(|c| c.is_alphanumeric() || matches!(c, '_' | '-'));
+        let path = if plain {
+            format!("{}.{name}", self.path)
+        } else {
+            format!("{}.\"{name}\"", self.path)
+        };
+        Self {
+            name: Some(name.to_owned()),
+            path,
+            depth: self.depth + 1,
+        }
     }
 
     fn item(&self) -> Self {
-        Self { name: None, path: self.path.clone(), depth: self.depth + 1 }
+        Self {
+            name: None,
+            path: self.path.clone(),
+            depth: self.depth + 1,
+        }
     }
 }
 
@@ -130,32 +177,56 @@ mod tests {
     fn shown(json: &str) -> String {
         let value = Json::parse(json.as_bytes()).expect("JSON");
         let body = json.to_owned().into();
-        let event = hooks_filter::Event { event_type: None, method: "", target: b"", headers: &[], body };
-        ValueLinks { source: "orders", document: Document::event(&event) }
-            .json(&value)
-            .expect("not too large")
-            .into_string()
+        let event = hooks_filter::Event {
+            event_type: None,
+            method: "",
+            target: b"",
+            headers: &[],
+            body,
+        };
+        ValueLinks {
+            source: "orders",
+            document: Document::event(&event),
+        }
+        .json(&value)
+        .expect("not too large")
+        .into_string()
     }
 
     /// What a browser copies: the text between the tags.
     fn text(html: &str) -> String {
-        let text: String =
-            html.split('<').filter_map(|part| part.split_once('>')).map(|(_, text)| text).collect();
-        text.replace("&quot;", "\"").replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&")
+        let text: String = html
+            .split('<')
+            .filter_map(|part| part.split_once('>'))
+            .map(|(_, text)| text)
+            .collect();
+        text.replace("&quot;", "\"")
+            .replace("&lt;", "<")
+            .replace("&gt;", ">")
+            .replace("&amp;", "&")
     }
 
     #[test]
     fn values_link_to_events_that_have_them() {
         let html = shown(r#"{"data":{"id":"ch_18","items":[{"n":5}]}}"#);
-        assert!(html.contains("/events?source=orders&amp;q=body.data.id%3Dch_18"), "{html}");
+        assert!(
+            html.contains("/events?source=orders&amp;q=body.data.id%3Dch_18"),
+            "{html}"
+        );
         assert!(html.contains("q=body.data.items.n%3D5"), "{html}");
-        assert!(html.contains("title=\"Find events with body.data.id=ch_18\""), "{html}");
+        assert!(
+            html.contains("title=\"Find events with body.data.id=ch_18\""),
+            "{html}"
+        );
     }
 
     #[test]
     fn values_that_the_search_cannot_find_are_no_links() {
         let deep = format!("{}1{}", "[".repeat(14), "]".repeat(14));
-        assert!(shown(&deep).contains("<a "), "the search also finds what the index lacks");
+        assert!(
+            shown(&deep).contains("<a "),
+            "the search also finds what the index lacks"
+        );
         for json in [r#"{"a\"b":1}"#, r#"{"":1}"#, r#"{"a":"1\n2"}"#] {
             assert!(!shown(json).contains("<a "), "{json}");
         }
@@ -168,7 +239,10 @@ mod tests {
             "a": {"b": {"c": {"d": {"e": "<x>&"}}}}, "many": length, "none": {}, "l": [[]]
         });
         let html = shown(&value.to_string());
-        assert_eq!(text(&html).trim_end(), serde_json::to_string_pretty(&value).expect("JSON"));
+        assert_eq!(
+            text(&html).trim_end(),
+            serde_json::to_string_pretty(&value).expect("JSON")
+        );
         assert_eq!(html.matches("<details>").count(), 2, "{html}");
     }
 
@@ -184,8 +258,15 @@ mod tests {
     #[test]
     fn large_json_is_left_to_the_plain_view() {
         let length: Vec<usize> = (0..MAX_VALUES).collect();
-        let links = ValueLinks { source: "orders", document: Document::json("{}").expect("JSON") };
+        let links = ValueLinks {
+            source: "orders",
+            document: Document::json("{}").expect("JSON"),
+        };
         let text = serde_json::json!(length).to_string();
-        assert!(links.json(&Json::parse(text.as_bytes()).expect("JSON")).is_none());
+        assert!(
+            links
+                .json(&Json::parse(text.as_bytes()).expect("JSON"))
+                .is_none()
+        );
     }
 }

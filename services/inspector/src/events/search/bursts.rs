@@ -23,14 +23,26 @@ pub struct Bursts {
 
 impl Bursts {
     pub fn new(now: Instant) -> Self {
-        Self { heads: HashMap::new(), looked_at: now, is_burst: false, calm_at: now }
+        Self {
+            heads: HashMap::new(),
+            looked_at: now,
+            is_burst: false,
+            calm_at: now,
+        }
     }
 
     /// Records the newest sequences of some sources, and returns whether the indexer should wait.
-    pub fn should_wait<'a>(&mut self, heads: impl IntoIterator<Item = (&'a str, i64)>, now: Instant) -> bool {
+    pub fn should_wait<'a>(
+        &mut self,
+        heads: impl IntoIterator<Item = (&'a str, i64)>,
+        now: Instant,
+    ) -> bool {
         let mut arrived = 0.0;
         for (source, newest) in heads {
-            let before = self.heads.insert(source.to_owned(), newest).unwrap_or(newest);
+            let before = self
+                .heads
+                .insert(source.to_owned(), newest)
+                .unwrap_or(newest);
             arrived += (newest - before) as f64;
         }
         self.is_burst = arrived > MIN_EVENTS.max(BURST_RATE * (now - self.looked_at).as_secs_f64());

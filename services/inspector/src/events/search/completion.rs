@@ -42,10 +42,17 @@ pub async fn complete(
     // Parsing the bodies takes a while, which must not hold up other requests.
     let completing = tokio::task::spawn_blocking(move || {
         let is_wanted = |text: &str| text.to_lowercase().contains(&typed);
-        let types = types(&rows, is_wanted).into_iter().map(|text| (CompletionKind::Type, text));
-        let fields =
-            fields(&samples, &schemes, is_wanted).into_iter().map(|text| (CompletionKind::Field, text));
-        types.chain(fields).take(MAX_COMPLETIONS).map(|(kind, text)| Completion { text, kind }).collect()
+        let types = types(&rows, is_wanted)
+            .into_iter()
+            .map(|text| (CompletionKind::Type, text));
+        let fields = fields(&samples, &schemes, is_wanted)
+            .into_iter()
+            .map(|text| (CompletionKind::Field, text));
+        types
+            .chain(fields)
+            .take(MAX_COMPLETIONS)
+            .map(|(kind, text)| Completion { text, kind })
+            .collect()
     });
     completing.await.map_err(|_| Error::Internal)
 }
@@ -55,7 +62,13 @@ async fn recent(db: &Connection, sources: &[String]) -> Result<Vec<EventRow>, St
     let days = days::days(db, sources, OffsetDateTime::UNIX_EPOCH.date(), Date::MAX).await?;
     let mut rows = Vec::new();
     for day in days.into_iter().take(RECENT_DAYS) {
-        let filter = DayFilter { sources, day, from: None, until: None, behind: None };
+        let filter = DayFilter {
+            sources,
+            day,
+            from: None,
+            until: None,
+            behind: None,
+        };
         let ranges = events::ranges(db, &filter).await?;
         rows.extend(events::list(db, day, &ranges, (RECENT_EVENTS - rows.len()) as i64).await?);
         if rows.len() == RECENT_EVENTS {
@@ -79,10 +92,13 @@ async fn samples(db: &Connection, rows: &[EventRow]) -> Result<Vec<Hit>, StoreEr
         }
     }
     let mut samples = Vec::new();
-    for of_day in
-        chosen.chunk_by(|row, next| Day::containing(row.received_at) == Day::containing(next.received_at))
+    for of_day in chosen
+        .chunk_by(|row, next| Day::containing(row.received_at) == Day::containing(next.received_at))
     {
-        let keys: Vec<_> = of_day.iter().map(|row| (row.source.clone(), row.sequence)).collect();
+        let keys: Vec<_> = of_day
+            .iter()
+            .map(|row| (row.source.clone(), row.sequence))
+            .collect();
         let day = Day::containing(of_day[0].received_at);
         samples.extend(events::hits(db, day, &keys, keys.len() as i64, true).await?);
     }
@@ -91,9 +107,14 @@ async fn samples(db: &Connection, rows: &[EventRow]) -> Result<Vec<Hit>, StoreEr
 
 /// Conditions such as `type=push`.
 fn types(rows: &[EventRow], is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
-    let names = rows.iter().filter_map(|row| row.event_type.as_deref()).flat_map(split_types);
-    let mut texts: Vec<_> =
-        names.filter_map(|name| search_for("type", name)).filter(|text| is_wanted(text)).collect();
+    let names = rows
+        .iter()
+        .filter_map(|row| row.event_type.as_deref())
+        .flat_map(split_types);
+    let mut texts: Vec<_> = names
+        .filter_map(|name| search_for("type", name))
+        .filter(|text| is_wanted(text))
+        .collect();
     texts.sort_by(|text, other| (text.len(), text).cmp(&(other.len(), other)));
     texts.dedup();
     texts
@@ -114,7 +135,9 @@ fn fields(samples: &[Hit], schemes: &Schemes, is_wanted: impl Fn(&str) -> bool) 
         }
         each_path(&sample.row, &headers, &document, schemes, &mut |path| {
             if is_wanted(&path) && !path.contains(char::is_control) {
-                shortest.entry((path.len(), path)).or_insert(documents.len());
+                shortest
+                    .entry((path.len(), path))
+                    .or_insert(documents.len());
             }
             if shortest.len() > MAX_TRIED {
                 shortest.pop_last();
@@ -123,10 +146,16 @@ fn fields(samples: &[Hit], schemes: &Schemes, is_wanted: impl Fn(&str) -> bool) 
         documents.push(document);
     }
     // A name with a dot or a space makes a path that means something else.
-    let finds =
-        |path: &str, document| Filter::read(&format!("{path}?")).is_ok_and(|filter| filter.matches(document));
-    let usable = shortest.into_iter().filter(|((_, path), number)| finds(path, &documents[*number]));
-    usable.map(|((_, path), _)| path).take(MAX_COMPLETIONS).collect()
+    let finds = |path: &str, document| {
+        Filter::read(&format!("{path}?")).is_ok_and(|filter| filter.matches(document))
+    };
+    let usable = shortest
+        .into_iter()
+        .filter(|((_, path), number)| finds(path, &documents[*number]));
+    usable
+        .map(|((_, path), _)| path)
+        .take(MAX_COMPLETIONS)
+        .collect()
 }
 
 /// Visits the paths of the event's values, except those of credentials.
@@ -137,11 +166,17 @@ fn each_path(
     schemes: &Schemes,
     visit: &mut dyn FnMut(String),
 ) {
-    let names = headers.iter().map(|(name, _)| String::from_utf8_lossy(name).to_ascii_lowercase());
+    let names = headers
+        .iter()
+        .map(|(name, _)| String::from_utf8_lossy(name).to_ascii_lowercase());
     for name in names.filter(|name| !schemes.hides_header(&row.source, name)) {
         visit(format!("headers.{name}"));
     }
-    let query = row.target.splitn(2, |byte| *byte == b'?').nth(1).unwrap_or_default();
+    let query = row
+        .target
+        .splitn(2, |byte| *byte == b'?')
+        .nth(1)
+        .unwrap_or_default();
     for (name, value) in url::form_urlencoded::parse(query) {
         // A parameter without a value may be a key itself.
         if !value.is_empty() && !schemes.hides_parameter(&row.source, &name) {

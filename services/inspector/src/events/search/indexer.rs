@@ -31,7 +31,12 @@ const REST: u32 = 4;
 const GATHER: Duration = Duration::from_millis(100);
 
 /// Runs until shutdown. `hint` changes when there may be new events.
-pub async fn run(state: State, target: Target, mut hint: watch::Receiver<u64>, shutdown: CancellationToken) {
+pub async fn run(
+    state: State,
+    target: Target,
+    mut hint: watch::Receiver<u64>,
+    shutdown: CancellationToken,
+) {
     let mut pause = Reconnect::default();
     loop {
         let worked = tokio::select! {
@@ -50,7 +55,11 @@ pub async fn run(state: State, target: Target, mut hint: watch::Receiver<u64>, s
     }
 }
 
-async fn work(state: &State, target: &Target, hint: &mut watch::Receiver<u64>) -> Result<(), StoreError> {
+async fn work(
+    state: &State,
+    target: &Target,
+    hint: &mut watch::Receiver<u64>,
+) -> Result<(), StoreError> {
     let db = connect(target, &ConnectionOptions::service("hooks-inspector index")).await?;
     let (mut more, mut saw_all_at) = (true, Instant::now());
     let mut bursts = Bursts::new(Instant::now());
@@ -62,7 +71,12 @@ async fn work(state: &State, target: &Target, hint: &mut watch::Receiver<u64>) -
             (among, saw_all_at) = (Among::All, Instant::now());
         }
         let sources = index::behind(&db, among).await?;
-        if bursts.should_wait(sources.iter().map(|behind| (&*behind.source, behind.newest)), Instant::now()) {
+        if bursts.should_wait(
+            sources
+                .iter()
+                .map(|behind| (&*behind.source, behind.newest)),
+            Instant::now(),
+        ) {
             tokio::time::sleep(LOOK_EVERY).await;
             continue;
         }
@@ -89,7 +103,8 @@ async fn index_block(state: &State, db: &Connection, source: &str) -> Result<boo
         return Ok(false);
     }
     // Another process may have indexed events before this one got the lock.
-    let Some(index::Unindexed { indexed, .. }) = index::behind(db, Among::One(source)).await?.pop() else {
+    let Some(index::Unindexed { indexed, .. }) = index::behind(db, Among::One(source)).await?.pop()
+    else {
         return Ok(false);
     };
     let mut locations = sources::store::sources::source_locations(db, source).await?;
@@ -114,7 +129,9 @@ async fn index_block(state: &State, db: &Connection, source: &str) -> Result<boo
             postings
         });
         // The task is cancelled only at shutdown.
-        let Ok(added) = adding.await else { return Ok(false) };
+        let Ok(added) = adding.await else {
+            return Ok(false);
+        };
         postings = added;
         is_full = end == Some(last) || postings.entry_count() >= MAX_ENTRIES;
     }
@@ -126,7 +143,11 @@ async fn index_block(state: &State, db: &Connection, source: &str) -> Result<boo
 }
 
 fn terms(row: &index::Raw, locations: &Locations) -> Vec<search::Term> {
-    let ids = [&row.event_id, row.provider_id.as_ref().unwrap_or(&row.event_id)].map(String::as_str);
+    let ids = [
+        &row.event_id,
+        row.provider_id.as_ref().unwrap_or(&row.event_id),
+    ]
+    .map(String::as_str);
     let event = Event {
         event_type: row.event_type.as_deref(),
         method: "",

@@ -29,8 +29,14 @@ fn with_masked<T>(
     locations: &Locations,
     read: impl FnOnce(&Event<'_>, &Document) -> T,
 ) -> T {
-    let (target, headers) =
-        (locations.target(event.target), locations.masked_headers(event.target, event.headers));
-    let masked = Event { target: target.as_bytes(), headers: &headers, ..event.clone() };
+    let (target, headers) = (
+        locations.target(event.target),
+        locations.masked_headers(event.target, event.headers),
+    );
+    let masked = Event {
+        target: target.as_bytes(),
+        headers: &headers,
+        ..event.clone()
+    };
     read(&masked, &Document::event(&masked))
 }

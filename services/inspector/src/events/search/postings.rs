@@ -33,7 +33,11 @@ pub struct Postings(Vec<u64>);
 impl Postings {
     pub fn add(&mut self, sequence: i64, terms: &[Term]) {
         let place = (sequence % BLOCK) as u64;
-        self.0.extend(terms.iter().map(|term| u64::from(*term) << PLACE_BITS | place));
+        self.0.extend(
+            terms
+                .iter()
+                .map(|term| u64::from(*term) << PLACE_BITS | place),
+        );
     }
 
     pub fn entry_count(&self) -> usize {
@@ -55,7 +59,8 @@ impl Postings {
         self.0.sort_unstable();
         let mut rest = self.0.as_slice();
         let slice = |number: i16| {
-            let end = rest.partition_point(|entry| term_slice((entry >> PLACE_BITS) as Term) <= number);
+            let end =
+                rest.partition_point(|entry| term_slice((entry >> PLACE_BITS) as Term) <= number);
             let (own, others) = rest.split_at(end);
             rest = others;
             encode(own)
@@ -68,7 +73,11 @@ impl Postings {
 pub fn without_events(stored: &[u8], events: &EventSet) -> Option<Vec<u8>> {
     let is_removed = |entry: &u64| events.has((entry % BLOCK as u64) as usize);
     entries(stored).find(is_removed)?;
-    Some(encode(&entries(stored).filter(|entry| !is_removed(entry)).collect::<Vec<_>>()))
+    Some(encode(
+        &entries(stored)
+            .filter(|entry| !is_removed(entry))
+            .collect::<Vec<_>>(),
+    ))
 }
 
 fn encode(entries: &[u64]) -> Vec<u8> {
@@ -126,17 +135,26 @@ impl EventSet {
     }
 
     pub fn join(&mut self, others: &Self) {
-        self.0.iter_mut().zip(others.0).for_each(|(own, other)| *own |= other);
+        self.0
+            .iter_mut()
+            .zip(others.0)
+            .for_each(|(own, other)| *own |= other);
     }
 
     pub fn keep(&mut self, others: &Self) {
-        self.0.iter_mut().zip(others.0).for_each(|(own, other)| *own &= other);
+        self.0
+            .iter_mut()
+            .zip(others.0)
+            .for_each(|(own, other)| *own &= other);
     }
 
     /// The sequences of these events in the block that ends at `end`, newest first.
     pub fn sequences(self, end: i64) -> impl Iterator<Item = i64> {
         let has = move |place: &i64| self.has(*place as usize);
-        (0..BLOCK).rev().filter(has).map(move |place| end - (BLOCK - 1) + place)
+        (0..BLOCK)
+            .rev()
+            .filter(has)
+            .map(move |place| end - (BLOCK - 1) + place)
     }
 }
 
@@ -169,7 +187,10 @@ mod tests {
         let at = |term| found(&slices[term_slice(term) as usize], term);
         assert_eq!(at(77), [last, 5_000, first]);
         for term in terms {
-            assert!(at(term).starts_with(&[last]) && at(term).ends_with(&[first]), "{term}");
+            assert!(
+                at(term).starts_with(&[last]) && at(term).ends_with(&[first]),
+                "{term}"
+            );
         }
     }
 

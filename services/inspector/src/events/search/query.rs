@@ -28,12 +28,22 @@ impl Search {
         // A syntax error has its position, and needs no path.
         let typed = EventSearch::parse(text)
             .map_err(|errors| errors.to_string().trim_start_matches("search: ").to_owned())?;
-        let is_in_body = |part: &&Part| matches!(part, Part::Field { path, .. } if path[0] == "body");
+        let is_in_body =
+            |part: &&Part| matches!(part, Part::Field { path, .. } if path[0] == "body");
         let (in_body, in_head): (Vec<_>, Vec<_>) = typed.conditions().iter().partition(is_in_body);
         let terms = in_head.into_iter().flat_map(condition_terms).collect();
         let bare_terms = typed.values().iter().map(|value| bare_term(value));
-        let body_terms = in_body.into_iter().flat_map(condition_terms).chain(bare_terms).collect();
-        Ok(Self { words: Vec::new(), typed, terms, body_terms })
+        let body_terms = in_body
+            .into_iter()
+            .flat_map(condition_terms)
+            .chain(bare_terms)
+            .collect();
+        Ok(Self {
+            words: Vec::new(),
+            typed,
+            terms,
+            body_terms,
+        })
     }
 
     /// Adds an event id, a delivery id or an event type.
@@ -72,9 +82,12 @@ impl Search {
 
     /// Whether every word is one of these ids and types.
     pub fn has_words(&self, ids: &[&str], event_type: Option<&str>) -> bool {
-        let is_type =
-            |word: &str| event_type.is_some_and(|all| all == word || split_types(all).any(|one| one == word));
-        self.words.iter().all(|word| ids.contains(&word.as_str()) || is_type(word))
+        let is_type = |word: &str| {
+            event_type.is_some_and(|all| all == word || split_types(all).any(|one| one == word))
+        };
+        self.words
+            .iter()
+            .all(|word| ids.contains(&word.as_str()) || is_type(word))
     }
 
     /// Whether the event with these ids matches. `locations` names the credentials that the search must not see.
@@ -83,7 +96,11 @@ impl Search {
         let is_credential = &|name: &str| fields.contains(name);
         self.has_words(ids, event.event_type)
             && with_masked(event, locations, |_, document| {
-                self.typed.matches(&Searched { ids, document, is_credential })
+                self.typed.matches(&Searched {
+                    ids,
+                    document,
+                    is_credential,
+                })
             })
     }
 }
@@ -91,11 +108,23 @@ impl Search {
 /// The search for events that have this value. `path` is as in the short form. None if no search finds it.
 pub fn search_for(path: &str, value: &str) -> Option<String> {
     let is_plain = !value.is_empty()
-        && !value.contains(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '*' | ',' | '~'));
+        && !value
+            .contains(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '*' | ',' | '~'));
     let quoted = || format!("\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\""));
-    let text = if is_plain { format!("{path}={value}") } else { format!("{path}={}", quoted()) };
+    let text = if is_plain {
+        format!("{path}={value}")
+    } else {
+        format!("{path}={}", quoted())
+    };
     let parts = Short::parse(&text).ok()?.0;
-    let [Part::Field { name, test: Test::Compare(Operator::Equal, read), .. }] = &parts[..] else {
+    let [
+        Part::Field {
+            name,
+            test: Test::Compare(Operator::Equal, read),
+            ..
+        },
+    ] = &parts[..]
+    else {
         return None;
     };
     // Search fields drop control characters.
@@ -104,7 +133,9 @@ pub fn search_for(path: &str, value: &str) -> Option<String> {
 
 /// The terms of all events that match the condition. Only `=` and `?` use the index.
 fn condition_terms(part: &Part) -> Vec<Term> {
-    let Part::Field { path, test, .. } = part else { return Vec::new() };
+    let Part::Field { path, test, .. } = part else {
+        return Vec::new();
+    };
     let value = match test {
         Test::Exists(true) => None,
         Test::Compare(Operator::Equal, value) => Some(value.text.as_str()),
@@ -125,7 +156,10 @@ mod tests {
 
     #[test]
     fn index_and_comparison_agree() {
-        let headers = [(b"X-Event".to_vec(), b"push".to_vec()), (b"X-Raw".to_vec(), vec![0xff])];
+        let headers = [
+            (b"X-Event".to_vec(), b"push".to_vec()),
+            (b"X-Raw".to_vec(), vec![0xff]),
+        ];
         let body = br#"{"data":{"id":"evt-1","n":5,"price":1.50,"ok":true,"none":null,"items":[{"id":"a"},{"id":"b"}]}}"#;
         let event = Event {
             event_type: Some("deploy"),
@@ -164,23 +198,42 @@ mod tests {
             (r#"{"body": {"data": {"n": "5"}}}"#, false),
         ] {
             let search = Search::parse(query).expect(query);
-            assert_eq!(search.matches(&ids, &event, &locations), expected, "{query}");
-            let by_index = search.terms().iter().chain(search.body_terms()).all(|term| terms.contains(term));
+            assert_eq!(
+                search.matches(&ids, &event, &locations),
+                expected,
+                "{query}"
+            );
+            let by_index = search
+                .terms()
+                .iter()
+                .chain(search.body_terms())
+                .all(|term| terms.contains(term));
             assert!(by_index || !expected, "the index lacks: {query}");
-            assert!(!by_index || expected || !query.contains(" = "), "the index has: {query}");
+            assert!(
+                !by_index || expected || !query.contains(" = "),
+                "the index has: {query}"
+            );
         }
     }
 
     #[test]
     fn only_deep_and_long_bodies_are_indexed_in_part() {
         let terms = |body: Vec<u8>| {
-            let event =
-                Event { event_type: None, method: "POST", target: b"/", headers: &[], body: body.into() };
+            let event = Event {
+                event_type: None,
+                method: "POST",
+                target: b"/",
+                headers: &[],
+                body: body.into(),
+            };
             event_terms(&[], &event, true, &Locations::default())
         };
         let deep = terms(format!("{}1{}", "[".repeat(100), "]".repeat(100)).into());
         assert!(deep.len() < 10 && deep.contains(&PARTIAL));
-        assert_eq!(terms(format!("[{}1]", "{\"a\":1},".repeat(100_000)).into()), [PARTIAL]);
+        assert_eq!(
+            terms(format!("[{}1]", "{\"a\":1},".repeat(100_000)).into()),
+            [PARTIAL]
+        );
         let wide = terms(format!("{:?}", (0..5_000).collect::<Vec<_>>()).into());
         assert!(wide.contains(&bare_term("4999")) && !wide.contains(&PARTIAL));
         assert_eq!(terms(b"\xff{".to_vec()).len(), 0);
@@ -190,7 +243,11 @@ mod tests {
     fn value_is_written_as_the_search_that_finds_it() {
         for (path, value, search) in [
             ("body.data.id", "ch_18", Some("body.data.id=ch_18")),
-            ("body.items.name", "a and b", Some("body.items.name=\"a and b\"")),
+            (
+                "body.items.name",
+                "a and b",
+                Some("body.items.name=\"a and b\""),
+            ),
             ("body.a", "", Some("body.a=\"\"")),
             ("body.a", "'x", Some("body.a=\"'x\"")),
             ("body.a", "x=y", Some("body.a=x=y")),

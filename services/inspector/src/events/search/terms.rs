@@ -26,7 +26,8 @@ fn term(kind: u8, name: &str, value: Option<&str>) -> Term {
 /// `1.0` and `1` are the same number, so they get the same term. Adding zero turns `-0` into `0`.
 fn canonical(value: &str) -> Cow<'_, str> {
     let is_short_integer = value.len() <= 15 && value.bytes().all(|byte| byte.is_ascii_digit());
-    let may_differ = !is_short_integer && value.starts_with(|c: char| c == '-' || c.is_ascii_digit());
+    let may_differ =
+        !is_short_integer && value.starts_with(|c: char| c == '-' || c.is_ascii_digit());
     match may_differ.then(|| value.parse::<f64>()) {
         Some(Ok(number)) => (number + 0.0).to_string().into(),
         _ => value.into(),
@@ -57,8 +58,16 @@ pub fn value_term(path: &str, value: Option<&str>) -> Term {
 ///
 /// Credentials get no term that a bare value could have. A search ends its page after some number of candidates, so
 /// that would confirm a guess.
-pub fn event_terms(ids: &[&str], event: &Event<'_>, has_body: bool, locations: &Locations) -> Vec<Term> {
-    let types = event.event_type.into_iter().flat_map(|all| split_types(all).chain([all]));
+pub fn event_terms(
+    ids: &[&str],
+    event: &Event<'_>,
+    has_body: bool,
+    locations: &Locations,
+) -> Vec<Term> {
+    let types = event
+        .event_type
+        .into_iter()
+        .flat_map(|all| split_types(all).chain([all]));
     let mut terms: Vec<Term> = ids.iter().copied().chain(types).map(word_term).collect();
     terms.extend(ids.iter().copied().map(bare_term));
     let fields = locations.credential_fields();

@@ -1,7 +1,9 @@
 //! Reads and fills the search index. `search/postings.rs` explains its rows.
 
 use crate::event_log::store::events::Range;
-use crate::events::search::postings::{BLOCK, EventSet, PIECE, Postings, block_end, without_events};
+use crate::events::search::postings::{
+    BLOCK, EventSet, PIECE, Postings, block_end, without_events,
+};
 use bytes::Bytes;
 use hooks_api::erasure::EventKey;
 use hooks_core::db::{Connection, FromRow, StoreError};
@@ -84,7 +86,10 @@ hooks_core::statements! {
 /// Takes the indexer's lock for this transaction. False if another process has it.
 pub async fn try_lock(db: &Connection) -> Result<bool, StoreError> {
     let statement = db.statement(TRY_LOCK).await?;
-    Ok(db.query_one(&statement, &[&LOCK_KEY]).await?.try_get("locked")?)
+    Ok(db
+        .query_one(&statement, &[&LOCK_KEY])
+        .await?
+        .try_get("locked")?)
 }
 
 /// A source with events that are not indexed yet.
@@ -106,8 +111,14 @@ pub enum Among<'a> {
 
 /// The sources whose index is behind.
 pub async fn behind(db: &Connection, among: Among<'_>) -> Result<Vec<Unindexed>, StoreError> {
-    let source = if let Among::One(source) = among { Some(source) } else { None };
-    Ok(db.list(BEHIND, &[&source, &matches!(among, Among::Active)]).await?)
+    let source = if let Among::One(source) = among {
+        Some(source)
+    } else {
+        None
+    };
+    Ok(db
+        .list(BEHIND, &[&source, &matches!(among, Among::Active)])
+        .await?)
 }
 
 /// The data of an event that the index needs.
@@ -127,27 +138,52 @@ pub struct Raw {
 }
 
 /// The next events of the source, oldest first. Empty if there are none.
-pub async fn page(db: &Connection, source: &str, after: i64, limit: i64) -> Result<Vec<Raw>, StoreError> {
-    let Some(DaySpan { day, .. }) = day_after(db, source, after).await? else { return Ok(Vec::new()) };
+pub async fn page(
+    db: &Connection,
+    source: &str,
+    after: i64,
+    limit: i64,
+) -> Result<Vec<Raw>, StoreError> {
+    let Some(DaySpan { day, .. }) = day_after(db, source, after).await? else {
+        return Ok(Vec::new());
+    };
     let max_bytes = crate::events::search::MAX_INDEXED_BODY;
-    Ok(db.list(PAGE, &[&source, &after, &day.start(), &day.end(), &limit, &max_bytes]).await?)
+    Ok(db
+        .list(
+            PAGE,
+            &[
+                &source,
+                &after,
+                &day.start(),
+                &day.end(),
+                &limit,
+                &max_bytes,
+            ],
+        )
+        .await?)
 }
 
 /// Adds the entries of events up to sequence `last`. Call this in a transaction.
-pub async fn add(db: &Connection, source: &str, last: i64, mut postings: Postings) -> Result<(), StoreError> {
+pub async fn add(
+    db: &Connection,
+    source: &str,
+    last: i64,
+    mut postings: Postings,
+) -> Result<(), StoreError> {
     let first = block_end(last) - (BLOCK - 1);
     let piece = postings.piece();
     let stored = db.row(PIECE_BYTES, &[&source, &first, &last]).await?;
     let stored: i64 = stored.map_or(Ok(0), |row| row.try_get("bytes"))?;
-    let (slices, terms) = if last == block_end(last) || stored + piece.len() as i64 > MAX_PIECE_BYTES {
-        for row in db.rows(TAKE_PIECES, &[&source, &first, &last]).await? {
-            postings.add_stored(row.try_get("terms")?);
-        }
-        let terms = postings.slices();
-        ((0..).take(terms.len()).collect(), terms)
-    } else {
-        (vec![PIECE], vec![piece])
-    };
+    let (slices, terms) =
+        if last == block_end(last) || stored + piece.len() as i64 > MAX_PIECE_BYTES {
+            for row in db.rows(TAKE_PIECES, &[&source, &first, &last]).await? {
+                postings.add_stored(row.try_get("terms")?);
+            }
+            let terms = postings.slices();
+            ((0..).take(terms.len()).collect(), terms)
+        } else {
+            (vec![PIECE], vec![piece])
+        };
     db.run(ADD, &[&source, &slices, &last, &terms]).await?;
     Ok(())
 }
@@ -159,11 +195,16 @@ pub async fn add(db: &Connection, source: &str, last: i64, mut postings: Posting
 pub async fn remove(db: &Connection, events: &[EventKey]) -> Result<(), StoreError> {
     let mut blocks: BTreeMap<(&str, i64), EventSet> = BTreeMap::new();
     for EventKey { source, sequence } in events {
-        blocks.entry((source, block_end(*sequence))).or_default().insert(*sequence);
+        blocks
+            .entry((source, block_end(*sequence)))
+            .or_default()
+            .insert(*sequence);
     }
     lock(db).await?;
     for ((source, end), events) in blocks {
-        let parts: Vec<Part> = db.list(BLOCK_PARTS, &[&source, &(end - (BLOCK - 1)), &end]).await?;
+        let parts: Vec<Part> = db
+            .list(BLOCK_PARTS, &[&source, &(end - (BLOCK - 1)), &end])
+            .await?;
         let (mut slices, mut last, mut terms) = (Vec::new(), Vec::new(), Vec::new());
         for part in parts {
             if let Some(rest) = without_events(&part.terms, &events) {
@@ -189,14 +230,24 @@ async fn lock(db: &Connection) -> Result<(), StoreError> {
 }
 
 /// Ends each range where its indexed events end, and returns the rest of it. Omits empty ranges from both.
-pub async fn split_off_unindexed(db: &Connection, ranges: &mut Vec<Range>) -> Result<Vec<Range>, StoreError> {
-    let (sources, last): (Vec<&str>, Vec<i64>) =
-        ranges.iter().map(|range| (range.source.as_str(), range.last)).unzip();
+pub async fn split_off_unindexed(
+    db: &Connection,
+    ranges: &mut Vec<Range>,
+) -> Result<Vec<Range>, StoreError> {
+    let (sources, last): (Vec<&str>, Vec<i64>) = ranges
+        .iter()
+        .map(|range| (range.source.as_str(), range.last))
+        .unzip();
     let rows = db.rows(INDEXED, &[&sources, &last]).await?;
     let mut rest = Vec::new();
     for (range, row) in ranges.iter_mut().zip(rows) {
-        let indexed = row.try_get::<_, i64>("indexed")?.clamp(range.after, range.last);
-        rest.extend((indexed < range.last).then(|| Range { after: indexed, ..range.clone() }));
+        let indexed = row
+            .try_get::<_, i64>("indexed")?
+            .clamp(range.after, range.last);
+        rest.extend((indexed < range.last).then(|| Range {
+            after: indexed,
+            ..range.clone()
+        }));
         range.last = indexed;
     }
     ranges.retain(|range| range.after < range.last);
@@ -213,7 +264,11 @@ pub struct Part {
 }
 
 /// The parts of the index that contain these events, with the given slices and all pieces.
-pub async fn read(db: &Connection, ranges: &[Range], slices: &[i16]) -> Result<Vec<Part>, StoreError> {
+pub async fn read(
+    db: &Connection,
+    ranges: &[Range],
+    slices: &[i16],
+) -> Result<Vec<Part>, StoreError> {
     let sources: Vec<&str> = ranges.iter().map(|range| range.source.as_str()).collect();
     let after: Vec<i64> = ranges.iter().map(|range| range.after).collect();
     let last: Vec<i64> = ranges.iter().map(|range| range.last).collect();

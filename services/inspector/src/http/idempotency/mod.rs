@@ -18,21 +18,31 @@ use std::future::Future;
 
 const MAX_KEY_LENGTH: usize = 255;
 /// Part of what stored responses are authenticated with, so it keeps the former name of the column.
-const LOCATION: Location<'static> = Location { row: "idempotency_keys", column: "answer" };
+const LOCATION: Location<'static> = Location {
+    row: "idempotency_keys",
+    column: "answer",
+};
 
 /// Runs `work`, or returns the stored response if the same caller used this key before.
 pub async fn once<F>(context: &RequestContext, work: F) -> Result<Response, Error>
 where
     F: Future<Output = Result<Response, Error>>,
 {
-    let Some(key) = context.incoming.header("idempotency-key") else { return work.await };
+    let Some(key) = context.incoming.header("idempotency-key") else {
+        return work.await;
+    };
     if key.is_empty() || key.len() > MAX_KEY_LENGTH {
-        return Err(Error::invalid("Idempotency-Key: must have 1 to 255 characters"));
+        return Err(Error::invalid(
+            "Idempotency-Key: must have 1 to 255 characters",
+        ));
     }
     let caller = credential(context);
     let key_hash = digest(&[b"key", caller.as_bytes(), key.as_bytes()]);
-    let request_hash =
-        digest(&[context.incoming.method.as_bytes(), context.incoming.path.as_bytes(), &context.body]);
+    let request_hash = digest(&[
+        context.incoming.method.as_bytes(),
+        context.incoming.path.as_bytes(),
+        &context.body,
+    ]);
     // The body may have a password, which could be guessed from a hash that depends on no secret.
     let keyed_hash = digest(&[b"request", caller.as_bytes(), key.as_bytes(), &request_hash]);
     let ring = ring(&caller, key)?;
@@ -45,7 +55,11 @@ where
     drop(db);
     let response = work.await;
     let stored = match &response {
-        Ok(Response { status, body: Body::Whole(bytes), .. }) => {
+        Ok(Response {
+            status,
+            body: Body::Whole(bytes),
+            ..
+        }) => {
             let text = Secret::from(String::from_utf8_lossy(bytes).into_owned());
             Some((i32::from(*status), ring.seal(&text, LOCATION)))
         }
@@ -78,23 +92,32 @@ async fn repeat(
             "the first request with this key is still running; retry shortly",
         )
     };
-    let stored = http::idempotency::store::find(db, key_hash).await?.ok_or_else(busy)?;
+    let stored = http::idempotency::store::find(db, key_hash)
+        .await?
+        .ok_or_else(busy)?;
     if !request_hashes.contains(&stored.request_hash) {
         return Err(Error::unprocessable(
             ErrorCode::IdempotencyMismatch,
             "this key was used for a different request; use a new key",
         ));
     }
-    let (Some(status), Some(sealed)) = (stored.status, stored.response) else { return Err(busy()) };
+    let (Some(status), Some(sealed)) = (stored.status, stored.response) else {
+        return Err(busy());
+    };
     let text = ring.open(&sealed, LOCATION).map_err(|_| Error::Internal)?;
     let status = u16::try_from(status).unwrap_or(200);
-    Ok(Response::new(status, "application/json", text.expose_secret().to_owned())
-        .with("Idempotent-Replayed", "true"))
+    Ok(
+        Response::new(status, "application/json", text.expose_secret().to_owned())
+            .with("Idempotent-Replayed", "true"),
+    )
 }
 
 /// A secret that only this caller has and that is the same in all their requests.
 fn credential(context: &RequestContext) -> String {
-    match (context.incoming.header("authorization"), &context.caller.browser) {
+    match (
+        context.incoming.header("authorization"),
+        &context.caller.browser,
+    ) {
         (Some(value), _) => value.to_owned(),
         (None, Some(browser)) => browser.csrf.clone(),
         (None, None) => "anonymous".to_owned(),
@@ -112,5 +135,6 @@ fn digest(parts: &[&[u8]]) -> Vec<u8> {
 
 fn ring(caller: &str, key: &str) -> Result<Keyring, Error> {
     let bytes = digest(&[b"seal", caller.as_bytes(), key.as_bytes()]);
-    Keyring::parse(&Secret::from(format!("i:{}", STANDARD.encode(bytes)))).map_err(|_| Error::Internal)
+    Keyring::parse(&Secret::from(format!("i:{}", STANDARD.encode(bytes))))
+        .map_err(|_| Error::Internal)
 }

@@ -27,7 +27,11 @@ pub struct StoredResponse {
 }
 
 /// True for the first request with this key, and if the first one never finished.
-pub async fn begin(db: &Connection, key_hash: &[u8], request_hash: &[u8]) -> Result<bool, StoreError> {
+pub async fn begin(
+    db: &Connection,
+    key_hash: &[u8],
+    request_hash: &[u8],
+) -> Result<bool, StoreError> {
     Ok(db.run(BEGIN, &[&key_hash, &request_hash]).await? == 1)
 }
 

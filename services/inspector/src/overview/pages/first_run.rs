@@ -21,12 +21,21 @@ fn own(sources: &[Source]) -> impl Iterator<Item = &Source> {
 }
 
 pub fn page(context: &RequestContext, sources: &[Source], alerts: &Markup) -> Response {
-    let position =
-        Position::from_heads(sources.iter().map(|source| (source.name.as_str(), source.last_sequence)));
-    let dev = context.state.dev.as_ref().filter(|_| context.caller.is_admin());
+    let position = Position::from_heads(
+        sources
+            .iter()
+            .map(|source| (source.name.as_str(), source.last_sequence)),
+    );
+    let dev = context
+        .state
+        .dev
+        .as_ref()
+        .filter(|_| context.caller.is_admin());
     let try_url = dev.and_then(|dev| Some(dev.try_url.as_ref()?.expose_secret()));
     let active = own(sources).find(|source| source.status == SourceStatus::Active);
-    let source = try_url.map(|_| "try").or(active.map(|source| source.name.as_str()));
+    let source = try_url
+        .map(|_| "try")
+        .or(active.map(|source| source.name.as_str()));
     let attention = attention_list(context, sources);
     let listening = html! {
         p.live id="first-event" role="status" data-after=(position) { "Reload this page to see it" }

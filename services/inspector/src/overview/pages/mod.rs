@@ -8,7 +8,9 @@ use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
 use crate::push::api::subscriptions::visible as visible_subscriptions;
-use crate::push::pages::status::{Problem, Row, StatusList, is_failing, problem, success_tile, urgency};
+use crate::push::pages::status::{
+    Problem, Row, StatusList, is_failing, problem, success_tile, urgency,
+};
 use crate::push::pages::{alerts, chart};
 use crate::push::store::deliveries::DeliveryFilter;
 use crate::push::store::status::Success;
@@ -54,19 +56,32 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let mut sources = visible(&context).await?;
     let mut subscriptions = visible_subscriptions(&context, None).await?;
     if first_run::is_waiting(&sources)
-        && subscriptions.iter().all(|subscription| subscription.alert_problem().is_none())
-        && store_problems(&*context.connection().await?).await?.is_empty()
+        && subscriptions
+            .iter()
+            .all(|subscription| subscription.alert_problem().is_none())
+        && store_problems(&*context.connection().await?)
+            .await?
+            .is_empty()
     {
-        return Ok(first_run::page(&context, &sources, &alerts::offer(&context, &subscriptions)));
+        return Ok(first_run::page(
+            &context,
+            &sources,
+            &alerts::offer(&context, &subscriptions),
+        ));
     }
     let period = period::chosen(&context, Period::Hour);
     let (overview, span) = api::read(&context, period).await?;
     subscriptions.sort_by(|a, b| urgency(a).cmp(&urgency(b)));
     let since = |period| span.to - period::length(period);
     let db = context.connection().await?;
-    let (received, partial) =
-        received(&db, &sources::store::sources::heads(&db).await?, since(period)).await?;
-    let only = (context.caller.visible_sources() != VisibleSources::All).then_some(subscriptions.as_slice());
+    let (received, partial) = received(
+        &db,
+        &sources::store::sources::heads(&db).await?,
+        since(period),
+    )
+    .await?;
+    let only = (context.caller.visible_sources() != VisibleSources::All)
+        .then_some(subscriptions.as_slice());
     let success = push::store::status::success(&db, only, since(period)).await?;
     drop(db);
     let deliveries = chart::deliveries(&context, only, span, "/deliveries").await?;
@@ -74,9 +89,20 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     // The relay's own events are not what users look for here.
     sources.retain(|source| source.name != SYSTEM_SOURCE);
     let is_partial = sources.iter().any(|source| {
-        source.last_received_at.is_some_and(|at| at.0 >= since(period)) && partial.contains(&source.name)
+        source
+            .last_received_at
+            .is_some_and(|at| at.0 >= since(period))
+            && partial.contains(&source.name)
     });
-    let now = Status { period, overview, sources, received, is_partial, subscriptions, success };
+    let now = Status {
+        period,
+        overview,
+        sources,
+        received,
+        is_partial,
+        subscriptions,
+        success,
+    };
     // A week has seven times the samples of a day, and changes slowly.
     let refresh_seconds = if period == Period::Week { 60 } else { 15 };
     let content = html! {
@@ -101,30 +127,46 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
         section id="routes" data-fresh=(refresh_seconds) { (routes) }
         @if context.caller.is_admin() { (now.services(span)) }
     };
-    Ok(page_with(&context, "Overview", period::links("/", "", period), content))
+    Ok(page_with(
+        &context,
+        "Overview",
+        period::links("/", "", period),
+        content,
+    ))
 }
 
 impl Status {
     fn lag(&self) -> Lag {
-        self.subscriptions.iter().map(|subscription| subscription.lag).sum()
+        self.subscriptions
+            .iter()
+            .map(|subscription| subscription.lag)
+            .sum()
     }
 
     /// The number of failed deliveries, and up to which it is exact.
     fn failed(&self) -> (i64, i64) {
         match self.overview.failed {
             Some(failed) => (failed, MAX_COUNT),
-            None => (self.subscriptions.iter().map(|subscription| subscription.failed).sum(), MAX_COUNTED),
+            None => (
+                self.subscriptions
+                    .iter()
+                    .map(|subscription| subscription.failed)
+                    .sum(),
+                MAX_COUNTED,
+            ),
         }
     }
 
     /// What needs attention, or one line that says that nothing does.
     async fn findings(&self, context: &RequestContext) -> Result<Markup, Error> {
-        let troubled = self
-            .subscriptions
-            .iter()
-            .filter(|subscription| problem(subscription).is_some() && subscription.alert_problem().is_none());
-        let statuses =
-            StatusList::load(context, troubled.clone().take(MAX_UNFOLDED).cloned().collect()).await?;
+        let troubled = self.subscriptions.iter().filter(|subscription| {
+            problem(subscription).is_some() && subscription.alert_problem().is_none()
+        });
+        let statuses = StatusList::load(
+            context,
+            troubled.clone().take(MAX_UNFOLDED).cloned().collect(),
+        )
+        .await?;
         let unlisted = troubled.count() - statuses.rows.len();
         let mut problems = Vec::new();
         for row in &statuses.rows {
@@ -132,9 +174,16 @@ impl Status {
             let detailed = problems.len() < MAX_FINDINGS;
             problems.push(subscription_problem(context, row, detailed).await?);
         }
-        let failed =
-            statuses.rows.iter().filter(|row| problem(&row.subscription) == Some(Problem::Failed)).count();
-        let undelivered: Vec<_> = self.subscriptions.iter().filter_map(undelivered_alerts).collect();
+        let failed = statuses
+            .rows
+            .iter()
+            .filter(|row| problem(&row.subscription) == Some(Problem::Failed))
+            .count();
+        let undelivered: Vec<_> = self
+            .subscriptions
+            .iter()
+            .filter_map(undelivered_alerts)
+            .collect();
         // A missing service may be why receivers get nothing, so it must not be folded away behind them.
         let at = failed.min((MAX_FINDINGS - 1).saturating_sub(undelivered.len()));
         problems.splice(at..at, self.service_problems());
@@ -143,11 +192,18 @@ impl Status {
         if context.caller.is_admin() {
             let outboxes: Vec<&String> = context.state.config.outboxes.keys().collect();
             let ingest =
-                sources::store::sources::ingest_problems(&*context.connection().await?, &outboxes).await?;
+                sources::store::sources::ingest_problems(&*context.connection().await?, &outboxes)
+                    .await?;
             problems.extend(ingest.iter().map(ingest_problem));
         }
         problems.extend(attention(context, &self.sources));
-        problems.extend(self.overview.rejected.iter().flatten().map(|recent| self.rejection_problem(recent)));
+        problems.extend(
+            self.overview
+                .rejected
+                .iter()
+                .flatten()
+                .map(|recent| self.rejection_problem(recent)),
+        );
         let total = problems.len() + unlisted;
         problems.truncate(MAX_UNFOLDED);
         let (first, rest) = problems.split_at(total.min(MAX_FINDINGS));
@@ -171,18 +227,28 @@ impl Status {
     }
 
     fn no_problems(&self) -> Markup {
-        let (active, paused): (Vec<_>, Vec<_>) = self.subscriptions.iter().partition(|subscription| {
-            subscription.state == SubscriptionState::Active && !subscription.source_paused
-        });
-        let lag: Lag = active.into_iter().map(|subscription| subscription.lag).sum();
+        let (active, paused): (Vec<_>, Vec<_>) =
+            self.subscriptions.iter().partition(|subscription| {
+                subscription.state == SubscriptionState::Active && !subscription.source_paused
+            });
+        let lag: Lag = active
+            .into_iter()
+            .map(|subscription| subscription.lag)
+            .sum();
         let (tone, text) = match lag.events {
-            _ if self.subscriptions.is_empty() => {
-                (Tone::Good, "Events arrive. No subscription sends them on.".to_owned())
-            }
-            0 if !paused.is_empty() || self.subscriptions.iter().any(Subscription::matches_nothing) => {
+            _ if self.subscriptions.is_empty() => (
+                Tone::Good,
+                "Events arrive. No subscription sends them on.".to_owned(),
+            ),
+            0 if !paused.is_empty()
+                || self.subscriptions.iter().any(Subscription::matches_nothing) =>
+            {
                 (Tone::Good, "Nothing needs attention.".to_owned())
             }
-            0 => (Tone::Good, "Everything received has been delivered.".to_owned()),
+            0 => (
+                Tone::Good,
+                "Everything received has been delivered.".to_owned(),
+            ),
             _ => (Tone::Busy, format!("Sending. {}", pending_since(&lag))),
         };
         finding(tone, html! { strong { (text) } }, html! {})
@@ -190,7 +256,11 @@ impl Status {
 
     fn service_problems(&self) -> Vec<Markup> {
         let processes = &self.overview.processes;
-        let can_report = !self.overview.store_problems.iter().any(|problem| problem.stops_all_writes());
+        let can_report = !self
+            .overview
+            .store_problems
+            .iter()
+            .any(|problem| problem.stops_all_writes());
         let details = || html! { a.button href="#services" { "Show services" } };
         let mut found: Vec<Markup> = processes
             .iter()
@@ -213,10 +283,11 @@ impl Status {
             };
             found.push(finding(Tone::Bad, words, details()));
         }
-        let has_worker = processes.iter().any(|process| process.service == "push-worker");
+        let has_worker = processes
+            .iter()
+            .any(|process| process.service == "push-worker");
         if self.overview.pending.is_some() && !has_worker && !self.subscriptions.is_empty() {
-            let words =
-                html! { strong { "push-worker" } " Not running. Deliveries wait until it is started." };
+            let words = html! { strong { "push-worker" } " Not running. Deliveries wait until it is started." };
             found.push(finding(Tone::Bad, words, details()));
         }
         found
@@ -230,9 +301,19 @@ impl Status {
 
     fn tiles(&self, context: &RequestContext) -> Markup {
         let hours = period::length(self.period).whole_hours();
-        let events: i64 = self.sources.iter().filter_map(|source| self.received.get(&source.name)).sum();
+        let events: i64 = self
+            .sources
+            .iter()
+            .filter_map(|source| self.received.get(&source.name))
+            .sum();
         let events = grouped(events) + if self.is_partial { "+" } else { "" };
-        let rejected: i64 = self.overview.rejected.iter().flatten().map(|recent| recent.requests).sum();
+        let rejected: i64 = self
+            .overview
+            .rejected
+            .iter()
+            .flatten()
+            .map(|recent| recent.requests)
+            .sum();
         let (failed, max_failed) = self.failed();
         let tile = |path: &str, class: &str, n: &str, name: &str, when: &str| {
             html! { a class=(format!("tile {class}")) href=(path) {
@@ -265,7 +346,10 @@ impl Status {
     fn services(&self, span: Span) -> Markup {
         let processes = &self.overview.processes;
         let running = processes.iter().filter(|process| process.alive).count() as i64;
-        let versions: BTreeSet<&str> = processes.iter().map(|process| process.version.as_str()).collect();
+        let versions: BTreeSet<&str> = processes
+            .iter()
+            .map(|process| process.version.as_str())
+            .collect();
         let versions = versions.into_iter().collect::<Vec<_>>().join(", ");
         let has_problems = !self.service_problems().is_empty();
         html! { details.more id="services" open[has_problems] {
@@ -304,18 +388,24 @@ fn is_missing(process: &Process, all: &[Process]) -> bool {
 }
 
 fn store_problem(problem: &StoreProblem) -> Markup {
-    let words =
-        html! { strong { "ingest" } " Cannot store events: " (problem.reason()) ". " (problem.advice()) };
+    let words = html! { strong { "ingest" } " Cannot store events: " (problem.reason()) ". " (problem.advice()) };
     finding(Tone::Bad, words, html! {})
 }
 
 fn undelivered_alerts(subscription: &Subscription) -> Option<Markup> {
-    let (problem, path) = (subscription.alert_problem()?, format!("/push/{}", subscription.id));
+    let (problem, path) = (
+        subscription.alert_problem()?,
+        format!("/push/{}", subscription.id),
+    );
     let words = html! {
         strong { a href=(path) { (subscription.settings.name) } }
         " Alerts do not arrive: " (prose(problem.trim_end_matches('.'))) "."
     };
-    Some(finding(Tone::Bad, words, html! { a.button href=(path) { "Review" } }))
+    Some(finding(
+        Tone::Bad,
+        words,
+        html! { a.button href=(path) { "Review" } },
+    ))
 }
 
 fn ingest_problem(problem: &IngestProblem) -> Markup {
@@ -328,7 +418,11 @@ fn ingest_problem(problem: &IngestProblem) -> Markup {
     finding(Tone::Bad, words, html! {})
 }
 
-async fn subscription_problem(context: &RequestContext, row: &Row, detailed: bool) -> Result<Markup, Error> {
+async fn subscription_problem(
+    context: &RequestContext,
+    row: &Row,
+    detailed: bool,
+) -> Result<Markup, Error> {
     let subscription = &row.subscription;
     let name = html! { strong { a href=(row.path()) { (subscription.settings.name) } } " " };
     let review = html! { a.button href=(row.path()) { "Review" } };
@@ -336,7 +430,11 @@ async fn subscription_problem(context: &RequestContext, row: &Row, detailed: boo
         let failed = html! { @if subscription.failed > 0 && row.pending() > 0 {
             (capped(subscription.failed, "delivery")) " failed. "
         } };
-        return Ok(finding(row.tone, html! { (name) (failed) (row.words()) }, review));
+        return Ok(finding(
+            row.tone,
+            html! { (name) (failed) (row.words()) },
+            review,
+        ));
     }
     let filter = DeliveryFilter {
         subscription: Some((&subscription.id, &subscription.source)),
@@ -344,7 +442,10 @@ async fn subscription_problem(context: &RequestContext, row: &Row, detailed: boo
         limit: 1,
         ..DeliveryFilter::default()
     };
-    let newest = push::store::deliveries::page(&*context.connection().await?, &filter).await?.rows.pop();
+    let newest = push::store::deliveries::page(&*context.connection().await?, &filter)
+        .await?
+        .rows
+        .pop();
     let words = html! {
         (name)
         (capped(subscription.failed, "delivery")) " failed."

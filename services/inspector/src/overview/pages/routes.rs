@@ -31,11 +31,20 @@ fn choose<'a>(sources: &'a [Source], subscriptions: &[Subscription]) -> Vec<&'a 
     for (rank, subscription) in subscriptions.iter().filter(is_stuck).enumerate() {
         ranks.entry(&subscription.source).or_insert(rank);
     }
-    let is_hidden = |source: &Source| source.name == SYSTEM_SOURCE || source.status == SourceStatus::Deleted;
-    let mut chosen: Vec<&Source> =
-        sources.iter().filter(|source| source.push_subscriptions > 0 || !is_hidden(source)).collect();
+    let is_hidden =
+        |source: &Source| source.name == SYSTEM_SOURCE || source.status == SourceStatus::Deleted;
+    let mut chosen: Vec<&Source> = sources
+        .iter()
+        .filter(|source| source.push_subscriptions > 0 || !is_hidden(source))
+        .collect();
     chosen.sort_by_key(|source| {
-        (ranks.get(source.name.as_str()).copied().unwrap_or(usize::MAX), Reverse(source.last_received_at))
+        (
+            ranks
+                .get(source.name.as_str())
+                .copied()
+                .unwrap_or(usize::MAX),
+            Reverse(source.last_received_at),
+        )
     });
     chosen
 }
@@ -52,7 +61,9 @@ pub async fn show(
     let shown = &all[..all.len().min(MAX_SOURCES)];
     let mut listed = Vec::new();
     for source in shown {
-        let own = subscriptions.iter().filter(|subscription| subscription.source == source.name);
+        let own = subscriptions
+            .iter()
+            .filter(|subscription| subscription.source == source.name);
         listed.extend(own.take(MAX_SUBSCRIPTIONS).cloned());
     }
     let statuses = StatusList::load(context, listed).await?;
@@ -87,7 +98,10 @@ fn origin(source: &Source, received: Option<i64>, period: Period) -> Markup {
 }
 
 fn destinations(context: &RequestContext, source: &Source, rows: &[Row]) -> Markup {
-    let rows: Vec<&Row> = rows.iter().filter(|row| row.subscription.source == source.name).collect();
+    let rows: Vec<&Row> = rows
+        .iter()
+        .filter(|row| row.subscription.source == source.name)
+        .collect();
     let name = encode(&source.name);
     let more = source.push_subscriptions - rows.len() as i64;
     html! { ul {

@@ -10,7 +10,8 @@ use crate::push::deliveries::{self, Filter};
 use crate::push::store::deliveries::DeliveryFilter;
 use crate::push::{rights, store};
 use hooks_api::push::{
-    BulkCancel, BulkCancelResult, BulkRetry, BulkRetryResult, Delivery, DeliveryDetail, DeliveryQuery,
+    BulkCancel, BulkCancelResult, BulkRetry, BulkRetryResult, Delivery, DeliveryDetail,
+    DeliveryQuery,
 };
 use hooks_api::{DeliveryId, DeliveryState, Page, Timestamp};
 use hooks_core::db::Connection;
@@ -44,12 +45,18 @@ pub async fn page(
         None => None,
     };
     let sources = match (query.source, &visible) {
-        (Some(source), visible) => Some(if visible.covers(&source) { vec![source] } else { Vec::new() }),
+        (Some(source), visible) => Some(if visible.covers(&source) {
+            vec![source]
+        } else {
+            Vec::new()
+        }),
         (None, VisibleSources::Only(sources)) => Some(sources.clone()),
         (None, VisibleSources::All) => None,
     };
     let filter = DeliveryFilter {
-        subscription: subscription.as_ref().map(|(id, source)| (id, source.as_str())),
+        subscription: subscription
+            .as_ref()
+            .map(|(id, source)| (id, source.as_str())),
         sources: sources.as_deref(),
         state: query.state,
         cause,
@@ -64,7 +71,10 @@ pub async fn page(
         Some(_) => (Some(end.sequence), None),
         None => (None, Some(end.id)),
     });
-    Ok(Page { items: page.rows, next: next.map(|key: Key| paging::link(context, &key)) })
+    Ok(Page {
+        items: page.rows,
+        next: next.map(|key: Key| paging::link(context, &key)),
+    })
 }
 
 pub async fn list(
@@ -81,8 +91,18 @@ pub async fn find(context: &RequestContext) -> Result<DeliveryDetail, Error> {
         return Err(Error::NotFound("delivery"));
     }
     let db = context.connection().await?;
-    let found = deliveries::show(&db, &id, &context.state.config.push.retry, &context.state.schemes).await?;
-    match context.caller.visible_sources().covers(&found.delivery.source) {
+    let found = deliveries::show(
+        &db,
+        &id,
+        &context.state.config.push.retry,
+        &context.state.schemes,
+    )
+    .await?;
+    match context
+        .caller
+        .visible_sources()
+        .covers(&found.delivery.source)
+    {
         true => as_seen(context, &db, found).await,
         false => Err(Error::NotFound("delivery")),
     }
@@ -126,8 +146,11 @@ async fn as_seen(
     }
     if let Some(age) = detail.stale_signature_seconds {
         let last = detail.attempt_history.iter().rfind(|attempt| !attempt.late);
-        detail.status_message =
-            format!("{} {}", detail.status_message, old_signature(age, last.and_then(|last| last.signature)));
+        detail.status_message = format!(
+            "{} {}",
+            detail.status_message,
+            old_signature(age, last.and_then(|last| last.signature))
+        );
     }
     Ok(detail)
 }
@@ -138,13 +161,23 @@ pub async fn show(context: RequestContext) -> Result<Json<DeliveryDetail>, Error
 
 pub async fn retry(context: RequestContext) -> Result<NoContent, Error> {
     find(&context).await?;
-    deliveries::retry(&*context.connection().await?, &context.actor(), &context.id()).await?;
+    deliveries::retry(
+        &*context.connection().await?,
+        &context.actor(),
+        &context.id(),
+    )
+    .await?;
     Ok(NoContent)
 }
 
 pub async fn cancel(context: RequestContext) -> Result<NoContent, Error> {
     find(&context).await?;
-    deliveries::cancel(&*context.connection().await?, &context.actor(), &context.id()).await?;
+    deliveries::cancel(
+        &*context.connection().await?,
+        &context.actor(),
+        &context.id(),
+    )
+    .await?;
     Ok(NoContent)
 }
 
@@ -183,7 +216,10 @@ pub async fn run_retry(
     filter: &Filter,
     dry_run: bool,
 ) -> Result<BulkRetryResult, Error> {
-    if filter.state.is_some_and(|state| !matches!(state, DeliveryState::Failed | DeliveryState::Pending)) {
+    if filter
+        .state
+        .is_some_and(|state| !matches!(state, DeliveryState::Failed | DeliveryState::Pending))
+    {
         return Err(Error::invalid("state: must be failed or pending"));
     }
     let db = context.connection().await?;
@@ -192,7 +228,10 @@ pub async fn run_retry(
         VisibleSources::Only(sources) => Some(sources),
         VisibleSources::All => Some(context.state.source_names()),
     };
-    let filter = &Filter { within, ..filter.clone() };
+    let filter = &Filter {
+        within,
+        ..filter.clone()
+    };
     let plan = match dry_run {
         true => deliveries::plan_retry(&db, filter).await?,
         false => deliveries::retry_where(&db, &context.actor(), filter).await?,
@@ -220,7 +259,11 @@ pub async fn bulk_cancel(
     let db = context.connection().await?;
     let (id, actor) = (&input.subscription, context.actor());
     let subscription = crate::push::subscriptions::show(&db, id).await?;
-    if !context.caller.visible_sources().covers(&subscription.source) {
+    if !context
+        .caller
+        .visible_sources()
+        .covers(&subscription.source)
+    {
         return Err(Error::NotFound("push subscription"));
     }
     let source = rights::only_source(&context.caller, &subscription);
@@ -236,14 +279,25 @@ pub async fn bulk_cancel(
     };
     let cancelled = unreached
         + match input.dry_run {
-            true => store::deliveries::plan_cancel(&db, id, source, (from, until)).await?.count,
+            true => {
+                store::deliveries::plan_cancel(&db, id, source, (from, until))
+                    .await?
+                    .count
+            }
             false => deliveries::cancel_where(&db, &actor, id, source, (from, until)).await?,
         };
     // These come last, because a pending delivery can fail meanwhile.
     let failed = match (input.include_failed, input.dry_run) {
         (false, _) => 0,
-        (true, true) => store::deliveries::plan_cancel_failed(&db, id, source, (from, until)).await?.count,
+        (true, true) => {
+            store::deliveries::plan_cancel_failed(&db, id, source, (from, until))
+                .await?
+                .count
+        }
         (true, false) => deliveries::cancel_failed(&db, &actor, id, source, (from, until)).await?,
     };
-    Ok(Json(BulkCancelResult { cancelled: cancelled + failed, dry_run: input.dry_run }))
+    Ok(Json(BulkCancelResult {
+        cancelled: cancelled + failed,
+        dry_run: input.dry_run,
+    }))
 }

@@ -17,7 +17,10 @@ pub async fn preview(
     if !known.iter().any(|head| head.source == source) {
         return Err(Error::NotFound("source"));
     }
-    let text = query.filter.as_deref().ok_or(Error::invalid("where: is required"))?;
+    let text = query
+        .filter
+        .as_deref()
+        .ok_or(Error::invalid("where: is required"))?;
     let filter = Filter::read(text).map_err(|errors| Error::invalid(errors.to_string()))?;
     let last = query.last.unwrap_or(DEFAULT_EVENTS);
     Ok(Json(filter::preview(&context, source, filter, last).await?))

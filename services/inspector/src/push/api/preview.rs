@@ -12,5 +12,7 @@ pub async fn script(
     OptionalJson(request): OptionalJson<ScriptPreviewRequest>,
 ) -> Result<Json<ScriptPreview>, Error> {
     let subscription = find(&context).await?;
-    Ok(Json(script_preview::preview(&context, &subscription, request).await?))
+    Ok(Json(
+        script_preview::preview(&context, &subscription, request).await?,
+    ))
 }

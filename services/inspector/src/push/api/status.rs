@@ -11,8 +11,12 @@ use hooks_api::push::SubscriptionStatus;
 pub async fn show(context: RequestContext) -> Result<Json<SubscriptionStatus>, Error> {
     let subscription = find(&context).await?;
     let db = context.connection().await?;
-    let found = status::read(&db, std::slice::from_ref(&subscription)).await?.pop();
-    let Status { activity, message, .. } = found.ok_or(Error::Internal)?;
+    let found = status::read(&db, std::slice::from_ref(&subscription))
+        .await?
+        .pop();
+    let Status {
+        activity, message, ..
+    } = found.ok_or(Error::Internal)?;
     Ok(Json(SubscriptionStatus {
         status_message: message,
         pending: subscription.pending(),

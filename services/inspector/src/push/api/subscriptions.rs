@@ -2,7 +2,9 @@
 
 use crate::event_log::schemes::Scheme;
 use crate::http::error::Error;
-use crate::http::{Created, Json, Members, NoContent, OptionalJson, Query, RequestContext, WithHeader};
+use crate::http::{
+    Created, Json, Members, NoContent, OptionalJson, Query, RequestContext, WithHeader,
+};
 use crate::push::subscriptions;
 use crate::push::test_requests;
 use crate::push::{encrypted, ordering, script_preview, secrets, settings_context};
@@ -10,8 +12,8 @@ use crate::ui::phrases;
 use hooks_api::push::alerts::AlertFormat;
 use hooks_api::push::settings::{NewSubscription, Settings, sign_by_default};
 use hooks_api::push::{
-    KeyPreview, PauseRequest, RotateSecretRequest, Subscription, SubscriptionQuery, SubscriptionWithSecret,
-    TestResult, UpdateSubscriptionQuery, UpdatedSubscription,
+    KeyPreview, PauseRequest, RotateSecretRequest, Subscription, SubscriptionQuery,
+    SubscriptionWithSecret, TestResult, UpdateSubscriptionQuery, UpdatedSubscription,
 };
 use hooks_api::{ErrorCode, FieldError, Page, SignatureRenewal, SubscriptionId};
 use hooks_api::{body, name};
@@ -24,16 +26,20 @@ use std::time::Duration;
 /// Notes on how the subscription's requests are signed.
 pub fn notes(context: &RequestContext, subscription: &Subscription) -> Vec<String> {
     let unreadable = unreadable_settings(context, subscription);
-    [unreadable, secrets::rotation(subscription), late_events(context, subscription)]
-        .into_iter()
-        .flatten()
-        .collect()
+    [
+        unreadable,
+        secrets::rotation(subscription),
+        late_events(context, subscription),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
 /// Explains to an administrator why the encrypted settings are missing.
 fn unreadable_settings(context: &RequestContext, subscription: &Subscription) -> Option<String> {
-    let is_missing =
-        !subscription.encrypted_names.is_empty() && subscription.settings.encrypted().names().is_empty();
+    let is_missing = !subscription.encrypted_names.is_empty()
+        && subscription.settings.encrypted().names().is_empty();
     let note = "the inspector cannot decrypt the credentials or the script; add their key to HOOKS_SECRET_KEYS, or \
                 set them again";
     (is_missing && context.caller.is_admin()).then(|| note.to_owned())
@@ -62,12 +68,15 @@ fn late_events(context: &RequestContext, subscription: &Subscription) -> Option<
     }
 }
 
-const INSTEAD: &str = "let the handler check X-Hooks-Signature instead, or turn off its check of the time";
+const INSTEAD: &str =
+    "let the handler check X-Hooks-Signature instead, or turn off its check of the time";
 
 /// Why the signatures of a source cannot be renewed, and what a handler must do instead.
 pub fn not_renewable(context: &RequestContext, source: &str) -> Option<String> {
     let reason = context.state.schemes.get(source)?.not_renewable?;
-    Some(format!("late events of {source} keep the provider's old signature, because {reason}; {INSTEAD}"))
+    Some(format!(
+        "late events of {source} keep the provider's old signature, because {reason}; {INSTEAD}"
+    ))
 }
 
 /// Advice for a receiver that may have rejected a late event because of the provider's old signature. `signature` is
@@ -78,17 +87,32 @@ pub fn old_signature(age_seconds: f64, signature: Option<SignatureRenewal>) -> S
         || format!("It was not renewed: {INSTEAD}."),
         |renewal| phrases::signature(renewal).to_owned(),
     );
-    format!("The receiver may have rejected the provider's signature, which was {age} old. {advice}")
+    format!(
+        "The receiver may have rejected the provider's signature, which was {age} old. {advice}"
+    )
 }
 
 fn with_notes(context: &RequestContext, subscription: Subscription) -> Subscription {
-    Subscription { notes: notes(context, &subscription), ..subscription }
+    Subscription {
+        notes: notes(context, &subscription),
+        ..subscription
+    }
 }
 
 /// Adds the encrypted settings, with masks in place of secrets, if the caller is an administrator.
-async fn add_encrypted(context: &RequestContext, subscriptions: &mut [Subscription]) -> Result<(), Error> {
-    let has_any = subscriptions.iter().any(|subscription| !subscription.encrypted_names.is_empty());
-    if let Some(keyring) = context.state.keyring.as_ref().filter(|_| has_any && context.caller.is_admin()) {
+async fn add_encrypted(
+    context: &RequestContext,
+    subscriptions: &mut [Subscription],
+) -> Result<(), Error> {
+    let has_any = subscriptions
+        .iter()
+        .any(|subscription| !subscription.encrypted_names.is_empty());
+    if let Some(keyring) = context
+        .state
+        .keyring
+        .as_ref()
+        .filter(|_| has_any && context.caller.is_admin())
+    {
         encrypted::add_masked(&*context.connection().await?, keyring, subscriptions).await?;
     }
     Ok(())
@@ -103,7 +127,10 @@ async fn with_encrypted(
 }
 
 /// The subscriptions that the caller may see, sorted by name, without their encrypted settings.
-pub async fn visible(context: &RequestContext, source: Option<&str>) -> Result<Vec<Subscription>, Error> {
+pub async fn visible(
+    context: &RequestContext,
+    source: Option<&str>,
+) -> Result<Vec<Subscription>, Error> {
     let visible = context.caller.visible_sources();
     let all = subscriptions::list(&*context.connection().await?, source).await?;
     Ok(all
@@ -147,13 +174,20 @@ pub async fn list(
 ) -> Result<Json<Page<Subscription>>, Error> {
     let source = match (query.source, &query.name) {
         // No source has an empty name.
-        (None, Some(name)) => {
-            Some(subscriptions::source_of(&*context.connection().await?, name).await?.unwrap_or_default())
-        }
+        (None, Some(name)) => Some(
+            subscriptions::source_of(&*context.connection().await?, name)
+                .await?
+                .unwrap_or_default(),
+        ),
         (source, _) => source,
     };
     let mut all = visible(&context, source.as_deref()).await?;
-    all.retain(|found| query.name.as_ref().is_none_or(|name| *name == found.settings.name));
+    all.retain(|found| {
+        query
+            .name
+            .as_ref()
+            .is_none_or(|name| *name == found.settings.name)
+    });
     add_encrypted(&context, &mut all).await?;
     Ok(Json(all.into()))
 }
@@ -164,33 +198,60 @@ pub fn parse_new_subscription(
     mut fields: Map<String, Value>,
 ) -> Result<NewSubscription, Error> {
     if fields.contains_key("sources") {
-        return Err(Error::invalid("sources: a subscription has one source; send `source` instead"));
+        return Err(Error::invalid(
+            "sources: a subscription has one source; send `source` instead",
+        ));
     }
     let mut text = |name: &str| -> Result<Option<String>, FieldError> {
-        Ok(body::take::<Option<String>>(&mut fields, name)?.flatten().filter(|text| !text.trim().is_empty()))
+        Ok(body::take::<Option<String>>(&mut fields, name)?
+            .flatten()
+            .filter(|text| !text.trim().is_empty()))
     };
     let source = text("source")?.ok_or_else(|| body::missing("source"))?;
-    let url = text("url")?.ok_or_else(|| body::missing("url"))?.trim().to_owned();
+    let url = text("url")?
+        .ok_or_else(|| body::missing("url"))?
+        .trim()
+        .to_owned();
     let name = text("name")?.unwrap_or_else(|| {
-        let host = url::Url::parse(&url).ok().and_then(|url| url.host_str().map(str::to_owned));
+        let host = url::Url::parse(&url)
+            .ok()
+            .and_then(|url| url.host_str().map(str::to_owned));
         let random: u32 = rand::random();
-        format!("{source} to {} {:05x}", host.unwrap_or_else(|| "?".into()), random & 0xfffff)
+        format!(
+            "{source} to {} {:05x}",
+            host.unwrap_or_else(|| "?".into()),
+            random & 0xfffff
+        )
     });
     sign_by_default(&mut fields, context.state.is_published(&source));
     fields.extend(
-        [("source", source), ("url", url), ("name", name)].map(|(key, text)| (key.into(), text.into())),
+        [("source", source), ("url", url), ("name", name)]
+            .map(|(key, text)| (key.into(), text.into())),
     );
     Ok(NewSubscription::read(fields)?)
 }
 
 /// Creates a subscription to a source that is configured.
-pub async fn make(context: &RequestContext, new: &NewSubscription) -> Result<(Subscription, Secret), Error> {
+pub async fn make(
+    context: &RequestContext,
+    new: &NewSubscription,
+) -> Result<(Subscription, Secret), Error> {
     if !context.state.knows_source(&new.source) {
-        return Err(Error::invalid_as(ErrorCode::UnknownSource, format!("unknown source `{}`", new.source)));
+        return Err(Error::invalid_as(
+            ErrorCode::UnknownSource,
+            format!("unknown source `{}`", new.source),
+        ));
     }
-    let created =
-        subscriptions::create(&*context.connection().await?, &settings_context(context)?, new).await?;
-    Ok((with_encrypted(context, created.subscription).await?, created.secret))
+    let created = subscriptions::create(
+        &*context.connection().await?,
+        &settings_context(context)?,
+        new,
+    )
+    .await?;
+    Ok((
+        with_encrypted(context, created.subscription).await?,
+        created.secret,
+    ))
 }
 
 pub async fn create(
@@ -271,17 +332,35 @@ async fn change_or_check(
     };
     // If each request held two connections, the pool could deadlock.
     drop(db);
-    updated.subscription = with_notes(context, with_encrypted(context, updated.subscription).await?);
-    if !query.dry_run && updated.changed.iter().any(|name| name == "transform" || name == "where") {
+    updated.subscription = with_notes(
+        context,
+        with_encrypted(context, updated.subscription).await?,
+    );
+    if !query.dry_run
+        && updated
+            .changed
+            .iter()
+            .any(|name| name == "transform" || name == "where")
+    {
         updated.warnings = script_preview::warnings(context, &updated.subscription).await;
     }
     if updated.changed.iter().any(|name| name == "ordering_key") {
         // After a dry run, the subscription still has its old settings.
-        let Subscription { source, settings: stored, .. } = &updated.subscription;
-        let r#where = if settings.contains_key("where") { given.r#where } else { stored.r#where.clone() };
+        let Subscription {
+            source,
+            settings: stored,
+            ..
+        } = &updated.subscription;
+        let r#where = if settings.contains_key("where") {
+            given.r#where
+        } else {
+            stored.r#where.clone()
+        };
         let wanted = Settings { r#where, ..given };
         updated.key_preview = ordering::preview(context, source, &wanted).await;
-        updated.warnings.extend(updated.key_preview.iter().flat_map(KeyPreview::warnings));
+        updated
+            .warnings
+            .extend(updated.key_preview.iter().flat_map(KeyPreview::warnings));
     }
     Ok(updated)
 }
@@ -316,13 +395,23 @@ pub async fn pause(
 
 pub async fn resume(context: RequestContext) -> Result<NoContent, Error> {
     find(&context).await?;
-    subscriptions::resume(&*context.connection().await?, &context.actor(), &context.id()).await?;
+    subscriptions::resume(
+        &*context.connection().await?,
+        &context.actor(),
+        &context.id(),
+    )
+    .await?;
     Ok(NoContent)
 }
 
 pub async fn remove(context: RequestContext) -> Result<NoContent, Error> {
     find(&context).await?;
-    subscriptions::delete(&*context.connection().await?, &context.actor(), &context.id()).await?;
+    subscriptions::delete(
+        &*context.connection().await?,
+        &context.actor(),
+        &context.id(),
+    )
+    .await?;
     Ok(NoContent)
 }
 
@@ -344,7 +433,8 @@ pub async fn rotate(
     let overlap = Duration::from_secs(overlap);
     let db = context.connection().await?;
     let id = &context.id();
-    let secret = secrets::rotate_secret(&db, &settings_context(context)?, id, secret, overlap).await?;
+    let secret =
+        secrets::rotate_secret(&db, &settings_context(context)?, id, secret, overlap).await?;
     let subscription = subscriptions::show(&db, id).await?;
     // If each request held two connections, the pool could deadlock.
     drop(db);
@@ -356,40 +446,69 @@ pub async fn rotate_secret(
     OptionalJson(input): OptionalJson<RotateSecretRequest>,
 ) -> Result<Json<SubscriptionWithSecret>, Error> {
     find(&context).await?;
-    let (subscription, secret) =
-        rotate(&context, input.secret.map(Secret::from), input.overlap_seconds).await?;
+    let (subscription, secret) = rotate(
+        &context,
+        input.secret.map(Secret::from),
+        input.overlap_seconds,
+    )
+    .await?;
     Ok(Json(with_secret(&context, subscription, &secret)))
 }
 
 /// Requests a test. `Location` is the path of its result.
 pub async fn test(context: RequestContext) -> Result<WithHeader<NoContent>, Error> {
     let subscription = find(&context).await?;
-    let test =
-        test_requests::request(&*context.connection().await?, &context.actor(), &subscription.id).await?;
-    Ok(WithHeader(NoContent, "Location", format!("/api/push-subscriptions/{}/tests/{test}", subscription.id)))
+    let test = test_requests::request(
+        &*context.connection().await?,
+        &context.actor(),
+        &subscription.id,
+    )
+    .await?;
+    Ok(WithHeader(
+        NoContent,
+        "Location",
+        format!("/api/push-subscriptions/{}/tests/{test}", subscription.id),
+    ))
 }
 
-const UNSIGNED_TEST: &str =
-    "A test does not have the provider's signature, so a handler that checks that signature will reject it.";
+const UNSIGNED_TEST: &str = "A test does not have the provider's signature, so a handler that checks that signature will reject it.";
 const UNCONFIRMED_TEST: &str = "Teams responds before it runs the workflow, so check that the message has appeared. \
     If not, the workflow's run history says why.";
 
 /// The test that the path names.
-pub async fn find_test(context: &RequestContext, subscription: &Subscription) -> Result<TestResult, Error> {
-    let id = Some(context.param("test")).filter(|id| !id.contains('\0')).ok_or(Error::NotFound("test"))?;
-    let test =
-        test_requests::show(&*context.connection().await?, &subscription.id, id, context.caller.role())
-            .await?
-            .ok_or(Error::NotFound("test"))?;
-    let is_unsigned =
-        test.status.is_some() && !test.has_provider_signature && subscription.settings.signing == "hooks";
+pub async fn find_test(
+    context: &RequestContext,
+    subscription: &Subscription,
+) -> Result<TestResult, Error> {
+    let id = Some(context.param("test"))
+        .filter(|id| !id.contains('\0'))
+        .ok_or(Error::NotFound("test"))?;
+    let test = test_requests::show(
+        &*context.connection().await?,
+        &subscription.id,
+        id,
+        context.caller.role(),
+    )
+    .await?
+    .ok_or(Error::NotFound("test"))?;
+    let is_unsigned = test.status.is_some()
+        && !test.has_provider_signature
+        && subscription.settings.signing == "hooks";
     let signs = |scheme: &&Scheme| is_unsigned && (scheme.body_protected || scheme.time_protected);
-    let scheme = context.state.schemes.get(&subscription.source).filter(signs);
+    let scheme = context
+        .state
+        .schemes
+        .get(&subscription.source)
+        .filter(signs);
     let note = scheme
         .filter(|_| !context.state.is_published(&subscription.source))
         .map(|_| UNSIGNED_TEST.to_owned());
-    let is_unconfirmed = test.status == Some(202) && subscription.alert_format() == Some(AlertFormat::Teams);
-    Ok(TestResult { test, note: note.or_else(|| is_unconfirmed.then(|| UNCONFIRMED_TEST.to_owned())) })
+    let is_unconfirmed =
+        test.status == Some(202) && subscription.alert_format() == Some(AlertFormat::Teams);
+    Ok(TestResult {
+        test,
+        note: note.or_else(|| is_unconfirmed.then(|| UNCONFIRMED_TEST.to_owned())),
+    })
 }
 
 pub async fn show_test(context: RequestContext) -> Result<Json<TestResult>, Error> {

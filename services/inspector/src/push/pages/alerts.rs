@@ -19,7 +19,9 @@ const NAME: &str = "alerts";
 
 /// Links to the form until one of `all` subscriptions gets alerts.
 pub fn offer(context: &RequestContext, all: &[Subscription]) -> Markup {
-    let is_missing = all.iter().all(|subscription| subscription.source != SYSTEM_SOURCE);
+    let is_missing = all
+        .iter()
+        .all(|subscription| subscription.source != SYSTEM_SOURCE);
     html! { @if is_missing && context.caller.is_admin() {
         p.hint { "No alert is sent when something fails. " a href="/push?alerts" { "Set up alerts" } "." }
     } }
@@ -54,14 +56,22 @@ pub fn page(context: &RequestContext, given: &Pairs, error: Option<&Error>) -> R
             a href=(format!("/push?new&source={SYSTEM_SOURCE}")) { "use the full form" } "."
         }
     };
-    detail(context, SUBSCRIPTIONS, "Set up alerts", with_errors(error, content))
+    detail(
+        context,
+        SUBSCRIPTIONS,
+        "Set up alerts",
+        with_errors(error, content),
+    )
 }
 
 pub async fn create(context: &RequestContext, form: &Pairs) -> Result<Response, Error> {
     let id = match subscribe(context, form).await {
         Ok(subscription) => subscription.id,
         Err(error) if error.status() < 500 => {
-            return Ok(Response { status: error.status(), ..page(context, form, Some(&error)) });
+            return Ok(Response {
+                status: error.status(),
+                ..page(context, form, Some(&error))
+            });
         }
         Err(error) => return Err(error),
     };
@@ -70,14 +80,20 @@ pub async fn create(context: &RequestContext, form: &Pairs) -> Result<Response, 
 }
 
 async fn subscribe(context: &RequestContext, form: &Pairs) -> Result<Subscription, Error> {
-    let is_free = subscriptions::source_of(&*context.connection().await?, NAME).await?.is_none();
+    let is_free = subscriptions::source_of(&*context.connection().await?, NAME)
+        .await?
+        .is_none();
     let fields = [
         ("source", Some(SYSTEM_SOURCE)),
         ("name", is_free.then_some(NAME)),
         ("url", form.get("url")),
         ("format", form.get("format")),
     ];
-    let fields =
-        fields.into_iter().filter_map(|(name, text)| Some((name.to_owned(), Value::from(text?)))).collect();
-    Ok(make(context, &parse_new_subscription(context, fields)?).await?.0)
+    let fields = fields
+        .into_iter()
+        .filter_map(|(name, text)| Some((name.to_owned(), Value::from(text?))))
+        .collect();
+    Ok(make(context, &parse_new_subscription(context, fields)?)
+        .await?
+        .0)
 }

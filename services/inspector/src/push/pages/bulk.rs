@@ -23,7 +23,9 @@ fn selected(form: &Pairs) -> Result<Vec<DeliveryId>, Error> {
     let ids: Vec<DeliveryId> = form.all("id").map(DeliveryId::from).collect();
     match ids.len() {
         0 => Err(Error::invalid("select at least one delivery")),
-        n if n > MAX_SELECTED => Err(Error::invalid(format!("select at most {MAX_SELECTED} deliveries"))),
+        n if n > MAX_SELECTED => Err(Error::invalid(format!(
+            "select at most {MAX_SELECTED} deliveries"
+        ))),
         _ if ids.iter().any(|id| id.contains('\0')) => Err(Error::NotFound("delivery")),
         _ => Ok(ids),
     }
@@ -35,7 +37,9 @@ fn parse_filter(query: &Pairs) -> Result<Filter, Error> {
         source: query.text("source")?,
         from: query.period_start()?,
         until: query.timestamp("until")?,
-        status: query.number("status", 100, 999)?.map(|status| status as i32),
+        status: query
+            .number("status", 100, 999)?
+            .map(|status| status as i32),
         cause: query.value("cause")?,
         ids: None,
         within: None,
@@ -73,7 +77,8 @@ pub async fn plan_retry(context: RequestContext) -> Result<Response, Error> {
         oldest: plan.oldest.map(|at| at.0),
         newest: plan.newest.map(|at| at.0),
     };
-    plan.page(&context, &filter, "/deliveries/retry", "Retry", state).await
+    plan.page(&context, &filter, "/deliveries/retry", "Retry", state)
+        .await
 }
 
 pub async fn retry(context: RequestContext) -> Result<Response, Error> {
@@ -89,7 +94,9 @@ pub async fn retry(context: RequestContext) -> Result<Response, Error> {
             Ok(()) => retried += 1,
             Err(OperatorError::Database(error)) => return Err(error.into()),
             // The caller may not see it.
-            Err(OperatorError::NoSubscription(_)) => rejection = Some(OperatorError::NoDelivery(id)),
+            Err(OperatorError::NoSubscription(_)) => {
+                rejection = Some(OperatorError::NoDelivery(id))
+            }
             // It changed after the page was loaded, or its subscription is paused.
             Err(error) => rejection = Some(error),
         }
@@ -103,16 +110,29 @@ pub async fn retry(context: RequestContext) -> Result<Response, Error> {
 /// The subscriptions whose deliveries the filter matches.
 async fn affected(context: &RequestContext, filter: &Filter) -> Result<Vec<Subscription>, Error> {
     if filter.status.is_some() {
-        return Err(Error::invalid("status: pending deliveries cannot be cancelled by their last response"));
+        return Err(Error::invalid(
+            "status: pending deliveries cannot be cancelled by their last response",
+        ));
     }
     if filter.cause.is_some() {
-        return Err(Error::invalid("cause: pending deliveries cannot be cancelled by their cause"));
+        return Err(Error::invalid(
+            "cause: pending deliveries cannot be cancelled by their cause",
+        ));
     }
     // A replay can go to a subscription of another source, so the statements compare the source.
     let mut all = visible(context, None).await?;
-    all.retain(|subscription| filter.subscription.as_ref().is_none_or(|id| *id == subscription.id));
+    all.retain(|subscription| {
+        filter
+            .subscription
+            .as_ref()
+            .is_none_or(|id| *id == subscription.id)
+    });
     all.retain(|subscription| subscription.open > 0);
-    if let Some(source) = filter.source.as_ref().filter(|_| !context.caller.is_admin()) {
+    if let Some(source) = filter
+        .source
+        .as_ref()
+        .filter(|_| !context.caller.is_admin())
+    {
         all.retain(|subscription| subscription.source == *source);
     }
     Ok(all)
@@ -121,14 +141,22 @@ async fn affected(context: &RequestContext, filter: &Filter) -> Result<Vec<Subsc
 /// Shows which pending deliveries a cancellation would affect.
 pub async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
     let filter = parse_filter(&context.query)?;
-    let mut plan = Plan { facts: html! {}, count: 0, oldest: None, newest: None };
+    let mut plan = Plan {
+        facts: html! {},
+        count: 0,
+        oldest: None,
+        newest: None,
+    };
     let subscriptions = affected(&context, &filter).await?;
     let db = context.connection().await?;
     for subscription in &subscriptions {
         let found = store::deliveries::plan_cancel(
             &db,
             &subscription.id,
-            filter.source.as_deref().or(rights::only_source(&context.caller, subscription)),
+            filter
+                .source
+                .as_deref()
+                .or(rights::only_source(&context.caller, subscription)),
             (filter.from, filter.until),
         )
         .await?;
@@ -137,7 +165,8 @@ pub async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
         plan.newest = plan.newest.max(found.newest);
     }
     drop(db);
-    plan.page(&context, &filter, "/deliveries/cancel", "Cancel", "pending").await
+    plan.page(&context, &filter, "/deliveries/cancel", "Cancel", "pending")
+        .await
 }
 
 pub async fn cancel(context: RequestContext) -> Result<Response, Error> {
@@ -145,7 +174,11 @@ pub async fn cancel(context: RequestContext) -> Result<Response, Error> {
     let actor = context.actor();
     if !form.flag("all") {
         let db = context.connection().await?;
-        return Ok(done(&form, "cancelled", cancel_selected(&db, &actor, &selected(&form)?).await?));
+        return Ok(done(
+            &form,
+            "cancelled",
+            cancel_selected(&db, &actor, &selected(&form)?).await?,
+        ));
     }
     let filter = parse_filter(&form)?;
     let subscriptions = affected(&context, &filter).await?;
@@ -156,7 +189,10 @@ pub async fn cancel(context: RequestContext) -> Result<Response, Error> {
             &db,
             &actor,
             &subscription.id,
-            filter.source.as_deref().or(rights::only_source(&context.caller, subscription)),
+            filter
+                .source
+                .as_deref()
+                .or(rights::only_source(&context.caller, subscription)),
             (filter.from, filter.until),
         )
         .await?;
@@ -208,7 +244,11 @@ impl Plan {
                 .map(|subscription| subscription.settings.name),
             None => None,
         };
-        let noun = if self.count == 1 { "delivery" } else { "deliveries" };
+        let noun = if self.count == 1 {
+            "delivery"
+        } else {
+            "deliveries"
+        };
         let total = format!("{} {state} {noun}", count(self.count, 10_000));
         let list = list_path(&context.query);
         let content = html! {
@@ -241,7 +281,12 @@ impl Plan {
             }
             @if verb == "Retry" && filter.cause.is_none() { (by_status(context, filter)) }
         };
-        Ok(detail(context, ("Deliveries", &list), &format!("{verb} deliveries"), content))
+        Ok(detail(
+            context,
+            ("Deliveries", &list),
+            &format!("{verb} deliveries"),
+            content,
+        ))
     }
 }
 
@@ -249,7 +294,10 @@ impl Plan {
 fn fields(filter: &Filter) -> Markup {
     let text = |at: Option<OffsetDateTime>| at.map(|at| Timestamp(at).to_string());
     let all = [
-        ("subscription", filter.subscription.as_ref().map(SubscriptionId::to_string)),
+        (
+            "subscription",
+            filter.subscription.as_ref().map(SubscriptionId::to_string),
+        ),
         ("source", filter.source.clone()),
         ("state", filter.state.map(|state| state.to_string())),
         ("status", filter.status.map(|status| status.to_string())),

@@ -16,11 +16,21 @@ pub async fn deliveries(
     list: &str,
 ) -> Result<Markup, Error> {
     let axis = span.axis();
-    let found = outcomes(&*context.connection().await?, only, (axis.from, axis.to), axis.slots).await?;
+    let found = outcomes(
+        &*context.connection().await?,
+        only,
+        (axis.from, axis.to),
+        axis.slots,
+    )
+    .await?;
     let others_cut_at = found.iter().filter_map(|row| row.others_cut_at).max();
     let failed_cut_at = found.iter().filter_map(|row| row.failed_cut_at).max();
     let bars = axis.periods().zip(1..).map(|(period, slot)| {
-        let row = found.iter().find(|row| row.slot == slot).copied().unwrap_or_default();
+        let row = found
+            .iter()
+            .find(|row| row.slot == slot)
+            .copied()
+            .unwrap_or_default();
         let count = |n, cut_at: Option<OffsetDateTime>| Count {
             n,
             is_partial: cut_at.is_some_and(|at| period.start <= at),

@@ -22,7 +22,15 @@ use maud::{Markup, html};
 use std::cmp::Reverse;
 
 const ROWS: i64 = 50;
-const FILTERS: [&str; 7] = ["subscription", "source", "state", "cause", "last", "from", "until"];
+const FILTERS: [&str; 7] = [
+    "subscription",
+    "source",
+    "state",
+    "cause",
+    "last",
+    "from",
+    "until",
+];
 
 /// One page of a list.
 struct List {
@@ -37,17 +45,33 @@ struct List {
 impl List {
     async fn read(context: &RequestContext, query: Pairs) -> Result<Self, Error> {
         let cause: Option<Cause> = query.value("cause")?;
-        let wanted = DeliveryQuery { limit: Some(ROWS), ..query.deserialize()? };
-        let Page { items: mut rows, next } = read_page(context, wanted, cause).await?;
+        let wanted = DeliveryQuery {
+            limit: Some(ROWS),
+            ..query.deserialize()?
+        };
+        let Page {
+            items: mut rows,
+            next,
+        } = read_page(context, wanted, cause).await?;
         // Deliveries of the same moment have no order, but events do.
         rows.sort_by_key(|delivery| Reverse((delivery.received_at, delivery.sequence)));
         let titles = titles(context, &*context.connection().await?, &rows).await?;
-        Ok(Self { query, cause, rows, titles, next })
+        Ok(Self {
+            query,
+            cause,
+            rows,
+            titles,
+            next,
+        })
     }
 }
 
 pub async fn list(context: RequestContext) -> Result<Response, Error> {
-    let sources = visible_sources(&*context.connection().await?, &context.caller.visible_sources()).await?;
+    let sources = visible_sources(
+        &*context.connection().await?,
+        &context.caller.visible_sources(),
+    )
+    .await?;
     let subscriptions = visible(&context, None).await?;
     let list = List::read(&context, context.query.only(&DELIVERY_LIST)).await?;
     let content = html! {
@@ -59,8 +83,14 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
 }
 
 /// The Deliveries tab of a subscription. Takes its own connection.
-pub async fn of_subscription(context: &RequestContext, subscription: &Subscription) -> Result<Markup, Error> {
-    let query = context.query.only(&DELIVERY_LIST).with("subscription", Some(subscription.id.as_str()));
+pub async fn of_subscription(
+    context: &RequestContext,
+    subscription: &Subscription,
+) -> Result<Markup, Error> {
+    let query = context
+        .query
+        .only(&DELIVERY_LIST)
+        .with("subscription", Some(subscription.id.as_str()));
     let list = List::read(context, Pairs::parse(&query)).await?;
     Ok(html! {
         (filters(context, html! {}))
@@ -72,33 +102,46 @@ pub async fn of_subscription(context: &RequestContext, subscription: &Subscripti
 /// The list beside an open delivery. If the browser has it already, only the row from which it takes the current result.
 pub async fn beside(context: &RequestContext, open: &Delivery) -> Result<Markup, Error> {
     if has_list(context) {
-        return Ok(html! { table id="own-row" hidden { tbody { tr id=(open.id) {
-            td.result { (outcome::delivery_summary(open)) }
-        } } } });
+        return Ok(
+            html! { table id="own-row" hidden { tbody { tr id=(open.id) {
+                td.result { (outcome::delivery_summary(open)) }
+            } } } },
+        );
     }
     let list = List::read(context, context.query.only(&DELIVERY_LIST)).await?;
-    Ok(html! { section id="beside" aria-label="List of deliveries" {
-        (states(context))
-        @if let Some(cause) = list.cause { p.bulk { (cause_filter(context, cause)) } }
-        div.card id="beside-rows" {
-            table.events { tbody {
-                @for row in &list.rows { tr id=(row.id) { (cells(&list, row, row.id == open.id)) } }
-                @if list.rows.is_empty() { tr { td.none { (empty_message(context, list.next.is_some(), false)) } } }
-            } }
-            (paging_links(context, list.next.as_deref()))
-        }
-    } })
+    Ok(
+        html! { section id="beside" aria-label="List of deliveries" {
+            (states(context))
+            @if let Some(cause) = list.cause { p.bulk { (cause_filter(context, cause)) } }
+            div.card id="beside-rows" {
+                table.events { tbody {
+                    @for row in &list.rows { tr id=(row.id) { (cells(&list, row, row.id == open.id)) } }
+                    @if list.rows.is_empty() { tr { td.none { (empty_message(context, list.next.is_some(), false)) } } }
+                } }
+                (paging_links(context, list.next.as_deref()))
+            }
+        } },
+    )
 }
 
 /// The address of the list that these parameters describe.
 pub fn list_path(query: &Pairs) -> String {
-    let within = query.get("subscription").map(|id| format!("/push/{}", encode(id))).unwrap_or_default();
+    let within = query
+        .get("subscription")
+        .map(|id| format!("/push/{}", encode(id)))
+        .unwrap_or_default();
     let query = query.only(&DELIVERY_LIST).with("subscription", None);
-    format!("{within}/deliveries?{query}").trim_end_matches('?').to_owned()
+    format!("{within}/deliveries?{query}")
+        .trim_end_matches('?')
+        .to_owned()
 }
 
 /// The titles of the deliveries' events.
-pub async fn titles(context: &RequestContext, db: &Connection, rows: &[Delivery]) -> Result<Titles, Error> {
+pub async fn titles(
+    context: &RequestContext,
+    db: &Connection,
+    rows: &[Delivery],
+) -> Result<Titles, Error> {
     let position = |row: &Delivery| ListPosition {
         at: row.received_at.0,
         source: row.source.clone(),
@@ -122,14 +165,27 @@ fn event_name(row: &Delivery, titles: &Titles) -> Markup {
 
 /// This page with one filter changed.
 fn with_filter(context: &RequestContext, name: &str, value: Option<&str>) -> String {
-    format!("{}?{}", context.incoming.path, context.query.only(&FILTERS).with(name, value))
+    format!(
+        "{}?{}",
+        context.incoming.path,
+        context.query.only(&FILTERS).with(name, value)
+    )
 }
 
 fn states(context: &RequestContext) -> Markup {
     let states = STATES.map(|(state, name)| {
-        (with_filter(context, "state", state), name, context.query.get("state") == state)
+        (
+            with_filter(context, "state", state),
+            name,
+            context.query.get("state") == state,
+        )
     });
-    tabs("State", states.iter().map(|(path, name, here)| (path.as_str(), *name, *here)))
+    tabs(
+        "State",
+        states
+            .iter()
+            .map(|(path, name, here)| (path.as_str(), *name, *here)),
+    )
 }
 
 fn cause_filter(context: &RequestContext, cause: Cause) -> Markup {
@@ -140,12 +196,19 @@ fn cause_filter(context: &RequestContext, cause: Cause) -> Markup {
 }
 
 fn choices(context: &RequestContext, subscriptions: &[Subscription], sources: &[String]) -> Markup {
-    let names = subscriptions
-        .iter()
-        .map(|subscription| (subscription.id.as_str(), subscription.settings.name.as_str()));
-    let names: Vec<_> = std::iter::once(("", "All subscriptions")).chain(names).collect();
+    let names = subscriptions.iter().map(|subscription| {
+        (
+            subscription.id.as_str(),
+            subscription.settings.name.as_str(),
+        )
+    });
+    let names: Vec<_> = std::iter::once(("", "All subscriptions"))
+        .chain(names)
+        .collect();
     let sources = sources.iter().map(|name| (name.as_str(), name.as_str()));
-    let sources: Vec<_> = std::iter::once(("", "All sources")).chain(sources).collect();
+    let sources: Vec<_> = std::iter::once(("", "All sources"))
+        .chain(sources)
+        .collect();
     html! {
         (choose(context, "/deliveries", &FILTERS, "subscription", "Subscription", &names))
         (choose(context, "/deliveries", &FILTERS, "source", "Source", &sources))
@@ -153,7 +216,10 @@ fn choices(context: &RequestContext, subscriptions: &[Subscription], sources: &[
 }
 
 fn filters(context: &RequestContext, choices: Markup) -> Markup {
-    let active = FILTERS.iter().filter(|name| context.query.has(name)).count();
+    let active = FILTERS
+        .iter()
+        .filter(|name| context.query.has(name))
+        .count();
     html! {
         button.filters type="button" popovertarget="filters" {
             "Filters" @if active > 0 { " (" (active) ")" }
@@ -167,8 +233,12 @@ fn filters(context: &RequestContext, choices: Markup) -> Markup {
 fn bulk_actions(context: &RequestContext, list: &List, subscriptions: &[Subscription]) -> Markup {
     let query = list.query.only(&FILTERS);
     let mut affected = subscriptions.iter().filter(|subscription| {
-        query.get("subscription").is_none_or(|id| id == subscription.id.as_str())
-            && query.get("source").is_none_or(|name| name == subscription.source)
+        query
+            .get("subscription")
+            .is_none_or(|id| id == subscription.id.as_str())
+            && query
+                .get("source")
+                .is_none_or(|name| name == subscription.source)
     });
     let is_operator = context.caller.is_operator();
     let Some(cause) = list.cause else {
@@ -176,8 +246,12 @@ fn bulk_actions(context: &RequestContext, list: &List, subscriptions: &[Subscrip
         let has_matches = !list.rows.is_empty() || list.next.is_some();
         return html! { @if is_operator && has_matches { (bulk_link(&query, failed)) } };
     };
-    let is_partial = affected.any(|subscription| subscription.failed.max(subscription.open) >= MAX_COUNTED);
-    let is_active = list.rows.iter().any(|row| row.subscription_state == SubscriptionState::Active);
+    let is_partial =
+        affected.any(|subscription| subscription.failed.max(subscription.open) >= MAX_COUNTED);
+    let is_active = list
+        .rows
+        .iter()
+        .any(|row| row.subscription_state == SubscriptionState::Active);
     html! {
         p.bulk {
             (cause_filter(context, cause))
@@ -193,7 +267,11 @@ fn bulk_actions(context: &RequestContext, list: &List, subscriptions: &[Subscrip
 fn bulk_link(query: &Pairs, failed: i64) -> Markup {
     let dated = ["last", "from", "until"].iter().any(|name| query.has(name));
     // Without a period, the number is known.
-    let total = if dated { String::new() } else { format!(" {}", count(failed, MAX_COUNTED)) };
+    let total = if dated {
+        String::new()
+    } else {
+        format!(" {}", count(failed, MAX_COUNTED))
+    };
     let retry_failed = format!("/deliveries/retry?{}", query.with("state", Some("failed")));
     html! { p.bulk { @match query.get("state") {
         None | Some("failed") if failed == 1 && !dated => a.button href=(retry_failed) {
@@ -225,7 +303,11 @@ fn cells(list: &List, row: &Delivery, is_open: bool) -> Markup {
 }
 
 fn table(context: &RequestContext, list: &List, no_subscription: bool) -> Markup {
-    let (rows, next, subscription) = (&list.rows, list.next.as_deref(), list.query.get("subscription"));
+    let (rows, next, subscription) = (
+        &list.rows,
+        list.next.as_deref(),
+        list.query.get("subscription"),
+    );
     let is_operator = context.caller.is_operator();
     let can = |row: &Delivery| {
         may_change(&context.caller, row)

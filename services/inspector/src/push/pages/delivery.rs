@@ -20,9 +20,12 @@ use maud::{Markup, html};
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let found = find(&context).await?;
     let delivery = &found.delivery;
-    let titles =
-        super::deliveries::titles(&context, &*context.connection().await?, std::slice::from_ref(delivery))
-            .await?;
+    let titles = super::deliveries::titles(
+        &context,
+        &*context.connection().await?,
+        std::slice::from_ref(delivery),
+    )
+    .await?;
     let is_open = !delivery.state.is_final();
     let refresh_seconds = if is_open { 2 } else { 15 };
     let content = html! { div.event {
@@ -41,9 +44,18 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
         section id="attempts" data-fresh=(refresh_seconds) { h2 { "Attempts" } (history(&found)) }
         details id="details" { summary { "Details" } (facts(&found)) }
     } };
-    let title = format!("{}/{} → {}", delivery.source, delivery.sequence, delivery.subscription_name);
+    let title = format!(
+        "{}/{} → {}",
+        delivery.source, delivery.sequence, delivery.subscription_name
+    );
     let list = beside(&context, delivery).await?;
-    Ok(detail_beside(&context, ("Deliveries", &list_path(&context.query)), &title, content, list))
+    Ok(detail_beside(
+        &context,
+        ("Deliveries", &list_path(&context.query)),
+        &title,
+        content,
+        list,
+    ))
 }
 
 fn history(found: &DeliveryDetail) -> Markup {
@@ -88,7 +100,8 @@ fn row(found: &DeliveryDetail, run: &[(i32, Try<'_>)]) -> Markup {
 }
 
 fn result(attempt: &Attempt) -> Markup {
-    let description = response(None, Some(attempt.outcome.into()), attempt.error_kind).unwrap_or_default();
+    let description =
+        response(None, Some(attempt.outcome.into()), attempt.error_kind).unwrap_or_default();
     html! {
         (sign(if attempt.outcome == Outcome::Succeeded { Tone::Good } else { Tone::Bad })) " "
         @match attempt.status { Some(code) => (status_text(code)), None => { "It " (description) } }
@@ -125,19 +138,33 @@ fn back(context: &RequestContext, found: &DeliveryDetail, done: &str) -> Respons
     let query = |kept: &[&str]| context.query.only(kept).with("done", Some(done));
     Response::see(match context.query.get("back") {
         Some("event") => event_path(&delivery.source, delivery.sequence, &query(&EVENT_FILTERS)),
-        _ => format!("/deliveries/{}?{}", encode(&delivery.id), query(&DELIVERY_LIST)),
+        _ => format!(
+            "/deliveries/{}?{}",
+            encode(&delivery.id),
+            query(&DELIVERY_LIST)
+        ),
     })
 }
 
 pub async fn retry(context: RequestContext) -> Result<Response, Error> {
     let found = find(&context).await?;
-    deliveries::retry(&*context.connection().await?, &context.actor(), &context.id()).await?;
+    deliveries::retry(
+        &*context.connection().await?,
+        &context.actor(),
+        &context.id(),
+    )
+    .await?;
     Ok(back(&context, &found, "retried"))
 }
 
 pub async fn cancel(context: RequestContext) -> Result<Response, Error> {
     let found = find(&context).await?;
-    deliveries::cancel(&*context.connection().await?, &context.actor(), &context.id()).await?;
+    deliveries::cancel(
+        &*context.connection().await?,
+        &context.actor(),
+        &context.id(),
+    )
+    .await?;
     Ok(back(&context, &found, "cancelled"))
 }
 

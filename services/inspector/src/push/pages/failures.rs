@@ -26,7 +26,10 @@ struct Group {
 }
 
 /// Empty if no delivery has failed or waits for a retry. Takes its own connection.
-pub async fn section(context: &RequestContext, subscription: &Subscription) -> Result<Markup, Error> {
+pub async fn section(
+    context: &RequestContext,
+    subscription: &Subscription,
+) -> Result<Markup, Error> {
     let db = context.connection().await?;
     let found = failures(&db, &subscription.id).await?;
     let all = groups(&found.rows);
@@ -90,7 +93,11 @@ fn line(
 ) -> Markup {
     let (id, cause) = (&subscription.id, group.cause);
     let more = if is_partial { "+" } else { "" };
-    let name = format!("{} × {}{more}", cause.label(), grouped(group.failed + group.retrying));
+    let name = format!(
+        "{} × {}{more}",
+        cause.label(),
+        grouped(group.failed + group.retrying)
+    );
     let words = html! {
         a href=(format!("/push/{id}/deliveries?cause={cause}")) { strong { (name) } }
         span.faint {
@@ -110,5 +117,13 @@ fn line(
                 aria-label=(format!("Retry {name}")) { "Retry…" }
         }
     };
-    finding(if group.failed > 0 { Tone::Bad } else { Tone::Busy }, words, retry)
+    finding(
+        if group.failed > 0 {
+            Tone::Bad
+        } else {
+            Tone::Busy
+        },
+        words,
+        retry,
+    )
 }

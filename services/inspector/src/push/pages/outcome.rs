@@ -39,7 +39,9 @@ pub fn response(
             Some(ErrorKind::Dns) => "has an unknown host name",
             None => "could not be reached",
         },
-        LastOutcome::Blocked | LastOutcome::Unsendable | LastOutcome::NotSent => "was not sent a request",
+        LastOutcome::Blocked | LastOutcome::Unsendable | LastOutcome::NotSent => {
+            "was not sent a request"
+        }
         // These have a status.
         LastOutcome::Succeeded | LastOutcome::Gone | LastOutcome::HttpError => return None,
     };
@@ -53,7 +55,9 @@ pub fn event_summary(push: &PushState) -> Markup {
         (1.., ..) => (Tone::Bad, "Failed: "),
         (_, 1.., _) if description.is_some() => (Tone::Busy, "Retrying: "),
         (_, 1.., _) => (Tone::Busy, "Pending: "),
-        (_, _, 2..) => return html! { (sign(Tone::Good)) " Delivered to " (push.delivered) " subscriptions" },
+        (_, _, 2..) => {
+            return html! { (sign(Tone::Good)) " Delivered to " (push.delivered) " subscriptions" };
+        }
         (_, _, 1) => return html! { (sign(Tone::Good)) " Delivered" },
         _ if push.cancelled > 0 => return html! { (sign(Tone::Idle)) " Cancelled" },
         // No subscription has it. A listener may have, but the relay does not record that.
@@ -92,15 +96,26 @@ pub fn delivery_summary(row: &Delivery) -> Markup {
 /// One delivery in words, with its buttons.
 pub fn line(context: &RequestContext, detail: &DeliveryDetail, is_first: bool) -> Markup {
     let delivery = &detail.delivery;
-    let name =
-        html! { a href=(format!("/push/{}", delivery.subscription_id)) { (delivery.subscription_name) } };
-    let description = response(delivery.last_status, delivery.last_outcome, delivery.last_error_kind);
+    let name = html! { a href=(format!("/push/{}", delivery.subscription_id)) { (delivery.subscription_name) } };
+    let description = response(
+        delivery.last_status,
+        delivery.last_outcome,
+        delivery.last_error_kind,
+    );
     // The other reasons say it themselves.
-    let description =
-        description.filter(|_| delivery.failure.is_none_or(|reason| reason == FailureReason::Exhausted));
-    let success = detail.attempt_history.iter().rfind(|attempt| attempt.outcome == Outcome::Succeeded);
+    let description = description.filter(|_| {
+        delivery
+            .failure
+            .is_none_or(|reason| reason == FailureReason::Exhausted)
+    });
+    let success = detail
+        .attempt_history
+        .iter()
+        .rfind(|attempt| attempt.outcome == Outcome::Succeeded);
     // Without a valid lease, the status message says what happens next.
-    let is_abandoned = delivery.claim_expires_at.is_none_or(|until| until.0 <= OffsetDateTime::now_utc());
+    let is_abandoned = delivery
+        .claim_expires_at
+        .is_none_or(|until| until.0 <= OffsetDateTime::now_utc());
     let words = html! { @match delivery.state {
         DeliveryState::Delivered => {
             strong { "Delivered to " (name) }
@@ -135,19 +150,33 @@ pub fn line(context: &RequestContext, detail: &DeliveryDetail, is_first: bool) -
             (error_block(last_error(detail)))
         }
     } };
-    finding(tone(delivery.state), words, buttons(context, detail, is_first))
+    finding(
+        tone(delivery.state),
+        words,
+        buttons(context, detail, is_first),
+    )
 }
 
 /// The text of the response, or why there was no response.
 fn text_of(attempt: &Attempt) -> Option<&str> {
-    let response = attempt.response.as_ref().map(|response| response.0.as_str());
-    response.or(attempt.error.as_deref().filter(|_| attempt.status.is_none())).filter(|text| !text.is_empty())
+    let response = attempt
+        .response
+        .as_ref()
+        .map(|response| response.0.as_str());
+    response
+        .or(attempt
+            .error
+            .as_deref()
+            .filter(|_| attempt.status.is_none()))
+        .filter(|text| !text.is_empty())
 }
 
 /// The error of the last request, while the delivery is failed or pending because of it.
 pub fn last_error(detail: &DeliveryDetail) -> Option<&str> {
-    let applies = matches!(detail.delivery.state, DeliveryState::Pending | DeliveryState::Failed)
-        && detail.queue.unsent_reason.is_none();
+    let applies = matches!(
+        detail.delivery.state,
+        DeliveryState::Pending | DeliveryState::Failed
+    ) && detail.queue.unsent_reason.is_none();
     detail
         .attempt_history
         .last()
@@ -167,8 +196,8 @@ pub fn earlier_text(detail: &DeliveryDetail, attempt: &Attempt) -> Markup {
 
 /// Offers administrators to record the text of responses, unless it is recorded.
 pub fn offer_to_record(context: &RequestContext, subscription: &Subscription) -> Markup {
-    let is_recorded =
-        subscription.settings.record_response > 0 || context.state.config.push.record_error_responses;
+    let is_recorded = subscription.settings.record_response > 0
+        || context.state.config.push.record_error_responses;
     html! { @if !is_recorded && context.caller.is_admin() { p.hint {
         "The text of responses is not recorded. "
         a href=(format!("/push/{}/settings", subscription.id)) { "Record it for " (subscription.settings.name) }
@@ -192,11 +221,18 @@ pub fn paused(context: &RequestContext) -> Markup {
 pub fn buttons(context: &RequestContext, detail: &DeliveryDetail, is_first: bool) -> Markup {
     let delivery = &detail.delivery;
     let from_event = context.incoming.path.starts_with("/events/");
-    let kept: &[&str] = if from_event { &EVENT_FILTERS } else { &DELIVERY_LIST };
-    let query = context.query.only(kept).with("back", from_event.then_some("event"));
+    let kept: &[&str] = if from_event {
+        &EVENT_FILTERS
+    } else {
+        &DELIVERY_LIST
+    };
+    let query = context
+        .query
+        .only(kept)
+        .with("back", from_event.then_some("event"));
     let action = |name: &str| format!("/deliveries/{}/{name}?{query}", delivery.id);
-    let may =
-        may_change(&context.caller, delivery) && delivery.subscription_state != SubscriptionState::Deleted;
+    let may = may_change(&context.caller, delivery)
+        && delivery.subscription_state != SubscriptionState::Deleted;
     let class = if is_first { "first" } else { "" };
     html! { @if may && matches!(delivery.state, DeliveryState::Failed | DeliveryState::Pending) {
         @if detail.retry_needs_admin { small { "The filter now excludes this event. Only an administrator can retry it." } }
@@ -218,14 +254,25 @@ mod tests {
 
     fn text_in(push: PushState) -> String {
         let html = event_summary(&push).into_string();
-        let text: String = html.split('<').filter_map(|part| Some(part.split_once('>')?.1)).collect();
+        let text: String = html
+            .split('<')
+            .filter_map(|part| Some(part.split_once('>')?.1))
+            .collect();
         text.trim_end().to_owned()
     }
 
     #[test]
     fn event_names_the_subscription_that_failed_and_its_response() {
-        let base = PushState { subscription: Some("warehouse".into()), ..PushState::default() };
-        let failed = PushState { failed: 1, delivered: 1, last_status: Some(503), ..base.clone() };
+        let base = PushState {
+            subscription: Some("warehouse".into()),
+            ..PushState::default()
+        };
+        let failed = PushState {
+            failed: 1,
+            delivered: 1,
+            last_status: Some(503),
+            ..base.clone()
+        };
         assert_eq!(text_in(failed), "✕ Failed: warehouse responded with 503");
         let retrying = PushState {
             pending: 1,
@@ -233,10 +280,19 @@ mod tests {
             last_error_kind: Some(ErrorKind::ConnectionRefused),
             ..base.clone()
         };
-        assert_eq!(text_in(retrying), "↻ Retrying: warehouse refused the connection");
-        assert_eq!(text_in(PushState { pending: 1, ..base }), "↻ Pending: warehouse");
         assert_eq!(
-            text_in(PushState { delivered: 2, ..PushState::default() }),
+            text_in(retrying),
+            "↻ Retrying: warehouse refused the connection"
+        );
+        assert_eq!(
+            text_in(PushState { pending: 1, ..base }),
+            "↻ Pending: warehouse"
+        );
+        assert_eq!(
+            text_in(PushState {
+                delivered: 2,
+                ..PushState::default()
+            }),
             "✓ Delivered to 2 subscriptions"
         );
         assert_eq!(text_in(PushState::default()), "Stored for listeners");
@@ -244,6 +300,9 @@ mod tests {
 
     #[test]
     fn status_has_its_name() {
-        assert_eq!([503, 599].map(crate::ui::phrases::status_text), ["503 Service Unavailable", "599"]);
+        assert_eq!(
+            [503, 599].map(crate::ui::phrases::status_text),
+            ["503 Service Unavailable", "599"]
+        );
     }
 }

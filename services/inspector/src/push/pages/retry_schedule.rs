@@ -11,13 +11,19 @@ const NONE: &str = "none";
 
 /// The setting for the text of the field.
 pub fn read(text: &str) -> Value {
-    if text.trim().is_empty() { Value::Null } else { RetrySchedule::setting(text) }
+    if text.trim().is_empty() {
+        Value::Null
+    } else {
+        RetrySchedule::setting(text)
+    }
 }
 
 /// The text of the field, with the waits as they were written.
 pub fn write(setting: Option<&Value>) -> String {
     let waits = setting.and_then(|setting| setting["schedule"].as_array());
-    waits.map(|waits| list(waits.iter().filter_map(Value::as_str).map(str::to_owned))).unwrap_or_default()
+    waits
+        .map(|waits| list(waits.iter().filter_map(Value::as_str).map(str::to_owned)))
+        .unwrap_or_default()
 }
 
 pub fn of_relay(context: &RequestContext) -> String {
@@ -36,14 +42,18 @@ pub fn describe(context: &RequestContext, setting: Option<&Value>) -> String {
 }
 
 fn list(waits: impl Iterator<Item = String>) -> String {
-    waits.reduce(|list, wait| format!("{list}, {wait}")).unwrap_or_else(|| NONE.to_owned())
+    waits
+        .reduce(|list, wait| format!("{list}, {wait}"))
+        .unwrap_or_else(|| NONE.to_owned())
 }
 
 /// In the largest unit that is exact.
 fn wait(wait: &Duration) -> String {
     let ms = wait.as_millis();
     let units = [(3_600_000, "h"), (60_000, "m"), (1_000, "s")];
-    let (size, unit) =
-        units.into_iter().find(|(size, _)| ms >= *size && ms.is_multiple_of(*size)).unwrap_or((1, "ms"));
+    let (size, unit) = units
+        .into_iter()
+        .find(|(size, _)| ms >= *size && ms.is_multiple_of(*size))
+        .unwrap_or((1, "ms"));
     format!("{}{unit}", ms / size)
 }

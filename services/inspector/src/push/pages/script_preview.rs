@@ -8,7 +8,9 @@ use crate::push::script_preview;
 use crate::ui::layout::{detail, error_note, finding, sentence};
 use crate::ui::links::{SUBSCRIPTIONS, event_path};
 use crate::ui::words::{Tone, grouped, when};
-use hooks_api::push::{PreviewedEvent, ScriptPreview, ScriptPreviewRequest, ScriptResult, Subscription};
+use hooks_api::push::{
+    PreviewedEvent, ScriptPreview, ScriptPreviewRequest, ScriptResult, Subscription,
+};
 use maud::{Markup, html};
 
 /// The result opens in another tab, or in place if the browser runs scripts. Loading the form again would lose the
@@ -32,7 +34,10 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
         div id="preview" { (content) }
         p.faint { "The form is still open in the other tab." }
     };
-    Ok(Response { status, ..detail(&context, SUBSCRIPTIONS, &title, content) })
+    Ok(Response {
+        status,
+        ..detail(&context, SUBSCRIPTIONS, &title, content)
+    })
 }
 
 async fn run(
@@ -41,10 +46,13 @@ async fn run(
     form: &Pairs,
 ) -> Result<ScriptPreview, Error> {
     let entered = destination::entered(form);
-    let script = entered
-        .get("transform")
-        .ok_or(Error::invalid("there is no script to preview; enter one under Transformation"))?;
-    let request = ScriptPreviewRequest { transform: Some(script.to_owned()), last: None };
+    let script = entered.get("transform").ok_or(Error::invalid(
+        "there is no script to preview; enter one under Transformation",
+    ))?;
+    let request = ScriptPreviewRequest {
+        transform: Some(script.to_owned()),
+        last: None,
+    };
     script_preview::preview(context, subscription, request).await
 }
 
@@ -61,7 +69,13 @@ fn events(source: &str, preview: &ScriptPreview) -> Markup {
 
 fn event(source: &str, event: &PreviewedEvent) -> Markup {
     let (tone, result) = match &event.result {
-        ScriptResult::Send { method, url, headers, body, body_bytes } => (
+        ScriptResult::Send {
+            method,
+            url,
+            headers,
+            body,
+            body_bytes,
+        } => (
             Tone::Good,
             html! {
                 details {
@@ -74,7 +88,10 @@ fn event(source: &str, event: &PreviewedEvent) -> Markup {
                 }
             },
         ),
-        ScriptResult::Cancel => (Tone::Idle, html! { div { "The script cancels the delivery." } }),
+        ScriptResult::Cancel => (
+            Tone::Idle,
+            html! { div { "The script cancels the delivery." } },
+        ),
         ScriptResult::Error { message } => (Tone::Bad, html! { div { (sentence(message)) } }),
     };
     let words = html! {

@@ -43,7 +43,10 @@ fn view(
         (with_errors(result.as_ref().err(), settings_form::show(context, subscription, sent)))
         (danger_zone(context, subscription))
     };
-    Ok(Response { status, ..page(context, subscription, Tab::Settings, content) })
+    Ok(Response {
+        status,
+        ..page(context, subscription, Tab::Settings, content)
+    })
 }
 
 fn danger_zone(context: &RequestContext, subscription: &Subscription) -> Markup {
@@ -88,8 +91,13 @@ fn danger_zone(context: &RequestContext, subscription: &Subscription) -> Markup 
 pub async fn change(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     let form = context.form()?;
-    let save =
-        async { change_settings(&context, &settings_form::changes(&form, &subscription.settings)?).await };
+    let save = async {
+        change_settings(
+            &context,
+            &settings_form::changes(&form, &subscription.settings)?,
+        )
+        .await
+    };
     match save.await {
         Ok(saved) if !saved.warnings.is_empty() || saved.key_preview.is_some() => {
             let findings = html! {
@@ -99,7 +107,10 @@ pub async fn change(context: RequestContext) -> Result<Response, Error> {
             };
             view(&context, &saved.subscription, None, Ok(findings))
         }
-        Ok(_) => Ok(Response::see(format!("/push/{}/settings?done=changed", subscription.id))),
+        Ok(_) => Ok(Response::see(format!(
+            "/push/{}/settings?done=changed",
+            subscription.id
+        ))),
         Err(error) => view(&context, &subscription, Some(&form), Err(error)),
     }
 }
@@ -111,11 +122,18 @@ pub async fn try_filter(context: RequestContext) -> Result<Response, Error> {
     let entered = settings_form::entered(&form, &subscription.settings);
     let result = previews(&context, &subscription.source, &entered).await;
     // The button beside the status sends no settings.
-    let sent = form.names().any(|name| name != "csrf_token").then_some(&form);
+    let sent = form
+        .names()
+        .any(|name| name != "csrf_token")
+        .then_some(&form);
     view(&context, &subscription, sent, result)
 }
 
-async fn previews(context: &RequestContext, source: &str, entered: &Settings) -> Result<Markup, Error> {
+async fn previews(
+    context: &RequestContext,
+    source: &str,
+    entered: &Settings,
+) -> Result<Markup, Error> {
     let all = Value::Object(Map::new());
     let filter = Filter::try_from(entered.r#where.as_ref().unwrap_or(&all))
         .map_err(|errors| Error::invalid_field("where", errors))?;

@@ -52,21 +52,36 @@ pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<
         tls: _,
         transform: _,
     } = sent.map_or_else(|| stored.clone(), |form| entered(form, stored));
-    let sections =
-        destination::Form { stored: destination::stored(stored), entered: sent.map(destination::entered) };
+    let sections = destination::Form {
+        stored: destination::stored(stored),
+        entered: sent.map(destination::entered),
+    };
     let known = SIGNING.iter().any(|(scheme, _)| *scheme == signing);
     let own = [(signing.as_str(), signing.as_str())];
-    let schemes: Vec<(&str, &str)> = SIGNING.iter().chain(own.iter().filter(|_| !known)).copied().collect();
+    let schemes: Vec<(&str, &str)> = SIGNING
+        .iter()
+        .chain(own.iter().filter(|_| !known))
+        .copied()
+        .collect();
     let rate = rate.map(|rate| rate.to_string()).unwrap_or_default();
     let statuses: Vec<String> = success_statuses.iter().map(u16::to_string).collect();
     let orders = [("false", "Fastest"), ("true", "In order")];
-    let failures = [("park", "Continue with the next event"), ("stop", "Disable the subscription")];
-    let recorded = if record_response > 0 { record_response } else { DEFAULT_RECORDED_BYTES };
+    let failures = [
+        ("park", "Continue with the next event"),
+        ("stop", "Disable the subscription"),
+    ];
+    let recorded = if record_response > 0 {
+        record_response
+    } else {
+        DEFAULT_RECORDED_BYTES
+    };
     // Otherwise the main button is Resume.
     let save_is_main = subscription.state == SubscriptionState::Active;
     // Text that is no valid setting stays in its field, too.
-    let typed =
-        |name: &str, stored: String| sent.and_then(|sent| sent.raw(name)).map_or(stored, str::to_owned);
+    let typed = |name: &str, stored: String| {
+        sent.and_then(|sent| sent.raw(name))
+            .map_or(stored, str::to_owned)
+    };
     let switch = |name: &str, on: &str, off: &str, label: &str, hint: &str, checked: bool| {
         html! {
             // Browsers do not send unchecked boxes.
@@ -239,7 +254,11 @@ pub fn ordering_key_field(text: &str) -> Markup {
 
 /// The setting for the text of [`ordering_key_field`].
 pub fn read_ordering_key(text: &str) -> Value {
-    if text.trim().is_empty() { Value::Null } else { text.split(',').map(str::trim).collect() }
+    if text.trim().is_empty() {
+        Value::Null
+    } else {
+        text.split(',').map(str::trim).collect()
+    }
 }
 
 /// The settings that a form changes, as the API takes them.
@@ -252,16 +271,21 @@ pub fn changes(form: &Pairs, present: &Settings) -> Result<Map<String, Value>, E
 /// The settings with the form's changes, except for those of the folded sections.
 pub fn entered(form: &Pairs, present: &Settings) -> Settings {
     // One by one, so that a value that cannot be read does not undo the others.
-    plain_changes(form, present).into_iter().fold(present.clone(), |settings, change| {
-        settings.with(&Map::from_iter([change])).unwrap_or(settings)
-    })
+    plain_changes(form, present)
+        .into_iter()
+        .fold(present.clone(), |settings, change| {
+            settings.with(&Map::from_iter([change])).unwrap_or(settings)
+        })
 }
 
 /// Each field has the name and the type of its setting; an empty field removes an optional one.
 fn plain_changes(form: &Pairs, present: &Settings) -> Map<String, Value> {
-    let Ok(Value::Object(present)) = serde_json::to_value(present) else { return Map::new() };
+    let Ok(Value::Object(present)) = serde_json::to_value(present) else {
+        return Map::new();
+    };
     let mut settings = present.clone();
-    settings.retain(|name, _| form.raw(name).is_some() && name.parse::<EncryptedSetting>().is_err());
+    settings
+        .retain(|name, _| form.raw(name).is_some() && name.parse::<EncryptedSetting>().is_err());
     // An empty URL keeps the current one.
     settings.retain(|name, _| name != "url" || form.has(name));
     let number = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
@@ -277,12 +301,19 @@ fn plain_changes(form: &Pairs, present: &Settings) -> Map<String, Value> {
             _ if name == "rate" && !text.is_empty() => text.parse().map_or(0.into(), Value::Number),
             Value::Bool(_) => Value::from(text == "true"),
             Value::String(_) => Value::from(text),
-            Value::Array(_) => text.split([',', ' ']).filter(|item| !item.is_empty()).map(whole).collect(),
+            Value::Array(_) => text
+                .split([',', ' '])
+                .filter(|item| !item.is_empty())
+                .map(whole)
+                .collect(),
             _ if text.is_empty() => Value::Null,
             _ => number(text),
         };
     }
-    settings.extend(form.raw(RETRY).map(|text| ("retry".to_owned(), retry_schedule::read(text))));
+    settings.extend(
+        form.raw(RETRY)
+            .map(|text| ("retry".to_owned(), retry_schedule::read(text))),
+    );
     settings.retain(|name, setting| present.get(name) != Some(setting));
     settings
 }

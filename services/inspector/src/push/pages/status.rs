@@ -61,7 +61,13 @@ pub fn problem(subscription: &Subscription) -> Option<Problem> {
 pub fn urgency(subscription: &Subscription) -> impl Ord {
     let problem = problem(subscription);
     let is_active = subscription.state == SubscriptionState::Active;
-    (problem.is_none(), problem, is_active, -subscription.pending(), subscription.settings.name.as_str())
+    (
+        problem.is_none(),
+        problem,
+        is_active,
+        -subscription.pending(),
+        subscription.settings.name.as_str(),
+    )
 }
 
 pub fn is_failing(subscription: &Subscription) -> bool {
@@ -109,12 +115,16 @@ fn tone(subscription: &Subscription, workers: usize) -> Tone {
         SubscriptionState::Active if subscription.pending() == 0 => Tone::Good,
         SubscriptionState::Active if workers == 0 => Tone::Bad,
         SubscriptionState::Active => Tone::Busy,
-        SubscriptionState::Paused | SubscriptionState::Disabled | SubscriptionState::Deleted => Tone::Idle,
+        SubscriptionState::Paused | SubscriptionState::Disabled | SubscriptionState::Deleted => {
+            Tone::Idle
+        }
     }
 }
 
 fn new_link(source: Option<&str>) -> Markup {
-    let source = source.map(|name| format!("&source={}", encode(name))).unwrap_or_default();
+    let source = source
+        .map(|name| format!("&source={}", encode(name)))
+        .unwrap_or_default();
     html! { a.button.first href=(format!("/push?new{source}")) { "New subscription" } }
 }
 
@@ -124,13 +134,19 @@ impl StatusList {
         let hidden = all.len().saturating_sub(MAX_ROWS);
         all.truncate(MAX_ROWS);
         let statuses = push::status::read(&*context.connection().await?, &all).await?;
-        let rows = all.into_iter().zip(statuses).map(|(subscription, status)| Row {
-            tone: tone(&subscription, status.workers),
-            message: status.message,
-            subscription,
-            metrics: status.activity,
-        });
-        Ok(Self { rows: rows.collect(), hidden })
+        let rows = all
+            .into_iter()
+            .zip(statuses)
+            .map(|(subscription, status)| Row {
+                tone: tone(&subscription, status.workers),
+                message: status.message,
+                subscription,
+                metrics: status.activity,
+            });
+        Ok(Self {
+            rows: rows.collect(),
+            hidden,
+        })
     }
 
     /// The button beside the table's heading. An empty table has its own.
@@ -184,7 +200,10 @@ impl Row {
     }
 
     pub fn deliveries(&self, state: DeliveryState) -> String {
-        format!("/deliveries?subscription={}&state={state}", self.subscription.id)
+        format!(
+            "/deliveries?subscription={}&state={state}",
+            self.subscription.id
+        )
     }
 
     pub fn pending(&self) -> i64 {
@@ -230,8 +249,12 @@ impl Row {
             && !subscription.source_paused
             && subscription.open > 0
             && (is_failing(subscription) || !has_due && metrics.in_flight == 0);
-        let has_script = subscription.encrypted_names.contains(&EncryptedSetting::Transform);
-        let is_chat = subscription.alert_format().is_some_and(|format| format != AlertFormat::Json);
+        let has_script = subscription
+            .encrypted_names
+            .contains(&EncryptedSetting::Transform);
+        let is_chat = subscription
+            .alert_format()
+            .is_some_and(|format| format != AlertFormat::Json);
         let words = html! {
             (self.words())
             @if is_failing(subscription) {

@@ -51,13 +51,20 @@ pub(super) fn page(
     if exists && context.caller.is_admin() {
         links.push((settings.as_str(), "Settings", tab == Tab::Settings));
     }
-    let actions = html! { @if exists && context.caller.is_operator() { (actions(context, subscription)) } };
+    let actions =
+        html! { @if exists && context.caller.is_operator() { (actions(context, subscription)) } };
     let content = html! {
         p.about { (subscription.source) " → " span { (listed_url(subscription)) } }
         (tabs("Subscription", links))
         (content)
     };
-    detail_with(context, SUBSCRIPTIONS, &subscription.settings.name, actions, content)
+    detail_with(
+        context,
+        SUBSCRIPTIONS,
+        &subscription.settings.name,
+        actions,
+        content,
+    )
 }
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
@@ -91,7 +98,13 @@ async fn overview(context: &RequestContext, subscription: &Subscription) -> Resu
     let statuses = StatusList::load(context, vec![subscription.clone()]).await?;
     let notes = notes(context, subscription);
     let list = format!("/push/{id}/deliveries");
-    let outcomes = chart::deliveries(context, Some(std::slice::from_ref(subscription)), span, &list).await?;
+    let outcomes = chart::deliveries(
+        context,
+        Some(std::slice::from_ref(subscription)),
+        span,
+        &list,
+    )
+    .await?;
     let failures = failures::section(context, subscription).await?;
     Ok(html! {
         section id="status" data-fresh="5" {

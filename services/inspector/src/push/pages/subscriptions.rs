@@ -56,9 +56,15 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
 fn create_form(context: &RequestContext, given: &Pairs, error: Option<&Error>) -> Markup {
     let value = |name: &str| given.get(name).unwrap_or_default();
     let names = context.state.source_names();
-    let names: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), name.as_str())).collect();
+    let names: Vec<(&str, &str)> = names
+        .iter()
+        .map(|name| (name.as_str(), name.as_str()))
+        .collect();
     let starts = [("latest", "New events only"), ("0", "All stored events")];
-    let sections = destination::Form { stored: Pairs::default(), entered: Some(destination::entered(given)) };
+    let sections = destination::Form {
+        stored: Pairs::default(),
+        entered: Some(destination::entered(given)),
+    };
     let url = destination::without_user(value("url"));
     let form = html! {
         @if error.is_some() { (destination::lost_secrets_note(given)) }
@@ -114,7 +120,8 @@ pub async fn create(context: RequestContext) -> Result<Response, Error> {
     match try_create(&context, &form).await {
         Ok((created, secret)) => {
             let (keys, warnings) = try_new(&context, &created).await;
-            let findings = html! { (saved_warnings(&warnings)) (filter_preview::keys(keys.as_ref())) };
+            let findings =
+                html! { (saved_warnings(&warnings)) (filter_preview::keys(keys.as_ref())) };
             Ok(secret_page(&context, &created, &secret, &findings))
         }
         Err(error) if error.status() < 500 => {
@@ -124,25 +131,43 @@ pub async fn create(context: RequestContext) -> Result<Response, Error> {
                 "New subscription",
                 create_form(&context, &form, Some(&error)),
             );
-            Ok(Response { status: error.status(), ..again })
+            Ok(Response {
+                status: error.status(),
+                ..again
+            })
         }
         Err(error) => Err(error),
     }
 }
 
-async fn try_create(context: &RequestContext, form: &Pairs) -> Result<(Subscription, Secret), Error> {
+async fn try_create(
+    context: &RequestContext,
+    form: &Pairs,
+) -> Result<(Subscription, Secret), Error> {
     let mut fields = destination::changes(form, &Pairs::default())?;
-    fields.insert("preserve_path".to_owned(), form.flag("preserve_path").into());
+    fields.insert(
+        "preserve_path".to_owned(),
+        form.flag("preserve_path").into(),
+    );
     for name in ["source", "url", "name", "start", "signing", "format"] {
         if let Some(value) = form.get(name).filter(|value| !value.is_empty()) {
             fields.insert(name.to_owned(), Value::from(value));
         }
     }
-    if let Some(sequence) = form.get("start").and_then(|start| start.parse::<i64>().ok()) {
+    if let Some(sequence) = form
+        .get("start")
+        .and_then(|start| start.parse::<i64>().ok())
+    {
         fields.insert("start".to_owned(), sequence.into());
     }
-    fields.insert("where".to_owned(), read_filter(form.get("where").unwrap_or_default()));
-    fields.insert("ordering_key".to_owned(), read_ordering_key(form.get("ordering_key").unwrap_or_default()));
+    fields.insert(
+        "where".to_owned(),
+        read_filter(form.get("where").unwrap_or_default()),
+    );
+    fields.insert(
+        "ordering_key".to_owned(),
+        read_ordering_key(form.get("ordering_key").unwrap_or_default()),
+    );
     make(context, &parse_new_subscription(context, fields)?).await
 }
 
@@ -187,14 +212,27 @@ pub async fn pause(context: RequestContext) -> Result<Response, Error> {
 
 pub async fn resume(context: RequestContext) -> Result<Response, Error> {
     find(&context).await?;
-    subscriptions::resume(&*context.connection().await?, &context.actor(), &context.id()).await?;
+    subscriptions::resume(
+        &*context.connection().await?,
+        &context.actor(),
+        &context.id(),
+    )
+    .await?;
     Ok(back(&context, "resumed"))
 }
 
 pub async fn test(context: RequestContext) -> Result<Response, Error> {
     find(&context).await?;
-    let test = test_requests::request(&*context.connection().await?, &context.actor(), &context.id()).await?;
-    Ok(Response::see(format!("/push/{}/tests/{test}", encode(context.param("id")))))
+    let test = test_requests::request(
+        &*context.connection().await?,
+        &context.actor(),
+        &context.id(),
+    )
+    .await?;
+    Ok(Response::see(format!(
+        "/push/{}/tests/{test}",
+        encode(context.param("id"))
+    )))
 }
 
 pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
@@ -203,23 +241,38 @@ pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
     let (tone, result) = match (test.state, test.status) {
         (TestState::Pending, _) => (Tone::Busy, sentence("Waiting for a push-worker.")),
         (TestState::Sending, _) => (Tone::Busy, sentence("Sending.")),
-        (TestState::Expired, _) => {
-            (Tone::Bad, sentence("No push-worker sent the test. Check that one is running."))
-        }
-        (TestState::Finished, Some(300..400)) if test.error.is_some() => {
-            (Tone::Bad, sentence(test.error.as_deref().unwrap_or_default()))
-        }
+        (TestState::Expired, _) => (
+            Tone::Bad,
+            sentence("No push-worker sent the test. Check that one is running."),
+        ),
+        (TestState::Finished, Some(300..400)) if test.error.is_some() => (
+            Tone::Bad,
+            sentence(test.error.as_deref().unwrap_or_default()),
+        ),
         (TestState::Finished, Some(status)) => (
-            if test.error.is_none() { Tone::Good } else { Tone::Bad },
+            if test.error.is_none() {
+                Tone::Good
+            } else {
+                Tone::Bad
+            },
             sentence(&format!(
                 "The receiver responded with {} in {}.",
                 status_text(status),
                 took(test.duration_ms.unwrap_or_default())
             )),
         ),
-        (TestState::Finished, None) => (Tone::Bad, sentence(test.error.as_deref().unwrap_or_default())),
+        (TestState::Finished, None) => (
+            Tone::Bad,
+            sentence(test.error.as_deref().unwrap_or_default()),
+        ),
     };
-    let again = button(&context, &format!("/push/{}/test", subscription.id), "Send another test", "", None);
+    let again = button(
+        &context,
+        &format!("/push/{}/test", subscription.id),
+        "Send another test",
+        "",
+        None,
+    );
     let content = html! {
         section id="result" data-fresh=(if matches!(tone, Tone::Busy) { 1 } else { 15 }) aria-label="Result" {
             ul.findings {
@@ -237,7 +290,12 @@ pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
         }
         div.buttons { a.button href=(format!("/push/{}", subscription.id)) { "View subscription" } }
     };
-    Ok(detail(&context, SUBSCRIPTIONS, &format!("Test of {}", subscription.settings.name), content))
+    Ok(detail(
+        &context,
+        SUBSCRIPTIONS,
+        &format!("Test of {}", subscription.settings.name),
+        content,
+    ))
 }
 
 pub async fn rotate(context: RequestContext) -> Result<Response, Error> {
@@ -248,6 +306,11 @@ pub async fn rotate(context: RequestContext) -> Result<Response, Error> {
 
 pub async fn delete(context: RequestContext) -> Result<Response, Error> {
     find(&context).await?;
-    subscriptions::delete(&*context.connection().await?, &context.actor(), &context.id()).await?;
+    subscriptions::delete(
+        &*context.connection().await?,
+        &context.actor(),
+        &context.id(),
+    )
+    .await?;
     Ok(Response::see("/push?done=deleted"))
 }

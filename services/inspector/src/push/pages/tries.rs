@@ -15,8 +15,21 @@ pub fn time_of(one: &Try<'_>) -> OffsetDateTime {
 pub fn same_result(a: &Try<'_>, b: &Try<'_>) -> bool {
     match (a, b) {
         (Try::Sent(a), Try::Sent(b)) => {
-            (a.outcome, a.status, &a.error, &a.response, a.late, a.signature)
-                == (b.outcome, b.status, &b.error, &b.response, b.late, b.signature)
+            (
+                a.outcome,
+                a.status,
+                &a.error,
+                &a.response,
+                a.late,
+                a.signature,
+            ) == (
+                b.outcome,
+                b.status,
+                &b.error,
+                &b.response,
+                b.late,
+                b.signature,
+            )
         }
         (Try::Unsent(a), Try::Unsent(b)) => a.reason == b.reason,
         _ => false,

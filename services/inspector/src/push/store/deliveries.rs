@@ -96,21 +96,32 @@ pub struct Key {
     wanted: bool,
 }
 
-pub async fn page(db: &Connection, filter: &DeliveryFilter<'_>) -> Result<DeliveryPage, StoreError> {
+pub async fn page(
+    db: &Connection,
+    filter: &DeliveryFilter<'_>,
+) -> Result<DeliveryPage, StoreError> {
     // A subscription has only one source, so there is nothing to filter.
     let narrowed = filter.sources.is_some() && filter.subscription.is_none();
-    let filtered = narrowed || filter.state.is_some() || filter.from.is_some() || filter.until.is_some();
+    let filtered =
+        narrowed || filter.state.is_some() || filter.from.is_some() || filter.until.is_some();
     let scan_limit = if filtered { SCAN_LIMIT } else { filter.limit };
     let mut keys: Vec<Key> = match filter.subscription {
         Some((id, _)) if filter.cause.is_some() => {
             let rows = failures(db, id).await?.rows.into_iter().filter(|row| {
                 row.cause == filter.cause
-                    && filter.before_sequence.is_none_or(|before| row.sequence < before)
+                    && filter
+                        .before_sequence
+                        .is_none_or(|before| row.sequence < before)
                     && filter.state.is_none_or(|state| row.state == state)
                     && filter.from.is_none_or(|from| row.received_at >= from)
                     && filter.until.is_none_or(|until| row.received_at < until)
             });
-            rows.map(|row| Key { id: row.id, sequence: row.sequence, wanted: true }).collect()
+            rows.map(|row| Key {
+                id: row.id,
+                sequence: row.sequence,
+                wanted: true,
+            })
+            .collect()
         }
         Some((id, source)) => {
             let params: [&(dyn ToSql + Sync); 7] = [
@@ -125,19 +136,39 @@ pub async fn page(db: &Connection, filter: &DeliveryFilter<'_>) -> Result<Delive
             db.list(FOR_SUBSCRIPTION, &params).await?
         }
         None => {
-            let sql = if filter.state == Some(DeliveryState::Failed) { FAILED } else { NEWEST };
-            let params: [&(dyn ToSql + Sync); 6] =
-                [&filter.before_id, &filter.state, &filter.from, &filter.until, &scan_limit, &filter.sources];
+            let sql = if filter.state == Some(DeliveryState::Failed) {
+                FAILED
+            } else {
+                NEWEST
+            };
+            let params: [&(dyn ToSql + Sync); 6] = [
+                &filter.before_id,
+                &filter.state,
+                &filter.from,
+                &filter.until,
+                &scan_limit,
+                &filter.sources,
+            ];
             db.list(sql, &params).await?
         }
     };
     let mut more = keys.len() as i64 == scan_limit;
-    if let Some(last) = (0..keys.len()).filter(|at| keys[*at].wanted).nth(filter.limit as usize - 1) {
+    if let Some(last) = (0..keys.len())
+        .filter(|at| keys[*at].wanted)
+        .nth(filter.limit as usize - 1)
+    {
         keys.truncate(last + 1);
         more = true;
     }
-    let ids: Vec<DeliveryId> = keys.iter().filter(|key| key.wanted).map(|key| key.id.clone()).collect();
-    Ok(DeliveryPage { rows: by_ids(db, &ids).await?, end: keys.pop().filter(|_| more) })
+    let ids: Vec<DeliveryId> = keys
+        .iter()
+        .filter(|key| key.wanted)
+        .map(|key| key.id.clone())
+        .collect();
+    Ok(DeliveryPage {
+        rows: by_ids(db, &ids).await?,
+        end: keys.pop().filter(|_| more),
+    })
 }
 
 /// A failed or open delivery.
@@ -159,10 +190,19 @@ pub struct Failures {
 }
 
 /// Reads up to [`MAX_COUNTED`] failed deliveries of a subscription, and as many open ones.
-pub async fn failures(db: &Connection, subscription: &SubscriptionId) -> Result<Failures, StoreError> {
+pub async fn failures(
+    db: &Connection,
+    subscription: &SubscriptionId,
+) -> Result<Failures, StoreError> {
     let rows: Vec<Failure> = db.list(FAILURES, &[&subscription, &MAX_COUNTED]).await?;
-    let failed = rows.iter().filter(|row| row.state == DeliveryState::Failed).count();
-    Ok(Failures { is_partial: failed.max(rows.len() - failed) as i64 == MAX_COUNTED, rows })
+    let failed = rows
+        .iter()
+        .filter(|row| row.state == DeliveryState::Failed)
+        .count();
+    Ok(Failures {
+        is_partial: failed.max(rows.len() - failed) as i64 == MAX_COUNTED,
+        rows,
+    })
 }
 
 /// The ids of all deliveries of one event.
@@ -181,7 +221,9 @@ pub async fn attempts(
     deliveries: &[DeliveryId],
 ) -> Result<Vec<(DeliveryId, Attempt)>, StoreError> {
     let rows = db.rows(ATTEMPTS, &[&deliveries]).await?;
-    rows.iter().map(|row| Ok((row.try_get("delivery_id")?, Attempt::try_from_row(row)?))).collect()
+    rows.iter()
+        .map(|row| Ok((row.try_get("delivery_id")?, Attempt::try_from_row(row)?)))
+        .collect()
 }
 
 /// The deliveries that a cancellation would affect.
@@ -204,7 +246,9 @@ pub async fn plan_cancel_failed(
     source: Option<&str>,
     (from, until): Period,
 ) -> Result<CancelPlan, StoreError> {
-    Ok(db.one(COUNT_FAILED, &[&subscription, &from, &until, &source]).await?)
+    Ok(db
+        .one(COUNT_FAILED, &[&subscription, &from, &until, &source])
+        .await?)
 }
 
 /// Counts the pending deliveries of a subscription whose events were received in this period.
@@ -214,5 +258,7 @@ pub async fn plan_cancel(
     source: Option<&str>,
     (from, until): Period,
 ) -> Result<CancelPlan, StoreError> {
-    Ok(db.one(PLAN_CANCEL, &[&subscription, &from, &until, &source]).await?)
+    Ok(db
+        .one(PLAN_CANCEL, &[&subscription, &from, &until, &source])
+        .await?)
 }

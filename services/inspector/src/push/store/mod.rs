@@ -8,5 +8,10 @@ use hooks_core::db::Sql;
 
 /// The statements of this folder. Tests prepare each one and check its plan.
 pub fn statements() -> Vec<Sql> {
-    [deliveries::STATEMENTS, statements::STATEMENTS, status::STATEMENTS].concat()
+    [
+        deliveries::STATEMENTS,
+        statements::STATEMENTS,
+        status::STATEMENTS,
+    ]
+    .concat()
 }

@@ -46,8 +46,17 @@ pub async fn activity(
     ids: &[&SubscriptionId],
     newest: i64,
 ) -> Result<HashMap<SubscriptionId, Activity>, StoreError> {
-    let read = |row: &Row| Ok((row.try_get("subscription_id")?, Activity::try_from_row(row)?));
-    db.rows(ACTIVITY, &[&ids, &newest]).await?.iter().map(read).collect()
+    let read = |row: &Row| {
+        Ok((
+            row.try_get("subscription_id")?,
+            Activity::try_from_row(row)?,
+        ))
+    };
+    db.rows(ACTIVITY, &[&ids, &newest])
+        .await?
+        .iter()
+        .map(read)
+        .collect()
 }
 
 /// Up to 20 failing deliveries for which others with the same key wait.
@@ -79,7 +88,8 @@ pub async fn success(
     since: OffsetDateTime,
 ) -> Result<Success, StoreError> {
     let counted = || only.unwrap_or_default().iter().take(MAX_DELIVERIES);
-    let ids: Option<Vec<_>> = only.map(|_| counted().map(|subscription| &subscription.id).collect());
+    let ids: Option<Vec<_>> =
+        only.map(|_| counted().map(|subscription| &subscription.id).collect());
     let sources: Vec<_> = counted().map(|subscription| &subscription.source).collect();
     let newest = (MAX_DELIVERIES / sources.len().max(1)) as i64;
     Ok(db.one(SUCCESS, &[&since, &newest, &ids, &sources]).await?)
@@ -109,12 +119,19 @@ pub async fn outcomes(
 ) -> Result<Vec<Outcomes>, StoreError> {
     let all = only.unwrap_or_default();
     let counted = || all.iter().take(MAX_DELIVERIES);
-    let ids: Option<Vec<_>> = only.map(|_| counted().map(|subscription| &subscription.id).collect());
+    let ids: Option<Vec<_>> =
+        only.map(|_| counted().map(|subscription| &subscription.id).collect());
     let sources: Vec<_> = counted().map(|subscription| &subscription.source).collect();
     let newest = (MAX_PLOTTED / sources.len().max(1)) as i64;
-    let mut found: Vec<Outcomes> = db.list(OUTCOMES, &[&from, &to, &slots, &newest, &ids, &sources]).await?;
+    let mut found: Vec<Outcomes> = db
+        .list(OUTCOMES, &[&from, &to, &slots, &newest, &ids, &sources])
+        .await?;
     if sources.len() < all.len() {
-        found.push(Outcomes { others_cut_at: Some(to), failed_cut_at: Some(to), ..Outcomes::default() });
+        found.push(Outcomes {
+            others_cut_at: Some(to),
+            failed_cut_at: Some(to),
+            ..Outcomes::default()
+        });
     }
     Ok(found)
 }

@@ -9,7 +9,9 @@ pub async fn create(
     context: RequestContext,
     Members(members, _): Members<NewSource>,
 ) -> Result<Created<ChangedSource>, Error> {
-    Ok(Created(managed::create(&context, NewSource::parse(members)?).await?))
+    Ok(Created(
+        managed::create(&context, NewSource::parse(members)?).await?,
+    ))
 }
 
 pub async fn update(
@@ -17,18 +19,36 @@ pub async fn update(
     Members(members, _): Members<SourceChange>,
 ) -> Result<Json<ChangedSource>, Error> {
     if members.is_empty() {
-        return Err(Error::invalid("the body has no setting: send at least one, such as `retention`"));
+        return Err(Error::invalid(
+            "the body has no setting: send at least one, such as `retention`",
+        ));
     }
-    Ok(Json(managed::update(&context, context.param("name"), SourceChange::parse(members)?).await?))
+    Ok(Json(
+        managed::update(
+            &context,
+            context.param("name"),
+            SourceChange::parse(members)?,
+        )
+        .await?,
+    ))
 }
 
 pub async fn set_secret(
     context: RequestContext,
     Members(members, _): Members<NewSourceSecret>,
 ) -> Result<Json<ChangedSource>, Error> {
-    Ok(Json(managed::set_secret(&context, context.param("name"), NewSourceSecret::parse(members)?).await?))
+    Ok(Json(
+        managed::set_secret(
+            &context,
+            context.param("name"),
+            NewSourceSecret::parse(members)?,
+        )
+        .await?,
+    ))
 }
 
 pub async fn delete(context: RequestContext) -> Result<Json<ChangedSource>, Error> {
-    Ok(Json(managed::delete(&context, context.param("name")).await?))
+    Ok(Json(
+        managed::delete(&context, context.param("name")).await?,
+    ))
 }

@@ -14,13 +14,24 @@ pub async fn request(
 ) -> Result<Json<RequestedRecovery>, Error> {
     let source = describe(&context, context.param("name")).await?;
     let name = &source.name;
-    let conflict = |reason: &str| Error::conflict(ErrorCode::NoRecovery, format!("`{name}` {reason}"));
+    let conflict =
+        |reason: &str| Error::conflict(ErrorCode::NoRecovery, format!("`{name}` {reason}"));
     if source.status != SourceStatus::Active {
         return Err(conflict("accepts no events now: its page says why"));
     }
     if !context.state.recovers(name) {
-        return Err(conflict("has no `recover`: an administrator must set it first"));
+        return Err(conflict(
+            "has no `recover`: an administrator must set it first",
+        ));
     }
-    let requested = recovery::request(&*context.connection().await?, &context.actor(), name, request).await?;
-    requested.map(Json).ok_or_else(|| conflict("has no `recover` in ingest: start or reload ingest"))
+    let requested = recovery::request(
+        &*context.connection().await?,
+        &context.actor(),
+        name,
+        request,
+    )
+    .await?;
+    requested
+        .map(Json)
+        .ok_or_else(|| conflict("has no `recover` in ingest: start or reload ingest"))
 }

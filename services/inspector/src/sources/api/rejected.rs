@@ -19,7 +19,10 @@ pub async fn list(context: RequestContext) -> Result<Json<Page<RejectedRequest>>
 pub async fn show(context: RequestContext) -> Result<Json<RejectedRequestDetail>, Error> {
     let id = match context.param("id") {
         "latest" => None,
-        text => Some(text.parse().map_err(|_| Error::NotFound("rejected request"))?),
+        text => Some(
+            text.parse()
+                .map_err(|_| Error::NotFound("rejected request"))?,
+        ),
     };
     let db = context.connection().await?;
     let (schemes, source) = (&context.state.schemes, context.param("source"));

@@ -26,7 +26,11 @@ pub enum SecretUse {
 
 /// What a verifier does with the source's secret. The verifier need not be complete.
 pub fn secret_use(verifier: &Value) -> SecretUse {
-    let settings = Settings { verifier: verifier.clone(), secret_is_optional: true, ..Settings::default() };
+    let settings = Settings {
+        verifier: verifier.clone(),
+        secret_is_optional: true,
+        ..Settings::default()
+    };
     match Verifier::compile(&settings) {
         Ok(compiled) if !compiled.verifier.needs_secret() => SecretUse::None,
         _ if can_sign(verifier) => SecretUse::Shared,
@@ -49,9 +53,10 @@ pub(super) enum SecretRequest {
 impl SecretRequest {
     pub(super) fn read(secret: Option<&str>, generate: bool) -> Result<Self, FieldError> {
         match (secret, generate) {
-            (Some(_), true) => {
-                Err(FieldError::new("generate_secret", "set only one of `secret` and `generate_secret`"))
-            }
+            (Some(_), true) => Err(FieldError::new(
+                "generate_secret",
+                "set only one of `secret` and `generate_secret`",
+            )),
             (Some(text), false) => read_secret("secret", text).map(Self::Given),
             (None, true) => Ok(Self::Generate),
             (None, false) => Ok(Self::None),
@@ -62,7 +67,9 @@ impl SecretRequest {
 fn read_secret(field: &str, text: &str) -> Result<Secret, FieldError> {
     let problem = match text {
         _ if text.trim().is_empty() => "is empty: enter the value that the provider uses",
-        _ if text.len() > MAX_SECRET_BYTES => "is longer than 8 KiB: enter only the secret or the public key",
+        _ if text.len() > MAX_SECRET_BYTES => {
+            "is longer than 8 KiB: enter only the secret or the public key"
+        }
         _ if text.contains('\0') => "contains U+0000: remove it",
         _ => return Ok(Secret::from(text)),
     };
@@ -103,15 +110,18 @@ impl Draft {
         let old_verifier = settings.get("verifier").cloned();
         settings.extend(change.to_members());
         settings.retain(|key, value| !value.is_null() && key != "verify_token");
-        let missing =
-            "is missing: set it to a preset such as `github`, or to a mapping that describes the scheme";
-        let verifier = settings.remove("verifier").ok_or_else(|| FieldError::new("verifier", missing))?;
+        let missing = "is missing: set it to a preset such as `github`, or to a mapping that describes the scheme";
+        let verifier = settings
+            .remove("verifier")
+            .ok_or_else(|| FieldError::new("verifier", missing))?;
         let unchanged = stored.filter(|_| old_verifier.as_ref() == Some(&verifier));
         if unchanged.is_none() && change.recover.is_none() {
             // A new verifier erases its key.
             settings.remove("recover");
         }
-        let source = config.read_managed(name, &verifier, &settings).map_err(first)?;
+        let source = config
+            .read_managed(name, &verifier, &settings)
+            .map_err(first)?;
         if let Some(old) = &old_verifier {
             check_same_kind(old, &source)?;
         }
@@ -119,27 +129,42 @@ impl Draft {
             Some(_) => Some(settings.get_mut("recover").map(take_key).transpose()?),
             None => None,
         };
-        let token =
-            |text: &Option<String>| text.as_deref().map(|text| read_secret("verify_token", text)).transpose();
+        let token = |text: &Option<String>| {
+            text.as_deref()
+                .map(|text| read_secret("verify_token", text))
+                .transpose()
+        };
         let new_verify_token = change.verify_token.as_ref().map(token).transpose()?;
         let keeps_token = unchanged.is_some_and(|stored| stored.has_verify_token);
         Ok(Self {
             source,
-            verifier_text: unchanged.map_or_else(|| verifier.to_string(), |stored| stored.verifier.clone()),
+            verifier_text: unchanged
+                .map_or_else(|| verifier.to_string(), |stored| stored.verifier.clone()),
             settings,
-            has_verify_token: new_verify_token.as_ref().map_or(keeps_token, Option::is_some),
+            has_verify_token: new_verify_token
+                .as_ref()
+                .map_or(keeps_token, Option::is_some),
             new_verify_token,
             new_recover_key,
         })
     }
 
     /// Compiles the verifier, with the new secret if there is one.
-    pub(super) fn check(&self, config: &Config, request: SecretRequest) -> Result<Checked, FieldError> {
+    pub(super) fn check(
+        &self,
+        config: &Config,
+        request: SecretRequest,
+    ) -> Result<Checked, FieldError> {
         let without_secret = self.compile(config, None)?;
         let verifier = &self.source.verifier;
         // A secret that would come in a handshake may also be set by hand.
         let takes_secret = can_sign(verifier) || secret_use(verifier) != SecretUse::None;
-        let unused = |field| Err(FieldError::new(field, "this verifier uses no secret: remove it"));
+        let unused = |field| {
+            Err(FieldError::new(
+                field,
+                "this verifier uses no secret: remove it",
+            ))
+        };
         match request {
             SecretRequest::None => Ok(without_secret),
             SecretRequest::Given(_) if !takes_secret => unused("secret"),
@@ -150,23 +175,36 @@ impl Draft {
     }
 
     fn generate(&self, config: &Config) -> Result<Checked, FieldError> {
-        let error = |reason| FieldError::new("generate_secret", format!("{reason}: set it with `secret`"));
+        let error =
+            |reason| FieldError::new("generate_secret", format!("{reason}: set it with `secret`"));
         if !can_sign(&self.source.verifier) {
-            return Err(error("this verifier needs a public key or an id from the provider"));
+            return Err(error(
+                "this verifier needs a public key or an id from the provider",
+            ));
         }
         // 64 hex digits are also valid as Base64 and as text. Basic authentication needs a user name, too.
         let random = hex::encode(rand::random::<[u8; 32]>());
         let formats = [random.clone(), format!("hooks:{random}")];
-        let fitting = formats.into_iter().find_map(|text| self.compile(config, Some(text.into())).ok());
-        let mut checked =
-            fitting.ok_or_else(|| error("this verifier needs a secret in the provider's format"))?;
+        let fitting = formats
+            .into_iter()
+            .find_map(|text| self.compile(config, Some(text.into())).ok());
+        let mut checked = fitting
+            .ok_or_else(|| error("this verifier needs a secret in the provider's format"))?;
         let chooses = |preset: &hooks_verify::Preset| {
             let secret = preset.setup.and_then(|setup| setup.secret.as_ref());
             secret.is_some_and(|secret| secret.origin == SecretOrigin::Provider)
         };
-        if let Some(preset) = self.source.verifier.as_str().and_then(preset).filter(chooses) {
-            let warning =
-                format!("{} creates its own secret: set that one to receive real events", preset.title);
+        if let Some(preset) = self
+            .source
+            .verifier
+            .as_str()
+            .and_then(preset)
+            .filter(chooses)
+        {
+            let warning = format!(
+                "{} creates its own secret: set that one to receive real events",
+                preset.title
+            );
             checked.warnings.push(warning);
         }
         Ok(checked)
@@ -181,19 +219,27 @@ impl Draft {
             ..self.source.verification(config)
         };
         let field = |error: SettingsError| FieldError::new(error.key, error.message);
-        let compiled =
-            Verifier::compile(&settings).map_err(|errors| first(errors.into_iter().map(field).collect()))?;
+        let compiled = Verifier::compile(&settings)
+            .map_err(|errors| first(errors.into_iter().map(field).collect()))?;
         if let Some(recover) = &self.source.recover {
-            recover.check(compiled.verifier.preset()).map_err(|error| error.within("recover"))?;
+            recover
+                .check(compiled.verifier.preset())
+                .map_err(|error| error.within("recover"))?;
         }
-        Ok(Checked { secret, warnings: compiled.warnings })
+        Ok(Checked {
+            secret,
+            warnings: compiled.warnings,
+        })
     }
 }
 
 /// Replaces the key in a valid `recover` with its fingerprint, and returns the key.
 fn take_key(recover: &mut Value) -> Result<Secret, FieldError> {
     let name = Recover::credential_name(recover);
-    let key = read_secret(&format!("recover.{name}"), recover[name].as_str().unwrap_or_default())?;
+    let key = read_secret(
+        &format!("recover.{name}"),
+        recover[name].as_str().unwrap_or_default(),
+    )?;
     recover[name] = fingerprint(&key).into();
     Ok(key)
 }
@@ -211,5 +257,8 @@ fn check_same_kind(old_verifier: &Value, new: &Source) -> Result<(), Error> {
 
 /// The first of several errors. An error response names one field.
 pub(super) fn first(errors: Vec<FieldError>) -> FieldError {
-    errors.into_iter().next().unwrap_or_else(|| "the settings are invalid".into())
+    errors
+        .into_iter()
+        .next()
+        .unwrap_or_else(|| "the settings are invalid".into())
 }

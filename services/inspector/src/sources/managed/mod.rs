@@ -14,8 +14,8 @@ use crate::http::RequestContext;
 use crate::http::error::Error;
 use checks::{Checked, Draft, SecretRequest};
 use hooks_api::sources::{
-    ChangedSource, DEFAULT_OVERLAP_SECONDS, NewSource, NewSourceSecret, SourceChange, SourceSettings,
-    SourceStatus,
+    ChangedSource, DEFAULT_OVERLAP_SECONDS, NewSource, NewSourceSecret, SourceChange,
+    SourceSettings, SourceStatus,
 };
 use hooks_api::{ErrorCode, FieldError};
 use hooks_core::audit::{self, Entry};
@@ -60,11 +60,15 @@ pub async fn create(context: &RequestContext, mut new: NewSource) -> Result<Chan
     }
     if new.restore && new.settings.retention.is_none() {
         // The default retention could delete the events that the source still has.
-        let last = store::last_retention(&*context.connection().await?, name, config.retention).await?;
+        let last =
+            store::last_retention(&*context.connection().await?, name, config.retention).await?;
         new.settings.retention = last.map(Some);
     }
     let draft = Draft::read(config, name, None, &new.settings)?;
-    let checked = draft.check(config, SecretRequest::read(new.secret.as_deref(), new.generate_secret)?)?;
+    let checked = draft.check(
+        config,
+        SecretRequest::read(new.secret.as_deref(), new.generate_secret)?,
+    )?;
     commit(context, name, async |db| {
         let is_restored = check_vacancy(db, name, new.restore).await?;
         save(context, db, &draft).await?;
@@ -95,7 +99,10 @@ pub async fn create(context: &RequestContext, mut new: NewSource) -> Result<Chan
 pub async fn update(
     context: &RequestContext,
     name: &str,
-    SourceChange { secret, settings: change }: SourceChange,
+    SourceChange {
+        secret,
+        settings: change,
+    }: SourceChange,
 ) -> Result<ChangedSource, Error> {
     let config = &context.state.config;
     check_managed(context, name)?;
@@ -110,7 +117,11 @@ pub async fn update(
             details["recover"] = json!(recover.is_some());
             details["secret_set"] = json!(secret.is_some());
         }
-        let mut done = Change { action: "source.update", details: Some(details), ..Change::default() };
+        let mut done = Change {
+            action: "source.update",
+            details: Some(details),
+            ..Change::default()
+        };
         let Some(stored) = find(db, name).await? else {
             if names != ["retention"] {
                 return Err(deleted(name));
@@ -133,17 +144,24 @@ async fn replace(
     draft: &Draft,
     secret: Option<&str>,
 ) -> Result<Vec<String>, Error> {
-    let Checked { secret, mut warnings } =
-        draft.check(&context.state.config, SecretRequest::read(secret, false)?)?;
-    let (old_recover, lacks_secret) = (stored.settings.get("recover"), stored.has_secret && secret.is_none());
+    let Checked {
+        secret,
+        mut warnings,
+    } = draft.check(&context.state.config, SecretRequest::read(secret, false)?)?;
+    let (old_recover, lacks_secret) = (
+        stored.settings.get("recover"),
+        stored.has_secret && secret.is_none(),
+    );
     if draft.verifier_text != stored.verifier {
         store::erase_secrets(db, &stored.name).await?;
         if lacks_secret {
-            warnings
-                .push("the verifier has changed, so its secrets were erased: set the secret again".into());
+            warnings.push(
+                "the verifier has changed, so its secrets were erased: set the secret again".into(),
+            );
         }
         if old_recover.is_some() && draft.new_recover_key.is_none() {
-            warnings.push("the verifier has changed, so `recover` was removed: set it again".into());
+            warnings
+                .push("the verifier has changed, so `recover` was removed: set it again".into());
         }
     } else if lacks_secret && old_recover != draft.settings.get("recover") {
         let message = "is required to change `recover`: enter the source's signing secret again";
@@ -186,7 +204,9 @@ pub async fn set_secret(
         add_secret(context, db, &draft, &secret, overlap_seconds).await?;
         Ok(Change {
             action: "source.set_secret",
-            details: Some(json!({"generated": new.generate_secret, "overlap_seconds": overlap_seconds})),
+            details: Some(
+                json!({"generated": new.generate_secret, "overlap_seconds": overlap_seconds}),
+            ),
             generated: new.generate_secret.then_some(secret),
             warnings: checked.warnings,
         })
@@ -201,13 +221,26 @@ pub async fn set_secret(
 /// [`Error::Conflict`] if the source is only in hooks.yaml, or already deleted.
 pub async fn delete(context: &RequestContext, name: &str) -> Result<ChangedSource, Error> {
     commit(context, name, async |db| {
-        let done = Change { action: "source.delete", ..Change::default() };
-        if context.state.config.file_sources().contains_key(name) && store::find(db, name).await?.is_some() {
+        let done = Change {
+            action: "source.delete",
+            ..Change::default()
+        };
+        if context.state.config.file_sources().contains_key(name)
+            && store::find(db, name).await?.is_some()
+        {
             store::delete_overridden(db, name).await?;
-            return Ok(Change { details: Some(json!({"overridden": true})), ..done });
+            return Ok(Change {
+                details: Some(json!({"overridden": true})),
+                ..done
+            });
         }
         check_managed(context, name)?;
-        let repeated = || Error::conflict(ErrorCode::SourceDeleted, format!("`{name}` is already deleted"));
+        let repeated = || {
+            Error::conflict(
+                ErrorCode::SourceDeleted,
+                format!("`{name}` is already deleted"),
+            )
+        };
         find(db, name).await?.ok_or_else(repeated)?;
         store::delete(db, name).await?;
         Ok(done)
@@ -225,10 +258,13 @@ async fn commit(
     let (change, saved, revision) = transaction(&db, async {
         store::lock(&db).await?;
         let mut change = work(&db).await?;
-        let entry = Entry::new(change.action, format!("source:{name}")).details(change.details.take());
+        let entry =
+            Entry::new(change.action, format!("source:{name}")).details(change.details.take());
         audit::record(&db, &context.actor(), entry).await?;
-        let saved =
-            describe_saved(context, &db, name, |verifier| secret_use(verifier) != SecretUse::None).await?;
+        let saved = describe_saved(context, &db, name, |verifier| {
+            secret_use(verifier) != SecretUse::None
+        })
+        .await?;
         Ok::<_, Error>((change, saved, store::revision(&db).await?))
     })
     .await?;
@@ -237,7 +273,10 @@ async fn commit(
         // Waiting must not hold a connection that the inspector needs to report its own revision.
         drop(db);
         let is_reported = rollout::wait(&context.state, revision).await;
-        let context = RequestContext { state: context.state.current(), ..context.clone() };
+        let context = RequestContext {
+            state: context.state.current(),
+            ..context.clone()
+        };
         Ok::<_, Error>((describe(&context, name).await?, is_reported))
     };
     // The change is committed, and the response has the only copy of a generated secret.
@@ -246,7 +285,9 @@ async fn commit(
         // An ingest that cannot decrypt the secret also reports the revision.
         applied: is_reported && source.status != SourceStatus::Invalid,
         source,
-        secret: change.generated.map(|secret| secret.expose_secret().to_owned()),
+        secret: change
+            .generated
+            .map(|secret| secret.expose_secret().to_owned()),
         warnings: change.warnings,
     })
 }
@@ -294,8 +335,9 @@ async fn check_vacancy(db: &Connection, name: &str, restore: bool) -> Result<boo
         return Err(Error::conflict(ErrorCode::SourceDeleted, message));
     }
     if store::count(db).await? >= MAX_SOURCES {
-        let message =
-            format!("there are {MAX_SOURCES} managed sources, which is the limit: delete one first");
+        let message = format!(
+            "there are {MAX_SOURCES} managed sources, which is the limit: delete one first"
+        );
         return Err(Error::conflict(ErrorCode::TooManySources, message));
     }
     Ok(was_used)
@@ -310,7 +352,8 @@ async fn find(db: &Connection, name: &str) -> Result<Option<StoredSource>, Error
 }
 
 fn deleted(name: &str) -> Error {
-    let message = format!("`{name}` was deleted, so only its `retention` can change: restore it first");
+    let message =
+        format!("`{name}` was deleted, so only its `retention` can change: restore it first");
     Error::conflict(ErrorCode::SourceDeleted, message)
 }
 
@@ -322,23 +365,33 @@ async fn change_last_retention(
     change: &SourceSettings,
 ) -> Result<(), Error> {
     let written = change.retention.clone().flatten();
-    let settings: Map<String, Value> = written.iter().map(|text| ("retention".into(), json!(text))).collect();
+    let settings: Map<String, Value> = written
+        .iter()
+        .map(|text| ("retention".into(), json!(text)))
+        .collect();
     // The verifier does not matter here, and the stored one may be invalid.
-    let source =
-        context.state.config.read_managed(name, &json!("publish"), &settings).map_err(checks::first)?;
+    let source = context
+        .state
+        .config
+        .read_managed(name, &json!("publish"), &settings)
+        .map_err(checks::first)?;
     Ok(store::set_retention(db, name, source.retention, written.as_deref()).await?)
 }
 
 async fn save(context: &RequestContext, db: &Connection, draft: &Draft) -> Result<(), Error> {
     store::save(db, &draft.source, &draft.verifier_text, &draft.settings).await?;
     if let Some(key) = &draft.new_recover_key {
-        let sealed =
-            key.as_ref().map(|key| seal(context, draft, SecretField::RecoverKey, key)).transpose()?;
+        let sealed = key
+            .as_ref()
+            .map(|key| seal(context, draft, SecretField::RecoverKey, key))
+            .transpose()?;
         store::set_recover_key(db, &draft.source.name, sealed.as_deref()).await?;
     }
     if let Some(token) = &draft.new_verify_token {
-        let sealed =
-            token.as_ref().map(|token| seal(context, draft, SecretField::VerifyToken, token)).transpose()?;
+        let sealed = token
+            .as_ref()
+            .map(|token| seal(context, draft, SecretField::VerifyToken, token))
+            .transpose()?;
         store::set_verify_token(db, &draft.source.name, sealed.as_deref()).await?;
     }
     Ok(())
@@ -355,8 +408,7 @@ async fn add_secret(
     if store::add_secret(db, &draft.source.name, &sealed, overlap_seconds).await? {
         return Ok(());
     }
-    let message =
-        "the source has ten valid secrets: wait until one expires, or set the new one without an overlap";
+    let message = "the source has ten valid secrets: wait until one expires, or set the new one without an overlap";
     Err(Error::conflict(ErrorCode::TooManySecrets, message))
 }
 

@@ -26,7 +26,11 @@ pub fn page(context: &RequestContext) -> Response {
     if !context.state.config.managed_sources || context.query.get("new") == Some("file") {
         return file_steps::page(context);
     }
-    form(context, &context.query.only(&["verifier", "name", "restore"]), None)
+    form(
+        context,
+        &context.query.only(&["verifier", "name", "restore"]),
+        None,
+    )
 }
 
 pub async fn create(context: RequestContext) -> Result<Response, Error> {
@@ -35,7 +39,9 @@ pub async fn create(context: RequestContext) -> Result<Response, Error> {
     match save.await {
         Ok(created) => {
             // A restored source may have events and rejected requests. No error may hide a generated secret.
-            let baseline = Baseline::now(&context, &created.source).await.unwrap_or_default();
+            let baseline = Baseline::now(&context, &created.source)
+                .await
+                .unwrap_or_default();
             setup::after_change(&context, created, baseline, "source_created").await
         }
         Err(error) => form_again(error, |error| form(&context, &sent, Some(error))),
@@ -44,17 +50,26 @@ pub async fn create(context: RequestContext) -> Result<Response, Error> {
 
 /// Reads only the fields that the chosen provider needs, because hidden fields are sent too.
 fn read(context: &RequestContext, sent: &Pairs) -> Result<NewSource, Error> {
-    let chosen = sent.get("verifier").ok_or_else(|| FieldError::new("verifier", "choose a provider"))?;
-    let preset = preset(chosen).ok_or_else(|| FieldError::new("verifier", unknown_preset(chosen)))?;
+    let chosen = sent
+        .get("verifier")
+        .ok_or_else(|| FieldError::new("verifier", "choose a provider"))?;
+    let preset =
+        preset(chosen).ok_or_else(|| FieldError::new("verifier", unknown_preset(chosen)))?;
     let needed = sent.only(&needed_fields(context, preset));
     let mut settings = preset.source_settings(|key| needed.get(key));
     if let Some(url) = needed.get("public_url") {
         settings.insert("public_url".to_owned(), url.trim().into());
     }
     if let Some(networks) = needed.get("allow") {
-        settings.insert("verifier".to_owned(), json!({"preset": preset.name, "allow": list(networks)}));
+        settings.insert(
+            "verifier".to_owned(),
+            json!({"preset": preset.name, "allow": list(networks)}),
+        );
     }
-    let name = sent.get("name").map_or_else(|| preset.name.replace('_', "-"), |name| name.trim().to_owned());
+    let name = sent.get("name").map_or_else(
+        || preset.name.replace('_', "-"),
+        |name| name.trim().to_owned(),
+    );
     Ok(NewSource {
         name,
         secret: secret_form::pasted(&needed),
@@ -72,12 +87,19 @@ fn needed_fields(context: &RequestContext, preset: Preset) -> Vec<&'static str> 
     let common = [
         // A public key has several lines, so only the next page has a field for it.
         ("secret", secret.is_some_and(|secret| !secret.is_public_key)),
-        ("generate_secret", secret.is_some_and(|secret| secret.can_generate)),
+        (
+            "generate_secret",
+            secret.is_some_and(|secret| secret.can_generate),
+        ),
         ("public_url", lacks("public_url")),
         ("allow", lacks("allow")),
     ];
-    let common = common.into_iter().filter_map(|(name, is_needed)| is_needed.then_some(name));
-    common.chain(extra_keys(preset).iter().map(|key| key.name.as_str())).collect()
+    let common = common
+        .into_iter()
+        .filter_map(|(name, is_needed)| is_needed.then_some(name));
+    common
+        .chain(extra_keys(preset).iter().map(|key| key.name.as_str()))
+        .collect()
 }
 
 fn extra_keys(preset: Preset) -> &'static [ExtraKey] {
@@ -123,22 +145,35 @@ pub fn form(context: &RequestContext, sent: &Pairs, error: Option<&Error>) -> Re
         }
     };
     let names = [("verifier.", ""), ("secrets", "secret")];
-    detail(context, SOURCES, "Add a source", with_renamed_errors(error, &names, content))
+    detail(
+        context,
+        SOURCES,
+        "Add a source",
+        with_renamed_errors(error, &names, content),
+    )
 }
 
 pub const RESTORE_HINT: &str =
     "Tokens, members and subscriptions that refer to this name get the new events.";
 
 fn provider_field(context: &RequestContext, chosen: Option<Preset>) -> Markup {
-    let chosen = chosen.map(|preset| preset.alias_of.filter(|_| preset.is_synonym).unwrap_or(preset.name));
+    let chosen = chosen.map(|preset| {
+        preset
+            .alias_of
+            .filter(|_| preset.is_synonym)
+            .unwrap_or(preset.name)
+    });
     provider_search(chosen, |preset| needed_fields(context, preset).join(" "))
 }
 
 /// The fields that only some providers need.
 fn extra_fields(sent: &Pairs) -> Markup {
-    let keys: BTreeMap<&str, &ExtraKey> =
-        presets().flat_map(extra_keys).map(|key| (key.name.as_str(), key)).collect();
-    let url_hint = "The source's full address, exactly as you enter it at the provider, which signs it.";
+    let keys: BTreeMap<&str, &ExtraKey> = presets()
+        .flat_map(extra_keys)
+        .map(|key| (key.name.as_str(), key))
+        .collect();
+    let url_hint =
+        "The source's full address, exactly as you enter it at the provider, which signs it.";
     html! {
         @for (name, key) in keys { div.field data-field=(name) {
             // `verify_token` is a secret.
@@ -159,7 +194,9 @@ fn extra_fields(sent: &Pairs) -> Markup {
 
 /// The items of a field that are separated by commas or spaces.
 pub fn list(text: &str) -> Value {
-    text.split([',', ' ']).filter(|item| !item.is_empty()).collect()
+    text.split([',', ' '])
+        .filter(|item| !item.is_empty())
+        .collect()
 }
 
 /// A field for one line of text, with the value that it has in `values`.

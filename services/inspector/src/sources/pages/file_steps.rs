@@ -18,10 +18,18 @@ pub fn page(context: &RequestContext) -> Response {
     let known = providers();
     let requested = context.query.get("verifier").unwrap_or("github");
     let chosen = known.iter().find(|preset| preset.name == requested);
-    let name = context.query.get("name").map_or_else(|| requested.replace('_', "-"), str::to_owned);
+    let name = context
+        .query
+        .get("name")
+        .map_or_else(|| requested.replace('_', "-"), str::to_owned);
     let error = match chosen {
-        None => Some(Error::invalid_field("verifier", "is unknown: choose one from the list")),
-        Some(_) => check_name(&name).err().map(|error| Error::invalid_field("name", error)),
+        None => Some(Error::invalid_field(
+            "verifier",
+            "is unknown: choose one from the list",
+        )),
+        Some(_) => check_name(&name)
+            .err()
+            .map(|error| Error::invalid_field("name", error)),
     };
     let content = html! {
         @if !context.state.config.managed_sources {
@@ -43,7 +51,12 @@ pub fn page(context: &RequestContext) -> Response {
             a href="/help/reference/verifiers" { "Verifiers" } "."
         }
     };
-    detail(context, SOURCES, "Add a source", with_errors(error.as_ref(), content))
+    detail(
+        context,
+        SOURCES,
+        "Add a source",
+        with_errors(error.as_ref(), content),
+    )
 }
 
 fn steps(context: &RequestContext, preset: Preset, name: &str) -> Markup {
@@ -51,24 +64,52 @@ fn steps(context: &RequestContext, preset: Preset, name: &str) -> Markup {
     let needs_secret = missing.iter().any(|(key, _)| key == "secrets");
     let setup = preset.setup;
     let keys = setup.map_or(&[][..], |setup| &setup.keys);
-    let is_explained = |key: &str| key == "secrets" || keys.iter().any(|extra| key.ends_with(&extra.name));
-    let others = missing.iter().filter(|(key, _)| !is_explained(key)).map(|(key, message)| (key, message));
-    let settings: Vec<(&String, &String)> =
-        keys.iter().map(|key| (&key.name, &key.text)).chain(others).collect();
-    let secret_help =
-        setup.and_then(|setup| setup.secret.as_ref()).map(|secret| html! { p { (prose(&secret.text)) } });
+    let is_explained =
+        |key: &str| key == "secrets" || keys.iter().any(|extra| key.ends_with(&extra.name));
+    let others = missing
+        .iter()
+        .filter(|(key, _)| !is_explained(key))
+        .map(|(key, message)| (key, message));
+    let settings: Vec<(&String, &String)> = keys
+        .iter()
+        .map(|key| (&key.name, &key.text))
+        .chain(others)
+        .collect();
+    let secret_help = setup
+        .and_then(|setup| setup.secret.as_ref())
+        .map(|secret| html! { p { (prose(&secret.text)) } });
     let url_first = setup.is_some_and(|setup| setup.url_first);
     let in_compose = context.state.dev.as_ref().map(|dev| dev.in_compose);
     // Git ignores both folders for development.
     let (file, setting, neighbour) = match in_compose {
-        Some(true) => (format!(".secrets/{name}"), format!("/run/secrets/{name}"), "docker-compose.yml"),
-        Some(false) => (format!(".hooks/{name}-secret"), format!(".hooks/{name}-secret"), "hooks.yaml"),
-        None => (format!("{name}-secret"), format!("{name}-secret"), "hooks.yaml"),
+        Some(true) => (
+            format!(".secrets/{name}"),
+            format!("/run/secrets/{name}"),
+            "docker-compose.yml",
+        ),
+        Some(false) => (
+            format!(".hooks/{name}-secret"),
+            format!(".hooks/{name}-secret"),
+            "hooks.yaml",
+        ),
+        None => (
+            format!("{name}-secret"),
+            format!("{name}-secret"),
+            "hooks.yaml",
+        ),
     };
-    let run = if in_compose == Some(true) { "docker compose run --rm " } else { "" };
+    let run = if in_compose == Some(true) {
+        "docker compose run --rm "
+    } else {
+        ""
+    };
     let variable = format!("{}_WEBHOOK_SECRET", name.to_uppercase().replace('-', "_"));
     let yaml = preset.source_yaml(name, needs_secret.then_some(setting.as_str()));
-    let test = if needs_secret && can_sign(preset.verifier) { "send" } else { "sources check" };
+    let test = if needs_secret && can_sign(preset.verifier) {
+        "send"
+    } else {
+        "sources check"
+    };
     html! { ol.guide {
         @if url_first { (address_steps(context, preset, name)) }
         @if needs_secret { li.card {

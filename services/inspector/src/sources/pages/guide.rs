@@ -8,10 +8,16 @@ use maud::{Markup, html};
 
 /// The presets to choose from: the common ones, then the others by title.
 pub fn providers() -> Vec<Preset> {
-    const COMMON: [&str; 9] =
-        ["stripe", "github", "shopify", "slack", "twilio", "paypal", "gitlab", "clerk", "sendgrid"];
+    const COMMON: [&str; 9] = [
+        "stripe", "github", "shopify", "slack", "twilio", "paypal", "gitlab", "clerk", "sendgrid",
+    ];
     let mut known: Vec<Preset> = presets().filter(|preset| !preset.is_synonym).collect();
-    let rank = |preset: &Preset| COMMON.iter().position(|name| *name == preset.name).unwrap_or(COMMON.len());
+    let rank = |preset: &Preset| {
+        COMMON
+            .iter()
+            .position(|name| *name == preset.name)
+            .unwrap_or(COMMON.len())
+    };
     known.sort_by_key(|preset| (rank(preset), preset.title.to_lowercase()));
     known
 }
@@ -52,7 +58,10 @@ pub fn missing_settings(context: &RequestContext, preset: &str) -> Vec<(String, 
         ..Settings::default()
     };
     let errors = Verifier::compile(&settings).err().unwrap_or_default();
-    errors.into_iter().map(|error| (error.key, error.message)).collect()
+    errors
+        .into_iter()
+        .map(|error| (error.key, error.message))
+        .collect()
 }
 
 /// Ingest on this machine, if `hooksctl dev` started the inspector.
@@ -62,7 +71,12 @@ fn local_ingest(context: &RequestContext) -> Option<&str> {
 
 /// The address of a source for its provider.
 pub fn public_address(context: &RequestContext, name: &str) -> String {
-    let base = context.state.config.public_url.as_deref().unwrap_or("https://YOUR-PUBLIC-HOST");
+    let base = context
+        .state
+        .config
+        .public_url
+        .as_deref()
+        .unwrap_or("https://YOUR-PUBLIC-HOST");
     format!("{}/ingest/{name}", base.trim_end_matches('/'))
 }
 

@@ -23,13 +23,18 @@ fn path(name: &str) -> String {
 
 /// Whether the caller may change the source on these pages.
 fn is_editable(context: &RequestContext, source: &Source) -> bool {
-    context.caller.is_admin() && context.state.config.managed_sources && source.managed_by == ManagedBy::Api
+    context.caller.is_admin()
+        && context.state.config.managed_sources
+        && source.managed_by == ManagedBy::Api
 }
 
 /// Shows a form again with what was wrong with it. Errors of the server get the usual error page.
 fn form_again(error: Error, page: impl FnOnce(&Error) -> Response) -> Result<Response, Error> {
     match error.status() {
         500.. => Err(error),
-        status => Ok(Response { status, ..page(&error) }),
+        status => Ok(Response {
+            status,
+            ..page(&error)
+        }),
     }
 }

@@ -21,13 +21,18 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 
 /// In seconds. GitHub lists the deliveries of three days, and Stripe the events of thirty.
-const PERIODS: [(&str, &str); 4] =
-    [("3600", "Last hour"), ("86400", "Last day"), ("259200", "Last 3 days"), ("2592000", "Last 30 days")];
+const PERIODS: [(&str, &str); 4] = [
+    ("3600", "Last hour"),
+    ("86400", "Last day"),
+    ("259200", "Last 3 days"),
+    ("2592000", "Last 30 days"),
+];
 
 /// The source's provider, if ingest can ask it.
 fn provider(context: &RequestContext, name: &str) -> Option<Preset> {
     let preset = hooks_verify::preset(&context.state.schemes.get(name)?.verifier)?;
-    (matches!(preset.name, "github" | "stripe") && context.state.knows_source(name)).then_some(preset)
+    (matches!(preset.name, "github" | "stripe") && context.state.knows_source(name))
+        .then_some(preset)
 }
 
 fn section_path(name: &str) -> String {
@@ -42,8 +47,8 @@ pub fn link(context: &RequestContext, name: &str) -> Option<Markup> {
 
 pub fn section(context: &RequestContext, found: &SourceDetail) -> Markup {
     let source = &found.source;
-    let provider =
-        provider(context, &source.name).filter(|_| context.caller.is_admin() || found.recovery.is_some());
+    let provider = provider(context, &source.name)
+        .filter(|_| context.caller.is_admin() || found.recovery.is_some());
     html! { @if let Some(provider) = provider { div.card id="recovery" {
         h2 { "Missed events" }
         @if let Some(recovery) = &found.recovery {
@@ -61,8 +66,11 @@ pub fn section(context: &RequestContext, found: &SourceDetail) -> Markup {
 }
 
 fn runs(recovery: &Recovery) -> Markup {
-    let unanswered = recovery.requested_at.filter(|at| recovery.result_at.is_none_or(|ended| ended.0 < at.0));
-    let is_running = unanswered.is_some_and(|at| OffsetDateTime::now_utc() < at.0 + FINISHED_WITHIN);
+    let unanswered = recovery
+        .requested_at
+        .filter(|at| recovery.result_at.is_none_or(|ended| ended.0 < at.0));
+    let is_running =
+        unanswered.is_some_and(|at| OffsetDateTime::now_utc() < at.0 + FINISHED_WITHIN);
     html! { dl.facts id="recovery-runs" data-fresh=(if is_running { 2 } else { 30 }) {
         dt { "Last run" }
         dd { @match (recovery.ran_at, &recovery.report) {
@@ -91,9 +99,12 @@ fn outcome(report: &RecoveryReport) -> Markup {
 }
 
 fn request_form(context: &RequestContext, source: &Source, provider: Preset) -> Markup {
-    let periods = if provider.name == "github" { &PERIODS[..3] } else { &PERIODS[..] };
-    let hint =
-        "Your receivers get the events that are not in the log, even those from before this source existed.";
+    let periods = if provider.name == "github" {
+        &PERIODS[..3]
+    } else {
+        &PERIODS[..]
+    };
+    let hint = "Your receivers get the events that are not in the log, even those from before this source existed.";
     html! { form.stack method="post" action=(format!("{}/recover", path(&source.name))) {
         (csrf(&context.caller))
         (select("since_seconds", "Period", hint, periods, &RecoveryRequest::default().since_seconds.to_string()))
@@ -106,7 +117,10 @@ fn request_form(context: &RequestContext, source: &Source, provider: Preset) -> 
 
 pub async fn request(context: RequestContext) -> Result<Response, Error> {
     let (sent, here) = (context.form()?, section_path(context.param("name")));
-    let mut request = RecoveryRequest { dry_run: sent.flag("dry_run"), ..RecoveryRequest::default() };
+    let mut request = RecoveryRequest {
+        dry_run: sent.flag("dry_run"),
+        ..RecoveryRequest::default()
+    };
     if let Some(seconds) = sent.number("since_seconds", 1, u32::MAX.into())? {
         request.since_seconds = u32::try_from(seconds).unwrap_or(u32::MAX);
     }
@@ -116,13 +130,28 @@ pub async fn request(context: RequestContext) -> Result<Response, Error> {
 
 /// The fields of the form with the stored settings.
 fn stored(source: &Source) -> Pairs {
-    let recover =
-        source.settings.as_ref().and_then(|settings| settings.recover.as_ref()?.as_ref()?.as_object());
-    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    recover.into_iter().flatten().map(|(name, value)| (name.clone(), text(value))).collect()
+    let recover = source
+        .settings
+        .as_ref()
+        .and_then(|settings| settings.recover.as_ref()?.as_ref()?.as_object());
+    let text = |value: &Value| {
+        value
+            .as_str()
+            .map_or_else(|| value.to_string(), str::to_owned)
+    };
+    recover
+        .into_iter()
+        .flatten()
+        .map(|(name, value)| (name.clone(), text(value)))
+        .collect()
 }
 
-fn settings_form(context: &RequestContext, source: &Source, provider: Preset, values: &Pairs) -> Markup {
+fn settings_form(
+    context: &RequestContext,
+    source: &Source,
+    provider: Preset,
+    values: &Pairs,
+) -> Markup {
     let secret_hint = "Every change needs the webhook's secret again. It replaces all stored secrets at once, so a wrong \
         one rejects events.";
     html! { form.stack method="post" action=(format!("{}/settings/recover", path(&source.name))) {
@@ -150,8 +179,12 @@ fn settings_form(context: &RequestContext, source: &Source, provider: Preset, va
 }
 
 /// The names of the API, and those of the form.
-const FIELD_NAMES: [(&str, &str); 4] =
-    [("recover.token", "key"), ("recover.", ""), ("secrets", "signing_secret"), ("secret", "signing_secret")];
+const FIELD_NAMES: [(&str, &str); 4] = [
+    ("recover.token", "key"),
+    ("recover.", ""),
+    ("secrets", "signing_secret"),
+    ("secret", "signing_secret"),
+];
 
 fn read(provider: Preset, sent: &Pairs) -> SourceChange {
     let text = |name: &str| sent.get(name).map(|text| text.trim().to_owned());
@@ -166,7 +199,10 @@ fn read(provider: Preset, sent: &Pairs) -> SourceChange {
     let recover = Some((!sent.flag("off")).then_some(recover));
     SourceChange {
         secret: text("signing_secret"),
-        settings: SourceSettings { recover, ..SourceSettings::default() },
+        settings: SourceSettings {
+            recover,
+            ..SourceSettings::default()
+        },
     }
 }
 
@@ -184,7 +220,12 @@ pub async fn save(context: RequestContext) -> Result<Response, Error> {
         Err(error) => form_again(error, |error| {
             let form = html! { div.card { (settings_form(&context, &source, provider, &sent)) } };
             let content = with_renamed_errors(Some(error), &FIELD_NAMES, form);
-            detail(&context, (name, &path(name)), &format!("Recovery of {name}"), content)
+            detail(
+                &context,
+                (name, &path(name)),
+                &format!("Recovery of {name}"),
+                content,
+            )
         }),
     }
 }

@@ -20,14 +20,17 @@ use maud::{Markup, html};
 pub async fn list(context: RequestContext) -> Result<Response, Error> {
     let source = context.query.text("source")?;
     let before: Option<i64> = paging::cursor(&context)?;
-    let found = store::rejected::list(&*context.connection().await?, source.as_deref(), before).await?;
+    let found =
+        store::rejected::list(&*context.connection().await?, source.as_deref(), before).await?;
     let next = found
         .last()
         .filter(|_| found.len() as i64 == MAX_STORED)
         .map(|last| paging::link(&context, &last.id));
     let names = context.state.source_names();
     let sources = names.iter().map(|name| (name.as_str(), name.as_str()));
-    let sources: Vec<_> = std::iter::once(("", "All sources")).chain(sources).collect();
+    let sources: Vec<_> = std::iter::once(("", "All sources"))
+        .chain(sources)
+        .collect();
     let content = html! {
         div.filters.always {
             (states(&context)) (choose(&context, "/rejected", &["source"], "source", "Source", &sources))
@@ -77,7 +80,11 @@ pub fn table(
 }
 
 fn rejection_path(rejection: &RejectedRequest) -> String {
-    format!("/sources/{}/rejected/{}", encode(&rejection.source), rejection.id)
+    format!(
+        "/sources/{}/rejected/{}",
+        encode(&rejection.source),
+        rejection.id
+    )
 }
 
 /// The first explanation is the most helpful one.
@@ -92,7 +99,10 @@ fn cause(rejection: &RejectedRequest) -> Markup {
 }
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
-    let id = context.param("id").parse().map_err(|_| Error::NotFound("rejected request"))?;
+    let id = context
+        .param("id")
+        .parse()
+        .map_err(|_| Error::NotFound("rejected request"))?;
     let source = context.param("source").to_owned();
     if source.contains('\0') {
         return Err(Error::NotFound("rejected request"));
@@ -128,22 +138,35 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
         (body_card(&rejection, &request))
     };
     let path = format!("/sources/{}", encode(&source));
-    Ok(detail(&context, (&source, &path), "Rejected request", content))
+    Ok(detail(
+        &context,
+        (&source, &path),
+        "Rejected request",
+        content,
+    ))
 }
 
 /// How to fix the cause, and a command to check it.
 fn steps(context: &RequestContext, rejection: &RejectedRequest) -> Markup {
     let source = context.state.source(&rejection.source);
     let is_managed = source.is_some_and(|source| source.managed.is_some());
-    let settings = if is_managed { "the source's settings" } else { "hooks.yaml" };
+    let settings = if is_managed {
+        "the source's settings"
+    } else {
+        "hooks.yaml"
+    };
     let preset = source.and_then(|source| hooks_verify::preset(source.verifier.as_str()?));
     let provider = preset.map_or("the provider", |preset| preset.title);
-    let secret = source.map(|source| source.secret_names.join(" and ")).filter(|names| !names.is_empty());
+    let secret = source
+        .map(|source| source.secret_names.join(" and "))
+        .filter(|names| !names.is_empty());
     let secret = secret.unwrap_or_else(|| "hooks.yaml".to_owned());
     let step = match rejection.verdict.as_str() {
         "needs_secret" => "Set the source's secret, if it still has none.".to_owned(),
         "bad_signature" if is_managed => {
-            format!("Check that {provider} and this source have the same secret. If in doubt, set it again.")
+            format!(
+                "Check that {provider} and this source have the same secret. If in doubt, set it again."
+            )
         }
         "bad_signature" => format!(
             "Check that {provider} uses the secret in {secret}. If {provider} does not \
@@ -159,7 +182,9 @@ fn steps(context: &RequestContext, rejection: &RejectedRequest) -> Markup {
                 .to_owned()
         }
         "ip_denied" => {
-            format!("If the address below belongs to the provider, add it to `allow` in {settings}.")
+            format!(
+                "If the address below belongs to the provider, add it to `allow` in {settings}."
+            )
         }
         "config_error" => "Run `hooksctl sources check` and fix what it reports.".to_owned(),
         _ => format!(
@@ -191,7 +216,12 @@ fn steps(context: &RequestContext, rejection: &RejectedRequest) -> Markup {
     } } }
 }
 
-fn facts(context: &RequestContext, source: &str, rejection: &RejectedRequest, request: &Request) -> Markup {
+fn facts(
+    context: &RequestContext,
+    source: &str,
+    rejection: &RejectedRequest,
+    request: &Request,
+) -> Markup {
     html! {
         h2 { "Request" }
         div.card { dl.facts {
@@ -223,10 +253,14 @@ fn headers(context: &RequestContext, source: &str, request: &Request) -> Markup 
 
 /// Images are shown as bytes, because rejected requests have no address from which a page could load one.
 fn body_card(rejection: &RejectedRequest, request: &Request) -> Markup {
-    let kind = String::from_utf8_lossy(header(&request.headers, "content-type").unwrap_or_default())
-        .to_ascii_lowercase();
+    let kind =
+        String::from_utf8_lossy(header(&request.headers, "content-type").unwrap_or_default())
+            .to_ascii_lowercase();
     let views = body::views(&kind, &request.body);
-    let view = views.into_iter().find(|view| *view != body::View::Image).unwrap_or(body::View::Hex);
+    let view = views
+        .into_iter()
+        .find(|view| *view != body::View::Image)
+        .unwrap_or(body::View::Hex);
     let kept = request.body.len() as i64;
     html! { div.card {
         @if kept < rejection.body_bytes {

@@ -14,8 +14,7 @@ use crate::ui::words::prose;
 use hooks_api::sources::{ManagedBy, NewSource, Source, SourceStatus};
 use maud::{Markup, html};
 
-const OVERRIDDEN: &str =
-    "Erases the settings and secrets of the managed source. The source in hooks.yaml continues unchanged.";
+const OVERRIDDEN: &str = "Erases the settings and secrets of the managed source. The source in hooks.yaml continues unchanged.";
 
 /// The last section of a source's page.
 pub fn danger_zone(context: &RequestContext, source: &Source) -> Markup {
@@ -52,7 +51,12 @@ pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
             a.button href=(here) { "Cancel" }
         }
     } };
-    Ok(detail(&context, (&source.name, &here), &format!("Delete {}?", source.name), content))
+    Ok(detail(
+        &context,
+        (&source.name, &here),
+        &format!("Delete {}?", source.name),
+        content,
+    ))
 }
 
 pub async fn delete(context: RequestContext) -> Result<Response, Error> {
@@ -73,7 +77,11 @@ pub fn deleted_finding(context: &RequestContext, source: &Source) -> Markup {
         @if can_restore { p.reason.faint { "You can restore it. " (RESTORE_HINT) } }
     };
     let restore = format!("{}/restore", path(&source.name));
-    finding(Tone::Idle, words, html! { @if can_restore { (button(context, &restore, "Restore", "", None)) } })
+    finding(
+        Tone::Idle,
+        words,
+        html! { @if can_restore { (button(context, &restore, "Restore", "", None)) } },
+    )
 }
 
 /// Creates a deleted source again, with the settings that it had.
@@ -81,12 +89,23 @@ pub async fn restore(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     let baseline = Baseline::now(&context, &source).await?;
     let verifier = source.verifier.unwrap_or_default();
-    let fields = Pairs::from_slice(&[("name", &source.name), ("verifier", &verifier), ("restore", "1")]);
+    let fields = Pairs::from_slice(&[
+        ("name", &source.name),
+        ("verifier", &verifier),
+        ("restore", "1"),
+    ]);
     let settings = source.settings.unwrap_or_default();
-    let new = NewSource { name: source.name, restore: true, settings, ..NewSource::default() };
+    let new = NewSource {
+        name: source.name,
+        restore: true,
+        settings,
+        ..NewSource::default()
+    };
     match managed::create(&context, new).await {
         Ok(restored) => setup::after_change(&context, restored, baseline, "source_restored").await,
         // Some providers need a `verify_token`, which was erased with the secrets.
-        Err(error) => form_again(error, |error| add_source::form(&context, &fields, Some(error))),
+        Err(error) => form_again(error, |error| {
+            add_source::form(&context, &fields, Some(error))
+        }),
     }
 }

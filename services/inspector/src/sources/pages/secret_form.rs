@@ -25,10 +25,14 @@ impl SecretOptions {
         let origin = preset.and_then(|preset| Some(preset.setup?.secret.as_ref()?.origin));
         match (secret_use(verifier), origin) {
             (SecretUse::None, _) | (_, Some(SecretOrigin::Handshake)) => None,
-            (SecretUse::PublicKey, _) => Some(Self { is_public_key: true, can_generate: false }),
-            (SecretUse::Shared, origin) => {
-                Some(Self { is_public_key: false, can_generate: origin != Some(SecretOrigin::Provider) })
-            }
+            (SecretUse::PublicKey, _) => Some(Self {
+                is_public_key: true,
+                can_generate: false,
+            }),
+            (SecretUse::Shared, origin) => Some(Self {
+                is_public_key: false,
+                can_generate: origin != Some(SecretOrigin::Provider),
+            }),
         }
     }
 
@@ -38,7 +42,10 @@ impl SecretOptions {
             return None;
         }
         let verifier = source.settings.as_ref()?.verifier.as_ref()?.as_ref()?;
-        Self::new(verifier, source.verifier.as_deref().and_then(hooks_verify::preset))
+        Self::new(
+            verifier,
+            source.verifier.as_deref().and_then(hooks_verify::preset),
+        )
     }
 }
 
@@ -68,7 +75,8 @@ pub fn form(context: &RequestContext, source: &Source, options: SecretOptions) -
 /// A secret that never verified an event is probably wrong, so it ends at once by default.
 fn overlap_choice(source: &Source) -> Markup {
     let has_worked = source.last_sequence > 0;
-    let radio = |value, label, hint, checked| check("radio", "previous", value, label, hint, checked);
+    let radio =
+        |value, label, hint, checked| check("radio", "previous", value, label, hint, checked);
     html! { fieldset {
         legend { "The previous secret" }
         (radio("overlap", "Stays valid for 24 hours", "No event is lost while you switch.", has_worked))

@@ -34,14 +34,24 @@ struct Setting(&'static str, Kind, &'static str, &'static str);
 
 /// The first one is the only setting that a deleted source has.
 const COMMON: &[Setting] = &[
-    Setting("retention", Kind::Text, "Retention", "How long events are stored, such as 7d or forever."),
+    Setting(
+        "retention",
+        Kind::Text,
+        "Retention",
+        "How long events are stored, such as 7d or forever.",
+    ),
     Setting(
         "expect_every",
         Kind::Text,
         "Expect an event every",
         "A longer silence raises an alert. For example 1h.",
     ),
-    Setting("paused", Kind::Flag { default: false }, "Paused", "Events are stored and delivered later."),
+    Setting(
+        "paused",
+        Kind::Flag { default: false },
+        "Paused",
+        "Events are stored and delivered later.",
+    ),
     Setting(
         "record_rejected",
         Kind::Flag { default: true },
@@ -57,8 +67,18 @@ const RARE: &[Setting] = &[
         "Duplicate window",
         "How long a repeated event is a duplicate, such as 24h or off.",
     ),
-    Setting("skew_window", Kind::Text, "Clock tolerance", "How far a signed time may be off, such as 5m."),
-    Setting("body_size_limit", Kind::Json, "Body size limit", "For example 5MiB."),
+    Setting(
+        "skew_window",
+        Kind::Text,
+        "Clock tolerance",
+        "How far a signed time may be off, such as 5m.",
+    ),
+    Setting(
+        "body_size_limit",
+        Kind::Json,
+        "Body size limit",
+        "For example 5MiB.",
+    ),
     Setting(
         "methods",
         Kind::List,
@@ -71,15 +91,30 @@ const RARE: &[Setting] = &[
         "Public URL",
         "The address that the provider calls, if it differs from the relay's.",
     ),
-    Setting("allowed_origins", Kind::List, "Allowed origins", "The origins that may send CloudEvents."),
+    Setting(
+        "allowed_origins",
+        Kind::List,
+        "Allowed origins",
+        "The origins that may send CloudEvents.",
+    ),
     Setting(
         "verify_token",
         Kind::Secret,
         "Verify token",
         "For the provider's handshake. Leave empty to keep it.",
     ),
-    Setting("ack", Kind::Json, "Response to accepted requests", r#"JSON, such as {"status": 202}."#),
-    Setting("reject", Kind::Json, "Response to rejected requests", r#"JSON, such as {"status": 403}."#),
+    Setting(
+        "ack",
+        Kind::Json,
+        "Response to accepted requests",
+        r#"JSON, such as {"status": 202}."#,
+    ),
+    Setting(
+        "reject",
+        Kind::Json,
+        "Response to rejected requests",
+        r#"JSON, such as {"status": 403}."#,
+    ),
     Setting(
         "resign",
         Kind::Flag { default: true },
@@ -104,11 +139,16 @@ impl Kind {
     /// The text of the field.
     fn write(self, value: Option<&Value>) -> String {
         match (self, value) {
-            (Kind::Flag { default }, value) => value.and_then(Value::as_bool).unwrap_or(default).to_string(),
+            (Kind::Flag { default }, value) => value
+                .and_then(Value::as_bool)
+                .unwrap_or(default)
+                .to_string(),
             (Kind::Secret, _) | (_, None) => String::new(),
-            (Kind::List, Some(Value::Array(items))) => {
-                items.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(", ")
-            }
+            (Kind::List, Some(Value::Array(items))) => items
+                .iter()
+                .filter_map(Value::as_str)
+                .collect::<Vec<_>>()
+                .join(", "),
             (_, Some(Value::String(text))) => text.clone(),
             (_, Some(other)) => other.to_string(),
         }
@@ -128,13 +168,22 @@ impl Kind {
 
 /// The settings that the form always shows, and those that it folds away.
 fn sections(source: &Source) -> (&'static [Setting], &'static [Setting]) {
-    if source.status == SourceStatus::Deleted { (&COMMON[..1], &[]) } else { (COMMON, RARE) }
+    if source.status == SourceStatus::Deleted {
+        (&COMMON[..1], &[])
+    } else {
+        (COMMON, RARE)
+    }
 }
 
 /// The fields of the form with the stored settings.
 fn stored(source: &Source) -> Pairs {
-    let members = source.settings.as_ref().map(SourceSettings::to_members).unwrap_or_default();
-    let field = |Setting(name, kind, ..): &Setting| ((*name).to_owned(), kind.write(members.get(*name)));
+    let members = source
+        .settings
+        .as_ref()
+        .map(SourceSettings::to_members)
+        .unwrap_or_default();
+    let field =
+        |Setting(name, kind, ..): &Setting| ((*name).to_owned(), kind.write(members.get(*name)));
     COMMON.iter().chain(RARE).map(field).collect()
 }
 
@@ -142,7 +191,8 @@ fn stored(source: &Source) -> Pairs {
 fn changes(source: &Source, sent: &Pairs) -> Map<String, Value> {
     let (stored, (common, rare)) = (stored(source), sections(source));
     let change = |Setting(name, kind, ..): &Setting| {
-        let [old, new] = [&stored, sent].map(|fields| kind.read(fields.get(name).unwrap_or_default()));
+        let [old, new] =
+            [&stored, sent].map(|fields| kind.read(fields.get(name).unwrap_or_default()));
         (old != new).then(|| ((*name).to_owned(), new))
     };
     common.iter().chain(rare).filter_map(change).collect()
@@ -160,10 +210,18 @@ pub async fn save(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     let sent = context.form()?;
     let update = async {
-        managed::update(&context, &source.name, SourceChange::parse(changes(&source, &sent))?).await
+        managed::update(
+            &context,
+            &source.name,
+            SourceChange::parse(changes(&source, &sent))?,
+        )
+        .await
     };
     match update.await {
-        Ok(_) => Ok(Response::see(format!("{}?done=changed", path(&source.name)))),
+        Ok(_) => Ok(Response::see(format!(
+            "{}?done=changed",
+            path(&source.name)
+        ))),
         Err(error) if is_editable(&context, &source) => {
             form_again(error, |error| page(&context, &source, &sent, Some(error)))
         }
@@ -171,7 +229,12 @@ pub async fn save(context: RequestContext) -> Result<Response, Error> {
     }
 }
 
-fn page(context: &RequestContext, source: &Source, values: &Pairs, error: Option<&Error>) -> Response {
+fn page(
+    context: &RequestContext,
+    source: &Source,
+    values: &Pairs,
+    error: Option<&Error>,
+) -> Response {
     let here = path(&source.name);
     let (common, rare) = sections(source);
     let content = html! {

@@ -26,17 +26,35 @@ pub struct Baseline {
 
 impl Baseline {
     pub async fn now(context: &RequestContext, source: &Source) -> Result<Self, Error> {
-        let rejected = newest_rejected(context, source).await?.map_or(0, |rejected| rejected.id);
-        Ok(Self { event: source.last_sequence, rejected })
+        let rejected = newest_rejected(context, source)
+            .await?
+            .map_or(0, |rejected| rejected.id);
+        Ok(Self {
+            event: source.last_sequence,
+            rejected,
+        })
     }
 
     fn from_query(context: &RequestContext) -> Result<Self, Error> {
-        let number = |name| context.query.number(name, 0, i64::MAX).map(Option::unwrap_or_default);
-        Ok(Self { event: number("event")?, rejected: number("rejected")? })
+        let number = |name| {
+            context
+                .query
+                .number(name, 0, i64::MAX)
+                .map(Option::unwrap_or_default)
+        };
+        Ok(Self {
+            event: number("event")?,
+            rejected: number("rejected")?,
+        })
     }
 
     fn link(self, source: &Source) -> String {
-        format!("{}/setup?event={}&rejected={}", path(&source.name), self.event, self.rejected)
+        format!(
+            "{}/setup?event={}&rejected={}",
+            path(&source.name),
+            self.event,
+            self.rejected
+        )
     }
 }
 
@@ -84,12 +102,20 @@ pub async fn after_change(
     baseline: Baseline,
     done: &str,
 ) -> Result<Response, Error> {
-    let ChangedSource { source, applied, secret, warnings } = changed;
+    let ChangedSource {
+        source,
+        applied,
+        secret,
+        warnings,
+    } = changed;
     if !has_guide(&source) {
         return Ok(Response::see(format!("{}?done={done}", path(&source.name))));
     }
     if applied && secret.is_none() && warnings.is_empty() {
-        return Ok(Response::see(format!("{}&done={done}", baseline.link(&source))));
+        return Ok(Response::see(format!(
+            "{}&done={done}",
+            baseline.link(&source)
+        )));
     }
     let messages = html! {
         (saved_warnings(&warnings))
@@ -97,11 +123,9 @@ pub async fn after_change(
     };
     // No error may hide a generated secret. The page loads its result again by itself.
     let page = Page::load(context, &source, baseline).await;
-    Ok(page.unwrap_or_else(|_| Page::new(context, &source, baseline)).render(
-        messages,
-        secret.as_deref(),
-        None,
-    ))
+    Ok(page
+        .unwrap_or_else(|_| Page::new(context, &source, baseline))
+        .render(messages, secret.as_deref(), None))
 }
 
 struct Page<'a> {
@@ -116,7 +140,13 @@ struct Page<'a> {
 impl<'a> Page<'a> {
     fn new(context: &'a RequestContext, source: &'a Source, baseline: Baseline) -> Self {
         let preset = source.verifier.as_deref().and_then(hooks_verify::preset);
-        Self { context, source, preset, baseline, rejected: None }
+        Self {
+            context,
+            source,
+            preset,
+            baseline,
+            rejected: None,
+        }
     }
 
     async fn load(
@@ -125,10 +155,16 @@ impl<'a> Page<'a> {
         baseline: Baseline,
     ) -> Result<Self, Error> {
         let is_newest = |rejected: &RejectedRequest| {
-            rejected.id > baseline.rejected && source.last_received_at.is_none_or(|at| at.0 < rejected.at.0)
+            rejected.id > baseline.rejected
+                && source
+                    .last_received_at
+                    .is_none_or(|at| at.0 < rejected.at.0)
         };
         let rejected = newest_rejected(context, source).await?.filter(is_newest);
-        Ok(Self { rejected, ..Self::new(context, source, baseline) })
+        Ok(Self {
+            rejected,
+            ..Self::new(context, source, baseline)
+        })
     }
 
     fn provider(&self) -> &str {
@@ -157,7 +193,12 @@ impl<'a> Page<'a> {
         } };
         let content = with_renamed_errors(error, &[("secrets", "secret")], content);
         let name = &self.source.name;
-        detail(self.context, (name, &path(name)), &format!("Set up {name}"), content)
+        detail(
+            self.context,
+            (name, &path(name)),
+            &format!("Set up {name}"),
+            content,
+        )
     }
 
     /// What became of the newest request. It has no relative times, so that screen readers announce only real changes.
@@ -170,7 +211,11 @@ impl<'a> Page<'a> {
             return rejection(rejected);
         }
         if source.last_sequence <= self.baseline.event {
-            let which = if source.last_sequence == 0 { "first" } else { "next" };
+            let which = if source.last_sequence == 0 {
+                "first"
+            } else {
+                "next"
+            };
             let words = html! {
                 strong { "Waiting for the " (which) " event." }
                 @if !self.context.state.keeps_rejected(&source.name) {
@@ -195,7 +240,11 @@ impl<'a> Page<'a> {
     }
 
     fn address_step(&self) -> Markup {
-        let url = self.source.url.clone().unwrap_or_else(|| guide::address(self.context, &self.source.name));
+        let url = self
+            .source
+            .url
+            .clone()
+            .unwrap_or_else(|| guide::address(self.context, &self.source.name));
         html! { li.card {
             h2 { "Enter this address at " (self.provider()) }
             div.command { (copyable("url", &url)) }
@@ -230,5 +279,9 @@ fn rejection(rejected: &RejectedRequest) -> Markup {
         @for reason in &rejected.reasons { p.reason { (sentence(reason)) } }
     };
     let details = format!("{}/rejected/{}", path(&rejected.source), rejected.id);
-    finding(Tone::Bad, words, html! { a.button href=(details) { "View request" } })
+    finding(
+        Tone::Bad,
+        words,
+        html! { a.button href=(details) { "View request" } },
+    )
 }

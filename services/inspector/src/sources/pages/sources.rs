@@ -110,10 +110,17 @@ fn rejected_count(rejected: &[Rejections], source: &str) -> Markup {
 }
 
 /// `subscriptions` is the section that lists them.
-pub async fn show(context: RequestContext, source: Source, subscriptions: Markup) -> Result<Response, Error> {
+pub async fn show(
+    context: RequestContext,
+    source: Source,
+    subscriptions: Markup,
+) -> Result<Response, Error> {
     let name = source.name.clone();
     let listeners = visible_listeners(&context, Some(&name)).await?;
-    let today = rejected_today(&context).await?.into_iter().find(|recent| recent.source == name);
+    let today = rejected_today(&context)
+        .await?
+        .into_iter()
+        .find(|recent| recent.source == name);
     let db = context.connection().await?;
     let captured = store::sources::captured(&db, &name).await?;
     let handshake_until = store::sources::first_handshake_until(&db, &name).await?;
@@ -125,8 +132,12 @@ pub async fn show(context: RequestContext, source: Source, subscriptions: Markup
     let span = series::span(&db, "sequence", &[name.as_str()], period).await?;
     let rate = series::rate(&db, "sequence", &[name.as_str()], span).await?;
     let recovery = last_runs(&context, &db, &name).await?;
-    let found =
-        SourceDetail { source, handshakes: store::sources::handshakes(&db, &name).await?, rate, recovery };
+    let found = SourceDetail {
+        source,
+        handshakes: store::sources::handshakes(&db, &name).await?,
+        rate,
+        recovery,
+    };
     drop(db);
     let events = format!("/events?source={}", encode(&name));
     let here = format!("/sources/{}", encode(&name));
@@ -162,7 +173,8 @@ pub async fn show(context: RequestContext, source: Source, subscriptions: Markup
 
 /// The form that rotates the secret. A source gets its first one on the page of its guide.
 fn rotation(context: &RequestContext, source: &Source) -> Markup {
-    let options = SecretOptions::of(context, source).filter(|_| source.status != SourceStatus::NeedsSecret);
+    let options =
+        SecretOptions::of(context, source).filter(|_| source.status != SourceStatus::NeedsSecret);
     html! { @if let Some(options) = options { div.card {
         h2 { "Secret" }
         (previous_secret(source))
@@ -195,7 +207,11 @@ fn findings(
     today: Option<&Rejections>,
     handshake_until: Option<OffsetDateTime>,
 ) -> Markup {
-    let tone = if source.last_sequence > 0 && source.rejecting.is_none() { Tone::Good } else { Tone::Idle };
+    let tone = if source.last_sequence > 0 && source.rejecting.is_none() {
+        Tone::Good
+    } else {
+        Tone::Idle
+    };
     html! { ul.findings {
         @if let Some((tone, words)) = source_status::problem(source) {
             (finding(tone, words, source_status::remedies(context, source)))
@@ -230,7 +246,10 @@ fn findings(
 /// The address to enter at the provider, and what its signature protects.
 fn address(context: &RequestContext, source: &Source) -> Markup {
     if context.state.is_published(&source.name) {
-        let url = source.url.clone().unwrap_or_else(|| format!("https://YOUR-HOST/publish/{}", source.name));
+        let url = source
+            .url
+            .clone()
+            .unwrap_or_else(|| format!("https://YOUR-HOST/publish/{}", source.name));
         return html! { div.card {
             h2 { "Address for your application" }
             div.command { (copyable("url", &url)) }
@@ -239,7 +258,10 @@ fn address(context: &RequestContext, source: &Source) -> Markup {
             dl.facts { (management(source)) }
         } };
     }
-    let url = source.url.clone().unwrap_or_else(|| guide::address(context, &source.name));
+    let url = source
+        .url
+        .clone()
+        .unwrap_or_else(|| guide::address(context, &source.name));
     html! { div.card {
         h2 { "Address" @if provider(source) != CUSTOM { " for " (provider(source)) } }
         div.command { (copyable("url", &url)) }
@@ -258,21 +280,35 @@ fn address(context: &RequestContext, source: &Source) -> Markup {
 fn protection(source: &Source) -> &'static str {
     match (source.body_protected, source.time_protected) {
         (true, true) => "The signature covers the body and the time.",
-        (true, false) => "The signature covers the body, not the time. An old request could be sent again.",
-        (false, true) => "The signature covers the time, not the body. The body could be changed on the way.",
-        (false, false) => "No signature covers the body. Whoever sees one request can forge others.",
+        (true, false) => {
+            "The signature covers the body, not the time. An old request could be sent again."
+        }
+        (false, true) => {
+            "The signature covers the time, not the body. The body could be changed on the way."
+        }
+        (false, false) => {
+            "No signature covers the body. Whoever sees one request can forge others."
+        }
     }
 }
 
 /// The provider's challenges, and the secret that it may have sent with one.
-fn handshake(context: &RequestContext, found: &SourceDetail, captured: Option<&Captured>) -> Markup {
-    let kinds =
-        context.state.schemes.get(&found.source.name).is_some_and(|scheme| !scheme.handshakes.is_empty());
+fn handshake(
+    context: &RequestContext,
+    found: &SourceDetail,
+    captured: Option<&Captured>,
+) -> Markup {
+    let kinds = context
+        .state
+        .schemes
+        .get(&found.source.name)
+        .is_some_and(|scheme| !scheme.handshakes.is_empty());
     if !kinds && captured.is_none() && found.handshakes.is_empty() {
         return html! {};
     }
-    let renewable =
-        captured.and_then(|secret| secret.renewable_until).filter(|until| *until > OffsetDateTime::now_utc());
+    let renewable = captured
+        .and_then(|secret| secret.renewable_until)
+        .filter(|until| *until > OffsetDateTime::now_utc());
     html! {
         h2 { "Handshakes" }
         @if let Some(secret) = captured { div.card {
@@ -315,7 +351,11 @@ fn first_handshake(context: &RequestContext, source: &str, until: OffsetDateTime
         "The time for the provider's handshake expired at " (full(until)) ". An administrator can open it again here \
             or with " code { "hooksctl sources set-secret --from-provider " (source) } "."
     };
-    finding(Tone::Warning, words, html! { @if context.caller.is_admin() { (renewal(context, source)) } })
+    finding(
+        Tone::Warning,
+        words,
+        html! { @if context.caller.is_admin() { (renewal(context, source)) } },
+    )
 }
 
 fn renewal(context: &RequestContext, source: &str) -> Markup {
@@ -327,7 +367,10 @@ fn renewal(context: &RequestContext, source: &str) -> Markup {
 
 pub async fn renew_secret(context: RequestContext) -> Result<Response, Error> {
     open_renewal(&context).await?;
-    Ok(Response::see(format!("/sources/{}?done=renewable", encode(context.param("source")))))
+    Ok(Response::see(format!(
+        "/sources/{}?done=renewable",
+        encode(context.param("source"))
+    )))
 }
 
 /// Listeners are a part of the page of sources.
@@ -337,7 +380,9 @@ pub async fn listeners(_: RequestContext) -> Result<Response, Error> {
 
 /// The listeners of one source, or of all with their sources.
 fn listener_table(listeners: &[Listener], sources: &[Source], source: Option<&str>) -> Markup {
-    let example = source.or(sources.first().map(|source| source.name.as_str())).unwrap_or("SOURCE");
+    let example = source
+        .or(sources.first().map(|source| source.name.as_str()))
+        .unwrap_or("SOURCE");
     html! { div.card.scroll { table.rows {
         thead { tr {
             th { "Name" }

@@ -65,14 +65,19 @@ pub fn attention_list(context: &RequestContext, sources: &[Source]) -> Markup {
 /// The status for a cell of a table.
 pub fn short(source: &Source) -> Markup {
     if let Some(verdict) = &source.rejecting {
-        return badge(Tone::Warning, format!("Rejecting: {}", verdict.replace('_', " ")));
+        return badge(
+            Tone::Warning,
+            format!("Rejecting: {}", verdict.replace('_', " ")),
+        );
     }
     match (source.status, source.managed_by) {
         (SourceStatus::Active, _) if source.paused => badge(Tone::Idle, "Paused"),
         (SourceStatus::Active, _) => badge(Tone::Good, "Active"),
         (SourceStatus::NeedsSecret, _) => badge(Tone::Warning, "Needs a secret"),
         (SourceStatus::Invalid, _) => badge(Tone::Bad, "Invalid"),
-        (SourceStatus::Deleted, _) if source.status_reason.is_some() => badge(Tone::Idle, "Turned off"),
+        (SourceStatus::Deleted, _) if source.status_reason.is_some() => {
+            badge(Tone::Idle, "Turned off")
+        }
         (SourceStatus::Deleted, ManagedBy::Api) => badge(Tone::Idle, "Deleted"),
         (SourceStatus::Deleted, ManagedBy::File) => badge(Tone::Idle, "Not in hooks.yaml"),
     }

@@ -28,7 +28,11 @@ pub async fn listeners(db: &Connection, source: Option<&str>) -> Result<Vec<List
 }
 
 /// Whether the source had a listener around that time. Samples miss short connections, and old samples are deleted.
-pub async fn had_listener(db: &Connection, source: &str, at: OffsetDateTime) -> Result<bool, StoreError> {
+pub async fn had_listener(
+    db: &Connection,
+    source: &str,
+    at: OffsetDateTime,
+) -> Result<bool, StoreError> {
     Ok(db.row(SAMPLED, &[&source, &at]).await?.is_some())
 }
 

@@ -69,7 +69,9 @@ impl StoredSource {
     pub fn members(&self) -> Map<String, Value> {
         let mut members = self.settings.as_object().cloned().unwrap_or_default();
         members.extend(
-            serde_json::from_str(&self.verifier).ok().map(|verifier| ("verifier".to_owned(), verifier)),
+            serde_json::from_str(&self.verifier)
+                .ok()
+                .map(|verifier| ("verifier".to_owned(), verifier)),
         );
         members
     }
@@ -96,7 +98,10 @@ pub async fn list(db: &Connection, only: Option<&str>) -> Result<Vec<StoredSourc
 
 /// A managed source that is not deleted.
 pub async fn find(db: &Connection, name: &str) -> Result<Option<StoredSource>, StoreError> {
-    Ok(list(db, Some(name)).await?.pop().filter(|stored| !stored.is_deleted))
+    Ok(list(db, Some(name))
+        .await?
+        .pop()
+        .filter(|stored| !stored.is_deleted))
 }
 
 pub async fn was_used(db: &Connection, name: &str) -> Result<bool, StoreError> {
@@ -115,7 +120,10 @@ pub async fn save(
     verifier: &str,
     settings: &Map<String, Value>,
 ) -> Result<(), StoreError> {
-    let Locations { credentials, scheme_headers } = Locations::from_verifier(&source.verifier);
+    let Locations {
+        credentials,
+        scheme_headers,
+    } = Locations::from_verifier(&source.verifier);
     let params: [&(dyn ToSql + Sync); 8] = [
         &source.name,
         &verifier,
@@ -137,7 +145,10 @@ pub async fn set_retention(
     retention: Retention,
     written: Option<&str>,
 ) -> Result<(), StoreError> {
-    Ok(db.run(SET_RETENTION, &[&name, &seconds(retention), &written]).await.map(drop)?)
+    Ok(db
+        .run(SET_RETENTION, &[&name, &seconds(retention), &written])
+        .await
+        .map(drop)?)
 }
 
 /// The retention that an earlier source of either kind had, as a setting. None if it had the default.
@@ -146,7 +157,8 @@ pub async fn last_retention(
     name: &str,
     default: Retention,
 ) -> Result<Option<String>, StoreError> {
-    let mut rows: Vec<Single<String>> = db.list(LAST_RETENTION, &[&name, &seconds(default)]).await?;
+    let mut rows: Vec<Single<String>> =
+        db.list(LAST_RETENTION, &[&name, &seconds(default)]).await?;
     Ok(rows.pop().map(|row| row.value))
 }
 
@@ -172,14 +184,30 @@ pub async fn add_secret(
     sealed: &[u8],
     overlap_seconds: u32,
 ) -> Result<bool, StoreError> {
-    value(db, ADD_SECRET, &[&name, &sealed, &f64::from(overlap_seconds)]).await
+    value(
+        db,
+        ADD_SECRET,
+        &[&name, &sealed, &f64::from(overlap_seconds)],
+    )
+    .await
 }
 
-pub async fn set_verify_token(db: &Connection, name: &str, sealed: Option<&[u8]>) -> Result<(), StoreError> {
-    Ok(db.run(SET_VERIFY_TOKEN, &[&name, &sealed]).await.map(drop)?)
+pub async fn set_verify_token(
+    db: &Connection,
+    name: &str,
+    sealed: Option<&[u8]>,
+) -> Result<(), StoreError> {
+    Ok(db
+        .run(SET_VERIFY_TOKEN, &[&name, &sealed])
+        .await
+        .map(drop)?)
 }
 
-pub async fn set_recover_key(db: &Connection, name: &str, sealed: Option<&[u8]>) -> Result<(), StoreError> {
+pub async fn set_recover_key(
+    db: &Connection,
+    name: &str,
+    sealed: Option<&[u8]>,
+) -> Result<(), StoreError> {
     Ok(db.run(SET_RECOVER_KEY, &[&name, &sealed]).await.map(drop)?)
 }
 

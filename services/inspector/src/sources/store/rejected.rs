@@ -57,7 +57,9 @@ pub async fn show(
     id: Option<i64>,
 ) -> Result<Option<(RejectedRequest, Request)>, StoreError> {
     let rows = db.rows(SHOW, &[&source, &id]).await?;
-    let Some(row) = rows.first() else { return Ok(None) };
+    let Some(row) = rows.first() else {
+        return Ok(None);
+    };
     let request = Request {
         target: row.try_get("target")?,
         headers: decode_headers(row.try_get("headers")?),

@@ -44,7 +44,12 @@ pub async fn steps(
     (from, to): (OffsetDateTime, OffsetDateTime),
     step: Duration,
 ) -> Result<Vec<Sample>, StoreError> {
-    Ok(db.list(STEPS, &[&series, &subjects, &from, &to, &step.as_seconds_f64()]).await?)
+    Ok(db
+        .list(
+            STEPS,
+            &[&series, &subjects, &from, &to, &step.as_seconds_f64()],
+        )
+        .await?)
 }
 
 #[derive(FromRow)]

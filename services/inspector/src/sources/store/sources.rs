@@ -69,9 +69,13 @@ pub async fn young(
 ) -> Result<Vec<String>, StoreError> {
     let mut young = Vec::new();
     let now = OffsetDateTime::now_utc();
-    let days = std::iter::successors(Some(since), |at| Some(*at + Duration::DAY)).map(Day::containing);
+    let days =
+        std::iter::successors(Some(since), |at| Some(*at + Duration::DAY)).map(Day::containing);
     for day in days.take_while(|day| day.start() <= now && !sources.is_empty()) {
-        for row in db.rows(YOUNG, &[&sources, &day.start(), &day.end(), &since]).await? {
+        for row in db
+            .rows(YOUNG, &[&sources, &day.start(), &day.end(), &since])
+            .await?
+        {
             young.push(row.try_get("source")?);
         }
     }
@@ -101,8 +105,12 @@ pub async fn first_handshake_until(
     db: &Connection,
     source: &str,
 ) -> Result<Option<OffsetDateTime>, StoreError> {
-    let Some(row) = db.row(HANDSHAKE_OPENED, &[&source]).await? else { return Ok(None) };
-    Ok(Some(row.try_get::<_, OffsetDateTime>("handshake_opened_at")? + HANDSHAKE_WINDOW))
+    let Some(row) = db.row(HANDSHAKE_OPENED, &[&source]).await? else {
+        return Ok(None);
+    };
+    Ok(Some(
+        row.try_get::<_, OffsetDateTime>("handshake_opened_at")? + HANDSHAKE_WINDOW,
+    ))
 }
 
 /// Why ingest cannot move the events of an outbox, or recover those of a source.
@@ -129,9 +137,15 @@ pub async fn locations(db: &Connection) -> Result<BTreeMap<String, Locations>, S
 
 /// As [`locations`], for one source. Empty if the table does not have it.
 pub async fn source_locations(db: &Connection, source: &str) -> Result<Locations, StoreError> {
-    db.row(SOURCE_LOCATIONS, &[&source]).await?.as_ref().map_or(Ok(Locations::default()), read_locations)
+    db.row(SOURCE_LOCATIONS, &[&source])
+        .await?
+        .as_ref()
+        .map_or(Ok(Locations::default()), read_locations)
 }
 
 fn read_locations(row: &tokio_postgres::Row) -> Result<Locations, StoreError> {
-    Ok(Locations { credentials: row.try_get("credentials")?, scheme_headers: row.try_get("scheme_headers")? })
+    Ok(Locations {
+        credentials: row.try_get("credentials")?,
+        scheme_headers: row.try_get("scheme_headers")?,
+    })
 }

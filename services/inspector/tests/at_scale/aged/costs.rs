@@ -36,7 +36,11 @@ struct Exception {
 fn limit(small: Cost, large: Cost, exception: Exception) -> Cost {
     let expected = small.calls.max(1) + exception.more_calls;
     // Timing explains some more calls, but not the ten times as many of a loop.
-    let explained = if exception.is_timed { 3 * expected + 10 } else { expected };
+    let explained = if exception.is_timed {
+        3 * expected + 10
+    } else {
+        expected
+    };
     let per_call = CHEAP.max(2 * small.per_call()) + exception.more_per_call;
     // The limit on calls finds loops of cheap statements.
     Cost {
@@ -59,10 +63,15 @@ pub struct Comparison {
 
 impl Comparison {
     pub async fn new(large: &Client) -> Self {
-        large.batch_execute(&super::read("exceptions.sql")).await.expect("exceptions.sql");
+        large
+            .batch_execute(&super::read("exceptions.sql"))
+            .await
+            .expect("exceptions.sql");
         let list = async |sql: &str| -> List {
             let rows = large.query(sql, &[]).await.expect(sql);
-            rows.iter().map(|row| (names::pattern(row.get(0)), row.get(1))).collect()
+            rows.iter()
+                .map(|row| (names::pattern(row.get(0)), row.get(1)))
+                .collect()
         };
         Self {
             statements: names::statements(),
@@ -79,11 +88,21 @@ impl Comparison {
         let (small, large) = tokio::join!(self.take(small), self.take(large));
         println!("{:-^26} {:-^26}", " small ", " large ");
         println!("{0} {0}     limit", " calls  per call     total");
-        let columns = |cost: Cost| format!("{:>6} {:>9} {:>9}", cost.calls, cost.per_call(), cost.buffers);
+        let columns = |cost: Cost| {
+            format!(
+                "{:>6} {:>9} {:>9}",
+                cost.calls,
+                cost.per_call(),
+                cost.buffers
+            )
+        };
         for (name, large) in large {
             let small = small.get(&name).copied().unwrap_or_default();
             let sum = |list: &List| {
-                list.iter().filter(|(pattern, _)| pattern.is_match(&name)).map(|(_, n)| n).sum::<i64>()
+                list.iter()
+                    .filter(|(pattern, _)| pattern.is_match(&name))
+                    .map(|(_, n)| n)
+                    .sum::<i64>()
             };
             let exception = Exception {
                 is_timed: sum(&self.timed) > 0,
@@ -92,11 +111,17 @@ impl Comparison {
             };
             let limit = limit(small, large, exception);
             if large.buffers > 0 {
-                println!("{} {} {:>9}  {name}", columns(small), columns(large), limit.buffers);
+                println!(
+                    "{} {} {:>9}  {name}",
+                    columns(small),
+                    columns(large),
+                    limit.buffers
+                );
             }
             if large.exceeds(limit) {
-                self.faults
-                    .push(format!("{part}: {name} grows from {small:?} to {large:?}, above {limit:?}"));
+                self.faults.push(format!(
+                    "{part}: {name} grows from {small:?} to {large:?}, above {limit:?}"
+                ));
             }
             self.ran.insert(name);
         }
@@ -106,10 +131,15 @@ impl Comparison {
     async fn take(&self, client: &Client) -> BTreeMap<String, Cost> {
         let sql = "select query, calls, shared_blks_hit + shared_blks_read from fixture.pg_stat_statements";
         let rows = client.query(sql, &[]).await.expect(sql);
-        client.batch_execute("select fixture.pg_stat_statements_reset()").await.expect("a reset");
+        client
+            .batch_execute("select fixture.pg_stat_statements_reset()")
+            .await
+            .expect("a reset");
         let mut costs = BTreeMap::<_, Cost>::new();
         for row in rows {
-            let cost = costs.entry(names::name(&self.statements, row.get(0))).or_default();
+            let cost = costs
+                .entry(names::name(&self.statements, row.get(0)))
+                .or_default();
             cost.calls += row.get::<_, i64>(1);
             cost.buffers += row.get::<_, i64>(2);
         }
@@ -118,7 +148,10 @@ impl Comparison {
 
     /// Prints the statements that never ran, and returns the faults.
     pub fn finish(mut self) -> Vec<String> {
-        let all = self.statements.iter().map(|statement| statement.name.as_str());
+        let all = self
+            .statements
+            .iter()
+            .map(|statement| statement.name.as_str());
         let missed: Vec<_> = all.filter(|name| !self.ran.contains(*name)).collect();
         println!(
             "\n{} of {} statements never ran:\n{}",
@@ -139,9 +172,19 @@ impl Comparison {
 
 #[test]
 fn loops_exceed_the_limit_and_timers_do_not() {
-    let cost = |calls, each| Cost { calls, buffers: calls * each };
+    let cost = |calls, each| Cost {
+        calls,
+        buffers: calls * each,
+    };
     let passes = |small, large: Cost, is_timed| {
-        !large.exceeds(limit(small, large, Exception { is_timed, ..Exception::default() }))
+        !large.exceeds(limit(
+            small,
+            large,
+            Exception {
+                is_timed,
+                ..Exception::default()
+            },
+        ))
     };
     assert!(passes(cost(1, 500), cost(3, 1000), true));
     assert!(!passes(cost(1, 500), cost(3, 500), false));

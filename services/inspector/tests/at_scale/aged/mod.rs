@@ -13,24 +13,37 @@ use relay::Relay;
 use std::time::Instant;
 
 fn read(file: &str) -> String {
-    std::fs::read_to_string(format!("{}/tests/at_scale/aged/{file}", env!("CARGO_MANIFEST_DIR"))).expect(file)
+    std::fs::read_to_string(format!(
+        "{}/tests/at_scale/aged/{file}",
+        env!("CARGO_MANIFEST_DIR")
+    ))
+    .expect(file)
 }
 
 #[tokio::test]
 async fn statements_cost_at_most_twice_as_much_in_ten_times_the_database() {
-    let days =
-        std::env::var("HOOKS_TEST_AGED_DAYS").map_or(40, |days| days.parse().expect("a number of days"));
+    let days = std::env::var("HOOKS_TEST_AGED_DAYS")
+        .map_or(40, |days| days.parse().expect("a number of days"));
     assert!(days >= 40, "HOOKS_TEST_AGED_DAYS must be at least 40");
     let began = Instant::now();
     let (mut small, mut large) = tokio::join!(Relay::load(days / 10), Relay::load(days));
-    println!("created databases of {} and {days} days in {:.0?}", days / 10, began.elapsed());
+    println!(
+        "created databases of {} and {days} days in {:.0?}",
+        days / 10,
+        began.elapsed()
+    );
     let mut comparison = Comparison::new(&large.observer).await;
-    for line in read("workload.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+    for line in read("workload.txt")
+        .lines()
+        .filter(|line| !line.is_empty() && !line.starts_with('#'))
+    {
         let (verb, rest) = line.split_once(' ').unwrap_or((line, ""));
         let step_began = Instant::now();
         if verb == "compare" {
             println!("\n{rest}");
-            comparison.compare(rest, &small.observer, &large.observer).await;
+            comparison
+                .compare(rest, &small.observer, &large.observer)
+                .await;
         } else {
             tokio::join!(small.step(verb, rest), large.step(verb, rest));
         }
@@ -39,5 +52,10 @@ async fn statements_cost_at_most_twice_as_much_in_ten_times_the_database() {
         }
     }
     let faults = [comparison.finish(), small.finish(), large.finish()].concat();
-    assert!(faults.is_empty(), "{} faults:\n{}", faults.len(), faults.join("\n"));
+    assert!(
+        faults.is_empty(),
+        "{} faults:\n{}",
+        faults.len(),
+        faults.join("\n")
+    );
 }

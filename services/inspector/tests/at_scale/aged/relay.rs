@@ -48,23 +48,51 @@ impl Relay {
         let db = TestDb::on(&Cluster::start(options).await).await;
         let receiver = Receiver::start().await;
         receiver.respond("/sub_down", Script::status(500));
-        let begin = read("begin.sql").replace("{days}", &days.to_string()).replace("{token}", TOKEN);
-        load::run(&db, &begin.replace("{receiver}", &receiver.url("/")).replace("{secret}", SECRET)).await;
+        let begin = read("begin.sql")
+            .replace("{days}", &days.to_string())
+            .replace("{token}", TOKEN);
+        load::run(
+            &db,
+            &begin
+                .replace("{receiver}", &receiver.url("/"))
+                .replace("{secret}", SECRET),
+        )
+        .await;
         let keyring = Keyring::parse(&Secret::from(KEYS)).expect("a key");
         for row in db.query("select id from fixture.subscriptions", &[]).await {
             let id: &str = row.get(0);
-            let sealed = keyring.seal(&Secret::from(SECRET), Location { row: id, column: "secret" });
-            db.execute("update push_subscriptions set secret = $2 where id = $1", &[&id, &sealed]).await;
+            let sealed = keyring.seal(
+                &Secret::from(SECRET),
+                Location {
+                    row: id,
+                    column: "secret",
+                },
+            );
+            db.execute(
+                "update push_subscriptions set secret = $2 where id = $1",
+                &[&id, &sealed],
+            )
+            .await;
         }
         let (log, deliveries) = (read("log.sql"), read("deliveries.sql"));
         tokio::join!(load::run(&db, &log), load::run(&db, &deliveries));
         load::run(&db, "vacuum (analyze)").await;
         let config = ConfigFile::write(db.query_one("table fixture.config", &[]).await.get(0));
         let (places, observer) = (places(&db, 1).await, db.client().await);
-        let reset = "set pg_stat_statements.track = 'none'; select fixture.pg_stat_statements_reset()";
+        let reset =
+            "set pg_stat_statements.track = 'none'; select fixture.pg_stat_statements_reset()";
         observer.batch_execute(reset).await.expect(reset);
         let (services, streams, faults) = Default::default();
-        Self { observer, services, streams, db, config, places, faults, _receiver: receiver }
+        Self {
+            observer,
+            services,
+            streams,
+            db,
+            config,
+            places,
+            faults,
+            _receiver: receiver,
+        }
     }
 
     pub async fn step(&mut self, verb: &str, rest: &str) {
@@ -75,7 +103,8 @@ impl Relay {
             "pages" => self.pages(rest).await,
             "webhooks" => self.webhooks(rest).await,
             "listen" => {
-                let mut stream = Stream::open(self.services["subscribe"].address().await, rest, TOKEN).await;
+                let mut stream =
+                    Stream::open(self.services["subscribe"].address().await, rest, TOKEN).await;
                 stream.next_message(TIMEOUT).await;
                 self.streams.push(stream);
             }
@@ -89,8 +118,15 @@ impl Relay {
 
     /// Returns the faults. A statement that times out is one, because `pg_stat_statements` does not count it.
     pub fn finish(mut self) -> Vec<String> {
-        for after in self.db.cluster().log().split("due to statement timeout").skip(1) {
-            self.faults.push(format!("a statement timed out: {after:.300}"));
+        for after in self
+            .db
+            .cluster()
+            .log()
+            .split("due to statement timeout")
+            .skip(1)
+        {
+            self.faults
+                .push(format!("a statement timed out: {after:.300}"));
         }
         self.faults
     }
@@ -100,7 +136,8 @@ impl Relay {
             .config(self.config.path())
             .envs([self.db.env_for(&service.replace('-', "_"))])
             .env("HOOKS_SECRET_KEYS", KEYS);
-        self.services.insert(service.to_owned(), launch.start_ready(TIMEOUT).await);
+        self.services
+            .insert(service.to_owned(), launch.start_ready(TIMEOUT).await);
     }
 
     async fn run(&mut self, command: &str) {
@@ -108,27 +145,45 @@ impl Relay {
             ("HOOKS_TOKEN", TOKEN.to_owned()),
             ("HOOKS_CONFIG", self.config.path().display().to_string()),
             ("HOOKS_DATABASE_URL", self.db.url()),
-            ("HOOKS_MAINTENANCE_DATABASE_URL", self.db.url_for("maintenance")),
+            (
+                "HOOKS_MAINTENANCE_DATABASE_URL",
+                self.db.url_for("maintenance"),
+            ),
         ];
-        for (variable, name) in
-            [("HOOKS_INGEST", "ingest"), ("HOOKS_SERVER", "subscribe"), ("HOOKS_INSPECTOR", "inspector")]
-        {
+        for (variable, name) in [
+            ("HOOKS_INGEST", "ingest"),
+            ("HOOKS_SERVER", "subscribe"),
+            ("HOOKS_INSPECTOR", "inspector"),
+        ] {
             if let Some(service) = self.services.get(name) {
                 env.push((variable, service.url("").await));
             }
         }
-        let env: Vec<_> = env.iter().map(|(name, value)| (*name, value.as_str())).collect();
+        let env: Vec<_> = env
+            .iter()
+            .map(|(name, value)| (*name, value.as_str()))
+            .collect();
         let words: Vec<_> = command.split(' ').collect();
         let output = run(words[0], &words[1..], &env, b"").await;
         if !output.status.success() {
-            self.faults.push(format!("{command}: {:.3000}{}", output.stdout, output.stderr));
+            self.faults.push(format!(
+                "{command}: {:.3000}{}",
+                output.stdout, output.stderr
+            ));
         }
     }
 
     async fn until(&self, condition: &str) {
-        let (sql, what) = (format!("select {condition}"), format!("{condition} (faults: {:?})", self.faults));
+        let (sql, what) = (
+            format!("select {condition}"),
+            format!("{condition} (faults: {:?})", self.faults),
+        );
         until(TIMEOUT, &what, async || {
-            self.observer.query_one(&sql, &[]).await.expect(condition).get::<_, bool>(0)
+            self.observer
+                .query_one(&sql, &[])
+                .await
+                .expect(condition)
+                .get::<_, bool>(0)
         })
         .await;
     }
@@ -138,9 +193,13 @@ impl Relay {
         for source in sources.split(' ') {
             let id = Uuid::new_v4().to_string();
             let body = json!({"data": {"id": id}}).to_string();
-            let (path, headers) =
-                (format!("/ingest/{source}"), sign::github(SECRET, &id, "push", body.as_bytes()));
-            let response = self.send("ingest", "POST", &path, &sign::borrowed(&headers), &body).await;
+            let (path, headers) = (
+                format!("/ingest/{source}"),
+                sign::github(SECRET, &id, "push", body.as_bytes()),
+            );
+            let response = self
+                .send("ingest", "POST", &path, &sign::borrowed(&headers), &body)
+                .await;
             assert!(response.status < 300, "{path}: {}", response.text());
             self.until(&format!("fixture.is_pushed('{source}')")).await;
         }
@@ -148,28 +207,49 @@ impl Relay {
 
     async fn pages(&mut self, role: &str) {
         let (email, is_admin) = (format!("{role}@example.com"), role == "admin");
-        let invite = json!({"role": role, "sources": if is_admin { vec![] } else { vec!["alpha"] }});
-        let invite = self.call("inspector", "POST", "/api/invites", &invite.to_string()).await.json();
-        let user = json!({"code": invite["code"], "email": email, "name": role, "password": PASSWORD});
-        self.call("inspector", "POST", "/api/auth/signup", &user.to_string()).await;
+        let invite =
+            json!({"role": role, "sources": if is_admin { vec![] } else { vec!["alpha"] }});
+        let invite = self
+            .call("inspector", "POST", "/api/invites", &invite.to_string())
+            .await
+            .json();
+        let user =
+            json!({"code": invite["code"], "email": email, "name": role, "password": PASSWORD});
+        self.call("inspector", "POST", "/api/auth/signup", &user.to_string())
+            .await;
         let login = json!({"email": email, "password": PASSWORD}).to_string();
-        let browser = parse_browser(&self.call("inspector", "POST", "/api/auth/login", &login).await);
-        for (path, _) in
-            walk::paths(&self.places).iter().filter(|(_, is_for_members)| is_admin || *is_for_members)
+        let browser = parse_browser(
+            &self
+                .call("inspector", "POST", "/api/auth/login", &login)
+                .await,
+        );
+        for (path, _) in walk::paths(&self.places)
+            .iter()
+            .filter(|(_, is_for_members)| is_admin || *is_for_members)
         {
-            let response = self.send("inspector", "GET", path, &[("Cookie", &browser.cookie)], "").await;
+            let response = self
+                .send("inspector", "GET", path, &[("Cookie", &browser.cookie)], "")
+                .await;
             if !matches!(response.status, 200 | 303 | 404) {
-                self.faults.push(format!("GET {path} as {role}: {}", response.status));
+                self.faults
+                    .push(format!("GET {path} as {role}: {}", response.status));
             }
         }
     }
 
     async fn call(&mut self, service: &str, method: &str, path: &str, body: &str) -> RawResponse {
         let token = format!("Bearer {TOKEN}");
-        let headers = [("Authorization", token.as_str()), ("Content-Type", "application/json")];
+        let headers = [
+            ("Authorization", token.as_str()),
+            ("Content-Type", "application/json"),
+        ];
         let response = self.send(service, method, path, &headers, body).await;
         if response.status >= 300 {
-            self.faults.push(format!("{method} {path}: {} {:.300}", response.status, response.text()));
+            self.faults.push(format!(
+                "{method} {path}: {} {:.300}",
+                response.status,
+                response.text()
+            ));
         }
         response
     }
@@ -186,6 +266,10 @@ impl Relay {
             .services
             .get(service)
             .unwrap_or_else(|| panic!("{service} is no step and no running service"));
-        exchange(service.address().await, &request(method, path, headers, body.as_bytes())).await
+        exchange(
+            service.address().await,
+            &request(method, path, headers, body.as_bytes()),
+        )
+        .await
     }
 }

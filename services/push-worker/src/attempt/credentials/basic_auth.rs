@@ -5,5 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 
 /// The value of `Authorization` for Basic authentication (RFC 7617).
 pub fn basic(username: &str, password: &str) -> String {
-    format!("Basic {}", STANDARD.encode(format!("{username}:{password}")))
+    format!(
+        "Basic {}",
+        STANDARD.encode(format!("{username}:{password}"))
+    )
 }

@@ -38,23 +38,35 @@ impl Credentials {
         let mut headers = settings.headers.clone().unwrap_or_default();
         let mut secrets = Secrets::default();
         if let Some(BasicAuth { username, password }) = &settings.basic_auth {
-            headers.insert("Authorization".to_owned(), basic(username, password.expose()).into());
+            headers.insert(
+                "Authorization".to_owned(),
+                basic(username, password.expose()).into(),
+            );
             secrets.add(password.expose());
             secrets.add(&format!("{username}:{}", password.expose()));
         }
-        headers.values().for_each(|value| secrets.add_header(value.expose()));
+        headers
+            .values()
+            .for_each(|value| secrets.add_header(value.expose()));
         // The inspector masks the path for members. It cannot mask the query, which attempts do not store.
         secrets.add_query(&settings.url);
         let pem = settings.tls.as_ref().map(pem);
         let tls = pem.map(|pem| tls_client(pem.connector())).transpose()?;
         let oauth2 = match &settings.oauth2 {
             Some(oauth2) => {
-                let tls = pem.map(|pem| tls_client(pem.connector_with_machine_roots())).transpose()?;
+                let tls = pem
+                    .map(|pem| tls_client(pem.connector_with_machine_roots()))
+                    .transpose()?;
                 Some((oauth2::Client::new(oauth2, tls), TokenCache::default()))
             }
             None => None,
         };
-        Ok(Self { headers, oauth2, tls, secrets })
+        Ok(Self {
+            headers,
+            oauth2,
+            tls,
+            secrets,
+        })
     }
 
     /// The token for the next request. None without `oauth2`.
@@ -64,14 +76,21 @@ impl Credentials {
         config: &WorkerConfig,
         deadline: Instant,
     ) -> Result<Option<Arc<Token>>, TokenError> {
-        let Some((client, cache)) = &self.oauth2 else { return Ok(None) };
+        let Some((client, cache)) = &self.oauth2 else {
+            return Ok(None);
+        };
         // Boxed, so that the attempts of other subscriptions do not carry this future's state.
-        Box::pin(cache.get(client.request_token(network, config, deadline), deadline)).await.map(Some)
+        Box::pin(cache.get(client.request_token(network, config, deadline), deadline))
+            .await
+            .map(Some)
     }
 
     /// The headers for every request.
     pub fn headers(&self) -> Vec<(String, Secret)> {
-        self.headers.iter().map(|(name, value)| (name.clone(), value.expose().into())).collect()
+        self.headers
+            .iter()
+            .map(|(name, value)| (name.clone(), value.expose().into()))
+            .collect()
     }
 
     /// Reports that the receiver has responded to this token with status 401.
@@ -89,19 +108,39 @@ impl Credentials {
     }
 
     /// The first `limit` bytes of a response body, with `***` in place of the credentials of its request.
-    pub fn masked(&self, body: &[u8], limit: usize, token: Option<&Token>, others: &Secrets) -> Vec<u8> {
+    pub fn masked(
+        &self,
+        body: &[u8],
+        limit: usize,
+        token: Option<&Token>,
+        others: &Secrets,
+    ) -> Vec<u8> {
         mask::masked(
             body,
             limit,
-            [Some(&self.secrets), Some(others), token.map(|token| &token.secrets)].into_iter().flatten(),
+            [
+                Some(&self.secrets),
+                Some(others),
+                token.map(|token| &token.secrets),
+            ]
+            .into_iter()
+            .flatten(),
         )
     }
 }
 
 fn pem(tls: &Tls) -> Pem<'_> {
-    Pem { ca: tls.ca.as_deref(), cert: tls.cert.as_deref(), key: tls.key.as_ref().map(SecretText::expose) }
+    Pem {
+        ca: tls.ca.as_deref(),
+        cert: tls.cert.as_deref(),
+        key: tls.key.as_ref().map(SecretText::expose),
+    }
 }
 
-fn tls_client(connector: Result<tokio_rustls::TlsConnector, PemError>) -> Result<TlsClient, FieldError> {
-    connector.map(TlsClient::new).map_err(|error| format!("tls.{} {error}", error.field()).into())
+fn tls_client(
+    connector: Result<tokio_rustls::TlsConnector, PemError>,
+) -> Result<TlsClient, FieldError> {
+    connector
+        .map(TlsClient::new)
+        .map_err(|error| format!("tls.{} {error}", error.field()).into())
 }

@@ -25,7 +25,12 @@ const MAX_LIFETIME: Duration = Duration::from_secs(365 * 86_400);
 /// Longer `error` codes are not recorded. Those of RFC 6749 have at most 25 characters.
 const MAX_CODE_BYTES: usize = 64;
 /// Where servers explain an error: as in RFC 6749, as Okta does, and as gateways do.
-const DESCRIPTIONS: [&str; 4] = ["/error_description", "/errorSummary", "/error/message", "/message"];
+const DESCRIPTIONS: [&str; 4] = [
+    "/error_description",
+    "/errorSummary",
+    "/error/message",
+    "/message",
+];
 
 /// The setting `oauth2`, ready for use.
 #[derive(Debug)]
@@ -38,7 +43,11 @@ pub struct Client {
 
 impl Client {
     pub fn new(settings: &OAuth2, tls: Option<TlsClient>) -> Self {
-        Self { settings: settings.clone(), tls, encodes: AtomicBool::new(true) }
+        Self {
+            settings: settings.clone(),
+            tls,
+            encodes: AtomicBool::new(true),
+        }
     }
 
     /// If the server rejects Basic credentials, tries their other form once, and remembers it if it works.
@@ -70,9 +79,14 @@ impl Client {
         config: &WorkerConfig,
         deadline: Instant,
     ) -> Result<Token, TokenError> {
-        let url = config.policy.check_url(&self.settings.token_url).map_err(ResolveError::Blocked)?;
+        let url = config
+            .policy
+            .check_url(&self.settings.token_url)
+            .map_err(ResolveError::Blocked)?;
         let resolving = config.policy.resolve(&url, &network.resolver);
-        let addresses = timeout_at(deadline, resolving).await.map_err(|_| TokenError::Timeout)??;
+        let addresses = timeout_at(deadline, resolving)
+            .await
+            .map_err(|_| TokenError::Timeout)??;
         let outgoing = Outgoing {
             request: self.request(request_target(&url), encodes),
             url,
@@ -80,16 +94,28 @@ impl Client {
             erasure_check: None,
             needed_body: Some(MAX_RESPONSE_BYTES + 1),
         };
-        let response = config.sender.send(outgoing, addresses, deadline, &network.cut).await?;
+        let response = config
+            .sender
+            .send(outgoing, addresses, deadline, &network.cut)
+            .await?;
         match self.read(&response, network.clock.now()) {
             // The deadline has cut the body off.
-            Err(TokenError::NoToken { .. }) if Instant::now() >= deadline => Err(TokenError::Timeout),
+            Err(TokenError::NoToken { .. }) if Instant::now() >= deadline => {
+                Err(TokenError::Timeout)
+            }
             result => result,
         }
     }
 
     fn request(&self, target: String, encodes: bool) -> Request {
-        let OAuth2 { client_id, client_secret, scopes, params, client_auth, .. } = &self.settings;
+        let OAuth2 {
+            client_id,
+            client_secret,
+            scopes,
+            params,
+            client_auth,
+            ..
+        } = &self.settings;
         let mut form = Serializer::new(String::new());
         form.append_pair("grant_type", "client_credentials");
         if !scopes.is_empty() {
@@ -97,10 +123,15 @@ impl Client {
         }
         form.extend_pairs(params.iter().map(|(name, value)| (name, value.expose())));
         if *client_auth == ClientAuth::Body {
-            form.append_pair("client_id", client_id).append_pair("client_secret", client_secret.expose());
+            form.append_pair("client_id", client_id)
+                .append_pair("client_secret", client_secret.expose());
         }
-        let mut request =
-            Request { method: "POST".to_owned(), target, headers: Vec::new(), body: form.finish().into() };
+        let mut request = Request {
+            method: "POST".to_owned(),
+            target,
+            headers: Vec::new(),
+            body: form.finish().into(),
+        };
         request.add("Content-Type", "application/x-www-form-urlencoded");
         request.add("Accept", "application/json");
         request.add("User-Agent", USER_AGENT);
@@ -112,26 +143,52 @@ impl Client {
 
     fn authorization(&self, encodes: bool) -> String {
         let form = |text: &str| {
-            if encodes { byte_serialize(text.as_bytes()).collect::<String>() } else { text.to_owned() }
+            if encodes {
+                byte_serialize(text.as_bytes()).collect::<String>()
+            } else {
+                text.to_owned()
+            }
         };
-        basic(&form(&self.settings.client_id), &form(self.settings.client_secret.expose()))
+        basic(
+            &form(&self.settings.client_id),
+            &form(self.settings.client_secret.expose()),
+        )
     }
 
     fn read(&self, response: &Response, now: OffsetDateTime) -> Result<Token, TokenError> {
         let (status, secrets) = (response.status, self.secrets());
-        if let Some(location) = response.location.as_deref().map(|location| secrets.mask(location)) {
-            let (origin, target) = (redirect::origin(&location), redirect::target(&location).into());
-            return Err(TokenError::Redirected { status, origin, target });
+        if let Some(location) = response
+            .location
+            .as_deref()
+            .map(|location| secrets.mask(location))
+        {
+            let (origin, target) = (
+                redirect::origin(&location),
+                redirect::target(&location).into(),
+            );
+            return Err(TokenError::Redirected {
+                status,
+                origin,
+                target,
+            });
         }
         let json = serde_json::from_slice::<Value>(&response.body).unwrap_or_default();
-        let is_header_value = |token: &&str| !token.is_empty() && token.bytes().all(|b| b.is_ascii_graphic());
+        let is_header_value =
+            |token: &&str| !token.is_empty() && token.bytes().all(|b| b.is_ascii_graphic());
         let error = json["error"].as_str();
         let code = error.filter(|error| is_code(error));
-        let description = DESCRIPTIONS.iter().find_map(|path| json.pointer(path)?.as_str());
+        let description = DESCRIPTIONS
+            .iter()
+            .find_map(|path| json.pointer(path)?.as_str());
         let description = description.or(error.filter(|_| code.is_none()));
-        match (status, json["access_token"].as_str().filter(is_header_value)) {
+        match (
+            status,
+            json["access_token"].as_str().filter(is_header_value),
+        ) {
             (200..300, Some(token)) => Ok(Token::new(token, lifetime(&json["expires_in"]))),
-            (200..300, None) if response.body.len() > MAX_RESPONSE_BYTES => Err(TokenError::TooLong),
+            (200..300, None) if response.body.len() > MAX_RESPONSE_BYTES => {
+                Err(TokenError::TooLong)
+            }
             (200..300, None) if json["error"].is_null() => Err(TokenError::NoToken { status }),
             _ => Err(TokenError::Rejected {
                 status,
@@ -149,7 +206,10 @@ impl Client {
     fn secrets(&self) -> Secrets {
         let mut secrets = Secrets::default();
         secrets.add(self.settings.client_secret.expose());
-        self.settings.params.values().for_each(|value| secrets.add(value.expose()));
+        self.settings
+            .params
+            .values()
+            .for_each(|value| secrets.add(value.expose()));
         secrets.add_query(&self.settings.token_url);
         secrets.add_header(&self.authorization(true));
         secrets.add_header(&self.authorization(false));
@@ -160,7 +220,9 @@ impl Client {
 /// Some servers put a sentence into `error`.
 fn is_code(error: &str) -> bool {
     (1..=MAX_CODE_BYTES).contains(&error.len())
-        && error.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte))
+        && error
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte))
 }
 
 /// The error after both forms of the credentials have failed. Either response can have the real cause.
@@ -183,10 +245,13 @@ fn combine(mut first: TokenError, second: TokenError) -> TokenError {
 
 /// `expires_in` is in seconds. Some servers send it as a string.
 fn lifetime(expires_in: &Value) -> Duration {
-    let seconds = expires_in.as_f64().or_else(|| expires_in.as_str()?.trim().parse().ok());
+    let seconds = expires_in
+        .as_f64()
+        .or_else(|| expires_in.as_str()?.trim().parse().ok());
     let seconds = seconds.filter(|seconds| *seconds > 0.0);
-    seconds
-        .map_or(DEFAULT_LIFETIME, |seconds| Duration::from_secs_f64(seconds.min(MAX_LIFETIME.as_secs_f64())))
+    seconds.map_or(DEFAULT_LIFETIME, |seconds| {
+        Duration::from_secs_f64(seconds.min(MAX_LIFETIME.as_secs_f64()))
+    })
 }
 
 #[cfg(test)]
@@ -196,12 +261,20 @@ mod tests {
 
     #[test]
     fn lifetime_is_a_number_a_string_or_the_default() {
-        for (value, seconds) in
-            [(json!(60), 60), (json!("3599"), 3599), (json!(1e300), MAX_LIFETIME.as_secs())]
-        {
+        for (value, seconds) in [
+            (json!(60), 60),
+            (json!("3599"), 3599),
+            (json!(1e300), MAX_LIFETIME.as_secs()),
+        ] {
             assert_eq!(lifetime(&value).as_secs(), seconds);
         }
-        for value in [Value::Null, json!(0), json!(-1), json!("soon"), json!("NaN")] {
+        for value in [
+            Value::Null,
+            json!(0),
+            json!(-1),
+            json!("soon"),
+            json!("NaN"),
+        ] {
             assert_eq!(lifetime(&value), DEFAULT_LIFETIME);
         }
     }
@@ -212,7 +285,11 @@ mod tests {
         let client = Client::new(&serde_json::from_value(settings).expect("settings"), None);
         let no_token = "200, but without a valid access_token";
         for (status, body, expected) in [
-            (401, r#"{"error":"invalid_client","error_description":"hunter2"}"#, "401 (invalid_client)"),
+            (
+                401,
+                r#"{"error":"invalid_client","error_description":"hunter2"}"#,
+                "401 (invalid_client)",
+            ),
             (400, r#"{"error":"the secret is wrong"}"#, "400"),
             (400, r#"{"error":"bad_hunter2"}"#, "400 (bad_***)"),
             (302, r#"{"access_token":"abc"}"#, "302"),
@@ -221,9 +298,18 @@ mod tests {
             (200, "[]", no_token),
             (200, "<html>", no_token),
         ] {
-            let response = Response { status, body: body.into(), ..Response::default() };
-            let error = client.read(&response, OffsetDateTime::UNIX_EPOCH).expect_err(body);
-            assert_eq!(error.to_string(), format!("the server responded with status {expected}"));
+            let response = Response {
+                status,
+                body: body.into(),
+                ..Response::default()
+            };
+            let error = client
+                .read(&response, OffsetDateTime::UNIX_EPOCH)
+                .expect_err(body);
+            assert_eq!(
+                error.to_string(),
+                format!("the server responded with status {expected}")
+            );
         }
     }
 }

@@ -21,7 +21,11 @@ impl Token {
     pub(super) fn new(value: &str, lifetime: Duration) -> Self {
         let mut secrets = Secrets::default();
         secrets.add(value);
-        Self { value: value.into(), secrets, lifetime }
+        Self {
+            value: value.into(),
+            secrets,
+            lifetime,
+        }
     }
 }
 
@@ -42,7 +46,11 @@ pub enum TokenError {
         retry_after: Option<Duration>,
     },
     #[error("the server redirects to {origin} (status {status}); set token_url to the final URL")]
-    Redirected { status: u16, origin: String, target: SecretText },
+    Redirected {
+        status: u16,
+        origin: String,
+        target: SecretText,
+    },
     #[error("the server responded with status {status}, but without a valid access_token")]
     NoToken { status: u16 },
     #[error("the response is longer than the limit of {} KiB", MAX_RESPONSE_BYTES >> 10)]
@@ -61,7 +69,9 @@ impl TokenError {
 
     /// Whether the server may have misread the id or the secret. Few servers use the status and the code of RFC 6749.
     pub(super) fn may_be_about_credentials(&self) -> bool {
-        let Self::Rejected { status, code, .. } = self else { return false };
+        let Self::Rejected { status, code, .. } = self else {
+            return false;
+        };
         match code.as_deref() {
             Some("invalid_client") => true,
             Some("invalid_scope" | "invalid_target" | "unsupported_grant_type") => false,

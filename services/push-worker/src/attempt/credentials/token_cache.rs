@@ -42,7 +42,9 @@ impl TokenCache {
         if let Some(result) = self.cached(Instant::now()) {
             return result;
         }
-        let _turn = timeout_at(deadline, self.requesting.lock()).await.map_err(|_| TokenError::Timeout)?;
+        let _turn = timeout_at(deadline, self.requesting.lock())
+            .await
+            .map_err(|_| TokenError::Timeout)?;
         let began = Instant::now();
         if let Some(result) = self.cached(began) {
             return result;
@@ -53,16 +55,22 @@ impl TokenCache {
     }
 
     fn cached(&self, now: Instant) -> Option<TokenResult> {
-        self.state.lock().cached.as_ref().filter(|(_, until)| now < *until).map(|(result, _)| result.clone())
+        self.state
+            .lock()
+            .cached
+            .as_ref()
+            .filter(|(_, until)| now < *until)
+            .map(|(result, _)| result.clone())
     }
 
     /// A token may have been issued at any time since its request `began`.
     fn store(&self, result: TokenResult, began: Instant, now: Instant) {
         let until = match &result {
             Ok(token) => began + token.lifetime.mul_f64(RENEW_AFTER),
-            Err(TokenError::Rejected { retry_after: Some(wait), .. }) => {
-                now + (*wait).clamp(PAUSE, MAX_PAUSE)
-            }
+            Err(TokenError::Rejected {
+                retry_after: Some(wait),
+                ..
+            }) => now + (*wait).clamp(PAUSE, MAX_PAUSE),
             Err(_) => now + PAUSE,
         };
         self.state.lock().cached = Some((result, until));
@@ -71,10 +79,19 @@ impl TokenCache {
     /// Does nothing if the token has already been replaced.
     pub fn discard(&self, token: &Arc<Token>, now: Instant) {
         let mut state = self.state.lock();
-        let is_current = matches!(&state.cached, Some((Ok(current), _)) if Arc::ptr_eq(current, token));
-        if is_current && state.discarded_at.is_none_or(|last| now >= last + state.pause.max(PAUSE)) {
+        let is_current =
+            matches!(&state.cached, Some((Ok(current), _)) if Arc::ptr_eq(current, token));
+        if is_current
+            && state
+                .discarded_at
+                .is_none_or(|last| now >= last + state.pause.max(PAUSE))
+        {
             let pause = (state.pause * 2).clamp(PAUSE, MAX_PAUSE);
-            *state = State { cached: None, discarded_at: Some(now), pause };
+            *state = State {
+                cached: None,
+                discarded_at: Some(now),
+                pause,
+            };
         }
     }
 
@@ -99,9 +116,15 @@ mod tests {
     fn token_lasts_four_fifths_of_its_lifetime_and_a_failure_five_seconds() {
         let (cache, start) = (TokenCache::default(), Instant::now());
         stored_token(&cache, start);
-        assert!(cache.cached(start + 79 * SECOND).is_some() && cache.cached(start + 81 * SECOND).is_none());
+        assert!(
+            cache.cached(start + 79 * SECOND).is_some()
+                && cache.cached(start + 81 * SECOND).is_none()
+        );
         cache.store(Err(TokenError::Timeout), start, start + 10 * SECOND);
-        assert!(cache.cached(start + 14 * SECOND).is_some() && cache.cached(start + 15 * SECOND).is_none());
+        assert!(
+            cache.cached(start + 14 * SECOND).is_some()
+                && cache.cached(start + 15 * SECOND).is_none()
+        );
     }
 
     #[test]
@@ -113,20 +136,31 @@ mod tests {
             cache.cached(now).is_none()
         };
         let discards: Vec<u32> = (0..3600).filter(is_discarded).collect();
-        assert_eq!(discards, [0, 5, 15, 35, 75, 155, 315, 635, 1275, 2175, 3075]);
+        assert_eq!(
+            discards,
+            [0, 5, 15, 35, 75, 155, 315, 635, 1275, 2175, 3075]
+        );
         cache.reset_pause();
-        assert_eq!((3600..3620).filter(is_discarded).collect::<Vec<_>>(), [3600, 3605, 3615]);
+        assert_eq!(
+            (3600..3620).filter(is_discarded).collect::<Vec<_>>(),
+            [3600, 3605, 3615]
+        );
     }
 
     #[test]
     fn failure_lasts_as_long_as_the_server_asks_within_a_limit() {
         let (cache, start) = (TokenCache::default(), Instant::now());
         for (wait, expected) in [(60 * SECOND, 60 * SECOND), (Duration::MAX, MAX_PAUSE)] {
-            let error =
-                TokenError::Rejected { status: 429, code: None, description: None, retry_after: Some(wait) };
+            let error = TokenError::Rejected {
+                status: 429,
+                code: None,
+                description: None,
+                retry_after: Some(wait),
+            };
             cache.store(Err(error), start, start);
             assert!(
-                cache.cached(start + expected - SECOND).is_some() && cache.cached(start + expected).is_none()
+                cache.cached(start + expected - SECOND).is_some()
+                    && cache.cached(start + expected).is_none()
             );
         }
     }

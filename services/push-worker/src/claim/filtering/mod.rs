@@ -29,7 +29,10 @@ use uuid::Uuid;
 
 type Error = tokio_postgres::Error;
 
-const PAGE: PageLimit = PageLimit { events: 200, bytes: 4 << 20 };
+const PAGE: PageLimit = PageLimit {
+    events: 200,
+    bytes: 4 << 20,
+};
 /// Deliveries created by one statement, unless a single subscription has more.
 const MAX_CREATED: usize = 2_000;
 /// How often to write cursors if nothing matches.
@@ -76,7 +79,13 @@ pub struct Filtering {
 }
 
 impl Filtering {
-    pub fn new(pool: Pool, config: LiveConfig, protocol: i32, work: Arc<WorkList>, metrics: Metrics) -> Self {
+    pub fn new(
+        pool: Pool,
+        config: LiveConfig,
+        protocol: i32,
+        work: Arc<WorkList>,
+        metrics: Metrics,
+    ) -> Self {
         Self {
             pool,
             config,
@@ -105,10 +114,17 @@ impl Filtering {
         shutdown: CancellationToken,
     ) -> JoinHandle<()> {
         let runtime = Handle::current();
-        tokio::task::spawn_blocking(move || runtime.block_on(self.run(&new_events, &listen, &shutdown)))
+        tokio::task::spawn_blocking(move || {
+            runtime.block_on(self.run(&new_events, &listen, &shutdown))
+        })
     }
 
-    async fn run(mut self, new_events: &Notify, listen: &ListenState, shutdown: &CancellationToken) {
+    async fn run(
+        mut self,
+        new_events: &Notify,
+        listen: &ListenState,
+        shutdown: &CancellationToken,
+    ) {
         while !shutdown.is_cancelled() {
             let began = Instant::now();
             match self.round().await {
@@ -131,7 +147,13 @@ impl Filtering {
     }
 
     /// Waits for new events. Pauses at least as long as the last round took, so that the next one serves more events at once.
-    async fn wait(&self, new_events: &Notify, listen: &ListenState, took: Duration, is_behind: bool) {
+    async fn wait(
+        &self,
+        new_events: &Notify,
+        listen: &ListenState,
+        took: Duration,
+        is_behind: bool,
+    ) {
         let poll = match self.is_contended || !self.full.is_empty() {
             true => RETRY_INTERVAL,
             false => listen.poll_interval(),
@@ -163,8 +185,9 @@ impl Filtering {
         if waiting.is_empty() {
             self.is_used = store::has_filters(&connection).await?;
         }
-        if let Some(subscription) =
-            waiting.first().filter(|subscription| subscription.log_version != self.log_version)
+        if let Some(subscription) = waiting
+            .first()
+            .filter(|subscription| subscription.log_version != self.log_version)
         {
             (self.log_version, self.pages) = (subscription.log_version, Pages::default());
             self.unwritten.clear();
@@ -178,8 +201,13 @@ impl Filtering {
         self.load_filters(&connection, &waiting).await?;
         let mut sources: BTreeMap<String, (i64, Vec<Progress>)> = BTreeMap::new();
         let mut known = std::mem::take(&mut self.unwritten);
-        for subscription in waiting.into_iter().filter(|subscription| !subscription.is_full) {
-            let Some(filter) = self.filters.get(&subscription.filter_id) else { continue };
+        for subscription in waiting
+            .into_iter()
+            .filter(|subscription| !subscription.is_full)
+        {
+            let Some(filter) = self.filters.get(&subscription.filter_id) else {
+                continue;
+            };
             let (newest, all) = sources.entry(subscription.source.clone()).or_default();
             *newest = subscription.newest;
             let is_current = |known: &Progress| {
@@ -193,11 +221,17 @@ impl Filtering {
         let writes_all = self.written_at.elapsed() >= WRITE_INTERVAL;
         let catch_up_until = Instant::now() + CATCH_UP;
         for (source, (newest, mut all)) in sources {
-            self.advance(&connection, &source, newest, catch_up_until, &mut all).await?;
+            self.advance(&connection, &source, newest, catch_up_until, &mut all)
+                .await?;
             is_behind |= all.iter().any(|progress| progress.reached < newest);
-            let (now, later): (Vec<_>, Vec<_>) =
-                all.into_iter().partition(|progress| writes_all || !progress.matching.is_empty());
-            self.unwritten.extend(later.into_iter().map(|progress| (progress.id.clone(), progress)));
+            let (now, later): (Vec<_>, Vec<_>) = all
+                .into_iter()
+                .partition(|progress| writes_all || !progress.matching.is_empty());
+            self.unwritten.extend(
+                later
+                    .into_iter()
+                    .map(|progress| (progress.id.clone(), progress)),
+            );
             self.write(&connection, newest, &now).await?;
             if writes_all {
                 self.written_at = Instant::now();
@@ -206,26 +240,36 @@ impl Filtering {
         Ok(is_behind)
     }
 
-    async fn load_filters(&mut self, connection: &Connection, waiting: &[Waiting]) -> Result<(), Error> {
+    async fn load_filters(
+        &mut self,
+        connection: &Connection,
+        waiting: &[Waiting],
+    ) -> Result<(), Error> {
         if self.filters.len() > MAX_FILTERS {
             self.filters.clear();
         }
-        let new = waiting.iter().filter(|subscription| !self.filters.contains_key(&subscription.filter_id));
+        let new = waiting
+            .iter()
+            .filter(|subscription| !self.filters.contains_key(&subscription.filter_id));
         let new: Vec<&SubscriptionId> = new.map(|subscription| &subscription.id).collect();
         if new.is_empty() {
             return Ok(());
         }
         for stored in store::filters(connection, &new).await? {
-            let setting =
-                stored.filter.as_ref().and_then(|text| serde_json::from_str::<serde_json::Value>(text).ok());
+            let setting = stored
+                .filter
+                .as_ref()
+                .and_then(|text| serde_json::from_str::<serde_json::Value>(text).ok());
             let filter = setting.and_then(|setting| Filter::try_from(&setting).ok());
             let key = stored.ordering_key.map(OrderingKey::from);
             if stored.filter.is_some() && filter.is_none() {
                 store::disable_unusable(connection, &stored.subscription_id, "where").await?;
             } else if key.as_ref().is_some_and(|key| key.check().is_err()) {
-                store::disable_unusable(connection, &stored.subscription_id, "ordering_key").await?;
+                store::disable_unusable(connection, &stored.subscription_id, "ordering_key")
+                    .await?;
             } else {
-                self.filters.insert(stored.filter_id, Arc::new(Rules { filter, key }));
+                self.filters
+                    .insert(stored.filter_id, Arc::new(Rules { filter, key }));
             }
         }
         Ok(())
@@ -242,14 +286,19 @@ impl Filtering {
         all: &mut [Progress],
     ) -> Result<(), Error> {
         let near = newest - PAGE.events;
-        let mut far: Vec<i64> =
-            all.iter().map(|progress| progress.reached).filter(|reached| *reached < near).collect();
+        let mut far: Vec<i64> = all
+            .iter()
+            .map(|progress| progress.reached)
+            .filter(|reached| *reached < near)
+            .collect();
         far.sort_unstable();
         far.dedup();
         if let Some(&(mut after)) = far.get(self.turn % far.len().max(1)) {
             let is_full = |progress: &Progress| progress.matching.len() >= PAGE.events as usize;
             loop {
-                after = self.apply_next(connection, source, after, newest, all).await?;
+                after = self
+                    .apply_next(connection, source, after, newest, all)
+                    .await?;
                 if after >= near || Instant::now() >= catch_up_until || all.iter().any(is_full) {
                     break;
                 }
@@ -265,7 +314,8 @@ impl Filtering {
         while began.elapsed() < MAX_ROUND
             && let Some(after) = next(all)
         {
-            self.apply_next(connection, source, after, newest, all).await?;
+            self.apply_next(connection, source, after, newest, all)
+                .await?;
         }
         Ok(())
     }
@@ -282,12 +332,18 @@ impl Filtering {
         let page = match self.pages.after(source, after) {
             Some(page) => page,
             None => {
-                let page = Arc::new(store::next_events(connection, source, after, newest, PAGE).await?);
+                let page =
+                    Arc::new(store::next_events(connection, source, after, newest, PAGE).await?);
                 self.pages.add(source, page.clone());
                 page
             }
         };
-        let broken = || page.events.iter().filter(|event| event.document.has_broken_body()).count() as u64;
+        let broken = || {
+            page.events
+                .iter()
+                .filter(|event| event.document.has_broken_body())
+                .count() as u64
+        };
         let counted = broken();
         all.iter_mut()
             .filter(|progress| progress.continues_in(&page))
@@ -297,8 +353,16 @@ impl Filtering {
     }
 
     /// Creates the deliveries of matching events and moves cursors.
-    async fn write(&mut self, connection: &Connection, newest: i64, all: &[Progress]) -> Result<(), Error> {
-        let moved: Vec<&Progress> = all.iter().filter(|progress| progress.reached > progress.began).collect();
+    async fn write(
+        &mut self,
+        connection: &Connection,
+        newest: i64,
+        all: &[Progress],
+    ) -> Result<(), Error> {
+        let moved: Vec<&Progress> = all
+            .iter()
+            .filter(|progress| progress.reached > progress.began)
+            .collect();
         let mut rest = moved.as_slice();
         while !rest.is_empty() {
             let mut created = 0;
@@ -308,18 +372,26 @@ impl Filtering {
             };
             let (now, later) = rest.split_at(rest.iter().take_while(fits).count().max(1));
             rest = later;
-            let passing: Vec<_> = now.iter().map(|progress| progress.passing(newest)).collect();
+            let passing: Vec<_> = now
+                .iter()
+                .map(|progress| progress.passing(newest))
+                .collect();
             let passed = store::pass_events(connection, self.protocol, &passing).await?;
             self.is_contended |= passed.len() < now.len();
-            let by_id: HashMap<&SubscriptionId, &Progress> =
-                now.iter().map(|progress| (&progress.id, *progress)).collect();
+            let by_id: HashMap<&SubscriptionId, &Progress> = now
+                .iter()
+                .map(|progress| (&progress.id, *progress))
+                .collect();
             for result in passed {
-                let Some(progress) = by_id.get(&result.id) else { continue };
+                let Some(progress) = by_id.get(&result.id) else {
+                    continue;
+                };
                 if self.labels.len() < MAX_LABELS {
                     self.labels.insert(result.name.clone());
                 }
                 let label = self.labels.get(&result.name).map_or(OTHERS, String::as_str);
-                self.metrics.filtered_out(label, progress.excluded_until(result.cursor));
+                self.metrics
+                    .filtered_out(label, progress.excluded_until(result.cursor));
                 if let Some(events) = progress.without_key_until(result.cursor) {
                     self.metrics.without_key(label, events);
                 }

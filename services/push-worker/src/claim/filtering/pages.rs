@@ -21,7 +21,11 @@ impl Pages {
     /// Returns a page with the next event after this sequence.
     pub fn after(&self, source: &str, sequence: i64) -> Option<Arc<Page>> {
         let has_next = |page: &Page| page.after <= sequence && sequence < page.last;
-        let found = self.pages.iter().rev().find(|(name, page)| name == source && has_next(page));
+        let found = self
+            .pages
+            .iter()
+            .rev()
+            .find(|(name, page)| name == source && has_next(page));
         found.map(|(_, page)| page.clone())
     }
 
@@ -29,7 +33,9 @@ impl Pages {
         self.bytes += size(&page);
         self.pages.push_back((source.to_owned(), page));
         while self.bytes > MAX_BYTES || self.pages.len() > MAX_PAGES {
-            let Some((_, oldest)) = self.pages.pop_front() else { break };
+            let Some((_, oldest)) = self.pages.pop_front() else {
+                break;
+            };
             self.bytes -= size(&oldest);
         }
     }
@@ -48,8 +54,18 @@ mod tests {
 
     fn page(after: i64, last: i64, bytes: usize) -> Arc<Page> {
         let document = Document::json("1").expect("JSON");
-        let event = Candidate { sequence: last, received_at: OffsetDateTime::UNIX_EPOCH, document, bytes };
-        Arc::new(Page { after, last, events: vec![event], index: Index::default() })
+        let event = Candidate {
+            sequence: last,
+            received_at: OffsetDateTime::UNIX_EPOCH,
+            document,
+            bytes,
+        };
+        Arc::new(Page {
+            after,
+            last,
+            events: vec![event],
+            index: Index::default(),
+        })
     }
 
     #[test]
@@ -58,7 +74,10 @@ mod tests {
         pages.add("a", page(0, 10, 1));
         pages.add("a", page(10, 11, 1));
         let last = |source, sequence| pages.after(source, sequence).map(|page| page.last);
-        assert_eq!([0, 9, 10, 11].map(|at| last("a", at)), [Some(10), Some(10), Some(11), None]);
+        assert_eq!(
+            [0, 9, 10, 11].map(|at| last("a", at)),
+            [Some(10), Some(10), Some(11), None]
+        );
         assert_eq!(last("b", 0), None);
     }
 

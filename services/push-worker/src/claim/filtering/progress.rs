@@ -50,17 +50,27 @@ impl Progress {
 
     /// Applies the filter to the events that are new to the subscription.
     pub fn apply(&mut self, page: &Page) {
-        let mut next = page.events.partition_point(|event| event.sequence <= self.reached);
+        let mut next = page
+            .events
+            .partition_point(|event| event.sequence <= self.reached);
         let Rules { filter, key } = &*self.rules;
         let candidates = match filter {
-            Some(filter) => page.index.candidates(filter, page.events.iter().map(|event| &event.document)),
+            Some(filter) => page
+                .index
+                .candidates(filter, page.events.iter().map(|event| &event.document)),
             None => (next..page.events.len()).collect(),
         };
         for at in candidates {
             let event = &page.events[at];
-            if at >= next && filter.as_ref().is_none_or(|filter| filter.matches(&event.document)) {
+            if at >= next
+                && filter
+                    .as_ref()
+                    .is_none_or(|filter| filter.matches(&event.document))
+            {
                 self.excluded += (at - next) as u64;
-                let key_hash = key.as_ref().and_then(|key| key.hash(&self.id, &event.document));
+                let key_hash = key
+                    .as_ref()
+                    .and_then(|key| key.hash(&self.id, &event.document));
                 self.matching.push(Matching {
                     sequence: event.sequence,
                     received_at: event.received_at,
@@ -76,14 +86,21 @@ impl Progress {
 
     /// How many events up to the cursor were excluded.
     pub fn excluded_until(&self, cursor: i64) -> u64 {
-        let next = self.matching.partition_point(|event| event.sequence <= cursor);
-        self.excluded_before.get(next).copied().unwrap_or(self.excluded)
+        let next = self
+            .matching
+            .partition_point(|event| event.sequence <= cursor);
+        self.excluded_before
+            .get(next)
+            .copied()
+            .unwrap_or(self.excluded)
     }
 
     /// How many matching events up to the cursor have no key. None without the setting.
     pub fn without_key_until(&self, cursor: i64) -> Option<u64> {
-        let without =
-            self.matching.iter().filter(|event| event.sequence <= cursor && event.key_hash.is_none());
+        let without = self
+            .matching
+            .iter()
+            .filter(|event| event.sequence <= cursor && event.key_hash.is_none());
         self.rules.key.is_some().then(|| without.count() as u64)
     }
 

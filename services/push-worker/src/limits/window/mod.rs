@@ -84,8 +84,11 @@ impl Windows {
         version: i64,
         ceiling: usize,
     ) -> usize {
-        let new =
-            || Entry { controller: Controller::new(*lock(&self.0.timeout)), stored: None, is_saving: false };
+        let new = || Entry {
+            controller: Controller::new(*lock(&self.0.timeout)),
+            stored: None,
+            is_saving: false,
+        };
         let handle = lock(&self.0.known)
             .entry(subscription.clone())
             .or_insert_with(|| Arc::new(Mutex::new(new())))
@@ -101,7 +104,11 @@ impl Windows {
         entry.controller.expire_baseline(now);
         self.note_change(subscription, &handle, &mut entry);
         let window = entry.controller.window();
-        if window.backoff_until.is_some_and(|until| until > now) { 0 } else { window.size }
+        if window.backoff_until.is_some_and(|until| until > now) {
+            0
+        } else {
+            window.size
+        }
     }
 
     /// Adds a request to a round. `in_flight` counts the open requests of all workers after its claim. Returns None for a
@@ -112,7 +119,13 @@ impl Windows {
             let controller = &mut lock(&entry).controller;
             controller.start(in_flight >= controller.window().size)
         };
-        Some(Ticket { windows: self.clone(), subscription: subscription.clone(), entry, round, sample: None })
+        Some(Ticket {
+            windows: self.clone(),
+            subscription: subscription.clone(),
+            entry,
+            round,
+            sample: None,
+        })
     }
 
     /// Applies a reloaded `push.attempt_timeout`. If it has changed, the next claims read the stored windows again.
@@ -128,7 +141,11 @@ impl Windows {
     }
 
     fn note_change(&self, subscription: &SubscriptionId, handle: &Handle, entry: &mut Entry) {
-        if !entry.is_saving && entry.stored.is_some_and(|(window, _)| window != entry.controller.window()) {
+        if !entry.is_saving
+            && entry
+                .stored
+                .is_some_and(|(window, _)| window != entry.controller.window())
+        {
             entry.is_saving = true;
             lock(&self.0.unsaved).push((subscription.clone(), handle.clone()));
             self.0.changed.notify_one();
@@ -139,11 +156,17 @@ impl Windows {
     fn changes(&self) -> Vec<Unsaved> {
         let change = |(subscription, handle): (SubscriptionId, Handle)| {
             let entry = lock(&handle);
-            let (window, (stored, version)) = (entry.controller.window(), entry.stored.unwrap_or_default());
+            let (window, (stored, version)) =
+                (entry.controller.window(), entry.stored.unwrap_or_default());
             let is_new = (window.size, window.backoff_until) != (stored.size, stored.backoff_until);
             let new_version = version + i64::from(is_new);
             Unsaved {
-                change: WindowChange { subscription, window, version, new_version },
+                change: WindowChange {
+                    subscription,
+                    window,
+                    version,
+                    new_version,
+                },
                 entry: handle.clone(),
             }
         };
@@ -152,7 +175,14 @@ impl Windows {
     }
 
     /// If somebody else has changed the window first, the next claim takes theirs and discards the rounds.
-    fn saved(&self, Unsaved { change, entry: handle }: &Unsaved, is_written: bool) {
+    fn saved(
+        &self,
+        Unsaved {
+            change,
+            entry: handle,
+        }: &Unsaved,
+        is_written: bool,
+    ) {
         let mut entry = lock(handle);
         entry.is_saving = false;
         entry.stored = is_written.then_some((change.window, change.new_version));
@@ -169,8 +199,11 @@ impl Ticket {
 impl Drop for Ticket {
     fn drop(&mut self) {
         let mut entry = lock(&self.entry);
-        entry.controller.finish(self.round, self.sample, Instant::now());
-        self.windows.note_change(&self.subscription, &self.entry, &mut entry);
+        entry
+            .controller
+            .finish(self.round, self.sample, Instant::now());
+        self.windows
+            .note_change(&self.subscription, &self.entry, &mut entry);
     }
 }
 
@@ -190,7 +223,10 @@ pub async fn save(windows: Windows, pool: Pool, work: Arc<WorkList>, shutdown: C
             let change = &unsaved.change;
             windows.saved(unsaved, written.contains(&change.subscription));
             if change.new_version > change.version {
-                work.add_at(&change.subscription, change.window.backoff_until.unwrap_or_else(Instant::now));
+                work.add_at(
+                    &change.subscription,
+                    change.window.backoff_until.unwrap_or_else(Instant::now),
+                );
             }
         }
     }

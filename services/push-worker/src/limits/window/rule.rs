@@ -57,7 +57,14 @@ pub struct Controller {
 impl Controller {
     pub fn new(timeout: Duration) -> Self {
         let (window, rounds) = (Window::default(), HashMap::new());
-        Self { window, ceiling: START, timeout, rounds, newest: 0, judged: 0 }
+        Self {
+            window,
+            ceiling: START,
+            timeout,
+            rounds,
+            newest: 0,
+            judged: 0,
+        }
     }
 
     pub fn window(&self) -> Window {
@@ -71,7 +78,10 @@ impl Controller {
         if self.window.baseline.is_none() && window.baseline.is_some() {
             self.discard_rounds();
         }
-        self.window = Window { size: self.window.size, ..window };
+        self.window = Window {
+            size: self.window.size,
+            ..window
+        };
     }
 
     pub fn discard_rounds(&mut self) {
@@ -80,7 +90,12 @@ impl Controller {
 
     /// Forgets an old baseline, so that it is measured again.
     pub fn expire_baseline(&mut self, now: Instant) {
-        if self.window.baseline.take_if(|baseline| now > baseline.until).is_some() && self.window.size > START
+        if self
+            .window
+            .baseline
+            .take_if(|baseline| now > baseline.until)
+            .is_some()
+            && self.window.size > START
         {
             self.resize(START, None);
         }
@@ -88,14 +103,28 @@ impl Controller {
 
     /// Adds a request to a round, and returns the round's number.
     pub fn start(&mut self, fills_window: bool) -> u64 {
-        if self.rounds.get(&self.newest).is_none_or(|round| round.started == round.length) {
+        if self
+            .rounds
+            .get(&self.newest)
+            .is_none_or(|round| round.started == round.length)
+        {
             let size = self.window.size;
-            let length = if size < START { size } else { size.clamp(ROUND.0, ROUND.1) };
+            let length = if size < START {
+                size
+            } else {
+                size.clamp(ROUND.0, ROUND.1)
+            };
             self.newest += 1;
             if !self.rounds.contains_key(&self.judged) {
                 self.judged = self.newest;
             }
-            self.rounds.insert(self.newest, Round { length, ..Round::default() });
+            self.rounds.insert(
+                self.newest,
+                Round {
+                    length,
+                    ..Round::default()
+                },
+            );
         }
         let round = self.rounds.entry(self.newest).or_default();
         round.started += 1;
@@ -110,14 +139,23 @@ impl Controller {
         if !self.rounds.contains_key(&number) {
             return;
         }
-        if let Some(Sample { status: Some(status), retry_after: Some(wait), .. }) = sample
+        if let Some(Sample {
+            status: Some(status),
+            retry_after: Some(wait),
+            ..
+        }) = sample
             && (status == 429 || status == 503 && size == 1)
         {
-            self.window.reason =
-                Some(if status == 429 { WindowReason::RateLimited } else { WindowReason::ServerErrors });
+            self.window.reason = Some(if status == 429 {
+                WindowReason::RateLimited
+            } else {
+                WindowReason::ServerErrors
+            });
             self.pause(wait.min(MAX_RETRY_AFTER), now);
         }
-        let Some(round) = self.rounds.get_mut(&number) else { return };
+        let Some(round) = self.rounds.get_mut(&number) else {
+            return;
+        };
         let overload = sample.and_then(|sample| round.add(sample, size));
         round.left += usize::from(sample.is_none());
         if let Some(reason) = overload {
@@ -162,14 +200,21 @@ impl Controller {
             return self.resize(size.min(START), self.window.reason.filter(|_| size < START));
         }
         if size < START {
-            return self
-                .resize(size + 1, (size + 1 < START.min(self.ceiling)).then_some(WindowReason::Recovering));
+            return self.resize(
+                size + 1,
+                (size + 1 < START.min(self.ceiling)).then_some(WindowReason::Recovering),
+            );
         }
         let seconds = round.success_seconds / round.successes as f64;
         let failures = 1.0 - round.successes as f64 / round.results as f64;
-        let measured = Baseline { seconds, failures, until: now + BASELINE_LIFETIME };
+        let measured = Baseline {
+            seconds,
+            failures,
+            until: now + BASELINE_LIFETIME,
+        };
         // A later round must confirm a baseline before the window grows, because the receiver may have been cold.
-        let is_confirmed = |usual: &&mut Baseline| size > START || seconds >= 0.75 * usual.seconds - NOISE;
+        let is_confirmed =
+            |usual: &&mut Baseline| size > START || seconds >= 0.75 * usual.seconds - NOISE;
         let Some(usual) = self.window.baseline.as_mut().filter(is_confirmed) else {
             self.window.baseline = Some(measured);
             self.discard_rounds();
@@ -189,7 +234,8 @@ impl Controller {
             self.resize(START, None);
         } else if seconds > 1.75 * usual.seconds + NOISE || failures > usual.failures + 0.2 {
             self.resize((size * 3 / 4).max(START), Some(WindowReason::Slow));
-        } else if round.has_filled_window && seconds <= bearable && failures <= usual.failures + 0.1 {
+        } else if round.has_filled_window && seconds <= bearable && failures <= usual.failures + 0.1
+        {
             self.resize(size * 3 / 2, None);
         }
     }

@@ -28,7 +28,11 @@ pub fn capture() {
 /// The lines whose `field` has this value.
 pub fn lines_about(field: &str, value: &str) -> Vec<LogLine> {
     let lines = CAPTURE.0.lock();
-    lines.iter().filter(|line| line.fields.get(field).is_some_and(|is| is == value)).cloned().collect()
+    lines
+        .iter()
+        .filter(|line| line.fields.get(field).is_some_and(|is| is == value))
+        .cloned()
+        .collect()
 }
 
 impl log::Log for Capture {
@@ -42,8 +46,13 @@ impl log::Log for Capture {
         }
         let mut fields = Fields(BTreeMap::new());
         let _ = record.key_values().visit(&mut fields);
-        fields.0.insert("message".to_owned(), record.args().to_string());
-        let line = LogLine { level: record.level(), fields: fields.0 };
+        fields
+            .0
+            .insert("message".to_owned(), record.args().to_string());
+        let line = LogLine {
+            level: record.level(),
+            fields: fields.0,
+        };
         self.0.lock().push(line);
     }
 

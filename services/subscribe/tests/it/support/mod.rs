@@ -62,8 +62,14 @@ impl Setup {
             yaml.push_str(&format!("  {source}: {{{}}}\n", self.verifier));
         }
         yaml.push_str(self.settings);
-        config::parse("hooks.yaml", &yaml, Path::new("."), Service::Subscribe, &|_| None)
-            .expect("a good configuration")
+        config::parse(
+            "hooks.yaml",
+            &yaml,
+            Path::new("."),
+            Service::Subscribe,
+            &|_| None,
+        )
+        .expect("a good configuration")
     }
 
     pub async fn start(self) -> TestApp {
@@ -90,13 +96,27 @@ impl Setup {
         let running = app::build(config, &Addresses::free(), self.dependencies.clone())
             .await
             .expect("build the service");
-        TestApp { db, running, token, writer }
+        TestApp {
+            db,
+            running,
+            token,
+            writer,
+        }
     }
 }
 
 /// The default configuration with these sources and settings.
-pub fn configured(sources: &'static [&'static str], settings: &'static str, database_url: &str) -> Config {
-    Setup { sources, settings, ..Setup::default() }.config(database_url)
+pub fn configured(
+    sources: &'static [&'static str],
+    settings: &'static str,
+    database_url: &str,
+) -> Config {
+    Setup {
+        sources,
+        settings,
+        ..Setup::default()
+    }
+    .config(database_url)
 }
 
 /// Creates a token in the database and returns its text.
@@ -126,16 +146,25 @@ impl TestApp {
 
     pub async fn get_as(&self, path: &str, token: Option<&str>) -> RawResponse {
         let bearer = format!("Bearer {}", token.unwrap_or_default());
-        let headers: &[_] = if token.is_some() { &[("Authorization", &*bearer)] } else { &[] };
+        let headers: &[_] = if token.is_some() {
+            &[("Authorization", &*bearer)]
+        } else {
+            &[]
+        };
         http::get(self.running.skeleton.address, path, headers).await
     }
 
     /// The value of a metric on the admin port, or zero if it is missing. `name` includes the labels.
     pub async fn metric(&self, name: &str) -> f64 {
-        let text = http::get(self.running.skeleton.admin_address, "/metrics", &[]).await.text();
-        let line =
-            text.lines().find(|line| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(' ')));
-        line.and_then(|line| line.rsplit(' ').next()?.parse().ok()).unwrap_or(0.0)
+        let text = http::get(self.running.skeleton.admin_address, "/metrics", &[])
+            .await
+            .text();
+        let line = text.lines().find(|line| {
+            line.strip_prefix(name)
+                .is_some_and(|rest| rest.starts_with(' '))
+        });
+        line.and_then(|line| line.rsplit(' ').next()?.parse().ok())
+            .unwrap_or(0.0)
     }
 
     pub async fn wait_metric(&self, name: &str, good: impl Fn(f64) -> bool) {
@@ -161,14 +190,21 @@ pub async fn listen_with(
 
 /// The sequences of the next `n` messages.
 pub async fn sequences(stream: &mut Stream, n: usize) -> Vec<i64> {
-    stream.collect_until(n, TIMEOUT).await.iter().map(hooks_testkit::sse::Message::sequence).collect()
+    stream
+        .collect_until(n, TIMEOUT)
+        .await
+        .iter()
+        .map(hooks_testkit::sse::Message::sequence)
+        .collect()
 }
 
 /// The sequences of all messages up to the first comment that contains `comment`.
 pub async fn sequences_until(stream: &mut Stream, comment: &str) -> Vec<i64> {
     let items = stream.collect_until_comment(comment, TIMEOUT).await;
     let sequence = |item| match item {
-        hooks_testkit::sse::Item::Message(message) => Some(hooks_testkit::sse::Message::sequence(&message)),
+        hooks_testkit::sse::Item::Message(message) => {
+            Some(hooks_testkit::sse::Message::sequence(&message))
+        }
         hooks_testkit::sse::Item::Comment(_) => None,
     };
     items.into_iter().filter_map(sequence).collect()

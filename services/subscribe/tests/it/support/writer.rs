@@ -70,7 +70,10 @@ impl Writer {
     /// Connects and creates the append function.
     pub async fn new(db: &TestDb) -> Self {
         let client = db.client().await;
-        client.batch_execute(APPEND).await.expect("create the append function");
+        client
+            .batch_execute(APPEND)
+            .await
+            .expect("create the append function");
         Self(client)
     }
 
@@ -111,6 +114,9 @@ impl Writer {
     }
 
     pub async fn notify(&self, payload: &str) {
-        let _ = self.0.query("select pg_notify('hooks', $1)", &[&payload]).await;
+        let _ = self
+            .0
+            .query("select pg_notify('hooks', $1)", &[&payload])
+            .await;
     }
 }

@@ -32,9 +32,21 @@ impl EncryptedSettings {
     }
 
     fn secrets_mut(&mut self) -> Vec<Entry<'_>> {
-        let Self { headers, basic_auth, oauth2, tls, transform: _ } = self;
+        let Self {
+            headers,
+            basic_auth,
+            oauth2,
+            tls,
+            transform: _,
+        } = self;
         let mut all = Vec::new();
-        let mut add = |path, goes_to_token_url, secret| all.push(Entry { path, goes_to_token_url, secret });
+        let mut add = |path, goes_to_token_url, secret| {
+            all.push(Entry {
+                path,
+                goes_to_token_url,
+                secret,
+            })
+        };
         for (name, value) in headers.iter_mut().flatten() {
             add(super::checks::header_field(name), false, value);
         }
@@ -42,7 +54,11 @@ impl EncryptedSettings {
             add("basic_auth.password".to_owned(), false, &mut auth.password);
         }
         if let Some(oauth2) = oauth2 {
-            add("oauth2.client_secret".to_owned(), true, &mut oauth2.client_secret);
+            add(
+                "oauth2.client_secret".to_owned(),
+                true,
+                &mut oauth2.client_secret,
+            );
             for (name, value) in &mut oauth2.params {
                 add(format!("oauth2.params.{name}"), true, value);
             }
@@ -63,13 +79,24 @@ impl Settings {
     pub fn unmasked(self, stored: &Settings) -> Result<Self, Vec<FieldError>> {
         let has_new_origin = !is_same_origin(&self.url, &stored.url);
         let has_new_token_origin = self.oauth2.as_ref().is_some_and(|new| {
-            stored.oauth2.as_ref().is_none_or(|old| !is_same_origin(&new.token_url, &old.token_url))
+            stored
+                .oauth2
+                .as_ref()
+                .is_none_or(|old| !is_same_origin(&new.token_url, &old.token_url))
         });
         let (mut wanted, mut stored) = (self.encrypted(), stored.encrypted());
         let stored = stored.secrets_mut();
         let mut errors = Vec::new();
-        let masks = wanted.secrets_mut().into_iter().filter(|entry| entry.secret.is_mask());
-        for Entry { path, goes_to_token_url, secret } in masks {
+        let masks = wanted
+            .secrets_mut()
+            .into_iter()
+            .filter(|entry| entry.secret.is_mask());
+        for Entry {
+            path,
+            goes_to_token_url,
+            secret,
+        } in masks
+        {
             let message = match stored.iter().find(|known| known.has_path(&path)) {
                 None => "`***` keeps a stored value, but none is stored; send the value itself",
                 Some(_) if has_new_origin => {
@@ -85,7 +112,11 @@ impl Settings {
             };
             errors.push(FieldError::new(path, message));
         }
-        if errors.is_empty() { Ok(self.with_encrypted(wanted)) } else { Err(errors) }
+        if errors.is_empty() {
+            Ok(self.with_encrypted(wanted))
+        } else {
+            Err(errors)
+        }
     }
 }
 

@@ -120,16 +120,31 @@ impl Tls {
             }
             _ => key,
         };
-        let public = |pem: String| if has_key(&pem) { only_certificates(&pem) } else { pem };
-        Self { ca: ca.map(public), cert: cert.map(public), key }
+        let public = |pem: String| {
+            if has_key(&pem) {
+                only_certificates(&pem)
+            } else {
+                pem
+            }
+        };
+        Self {
+            ca: ca.map(public),
+            cert: cert.map(public),
+            key,
+        }
     }
 }
 
 /// Also drops the text between the blocks, where `openssl pkey -text` prints the key once more.
 fn only_certificates(pem: &str) -> String {
     let (begin, end) = ("-----BEGIN CERTIFICATE-----", "-----END CERTIFICATE-----");
-    let blocks = pem.split(begin).skip(1).filter_map(|rest| rest.split_once(end));
-    blocks.flat_map(|(content, _)| [begin, content, end, "\n"]).collect()
+    let blocks = pem
+        .split(begin)
+        .skip(1)
+        .filter_map(|rest| rest.split_once(end));
+    blocks
+        .flat_map(|(content, _)| [begin, content, end, "\n"])
+        .collect()
 }
 
 text_enum! {
@@ -153,7 +168,9 @@ impl EncryptedSetting {
                 "must be a mapping with the strings `token_url`, `client_id` and `client_secret`, and optionally \
                  `scopes` (a list of strings), `params` (a mapping of strings) and `client_auth` (basic or body)"
             }
-            Self::Tls => "must be a mapping with any of the strings `ca`, `cert` and `key`, in PEM format",
+            Self::Tls => {
+                "must be a mapping with any of the strings `ca`, `cert` and `key`, in PEM format"
+            }
             Self::Transform => "must be a string with JavaScript",
         }
     }
@@ -187,6 +204,10 @@ impl EncryptedSettings {
     /// Removes `headers` and `tls` if they are empty.
     pub fn without_empty(self) -> Self {
         let headers = self.headers.filter(|headers| !headers.is_empty());
-        Self { headers, tls: self.tls.filter(|tls| *tls != Tls::default()), ..self }
+        Self {
+            headers,
+            tls: self.tls.filter(|tls| *tls != Tls::default()),
+            ..self
+        }
     }
 }

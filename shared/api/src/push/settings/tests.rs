@@ -13,13 +13,17 @@ fn fields(errors: &[FieldError]) -> Vec<&str> {
 
 #[test]
 fn missing_members_have_defaults() {
-    let read =
-        NewSubscription::read(members(json!({"name": "n", "source": "s", "url": "https://example.com"})));
+    let read = NewSubscription::read(members(
+        json!({"name": "n", "source": "s", "url": "https://example.com"}),
+    ));
     let read = read.expect("a subscription");
     assert_eq!(read, NewSubscription::new("n", "s", "https://example.com"));
     assert!(read.errors().is_empty());
     let from = |start: &str| serde_json::from_str::<Start>(start).ok();
-    assert_eq!((from("0"), from("\"latest\"")), (Some(Start::After(0)), Some(Start::Latest)));
+    assert_eq!(
+        (from("0"), from("\"latest\"")),
+        (Some(Start::After(0)), Some(Start::Latest))
+    );
     assert_eq!((from("-1"), from("\"oldest\"")), (None, None));
 }
 
@@ -27,22 +31,50 @@ fn missing_members_have_defaults() {
 fn all_unreadable_members_are_reported() {
     let wrong = json!({"name": "n", "start": "oldest", "sources": "s", "rate": "fast"});
     let errors = NewSubscription::read(members(wrong)).expect_err("faults");
-    assert_eq!(fields(&errors), ["rate", "source", "sources", "start", "url"]);
+    assert_eq!(
+        fields(&errors),
+        ["rate", "source", "sources", "start", "url"]
+    );
 }
 
 #[test]
 fn null_removes_the_rate_and_a_missing_member_keeps_it() {
-    let limited = Settings { rate: Some(2.5), ..Settings::default() };
-    assert_eq!(limited.with(&members(json!({"ordered": true}))).expect("settings").rate, Some(2.5));
-    assert_eq!(limited.with(&members(json!({"rate": null}))).expect("settings").rate, None);
-    assert_eq!(fields(&limited.with(&members(json!({"ordered": null}))).expect_err("a fault")), ["ordered"]);
+    let limited = Settings {
+        rate: Some(2.5),
+        ..Settings::default()
+    };
+    assert_eq!(
+        limited
+            .with(&members(json!({"ordered": true})))
+            .expect("settings")
+            .rate,
+        Some(2.5)
+    );
+    assert_eq!(
+        limited
+            .with(&members(json!({"rate": null})))
+            .expect("settings")
+            .rate,
+        None
+    );
+    assert_eq!(
+        fields(
+            &limited
+                .with(&members(json!({"ordered": null})))
+                .expect_err("a fault")
+        ),
+        ["ordered"]
+    );
 }
 
 #[test]
 fn unknown_on_failure_is_reported_with_the_choices() {
     let change = Map::from_iter([("on_failure".to_owned(), json!("panic"))]);
     let errors = Settings::default().with(&change).expect_err("invalid");
-    assert_eq!(errors, [FieldError::new("on_failure", "must be park or stop")]);
+    assert_eq!(
+        errors,
+        [FieldError::new("on_failure", "must be park or stop")]
+    );
 }
 
 #[test]

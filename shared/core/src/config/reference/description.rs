@@ -98,7 +98,9 @@ pub enum Program {
     Hooksctl,
 }
 
-fn in_order<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Vec<(String, T)>, D::Error> {
+fn in_order<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    from: D,
+) -> Result<Vec<(String, T)>, D::Error> {
     let read = |(name, value): (String, Value)| match T::deserialize(value) {
         Ok(entry) => Ok((name, entry)),
         Err(error) => Err(serde::de::Error::custom(format!("{name}: {error}"))),
@@ -109,7 +111,10 @@ fn in_order<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<V
 impl Description {
     pub fn read() -> Self {
         let mut description: Self = super::read_data("keys.yaml");
-        let section = description.sections.iter_mut().find(|section| section.id == "subscription");
+        let section = description
+            .sections
+            .iter_mut()
+            .find(|section| section.id == "subscription");
         add_subscription_settings(&mut section.expect("a section for subscriptions").keys);
         description
     }
@@ -122,7 +127,10 @@ impl Description {
 /// Adds the settings that `keys.yaml` does not describe, and the defaults of all.
 fn add_subscription_settings(keys: &mut Vec<(String, Key)>) {
     let schema = json!(Settings::schema());
-    for (name, property) in schema["properties"].as_object().expect("the properties of Settings") {
+    for (name, property) in schema["properties"]
+        .as_object()
+        .expect("the properties of Settings")
+    {
         // `hooks.yaml` has `transform_file` instead.
         if name != "transform" && !keys.iter().any(|(known, _)| known == name) {
             keys.push((name.clone(), setting(name, property)));
@@ -138,17 +146,32 @@ fn add_subscription_settings(keys: &mut Vec<(String, Key)>) {
 
 /// Converts a property of the API's schema.
 fn setting(name: &str, property: &Value) -> Key {
-    let about = property["description"].as_str().unwrap_or_default().replace('\n', " ");
-    for (kind, schema) in
-        [(OnFailure::name(), OnFailure::schema()), (AlertFormat::name(), AlertFormat::schema())]
-    {
-        if property["$ref"].as_str().is_some_and(|target| target.ends_with(&*kind)) {
+    let about = property["description"]
+        .as_str()
+        .unwrap_or_default()
+        .replace('\n', " ");
+    for (kind, schema) in [
+        (OnFailure::name(), OnFailure::schema()),
+        (AlertFormat::name(), AlertFormat::schema()),
+    ] {
+        if property["$ref"]
+            .as_str()
+            .is_some_and(|target| target.ends_with(&*kind))
+        {
             let values = serde_json::from_value(json!(schema)["enum"].take()).expect("names");
-            return Key { values, about, ..Key::default() };
+            return Key {
+                values,
+                about,
+                ..Key::default()
+            };
         }
     }
     if property["type"] == "array" {
-        return Key { many: Some(Many::List), about, ..setting(name, &property["items"]) };
+        return Key {
+            many: Some(Many::List),
+            about,
+            ..setting(name, &property["items"])
+        };
     }
     // An optional setting has a list of types, which ends with `null`.
     let kind = match property["type"].as_str().or(property["type"][0].as_str()) {
@@ -158,5 +181,9 @@ fn setting(name: &str, property: &Value) -> Key {
         Some("string") => "string",
         _ => panic!("describe the subscription setting `{name}` in keys.yaml"),
     };
-    Key { r#type: Some(kind.to_owned()), about, ..Key::default() }
+    Key {
+        r#type: Some(kind.to_owned()),
+        about,
+        ..Key::default()
+    }
 }

@@ -27,8 +27,11 @@ pub struct Examples {
 impl Examples {
     pub fn read() -> Self {
         let mut examples: Self = super::read_data("examples.yaml");
-        for example in
-            examples.minimal.iter_mut().chain(&mut examples.valid).chain(examples.invalid.values_mut())
+        for example in examples
+            .minimal
+            .iter_mut()
+            .chain(&mut examples.valid)
+            .chain(examples.invalid.values_mut())
         {
             *example = merged(base(), example.take());
         }
@@ -44,7 +47,9 @@ fn base() -> Value {
 
 /// Adds the keys of a snippet to a file. Entries of top-level mappings, such as sources, are added one by one.
 fn merged(mut file: Value, snippet: Value) -> Value {
-    let Value::Object(snippet) = snippet else { panic!("a configuration is a mapping, not {snippet}") };
+    let Value::Object(snippet) = snippet else {
+        panic!("a configuration is a mapping, not {snippet}")
+    };
     for (key, value) in snippet {
         match (&mut file[key], value) {
             (Value::Object(entries), Value::Object(more)) => entries.extend(more),
@@ -59,8 +64,15 @@ pub fn in_repository() -> Vec<(String, Value)> {
     let root = super::repository();
     let mut found = Vec::new();
     // `cargo dev` creates a `hooks.yaml` at the top, which belongs to the developer.
-    for path in files(&root).into_iter().filter(|path| *path != root.join("hooks.yaml")) {
-        let origin = path.strip_prefix(&root).expect("a path in the repository").display().to_string();
+    for path in files(&root)
+        .into_iter()
+        .filter(|path| *path != root.join("hooks.yaml"))
+    {
+        let origin = path
+            .strip_prefix(&root)
+            .expect("a path in the repository")
+            .display()
+            .to_string();
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let text = || std::fs::read_to_string(&path).expect("a readable file");
         if name.starts_with("hooks") && name.ends_with(".yaml") {
@@ -75,11 +87,15 @@ pub fn in_repository() -> Vec<(String, Value)> {
 
 fn files(folder: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    for entry in std::fs::read_dir(folder).expect("a readable folder").flatten() {
+    for entry in std::fs::read_dir(folder)
+        .expect("a readable folder")
+        .flatten()
+    {
         let name = entry.file_name().to_string_lossy().into_owned();
         if !entry.file_type().is_ok_and(|kind| kind.is_dir()) {
             found.push(entry.path());
-        } else if name == ".github" || !(name.starts_with('.') || name == "target" || name == "node_modules")
+        } else if name == ".github"
+            || !(name.starts_with('.') || name == "target" || name == "node_modules")
         {
             found.extend(files(&entry.path()));
         }
@@ -92,15 +108,27 @@ fn snippets(origin: &str, markdown: &str) -> Vec<(String, Value)> {
     let (mut file, mut found) = (base(), Vec::new());
     let mut lines = markdown.lines().zip(1..);
     while let Some((_, number)) = lines.find(|(line, _)| line.trim() == "```yaml") {
-        let block: Vec<&str> =
-            lines.by_ref().map(|(line, _)| line).take_while(|line| line.trim() != "```").collect();
-        let Some(place) = block.first().and_then(|line| line.trim().strip_prefix("# hooks.yaml")) else {
+        let block: Vec<&str> = lines
+            .by_ref()
+            .map(|(line, _)| line)
+            .take_while(|line| line.trim() != "```")
+            .collect();
+        let Some(place) = block
+            .first()
+            .and_then(|line| line.trim().strip_prefix("# hooks.yaml"))
+        else {
             continue;
         };
         let origin = format!("{origin}:{number}");
-        let snippet = parse_yaml(&block.join("\n")).unwrap_or_else(|error| panic!("{origin}: {error}"));
-        let parent = place.strip_prefix(", under ").and_then(|rest| rest.split(':').next());
-        file = merged(file, parent.map_or(snippet.clone(), |key| json!({key: snippet})));
+        let snippet =
+            parse_yaml(&block.join("\n")).unwrap_or_else(|error| panic!("{origin}: {error}"));
+        let parent = place
+            .strip_prefix(", under ")
+            .and_then(|rest| rest.split(':').next());
+        file = merged(
+            file,
+            parent.map_or(snippet.clone(), |key| json!({key: snippet})),
+        );
         found.push((origin, file.clone()));
     }
     found
@@ -128,21 +156,35 @@ pub fn effect(file: &Value) -> Result<String, Vec<FieldError>> {
     config.source_defaults = config::source::Defaults::default();
     config.push.subscriptions = None;
     for source in config.sources.values_mut() {
-        (source.verifier, source.ack, source.reject, source.default_skew) = (Value::Null, None, None, None);
+        (
+            source.verifier,
+            source.ack,
+            source.reject,
+            source.default_skew,
+        ) = (Value::Null, None, None, None);
         source.default_body_limit.get_or_insert(DEFAULT_BODY_LIMIT);
     }
     Ok(format!("{config:?} {verifiers:?} {subscriptions:?}"))
 }
 
 /// Reads the subscriptions without the certificates and scripts, whose files do not exist.
-fn subscriptions(file: &Value, config: &mut Config) -> Result<Vec<NewSubscription>, Vec<FieldError>> {
+fn subscriptions(
+    file: &Value,
+    config: &mut Config,
+) -> Result<Vec<NewSubscription>, Vec<FieldError>> {
     declared::check(config)?;
-    let entries =
-        config.push.subscriptions.iter_mut().filter_map(Value::as_object_mut).flat_map(Map::values_mut);
+    let entries = config
+        .push
+        .subscriptions
+        .iter_mut()
+        .filter_map(Value::as_object_mut)
+        .flat_map(Map::values_mut);
     for entry in entries.filter_map(Value::as_object_mut) {
         entry.retain(|key, _| key != "tls" && key != "transform_file");
     }
-    declared::read(config, Path::new(""), &|name| variable(&file.to_string(), name))
+    declared::read(config, Path::new(""), &|name| {
+        variable(&file.to_string(), name)
+    })
 }
 
 /// A value for every variable that has no default in `text`.
@@ -159,13 +201,27 @@ fn parse(file: &Value) -> Result<Config, Vec<FieldError>> {
     std::fs::write(folder.path().join("secret"), SECRET).expect("write the secret");
     std::fs::write(folder.path().join("public-key"), PUBLIC_KEY).expect("write the key");
     let mut file = file.clone();
-    for source in file["sources"].as_object_mut().into_iter().flat_map(Map::values_mut) {
-        let stand_in = if source["verifier"] == "sendgrid" { "public-key" } else { "secret" };
+    for source in file["sources"]
+        .as_object_mut()
+        .into_iter()
+        .flat_map(Map::values_mut)
+    {
+        let stand_in = if source["verifier"] == "sendgrid" {
+            "public-key"
+        } else {
+            "secret"
+        };
         if let Some(Value::String(path)) = source.get_mut("secret_file") {
             stand_in.clone_into(path);
         }
     }
     let text = file.to_string();
-    config::parse("hooks.yaml", &text, folder.path(), Service::Hooksctl, &|name| variable(&text, name))
-        .map_err(|error| error.errors.into_iter().map(|(_, error)| error).collect())
+    config::parse(
+        "hooks.yaml",
+        &text,
+        folder.path(),
+        Service::Hooksctl,
+        &|name| variable(&text, name),
+    )
+    .map_err(|error| error.errors.into_iter().map(|(_, error)| error).collect())
 }

@@ -10,7 +10,10 @@ pub fn page(description: &Description) -> String {
         .types
         .iter()
         .filter_map(|(_, kind)| Some(format!("| {} | {} |\n", kind.label, kind.about.as_ref()?)));
-    let sections = description.sections.iter().map(|section| table(description, section));
+    let sections = description
+        .sections
+        .iter()
+        .map(|section| table(description, section));
     format!(
         "<!-- `cargo generate` writes this file from shared/core/src/config/reference/keys.yaml. -->\n\n\
          # Configuration: hooks.yaml\n\n{}\n\n{}\n## Types and units\n\n| type | values |\n|---|---|\n{}{}",
@@ -30,7 +33,11 @@ fn anchor(section: &Section) -> String {
 }
 
 fn table(description: &Description, section: &Section) -> String {
-    let about = section.about.as_ref().map(|about| format!("{about}\n\n")).unwrap_or_default();
+    let about = section
+        .about
+        .as_ref()
+        .map(|about| format!("{about}\n\n"))
+        .unwrap_or_default();
     let rows = section.keys.iter().map(|(name, key)| {
         let programs = key.read_by.as_ref().unwrap_or(&section.read_by);
         let cells = [
@@ -39,9 +46,16 @@ fn table(description: &Description, section: &Section) -> String {
             default_cell(key),
             key.about.clone(),
             names(programs),
-            reload_cell(programs, section.in_place || key.in_place, key.fixed_in_worker),
+            reload_cell(
+                programs,
+                section.in_place || key.in_place,
+                key.fixed_in_worker,
+            ),
         ];
-        format!("| {} |\n", cells.map(|cell| cell.replace('|', "\\|")).join(" | "))
+        format!(
+            "| {} |\n",
+            cells.map(|cell| cell.replace('|', "\\|")).join(" | ")
+        )
     });
     format!(
         "\n## {}\n\n{about}| key | type | default | description | read by | reload |\n|---|---|---|---|---|---|\n{}",
@@ -51,27 +65,46 @@ fn table(description: &Description, section: &Section) -> String {
 }
 
 fn type_cell(description: &Description, key: &Key) -> String {
-    let label = key.r#type.as_ref().map(|name| match description.section(name) {
-        Some(section) => {
-            let shape = match key.many {
-                None => "mapping",
-                Some(Many::ByName) => "mappings by name",
-                Some(Many::List) => "list of mappings",
-            };
-            format!("[{shape}](#{})", anchor(section))
-        }
-        None => {
-            let found = description.types.iter().find(|(known, _)| known == name);
-            found.unwrap_or_else(|| panic!("keys.yaml has no type `{name}`")).1.label.clone()
-        }
-    });
+    let label = key
+        .r#type
+        .as_ref()
+        .map(|name| match description.section(name) {
+            Some(section) => {
+                let shape = match key.many {
+                    None => "mapping",
+                    Some(Many::ByName) => "mappings by name",
+                    Some(Many::List) => "list of mappings",
+                };
+                format!("[{shape}](#{})", anchor(section))
+            }
+            None => {
+                let found = description.types.iter().find(|(known, _)| known == name);
+                found
+                    .unwrap_or_else(|| panic!("keys.yaml has no type `{name}`"))
+                    .1
+                    .label
+                    .clone()
+            }
+        });
     let range = key.range.map(|[least, most]| format!("{least} to {most}"));
-    let words = key.values.iter().map(|word| match word.contains(char::is_alphanumeric) {
-        true => format!("`{word}`"),
-        false => format!("`\"{word}\"`"),
-    });
-    let separator = if label.is_some() && range.is_none() { " or " } else { ", " };
-    label.into_iter().chain(range).chain(words).collect::<Vec<_>>().join(separator)
+    let words = key
+        .values
+        .iter()
+        .map(|word| match word.contains(char::is_alphanumeric) {
+            true => format!("`{word}`"),
+            false => format!("`\"{word}\"`"),
+        });
+    let separator = if label.is_some() && range.is_none() {
+        " or "
+    } else {
+        ", "
+    };
+    label
+        .into_iter()
+        .chain(range)
+        .chain(words)
+        .collect::<Vec<_>>()
+        .join(separator)
 }
 
 fn default_cell(key: &Key) -> String {
@@ -86,10 +119,15 @@ fn default_cell(key: &Key) -> String {
 fn flow_style(value: &Value) -> String {
     match value {
         Value::String(text) if !text.starts_with('{') => text.clone(),
-        Value::Array(items) => format!("[{}]", items.iter().map(flow_style).collect::<Vec<_>>().join(", ")),
+        Value::Array(items) => format!(
+            "[{}]",
+            items.iter().map(flow_style).collect::<Vec<_>>().join(", ")
+        ),
         Value::Object(map) => {
-            let pairs: Vec<_> =
-                map.iter().map(|(key, value)| format!("{key}: {}", flow_style(value))).collect();
+            let pairs: Vec<_> = map
+                .iter()
+                .map(|(key, value)| format!("{key}: {}", flow_style(value)))
+                .collect();
             format!("{{{}}}", pairs.join(", "))
         }
         other => other.to_string(),
@@ -104,7 +142,11 @@ fn names(programs: &[Program]) -> String {
         Program::Inspector => Service::Inspector,
         Program::Hooksctl => Service::Hooksctl,
     };
-    programs.iter().map(|program| service(program).name()).collect::<Vec<_>>().join(", ")
+    programs
+        .iter()
+        .map(|program| service(program).name())
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// The inspector restarts within its process if it must, so it applies every key.

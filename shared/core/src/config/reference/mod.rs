@@ -19,24 +19,37 @@ fn repository() -> PathBuf {
 
 /// Reads a YAML file in this folder.
 fn read_data<T: DeserializeOwned>(name: &str) -> T {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/config/reference").join(name);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("src/config/reference")
+        .join(name);
     let text = std::fs::read_to_string(path).expect("a readable file");
     let tree = super::parse_yaml(&text).unwrap_or_else(|error| panic!("{name}: {error}"));
     serde_json::from_value(tree).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
 /// Finds the mappings at and below `pointer`, whose value has the type `kind`. Returns their sections and pointers.
-fn mappings(description: &Description, file: &Value, kind: &str, pointer: &str) -> Vec<(String, String)> {
-    let Some(Value::Object(map)) = file.pointer(pointer) else { return Vec::new() };
+fn mappings(
+    description: &Description,
+    file: &Value,
+    kind: &str,
+    pointer: &str,
+) -> Vec<(String, String)> {
+    let Some(Value::Object(map)) = file.pointer(pointer) else {
+        return Vec::new();
+    };
     let id = match kind {
         "verifier" if map.contains_key("combine") => "combination",
         "verifier" => "scheme",
         other => other,
     };
-    let Some(section) = description.section(id) else { return Vec::new() };
+    let Some(section) = description.section(id) else {
+        return Vec::new();
+    };
     let mut found = vec![(id.to_owned(), pointer.to_owned())];
     for (name, key) in &section.keys {
-        let (Some(kind), Some(value)) = (&key.r#type, map.get(name)) else { continue };
+        let (Some(kind), Some(value)) = (&key.r#type, map.get(name)) else {
+            continue;
+        };
         let steps: Vec<String> = match (key.many, value) {
             (Some(Many::ByName), Value::Object(entries)) => {
                 entries.keys().map(|name| format!("/{name}")).collect()
@@ -47,7 +60,12 @@ fn mappings(description: &Description, file: &Value, kind: &str, pointer: &str) 
             _ => vec![String::new()],
         };
         for step in steps {
-            found.extend(mappings(description, file, kind, &format!("{pointer}/{name}{step}")));
+            found.extend(mappings(
+                description,
+                file,
+                kind,
+                &format!("{pointer}/{name}{step}"),
+            ));
         }
     }
     found
@@ -61,10 +79,15 @@ fn with_key(file: &Value, pointer: &str, key: &str, value: Value) -> Value {
 
 /// The keys that the reader accepts in a mapping. Its error for an unknown key ends with their list.
 fn accepted_keys(file: &Value, pointer: &str) -> Vec<String> {
-    let errors = effect(&with_key(file, pointer, "unheard_of", json!(1))).err().unwrap_or_default();
-    let error = errors.iter().find(|error| error.field.ends_with("unheard_of"));
+    let errors = effect(&with_key(file, pointer, "unheard_of", json!(1)))
+        .err()
+        .unwrap_or_default();
+    let error = errors
+        .iter()
+        .find(|error| error.field.ends_with("unheard_of"));
     let list = error.and_then(|error| error.message.rsplit_once(": "));
-    let (_, list) = list.unwrap_or_else(|| panic!("no list of keys for {pointer} in {file}: {errors:?}"));
+    let (_, list) =
+        list.unwrap_or_else(|| panic!("no list of keys for {pointer} in {file}: {errors:?}"));
     list.split(", ").map(str::to_owned).collect()
 }
 
@@ -72,42 +95,68 @@ fn accepted_keys(file: &Value, pointer: &str) -> Vec<String> {
 fn validator() -> impl Fn(&Value) -> Result<(), String> {
     let (mut compiler, mut schemas) = (boon::Compiler::new(), boon::Schemas::new());
     let url = "file:///hooks.schema.json";
-    compiler.add_resource(url, schema::document(&Description::read())).expect("a resource");
-    let index = compiler.compile(url, &mut schemas).unwrap_or_else(|error| panic!("{error:#}"));
-    move |file| schemas.validate(file, index).map_err(|error| format!("{error:#}"))
+    compiler
+        .add_resource(url, schema::document(&Description::read()))
+        .expect("a resource");
+    let index = compiler
+        .compile(url, &mut schemas)
+        .unwrap_or_else(|error| panic!("{error:#}"));
+    move |file| {
+        schemas
+            .validate(file, index)
+            .map_err(|error| format!("{error:#}"))
+    }
 }
 
 #[test]
 fn configuration_reference_is_current() {
     let page = markdown::page(&Description::read());
-    assert_current(repository().join("shared/docs/reference/configuration.md"), &page);
+    assert_current(
+        repository().join("shared/docs/reference/configuration.md"),
+        &page,
+    );
 }
 
 #[test]
 fn configuration_schema_is_current() {
     let document = schema::document(&Description::read());
-    assert_current(repository().join("shared/docs/reference/hooks.schema.json"), &format!("{document:#}\n"));
+    assert_current(
+        repository().join("shared/docs/reference/hooks.schema.json"),
+        &format!("{document:#}\n"),
+    );
 }
 
 #[test]
 fn documented_keys_are_those_that_the_reader_accepts() {
     let description = Description::read();
-    let presets = hooks_verify::presets()
-        .map(|preset| json!({"sources": {"a": {"verifier": {"preset": preset.name}, "secret": "s"}}}));
+    let presets = hooks_verify::presets().map(
+        |preset| json!({"sources": {"a": {"verifier": {"preset": preset.name}, "secret": "s"}}}),
+    );
     let mut accepted: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for file in Examples::read().minimal.into_iter().chain(presets) {
         for (section, pointer) in mappings(&description, &file, "root", "") {
-            accepted.entry(section).or_default().extend(accepted_keys(&file, &pointer));
+            accepted
+                .entry(section)
+                .or_default()
+                .extend(accepted_keys(&file, &pointer));
         }
     }
     for section in &description.sections {
         let id = &section.id;
-        let accepted = accepted.get(id).unwrap_or_else(|| panic!("no minimal example has the section {id}"));
+        let accepted = accepted
+            .get(id)
+            .unwrap_or_else(|| panic!("no minimal example has the section {id}"));
         let described = section.keys.iter().filter(|(_, key)| !key.about.is_empty());
         let documented: BTreeSet<String> = described.map(|(name, _)| name.clone()).collect();
         let (missing, surplus) = (accepted - &documented, &documented - accepted);
-        assert!(missing.is_empty(), "describe {missing:?} in the section {id} of keys.yaml");
-        assert!(surplus.is_empty(), "the reader does not accept {surplus:?} in the section {id}");
+        assert!(
+            missing.is_empty(),
+            "describe {missing:?} in the section {id} of keys.yaml"
+        );
+        assert!(
+            surplus.is_empty(),
+            "the reader does not accept {surplus:?} in the section {id}"
+        );
     }
 }
 
@@ -124,12 +173,18 @@ fn documented_default_has_the_same_effect_as_omitting_the_key() {
                 continue;
             }
             for (name, key) in &description.section(&id).expect("a section").keys {
-                let Some(default) = key.default.clone().filter(|_| mapping.get(name).is_none()) else {
+                let Some(default) = key.default.clone().filter(|_| mapping.get(name).is_none())
+                else {
                     continue;
                 };
                 // Not every type of verifier accepts every key.
-                let Ok(with) = effect(&with_key(&file, &pointer, name, default)) else { continue };
-                assert!(with == without, "keys.yaml has the wrong default for {pointer}/{name}");
+                let Ok(with) = effect(&with_key(&file, &pointer, name, default)) else {
+                    continue;
+                };
+                assert!(
+                    with == without,
+                    "keys.yaml has the wrong default for {pointer}/{name}"
+                );
                 compared.insert((id.clone(), name));
             }
         }
@@ -150,14 +205,34 @@ fn documented_default_has_the_same_effect_as_omitting_the_key() {
 fn schema_and_reader_accept_all_examples() {
     let (validate, examples) = (validator(), Examples::read());
     let mut all = examples::in_repository();
-    for expected in ["deploy/hooks.yaml", "shared/docs/reference/configuration.md:"] {
-        assert!(all.iter().any(|(origin, _)| origin.starts_with(expected)), "{expected} was not found");
+    for expected in [
+        "deploy/hooks.yaml",
+        "shared/docs/reference/configuration.md:",
+    ] {
+        assert!(
+            all.iter().any(|(origin, _)| origin.starts_with(expected)),
+            "{expected} was not found"
+        );
     }
-    all.extend(examples.minimal.into_iter().chain(examples.valid).map(|file| (file.to_string(), file)));
+    all.extend(
+        examples
+            .minimal
+            .into_iter()
+            .chain(examples.valid)
+            .map(|file| (file.to_string(), file)),
+    );
     let mut failures = Vec::new();
     for (origin, file) in all {
-        failures.extend(validate(&file).err().map(|error| format!("{origin}: the schema: {error}")));
-        failures.extend(effect(&file).err().map(|errors| format!("{origin}: the reader: {errors:?}")));
+        failures.extend(
+            validate(&file)
+                .err()
+                .map(|error| format!("{origin}: the schema: {error}")),
+        );
+        failures.extend(
+            effect(&file)
+                .err()
+                .map(|errors| format!("{origin}: the reader: {errors:?}")),
+        );
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
@@ -176,7 +251,10 @@ fn schema_and_reader_reject_invalid_examples() {
     let validate = validator();
     for (key, file) in Examples::read().invalid {
         let errors = effect(&file).err().unwrap_or_default();
-        assert!(errors.iter().any(|error| error.field == key), "the reader accepts {key}: {errors:?}");
+        assert!(
+            errors.iter().any(|error| error.field == key),
+            "the reader accepts {key}: {errors:?}"
+        );
         assert!(validate(&file).is_err(), "the schema accepts {key}");
     }
 }

@@ -7,9 +7,16 @@ use std::sync::LazyLock;
 
 pub fn document(description: &Description) -> Value {
     let (root, sections) = description.sections.split_first().expect("a top level");
-    let mut definitions: Map<String, Value> =
-        sections.iter().map(|section| (section.id.clone(), mapping(section))).collect();
-    definitions.extend(description.types.iter().map(|(name, kind)| (name.clone(), kind.schema.clone())));
+    let mut definitions: Map<String, Value> = sections
+        .iter()
+        .map(|section| (section.id.clone(), mapping(section)))
+        .collect();
+    definitions.extend(
+        description
+            .types
+            .iter()
+            .map(|(name, kind)| (name.clone(), kind.schema.clone())),
+    );
     definitions.insert("preset_name".to_owned(), preset_name());
     let head = json!({
         "$schema": "http://json-schema.org/draft-07/schema#",
@@ -22,7 +29,10 @@ pub fn document(description: &Description) -> Value {
 }
 
 fn with(mut schema: Value, keywords: &Map<String, Value>) -> Value {
-    schema.as_object_mut().expect("a mapping").extend(keywords.clone());
+    schema
+        .as_object_mut()
+        .expect("a mapping")
+        .extend(keywords.clone());
     schema
 }
 
@@ -32,17 +42,30 @@ fn reference(name: &str) -> Value {
 
 /// Editors suggest the names in the list. The pattern also accepts `-` in place of `_`.
 fn preset_name() -> Value {
-    let names: Vec<&str> = hooks_verify::presets().map(|preset| preset.name).chain(["publish"]).collect();
-    let spellings: Vec<String> =
-        names.iter().filter(|name| name.contains('_')).map(|name| name.replace('_', "[_-]")).collect();
+    let names: Vec<&str> = hooks_verify::presets()
+        .map(|preset| preset.name)
+        .chain(["publish"])
+        .collect();
+    let spellings: Vec<String> = names
+        .iter()
+        .filter(|name| name.contains('_'))
+        .map(|name| name.replace('_', "[_-]"))
+        .collect();
     json!({"anyOf": [{"enum": names}, {"type": "string", "pattern": format!("^({})$", spellings.join("|"))}]})
 }
 
 fn mapping(section: &Section) -> Value {
-    let properties: Map<String, Value> =
-        section.keys.iter().map(|(name, key)| (name.clone(), property(section, key))).collect();
-    let required: Vec<&String> =
-        section.keys.iter().filter(|(_, key)| key.required).map(|(name, _)| name).collect();
+    let properties: Map<String, Value> = section
+        .keys
+        .iter()
+        .map(|(name, key)| (name.clone(), property(section, key)))
+        .collect();
+    let required: Vec<&String> = section
+        .keys
+        .iter()
+        .filter(|(_, key)| key.required)
+        .map(|(name, _)| name)
+        .collect();
     let schema = json!({"type": "object", "required": required, "additionalProperties": false, "properties": properties});
     with(schema, &section.schema)
 }
@@ -74,6 +97,7 @@ fn property(section: &Section, key: &Key) -> Value {
 
 /// Relative links lead nowhere in an editor.
 fn without_links(markdown: &str) -> String {
-    static LINK: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\[([^\]]+)\]\([^)]+\)").expect("a pattern"));
+    static LINK: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"\[([^\]]+)\]\([^)]+\)").expect("a pattern"));
     LINK.replace_all(markdown, "$1").into_owned()
 }

@@ -14,9 +14,19 @@ pub fn find(text: &str) -> Option<YamlError> {
     let mut walk = Walk::default();
     walk.run(text);
     let (first, second) = walk.duplicate?;
-    let line_of = |number| Walk { fail_at: Some(number), ..Walk::default() }.run(text);
+    let line_of = |number| {
+        Walk {
+            fail_at: Some(number),
+            ..Walk::default()
+        }
+        .run(text)
+    };
     let (first, second) = (line_of(first)?, line_of(second)?);
-    let lines = if first == second { format!("line {first}") } else { format!("lines {first} and {second}") };
+    let lines = if first == second {
+        format!("line {first}")
+    } else {
+        format!("lines {first} and {second}")
+    };
     let message = format!("is defined twice, on {lines}: merge the two, or remove one");
     let path = walk.path.concat();
     Some(YamlError {
@@ -40,7 +50,9 @@ struct Walk {
 impl Walk {
     /// Returns the line at which the pass failed.
     fn run(&mut self, text: &str) -> Option<usize> {
-        let error = self.deserialize(serde_yaml::Deserializer::from_str(text)).err()?;
+        let error = self
+            .deserialize(serde_yaml::Deserializer::from_str(text))
+            .err()?;
         error.location().map(|at| at.line())
     }
 }
@@ -131,7 +143,11 @@ impl Visitor<'_> for Key<'_> {
 
     fn visit_str<E: de::Error>(self, key: &str) -> Result<String, E> {
         self.0.keys += 1;
-        if self.0.fail_at == Some(self.0.keys) { Err(E::custom("found")) } else { Ok(key.to_owned()) }
+        if self.0.fail_at == Some(self.0.keys) {
+            Err(E::custom("found"))
+        } else {
+            Ok(key.to_owned())
+        }
     }
 }
 
@@ -142,14 +158,36 @@ mod tests {
     #[test]
     fn duplicate_key_names_both_lines() {
         for (text, key, line, lines) in [
-            ("# a\npush:\n  lease: 1m\nsources: {push: 1}\npush:\n  drain: 1s\n", "push", 5, "lines 2 and 5"),
-            ("a:\n  x: 1\nb:\n  y: [true, null, -1.5]\n  x: 1\n  \"x\": 2\n", "b.x", 6, "lines 5 and 6"),
-            ("a:\n  - x: 1\n  - y: |\n      x: text\n    x: 1\n    x: 2\n", "a[1].x", 6, "lines 5 and 6"),
+            (
+                "# a\npush:\n  lease: 1m\nsources: {push: 1}\npush:\n  drain: 1s\n",
+                "push",
+                5,
+                "lines 2 and 5",
+            ),
+            (
+                "a:\n  x: 1\nb:\n  y: [true, null, -1.5]\n  x: 1\n  \"x\": 2\n",
+                "b.x",
+                6,
+                "lines 5 and 6",
+            ),
+            (
+                "a:\n  - x: 1\n  - y: |\n      x: text\n    x: 1\n    x: 2\n",
+                "a[1].x",
+                6,
+                "lines 5 and 6",
+            ),
             ("a: &a {x: 1}\nb: *a\nc: {7: 1, 7: 2}\n", "c.7", 3, "line 3"),
         ] {
             let found = parse(text).expect_err(text);
-            assert_eq!((found.error.field.as_str(), found.line), (key, Some(line)), "{found:?}");
-            assert!(found.error.message.contains(&format!("twice, on {lines}:")), "{found:?}");
+            assert_eq!(
+                (found.error.field.as_str(), found.line),
+                (key, Some(line)),
+                "{found:?}"
+            );
+            assert!(
+                found.error.message.contains(&format!("twice, on {lines}:")),
+                "{found:?}"
+            );
         }
     }
 }

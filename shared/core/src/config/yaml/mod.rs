@@ -26,7 +26,10 @@ pub fn parse(text: &str) -> Result<Value, YamlError> {
         let message = format!(
             "more than {MAX_OPEN_BRACKETS} brackets are open here: close them, or reduce the nesting"
         );
-        return Err(YamlError { line: Some(line), error: FieldError::new("", message) });
+        return Err(YamlError {
+            line: Some(line),
+            error: FieldError::new("", message),
+        });
     }
     let tree: serde_yaml::Value = serde_yaml::from_str(text).map_err(|error| {
         duplicate::find(text).unwrap_or_else(|| YamlError {
@@ -34,13 +37,18 @@ pub fn parse(text: &str) -> Result<Value, YamlError> {
             error: without_value(&error.to_string()),
         })
     })?;
-    convert(tree).map_err(|error| YamlError { line: find_line(text, &error.field), error })
+    convert(tree).map_err(|error| YamlError {
+        line: find_line(text, &error.field),
+        error,
+    })
 }
 
 /// Removes the value from an error of the library, because it may be a secret. The library quotes values that it cannot
 /// represent, such as a number with thirty digits.
 fn without_value(error: &str) -> FieldError {
-    let rejected = ["invalid type: ", "invalid value: "].iter().find_map(|word| error.split_once(word));
+    let rejected = ["invalid type: ", "invalid value: "]
+        .iter()
+        .find_map(|word| error.split_once(word));
     match rejected {
         Some((key, _)) => FieldError::new(key.trim_end_matches(": "), NOT_A_STRING),
         None => FieldError::new("", format!("not valid YAML: {error}")),
@@ -86,7 +94,10 @@ fn convert(tree: serde_yaml::Value) -> Result<Value, FieldError> {
             Value::Object(map)
         }
         serde_yaml::Value::Tagged(_) => {
-            return Err(FieldError::new("", "begins with `!`, which marks a tag in YAML: put it in quotes"));
+            return Err(FieldError::new(
+                "",
+                "begins with `!`, which marks a tag in YAML: put it in quotes",
+            ));
         }
     })
 }
@@ -97,9 +108,16 @@ fn convert_number(number: &serde_yaml::Number) -> Result<Value, FieldError> {
     } else if let Some(whole) = number.as_u64() {
         Ok(whole.into())
     } else {
-        number.as_f64().and_then(serde_json::Number::from_f64).map(Value::Number).ok_or_else(|| {
-            FieldError::new("", "is not a finite number: if a string is meant, put it in quotes")
-        })
+        number
+            .as_f64()
+            .and_then(serde_json::Number::from_f64)
+            .map(Value::Number)
+            .ok_or_else(|| {
+                FieldError::new(
+                    "",
+                    "is not a finite number: if a string is meant, put it in quotes",
+                )
+            })
     }
 }
 
@@ -108,14 +126,20 @@ fn key_text(key: serde_yaml::Value) -> Result<String, FieldError> {
         serde_yaml::Value::String(text) => Ok(text),
         serde_yaml::Value::Number(number) => Ok(number.to_string()),
         serde_yaml::Value::Bool(flag) => Ok(flag.to_string()),
-        _ => Err(FieldError::new("", "keys must be strings, not lists or mappings")),
+        _ => Err(FieldError::new(
+            "",
+            "keys must be strings, not lists or mappings",
+        )),
     }
 }
 
 /// Finds the line of a dotted key path or, if the key is missing, of its nearest parent. Returns None rather than
 /// guessing: flow style and quoted keys are not supported.
 pub fn find_line(text: &str, path: &str) -> Option<usize> {
-    let mut wanted = path.split('.').map(|part| part.split('[').next().unwrap_or(part)).peekable();
+    let mut wanted = path
+        .split('.')
+        .map(|part| part.split('[').next().unwrap_or(part))
+        .peekable();
     let mut floor: Option<usize> = None;
     let mut found = None;
     for (index, line) in text.lines().enumerate() {
@@ -128,7 +152,10 @@ pub fn find_line(text: &str, path: &str) -> Option<usize> {
         if floor.is_some_and(|floor| indent <= floor) {
             break;
         }
-        if body.strip_prefix(*name).is_some_and(|rest| rest.starts_with(':')) {
+        if body
+            .strip_prefix(*name)
+            .is_some_and(|rest| rest.starts_with(':'))
+        {
             found = Some(index + 1);
             floor = Some(indent);
             wanted.next();
@@ -143,19 +170,33 @@ pub fn find_line(text: &str, path: &str) -> Option<usize> {
 mod tests {
     use super::*;
 
-    const TEXT: &str =
-        "database_url: x\nsources:\n  a:\n    verifier: github\n  b:\n    # secret: no\n    secret: s\n";
+    const TEXT: &str = "database_url: x\nsources:\n  a:\n    verifier: github\n  b:\n    # secret: no\n    secret: s\n";
 
     #[test]
     fn excessive_nesting_is_rejected_before_parsing() {
         for open in ["[", "{a: ", "[\n"] {
             let error = parse(&open.repeat(MAX_OPEN_BRACKETS + 1)).unwrap_err();
-            assert!(error.error.message.contains("brackets are open"), "{error:?}");
-            assert_eq!(error.line, Some(if open.ends_with('\n') { MAX_OPEN_BRACKETS + 1 } else { 1 }));
+            assert!(
+                error.error.message.contains("brackets are open"),
+                "{error:?}"
+            );
+            assert_eq!(
+                error.line,
+                Some(if open.ends_with('\n') {
+                    MAX_OPEN_BRACKETS + 1
+                } else {
+                    1
+                })
+            );
         }
         assert!(parse(&"- [{a: 1}]\n".repeat(MAX_OPEN_BRACKETS + 1)).is_ok());
         let long = format!("a: {}", "x".repeat(crate::config::MAX_SNIPPET));
-        assert!(crate::config::parse_yaml(&long).unwrap_err().message.contains("must not have more than"));
+        assert!(
+            crate::config::parse_yaml(&long)
+                .unwrap_err()
+                .message
+                .contains("must not have more than")
+        );
     }
 
     #[test]

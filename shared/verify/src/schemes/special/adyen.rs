@@ -50,14 +50,21 @@ fn field<'t>(item: Json<'t>, pointer: &str) -> Option<Json<'t>> {
 }
 
 fn signed_text(item: Json<'_>) -> String {
-    let values = SIGNED.map(|pointer| field(item, pointer).filter(|value| value.written() != "null"));
+    let values =
+        SIGNED.map(|pointer| field(item, pointer).filter(|value| value.written() != "null"));
     values
-        .map(|value| value.map(|value| value.text().unwrap_or(value.written().into())).unwrap_or_default())
+        .map(|value| {
+            value
+                .map(|value| value.text().unwrap_or(value.written().into()))
+                .unwrap_or_default()
+        })
         .join(":")
 }
 
 fn signature(item: Json<'_>) -> Option<Cow<'_, str>> {
-    field(item, SIGNATURE)?.text().filter(|text| !text.is_empty())
+    field(item, SIGNATURE)?
+        .text()
+        .filter(|text| !text.is_empty())
 }
 
 impl Adyen {
@@ -71,7 +78,9 @@ impl Check for Adyen {
     fn present(&self, view: &View<'_>) -> Result<bool, Rejection> {
         view.expect_short_body()?;
         let mut is_present = false;
-        for_each_item(view, |item| is_present = is_present || signature(item).is_some());
+        for_each_item(view, |item| {
+            is_present = is_present || signature(item).is_some()
+        });
         Ok(is_present)
     }
 
@@ -91,15 +100,19 @@ impl Check for Adyen {
 
     fn signs_any_of(&self, open: &OpenTexts, view: &View<'_>) -> bool {
         let mut is_open = false;
-        for_each_item(view, |item| is_open |= open.contains(|sink| sink(signed_text(item).as_bytes())));
+        for_each_item(view, |item| {
+            is_open |= open.contains(|sink| sink(signed_text(item).as_bytes()))
+        });
         is_open
     }
 
     fn sign(&self, message: &Message<'_>, changes: &mut Signed) -> Result<(), SignError> {
         use SignError::UnsupportedBody;
-        let mut body: Value =
-            serde_json::from_slice(message.body).map_err(|_| UnsupportedBody("the body is not JSON"))?;
-        let list = body.get_mut("notificationItems").and_then(Value::as_array_mut);
+        let mut body: Value = serde_json::from_slice(message.body)
+            .map_err(|_| UnsupportedBody("the body is not JSON"))?;
+        let list = body
+            .get_mut("notificationItems")
+            .and_then(Value::as_array_mut);
         for item in list
             .filter(|list| !list.is_empty())
             .ok_or(UnsupportedBody("the body has no notificationItems"))?
@@ -107,11 +120,19 @@ impl Check for Adyen {
             let item = item
                 .get_mut("NotificationRequestItem")
                 .ok_or(UnsupportedBody("an item has no NotificationRequestItem"))?;
-            let text = Json::parse(item.to_string().as_bytes()).map(signed_text).unwrap_or_default();
+            let text = Json::parse(item.to_string().as_bytes())
+                .map(signed_text)
+                .unwrap_or_default();
             let digest = Encoding::Base64.encode(&first(&self.keys)?.digest(text.as_bytes()));
-            let item = item.as_object_mut().ok_or(UnsupportedBody("an item is not an object"))?;
-            let data = item.entry("additionalData").or_insert_with(|| Value::Object(Map::new()));
-            let data = data.as_object_mut().ok_or(UnsupportedBody("additionalData is not an object"))?;
+            let item = item
+                .as_object_mut()
+                .ok_or(UnsupportedBody("an item is not an object"))?;
+            let data = item
+                .entry("additionalData")
+                .or_insert_with(|| Value::Object(Map::new()));
+            let data = data
+                .as_object_mut()
+                .ok_or(UnsupportedBody("additionalData is not an object"))?;
             data.insert("hmacSignature".into(), Value::from(digest));
         }
         changes.body = Some(body.to_string().into_bytes());

@@ -30,14 +30,26 @@ struct Braintree {
 pub(super) fn compile(context: &Context<'_>) -> Option<Box<dyn Check>> {
     let in_secret = || Some(context.secrets.first()?.expose_secret().split_once('|')?.0);
     let postponed = || context.postpone_secret().then_some("");
-    let Some(public_key) = context.fields.text("public_key").or_else(in_secret).or_else(postponed) else {
-        context.fields.error("public_key", "must be there, or the secret be `public key|private key`");
+    let Some(public_key) = context
+        .fields
+        .text("public_key")
+        .or_else(in_secret)
+        .or_else(postponed)
+    else {
+        context.fields.error(
+            "public_key",
+            "must be there, or the secret be `public key|private key`",
+        );
         return None;
     };
     let keys = context.keys(&KeySpec::TEXT, |secret| {
-        let after_public =
-            secret.strip_prefix(public_key.as_bytes()).and_then(|rest| rest.strip_prefix(b"|"));
-        Ok(MacKey::new(Hash::Sha1, &Hash::Sha1.digest(after_public.unwrap_or(&secret))))
+        let after_public = secret
+            .strip_prefix(public_key.as_bytes())
+            .and_then(|rest| rest.strip_prefix(b"|"));
+        Ok(MacKey::new(
+            Hash::Sha1,
+            &Hash::Sha1.digest(after_public.unwrap_or(&secret)),
+        ))
     });
     Some(Box::new(Braintree {
         public_key: public_key.to_owned(),
@@ -53,7 +65,8 @@ impl Braintree {
             .split(|b| *b == b'&')
             .filter_map(|pair| {
                 let at = pair.iter().position(|b| *b == b'|')?;
-                (&pair[..at] == self.public_key.as_bytes()).then(|| Encoding::Hex.decode(&pair[at + 1..]))?
+                (&pair[..at] == self.public_key.as_bytes())
+                    .then(|| Encoding::Hex.decode(&pair[at + 1..]))?
             })
             .collect()
     }
@@ -61,7 +74,9 @@ impl Braintree {
 
 impl Check for Braintree {
     fn present(&self, view: &View<'_>) -> Result<bool, Rejection> {
-        Ok(view.form_value(SIGNATURE)?.is_some_and(|value| !value.is_empty()))
+        Ok(view
+            .form_value(SIGNATURE)?
+            .is_some_and(|value| !value.is_empty()))
     }
 
     fn credential_name(&self) -> String {
@@ -77,8 +92,13 @@ impl Check for Braintree {
         let mut payload = view.form_value(PAYLOAD).ok()??.into_owned();
         payload.retain(|byte| *byte != b'\n');
         let xml = String::from_utf8(Encoding::Base64.decode(&payload)?).ok()?;
-        let outside = [xml.split("<subject>").next()?, xml.rsplit("</subject>").next()?];
-        outside.iter().find_map(|text| Some(text.split_once("<kind>")?.1.split_once('<')?.0.to_owned()))
+        let outside = [
+            xml.split("<subject>").next()?,
+            xml.rsplit("</subject>").next()?,
+        ];
+        outside
+            .iter()
+            .find_map(|text| Some(text.split_once("<kind>")?.1.split_once('<')?.0.to_owned()))
     }
 
     fn open_text(&self) -> Option<Regex> {
@@ -95,12 +115,15 @@ impl Check for Braintree {
         }
         let (text, key) = match (view.query_value(CHALLENGE), self.keys.first()) {
             (Ok(text), Some(key)) => (text?, key),
-            (Err(rejection), _) => return Some(Verdict::Rejected(rejection.with_handshake("hmac"))),
+            (Err(rejection), _) => {
+                return Some(Verdict::Rejected(rejection.with_handshake("hmac")));
+            }
             (_, None) => return None,
         };
         if !self.challenge.is_match(&text) {
-            let rejection =
-                Rejection::malformed(format!("query parameter {CHALLENGE} is not 20 to 32 hex digits"));
+            let rejection = Rejection::malformed(format!(
+                "query parameter {CHALLENGE} is not 20 to 32 hex digits"
+            ));
             return Some(Verdict::Rejected(rejection.with_handshake("hmac")));
         }
         let digest = Encoding::Hex.encode(&key.digest(&text));
@@ -124,7 +147,8 @@ impl Check for Braintree {
             value.ok_or_else(|| Rejection::missing(format!("form field {name}")))
         };
         let (pairs, payload) = (required(SIGNATURE)?, required(PAYLOAD)?);
-        let is_base64 = |b: &u8| b.is_ascii_alphanumeric() || matches!(b, b'+' | b'/' | b'=' | b'\n');
+        let is_base64 =
+            |b: &u8| b.is_ascii_alphanumeric() || matches!(b, b'+' | b'/' | b'=' | b'\n');
         if !payload.iter().all(is_base64) {
             return Err(Rejection::bad_signature(format!(
                 "form field {PAYLOAD} is not base64 of a notification"
@@ -132,7 +156,9 @@ impl Check for Braintree {
         }
         let offered = self.offered(&pairs);
         if offered.is_empty() {
-            return Err(Rejection::bad_signature("no signature is for this public key"));
+            return Err(Rejection::bad_signature(
+                "no signature is for this public key",
+            ));
         }
         let found = any_mac(&self.keys, &offered, &payload)
             | any_mac(&self.keys, &offered, &[&payload, b"\n".as_slice()].concat());
@@ -145,7 +171,10 @@ impl Check for Braintree {
         let payload = Encoding::Base64.encode(message.body) + "\n";
         let digest = Encoding::Hex.encode(&first(&self.keys)?.digest(payload.as_bytes()));
         changes.set_form(&[
-            (SIGNATURE.into(), format!("{}|{digest}", self.public_key).into_bytes()),
+            (
+                SIGNATURE.into(),
+                format!("{}|{digest}", self.public_key).into_bytes(),
+            ),
             (PAYLOAD.into(), payload.into_bytes()),
         ]);
         Ok(())

@@ -54,7 +54,10 @@ pub(super) fn compile(context: &Context<'_>) -> Option<Box<dyn Check>> {
         SECRET_LENGTH => Ok(MacKey::new(Hash::Sha256, &key)),
         _ => Err(format!("must have {SECRET_LENGTH} characters").into()),
     });
-    Some(Box::new(Contentful { keys, address: context.address.clone() }))
+    Some(Box::new(Contentful {
+        keys,
+        address: context.address.clone(),
+    }))
 }
 
 /// Escapes the path as Contentful's library does: first the query as one component, then the whole path.
@@ -75,13 +78,24 @@ fn signed_lines(mut headers: BTreeMap<String, Vec<u8>>, time: &[u8]) -> Vec<u8> 
     let names: Vec<&str> = headers.keys().map(String::as_str).collect();
     let names = names.join(",").into_bytes();
     headers.insert(SIGNED_HEADERS.into(), names);
-    let lines: Vec<Vec<u8>> =
-        headers.iter().map(|(name, value)| [name.as_bytes(), b":", value].concat()).collect();
+    let lines: Vec<Vec<u8>> = headers
+        .iter()
+        .map(|(name, value)| [name.as_bytes(), b":", value].concat())
+        .collect();
     lines.join(&b';')
 }
 
 fn canonical(method: &str, path: &str, lines: &[u8], body: &[u8]) -> Vec<u8> {
-    [method.as_bytes(), b"\n", path.as_bytes(), b"\n", lines, b"\n", body].concat()
+    [
+        method.as_bytes(),
+        b"\n",
+        path.as_bytes(),
+        b"\n",
+        lines,
+        b"\n",
+        body,
+    ]
+    .concat()
 }
 
 impl Contentful {
@@ -139,7 +153,10 @@ impl Check for Contentful {
         let text = canonical(message.method, &path, &lines, message.body);
         changes.set_header(TIMESTAMP, time);
         changes.set_header(SIGNED_HEADERS, format!("{SIGNED_HEADERS},{TIMESTAMP}"));
-        changes.set_header(SIGNATURE, Encoding::Hex.encode(&first(&self.keys)?.digest(&text)));
+        changes.set_header(
+            SIGNATURE,
+            Encoding::Hex.encode(&first(&self.keys)?.digest(&text)),
+        );
         Ok(())
     }
 
@@ -149,15 +166,23 @@ impl Check for Contentful {
 
     fn renew(&self, view: &View<'_>, now: OffsetDateTime) -> Option<Renewed> {
         let text = |path: &str, time: &[u8]| {
-            Some(canonical(view.request.method, path, &self.lines(view, time).ok()?, view.request.body))
+            Some(canonical(
+                view.request.method,
+                path,
+                &self.lines(view, time).ok()?,
+                view.request.body,
+            ))
         };
         let offered = Encoding::Hex.decode(&view.required_header(SIGNATURE).ok()?);
         let old_time = view.required_header(TIMESTAMP).ok()?;
         let paths = [escaped(&self.path(view)), self.path(view)];
-        let mut alternatives = paths.iter().flat_map(|path| self.keys.iter().map(move |key| (path, key)));
+        let mut alternatives = paths
+            .iter()
+            .flat_map(|path| self.keys.iter().map(move |key| (path, key)));
         let first = alternatives.clone().next();
         let made_it = |(path, key): &(&String, &MacKey)| {
-            text(path, &old_time).is_some_and(|text| equal(offered.as_slice(), &key.digest(&text)).into())
+            text(path, &old_time)
+                .is_some_and(|text| equal(offered.as_slice(), &key.digest(&text)).into())
         };
         let same = alternatives.find(made_it);
         let (path, key) = same.or(first)?;
@@ -168,13 +193,21 @@ impl Check for Contentful {
             SIGNATURE,
             &Encoding::Hex.encode(&key.digest(&text(path, time.as_bytes())?)),
         );
-        Some(Renewed { headers, has_same_secret: same.is_some() })
+        Some(Renewed {
+            headers,
+            has_same_secret: same.is_some(),
+        })
     }
 
     fn content(&self, view: &View<'_>) -> Option<[u8; 32]> {
         let time = view.required_header(TIMESTAMP).ok()?;
         let lines = self.lines(view, &time).ok()?;
-        let text = canonical(view.request.method, &self.path(view), &lines, view.request.body);
+        let text = canonical(
+            view.request.method,
+            &self.path(view),
+            &lines,
+            view.request.body,
+        );
         Some(Sha256::digest(text).into())
     }
 
@@ -197,11 +230,14 @@ mod tests {
     fn verdict(list: &str, signed: &[(&str, &str)]) -> &'static str {
         let (secret, now) = ("c".repeat(SECRET_LENGTH), datetime!(2026-05-09 14:00 UTC));
         let time = Unit::Millis.write(now);
-        let headers = signed.iter().map(|(name, value)| ((*name).to_owned(), value.as_bytes().to_vec()));
+        let headers = signed
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), value.as_bytes().to_vec()));
         let lines = signed_lines(headers.collect(), time.as_bytes());
-        let mac =
-            MacKey::new(Hash::Sha256, secret.as_bytes()).digest(&canonical("POST", "/in", &lines, b"{}"));
-        let header = |name: &str, value: &str| (name.as_bytes().to_vec(), value.as_bytes().to_vec());
+        let mac = MacKey::new(Hash::Sha256, secret.as_bytes())
+            .digest(&canonical("POST", "/in", &lines, b"{}"));
+        let header =
+            |name: &str, value: &str| (name.as_bytes().to_vec(), value.as_bytes().to_vec());
         let parts = OwnedRequest {
             method: "POST".into(),
             target: "/in".into(),
@@ -221,16 +257,29 @@ mod tests {
             public_url: Some("https://r.example/in".into()),
             ..Settings::default()
         };
-        Verifier::compile(&settings).unwrap().verifier.verify(&parts.request(), now).as_str()
+        Verifier::compile(&settings)
+            .unwrap()
+            .verifier
+            .verify(&parts.request(), now)
+            .as_str()
     }
 
     #[test]
     fn header_list_is_read_as_contentfuls_library_does() {
         let (a, b) = (("x-a", "1"), ("x-b", "2"));
-        assert_eq!(verdict("x-a,x-b,x-contentful-signed-headers,x-contentful-timestamp", &[a, b]), "ok");
+        assert_eq!(
+            verdict(
+                "x-a,x-b,x-contentful-signed-headers,x-contentful-timestamp",
+                &[a, b]
+            ),
+            "ok"
+        );
         assert_eq!(verdict("x-contentful-timestamp,x-b,x-a", &[a, b]), "ok");
         assert_eq!(verdict("x-b,X-A,x-contentful-timestamp", &[b]), "ok");
-        assert_eq!(verdict("x-b,X-A,x-contentful-timestamp", &[a, b]), "bad_signature");
+        assert_eq!(
+            verdict("x-b,X-A,x-contentful-timestamp", &[a, b]),
+            "bad_signature"
+        );
         assert_eq!(verdict("x-b, x-a", &[b]), "ok");
     }
 

@@ -31,8 +31,13 @@ pub(crate) fn compile(kind: &str, context: &Context<'_>) -> Option<Box<dyn Check
         "sns" => sns::compile(context),
         "twilio" => twilio::compile(context),
         _ => {
-            let advice = crate::presets::advice(kind).map(|advice| format!("; {advice}")).unwrap_or_default();
-            context.fields.error("type", format!("`{kind}` is not a type of verifier{advice}"));
+            let advice = crate::presets::advice(kind)
+                .map(|advice| format!("; {advice}"))
+                .unwrap_or_default();
+            context.fields.error(
+                "type",
+                format!("`{kind}` is not a type of verifier{advice}"),
+            );
             None
         }
     }
@@ -49,13 +54,19 @@ impl Certificates {
     fn read(context: &Context<'_>) -> Self {
         let pinned = context.fields.text("certificate").and_then(|pem| {
             let read = Certificate::from_pem(pem.as_bytes());
-            read.map_err(|message| context.fields.error("certificate", message)).ok()
+            read.map_err(|message| context.fields.error("certificate", message))
+                .ok()
         });
-        Self { pinned: pinned.map(Arc::new), store: context.settings.keys.clone() }
+        Self {
+            pinned: pinned.map(Arc::new),
+            store: context.settings.keys.clone(),
+        }
     }
 
     fn required_key(&self, url: String) -> Option<KeyRequest> {
-        self.pinned.is_none().then_some(KeyRequest::Certificate { url })
+        self.pinned
+            .is_none()
+            .then_some(KeyRequest::Certificate { url })
     }
 
     /// Call this when the certificate has verified a request that is meant for the source.
@@ -69,7 +80,10 @@ impl Certificates {
         let fetched = || self.store.as_ref()?.certificate(url);
         let found = self.pinned.clone().or_else(fetched);
         found.ok_or_else(|| {
-            Rejection::new(Reason::ConfigError, "the provider's certificate could not be fetched")
+            Rejection::new(
+                Reason::ConfigError,
+                "the provider's certificate could not be fetched",
+            )
         })
     }
 }

@@ -24,6 +24,10 @@ impl Check for NoWebhooks {
     }
 
     fn coverage(&self) -> Coverage {
-        Coverage { what: self.credential_name(), exposed: None, time: false }
+        Coverage {
+            what: self.credential_name(),
+            exposed: None,
+            time: false,
+        }
     }
 }

@@ -15,11 +15,30 @@ use std::sync::Arc;
 use time::{Duration, OffsetDateTime};
 
 /// Where SES (two formats), S3, EventBridge and CloudWatch put the type in their messages.
-const TYPES_IN_MESSAGE: [&str; 5] =
-    ["eventType", "notificationType", "Records/0/eventName", "detail-type", "NewStateValue"];
-const NOTIFICATION: [&str; 6] = ["Message", "MessageId", "Subject", "Timestamp", "TopicArn", "Type"];
-const CONFIRMATION: [&str; 7] =
-    ["Message", "MessageId", "SubscribeURL", "Timestamp", "Token", "TopicArn", "Type"];
+const TYPES_IN_MESSAGE: [&str; 5] = [
+    "eventType",
+    "notificationType",
+    "Records/0/eventName",
+    "detail-type",
+    "NewStateValue",
+];
+const NOTIFICATION: [&str; 6] = [
+    "Message",
+    "MessageId",
+    "Subject",
+    "Timestamp",
+    "TopicArn",
+    "Type",
+];
+const CONFIRMATION: [&str; 7] = [
+    "Message",
+    "MessageId",
+    "SubscribeURL",
+    "Timestamp",
+    "Token",
+    "TopicArn",
+    "Type",
+];
 
 #[derive(Debug)]
 struct Sns {
@@ -30,13 +49,27 @@ struct Sns {
 
 pub(super) fn compile(context: &Context<'_>) -> Option<Box<dyn Check>> {
     let fields = context.fields;
-    let mut topics: Vec<String> = fields.texts("topic_arns").into_iter().map(str::to_owned).collect();
-    topics.extend(context.secrets.iter().map(|secret| secret.expose_secret().to_owned()));
+    let mut topics: Vec<String> = fields
+        .texts("topic_arns")
+        .into_iter()
+        .map(str::to_owned)
+        .collect();
+    topics.extend(
+        context
+            .secrets
+            .iter()
+            .map(|secret| secret.expose_secret().to_owned()),
+    );
     if topics.is_empty() && !context.postpone_secret() || topics.iter().any(String::is_empty) {
-        fields
-            .error("topic_arns", "must list the topics, none empty: anyone with an Amazon account can sign");
+        fields.error(
+            "topic_arns",
+            "must list the topics, none empty: anyone with an Amazon account can sign",
+        );
     }
-    Some(Box::new(Sns { topics, certificates: super::Certificates::read(context) }))
+    Some(Box::new(Sns {
+        topics,
+        certificates: super::Certificates::read(context),
+    }))
 }
 
 /// An SNS message, with its `Type`.
@@ -49,7 +82,10 @@ impl<'v> Message<'v> {
     fn parse(view: &'v View<'_>) -> Option<Self> {
         view.expect_short_body().ok()?;
         let body = view.json()?;
-        Some(Self { body, kind: body.get("Type")?.text()? })
+        Some(Self {
+            body,
+            kind: body.get("Type")?.text()?,
+        })
     }
 
     fn text(&self, name: &str) -> Option<Cow<'v, str>> {
@@ -57,28 +93,43 @@ impl<'v> Message<'v> {
     }
 
     fn is_confirmation(&self) -> bool {
-        matches!(&*self.kind, "SubscriptionConfirmation" | "UnsubscribeConfirmation")
+        matches!(
+            &*self.kind,
+            "SubscriptionConfirmation" | "UnsubscribeConfirmation"
+        )
     }
 
     fn signed_text(&self) -> String {
-        let names: &[&str] = if self.is_confirmation() { &CONFIRMATION } else { &NOTIFICATION };
-        names.iter().filter_map(|name| Some(format!("{name}\n{}\n", self.text(name)?))).collect()
+        let names: &[&str] = if self.is_confirmation() {
+            &CONFIRMATION
+        } else {
+            &NOTIFICATION
+        };
+        names
+            .iter()
+            .filter_map(|name| Some(format!("{name}\n{}\n", self.text(name)?)))
+            .collect()
     }
 
     fn certificate_url(&self) -> Option<String> {
-        let url = self.text("SigningCertURL").or_else(|| self.text("SigningCertUrl"))?;
+        let url = self
+            .text("SigningCertURL")
+            .or_else(|| self.text("SigningCertUrl"))?;
         Issuer::Sns.certificate_url(&url)
     }
 }
 
 impl Sns {
     fn has_topic(&self, message: &Message<'_>) -> bool {
-        self.topics.iter().any(|allowed| Some(allowed.as_str()) == message.text("TopicArn").as_deref())
+        self.topics
+            .iter()
+            .any(|allowed| Some(allowed.as_str()) == message.text("TopicArn").as_deref())
     }
 
     fn message<'v>(&self, view: &'v View<'_>) -> Result<Message<'v>, Rejection> {
         view.expect_short_body()?;
-        let message = Message::parse(view).ok_or_else(|| Rejection::missing("Type of the message"))?;
+        let message =
+            Message::parse(view).ok_or_else(|| Rejection::missing("Type of the message"))?;
         for name in ["Signature", "SignatureVersion", "Timestamp"] {
             if message.text(name).is_none_or(|text| text.is_empty()) {
                 return Err(Rejection::missing(format!("{name} of the message")));
@@ -104,37 +155,57 @@ impl Check for Sns {
         let root = view.json()?;
         let message = root.get("Message").and_then(Json::text).unwrap_or_default();
         let inner = Json::parse(message.as_bytes());
-        let own = TYPES_IN_MESSAGE.iter().find_map(|path| inner?.at(path.split('/'))?.text());
-        own.map(Cow::into_owned).or_else(|| Some(root.get("Type")?.text()?.into_owned()))
+        let own = TYPES_IN_MESSAGE
+            .iter()
+            .find_map(|path| inner?.at(path.split('/'))?.text());
+        own.map(Cow::into_owned)
+            .or_else(|| Some(root.get("Type")?.text()?.into_owned()))
     }
 
     fn required_key(&self, view: &View<'_>) -> Option<KeyRequest> {
-        let message = self.message(view).ok().filter(|message| self.has_topic(message))?;
+        let message = self
+            .message(view)
+            .ok()
+            .filter(|message| self.has_topic(message))?;
         let url = message.certificate_url()?;
         self.certificates.required_key(url)
     }
 
     fn prove(&self, view: &View<'_>, now: OffsetDateTime) -> Result<Option<Duration>, Rejection> {
         let message = self.message(view)?;
-        let time = message.text("Timestamp").and_then(|text| Unit::Rfc3339.read(text.as_bytes()));
-        let time = time.ok_or_else(|| Rejection::malformed("Timestamp of the message is not a time"))?;
+        let time = message
+            .text("Timestamp")
+            .and_then(|text| Unit::Rfc3339.read(text.as_bytes()));
+        let time =
+            time.ok_or_else(|| Rejection::malformed("Timestamp of the message is not a time"))?;
         let hash = match message.text("SignatureVersion").as_deref() {
             Some("1") => RsaHash::Sha1,
             Some("2") => RsaHash::Sha256,
-            _ => return Err(Rejection::bad_signature("the signature has an unknown version")),
+            _ => {
+                return Err(Rejection::bad_signature(
+                    "the signature has an unknown version",
+                ));
+            }
         };
         let url = message
             .certificate_url()
             .ok_or_else(|| Rejection::bad_signature("SigningCertURL is not a URL of Amazon SNS"))?;
-        Rejection::check(self.has_topic(&message), "the message's topic is not in topic_arns")?;
+        Rejection::check(
+            self.has_topic(&message),
+            "the message's topic is not in topic_arns",
+        )?;
         let certificate: Arc<Certificate> = self.certificates.get(&url)?;
-        let signature = message.text("Signature").and_then(|text| Encoding::Base64.decode(text.as_bytes()));
+        let signature = message
+            .text("Signature")
+            .and_then(|text| Encoding::Base64.decode(text.as_bytes()));
         let genuine = signature.is_some_and(|signature| {
             certificate.is_valid_at(now)
                 && certificate.verifies(hash, message.signed_text().as_bytes(), &signature)
         });
         if !genuine {
-            return Err(Rejection::bad_signature("the message's signature does not match"));
+            return Err(Rejection::bad_signature(
+                "the message's signature does not match",
+            ));
         }
         self.certificates.keep(url, now);
         Ok(Some(time))
@@ -145,8 +216,11 @@ impl Check for Sns {
     }
 
     fn respond(&self, view: &View<'_>) -> Option<Verdict> {
-        let message = Message::parse(view).filter(|message| message.kind == "SubscriptionConfirmation")?;
-        let confirm = message.text("SubscribeURL").and_then(|url| Issuer::Sns.own_url(&url));
+        let message =
+            Message::parse(view).filter(|message| message.kind == "SubscriptionConfirmation")?;
+        let confirm = message
+            .text("SubscribeURL")
+            .and_then(|url| Issuer::Sns.own_url(&url));
         let Some(confirm) = confirm else {
             let rejection = Rejection::malformed("SubscribeURL is not a URL of Amazon SNS");
             return Some(Verdict::Rejected(rejection.with_handshake("subscription")));
@@ -167,6 +241,10 @@ impl Check for Sns {
     }
 
     fn coverage(&self) -> Coverage {
-        Coverage { what: "RSA in the message".into(), exposed: None, time: true }
+        Coverage {
+            what: "RSA in the message".into(),
+            exposed: None,
+            time: true,
+        }
     }
 }

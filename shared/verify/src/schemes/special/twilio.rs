@@ -31,17 +31,27 @@ struct Twilio {
 }
 
 pub(super) fn compile(context: &Context<'_>) -> Option<Box<dyn Check>> {
-    let shared_keys = context.fields.entries("shared_keys", "must map key ids to keys", |id, key| {
-        let key = key.as_str().filter(|text| !text.is_empty());
-        Ok((id.to_owned(), Secret::from(key.ok_or_else(|| format!("the key `{id}` is empty"))?)))
-    });
+    let shared_keys =
+        context
+            .fields
+            .entries("shared_keys", "must map key ids to keys", |id, key| {
+                let key = key.as_str().filter(|text| !text.is_empty());
+                Ok((
+                    id.to_owned(),
+                    Secret::from(key.ok_or_else(|| format!("the key `{id}` is empty"))?),
+                ))
+            });
     let has_others = !shared_keys.is_empty() && context.secrets.is_empty();
     if !context.address.is_known() {
         let message = "Twilio signs the URL: set `public_url` to the one entered at Twilio";
         context.fields.report.error("public_url", message);
     }
     Some(Box::new(Twilio {
-        tokens: if has_others { Vec::new() } else { context.keys(&KeySpec::TEXT, Ok) },
+        tokens: if has_others {
+            Vec::new()
+        } else {
+            context.keys(&KeySpec::TEXT, Ok)
+        },
         shared_keys: shared_keys.into_iter().collect(),
         address: context.address.clone(),
     }))
@@ -52,21 +62,37 @@ impl Twilio {
     /// with SHA-1.
     fn keys(&self, view: &View<'_>) -> Result<Vec<MacKey>, Rejection> {
         let Some(settings) = view.header(SETTINGS)? else {
-            return Ok(self.tokens.iter().map(|token| MacKey::new(Hash::Sha1, token)).collect());
+            return Ok(self
+                .tokens
+                .iter()
+                .map(|token| MacKey::new(Hash::Sha1, token))
+                .collect());
         };
         let text = String::from_utf8_lossy(&settings);
-        let named: BTreeMap<&str, &str> =
-            text.split(',').filter_map(|pair| pair.trim().split_once('=')).collect();
+        let named: BTreeMap<&str, &str> = text
+            .split(',')
+            .filter_map(|pair| pair.trim().split_once('='))
+            .collect();
         if named.get("algorithm") != Some(&"HMAC_SHA256") {
-            return Err(Rejection::bad_signature(format!("header {SETTINGS} names an unknown algorithm")));
+            return Err(Rejection::bad_signature(format!(
+                "header {SETTINGS} names an unknown algorithm"
+            )));
         }
         if self.shared_keys.is_empty() {
-            return Ok(self.tokens.iter().map(|token| MacKey::new(Hash::Sha256, token)).collect());
+            return Ok(self
+                .tokens
+                .iter()
+                .map(|token| MacKey::new(Hash::Sha256, token))
+                .collect());
         }
         let key = named.get("key").and_then(|id| self.shared_keys.get(*id));
-        let key =
-            key.ok_or_else(|| Rejection::bad_signature(format!("header {SETTINGS} names an unknown key")))?;
-        Ok(vec![MacKey::new(Hash::Sha256, key.expose_secret().as_bytes())])
+        let key = key.ok_or_else(|| {
+            Rejection::bad_signature(format!("header {SETTINGS} names an unknown key"))
+        })?;
+        Ok(vec![MacKey::new(
+            Hash::Sha256,
+            key.expose_secret().as_bytes(),
+        )])
     }
 }
 
@@ -77,7 +103,10 @@ fn parameters(view: &View<'_>) -> Option<Vec<u8>> {
         return Some(Vec::new());
     }
     let distinct: BTreeSet<Pair> = form::pairs(view.form()).into_iter().collect();
-    let joined: Vec<u8> = distinct.into_iter().flat_map(|(name, value)| [name, value].concat()).collect();
+    let joined: Vec<u8> = distinct
+        .into_iter()
+        .flat_map(|(name, value)| [name, value].concat())
+        .collect();
     (!joined.is_empty()).then_some(joined)
 }
 
@@ -86,11 +115,15 @@ fn signed_body(view: &View<'_>) -> Result<Vec<u8>, Rejection> {
     match view.query_value(BODY_DIGEST)? {
         Some(claimed) => {
             let digest = Hash::Sha256.digest(view.request.body);
-            let same = Encoding::Hex.decode(&claimed).is_some_and(|claimed| claimed.ct_eq(&digest).into());
+            let same = Encoding::Hex
+                .decode(&claimed)
+                .is_some_and(|claimed| claimed.ct_eq(&digest).into());
             if same {
                 Ok(Vec::new())
             } else {
-                Err(Rejection::bad_signature("the digest in the URL does not match the body"))
+                Err(Rejection::bad_signature(
+                    "the digest in the URL does not match the body",
+                ))
             }
         }
         None => {
@@ -112,8 +145,15 @@ fn spellings(address: &str) -> [String; 2] {
         _ => authority,
     };
     let default = if scheme == "http" { ":80" } else { ":443" };
-    let with = if host.len() < authority.len() { "" } else { default };
-    [format!("{scheme}://{authority}{with}{path}"), format!("{scheme}://{host}{path}")]
+    let with = if host.len() < authority.len() {
+        ""
+    } else {
+        default
+    };
+    [
+        format!("{scheme}://{authority}{with}{path}"),
+        format!("{scheme}://{host}{path}"),
+    ]
 }
 
 impl Check for Twilio {
@@ -132,7 +172,11 @@ impl Check for Twilio {
         let offered = Encoding::Base64.decode(&value);
         let mut found = Choice::from(0);
         for address in spellings(&self.address.url(view.request.target)) {
-            found |= any_mac(&keys, offered.as_slice(), &[address.as_bytes(), &body].concat());
+            found |= any_mac(
+                &keys,
+                offered.as_slice(),
+                &[address.as_bytes(), &body].concat(),
+            );
         }
         Rejection::check(found.into(), "the signature does not match the secret")?;
         Ok(None)
@@ -142,10 +186,18 @@ impl Check for Twilio {
     fn sign(&self, message: &Message<'_>, changes: &mut Signed) -> Result<(), SignError> {
         let mut text = message.url.as_bytes().to_vec();
         if looks_like_form(message.body) {
-            let request =
-                Request { method: "", target: "", headers: &[], body: message.body, remote_addr: None };
+            let request = Request {
+                method: "",
+                target: "",
+                headers: &[],
+                body: message.body,
+                remote_addr: None,
+            };
             text.extend(parameters(&View::new(request)).unwrap_or_default());
-            changes.defaults.push(("content-type".into(), "application/x-www-form-urlencoded".into()));
+            changes.defaults.push((
+                "content-type".into(),
+                "application/x-www-form-urlencoded".into(),
+            ));
         } else {
             let digest = Encoding::Hex.encode(&Hash::Sha256.digest(message.body));
             let separator = if message.url.contains('?') { '&' } else { '?' };
@@ -160,7 +212,10 @@ impl Check for Twilio {
 
     fn coverage(&self) -> Coverage {
         Coverage {
-            what: format!("HMAC of the address and the parameters in {}", self.credential_name()),
+            what: format!(
+                "HMAC of the address and the parameters in {}",
+                self.credential_name()
+            ),
             exposed: None,
             time: false,
         }
@@ -183,6 +238,9 @@ mod tests {
             spellings("https://e.x/p?q"),
             ["https://e.x:443/p?q", "https://e.x/p?q"].map(str::to_owned)
         );
-        assert_eq!(spellings("http://e.x:1234"), ["http://e.x:1234", "http://e.x"].map(str::to_owned));
+        assert_eq!(
+            spellings("http://e.x:1234"),
+            ["http://e.x:1234", "http://e.x"].map(str::to_owned)
+        );
     }
 }

@@ -4,18 +4,41 @@ use super::*;
 
 #[test]
 fn test_event_with_a_live_secret_is_only_a_hint() {
-    let request = sent(&json!("stripe"), "whsec_of_test_mode_x", br#"{"id":"evt_1","livemode":false}"#, URL);
+    let request = sent(
+        &json!("stripe"),
+        "whsec_of_test_mode_x",
+        br#"{"id":"evt_1","livemode":false}"#,
+        URL,
+    );
     let diagnosis = examined(&settings(json!("stripe"), "whsec_of_live_mode_x"), &request);
     assert!(!diagnosis.certain);
-    assert!(diagnosis.reasons.iter().any(|reason| reason.contains("test mode event")), "{diagnosis:?}");
-    assert!(diagnosis.reasons.last().unwrap().starts_with("No common mistake explains this"));
+    assert!(
+        diagnosis
+            .reasons
+            .iter()
+            .any(|reason| reason.contains("test mode event")),
+        "{diagnosis:?}"
+    );
+    assert!(
+        diagnosis
+            .reasons
+            .last()
+            .unwrap()
+            .starts_with("No common mistake explains this")
+    );
 }
 
 #[test]
 fn api_key_in_place_of_the_secret_is_the_first_reason() {
     let request = sent(&json!("stripe"), "whsec_of_the_endpoint", BODY, URL);
-    let diagnosis = examined(&settings(json!("stripe"), "sk_test_of_the_account"), &request);
-    assert!(diagnosis.reasons[0].starts_with("The source's secret looks like an API key"), "{diagnosis:?}");
+    let diagnosis = examined(
+        &settings(json!("stripe"), "sk_test_of_the_account"),
+        &request,
+    );
+    assert!(
+        diagnosis.reasons[0].starts_with("The source's secret looks like an API key"),
+        "{diagnosis:?}"
+    );
 }
 
 #[test]
@@ -27,14 +50,21 @@ fn missing_time_or_id_is_not_reported_as_unsigned() {
     ] {
         let secret = if preset == "slack" { SECRET } else { WHSEC };
         let mut request = sent(&json!(preset), secret, BODY, URL);
-        request.headers.retain(|(name, _)| !name.eq_ignore_ascii_case(gone.as_bytes()));
+        request
+            .headers
+            .retain(|(name, _)| !name.eq_ignore_ascii_case(gone.as_bytes()));
         let diagnosis = examined(&settings(json!(preset), secret), &request);
         assert_found(&diagnosis, "missing_header", gone);
-        assert!(diagnosis.reasons[1].contains("signature itself is there"), "{diagnosis:?}");
+        assert!(
+            diagnosis.reasons[1].contains("signature itself is there"),
+            "{diagnosis:?}"
+        );
         assert_eq!(diagnosis.reasons.len(), 2, "{diagnosis:?}");
     }
     // SNS messages have the signature in the body, so no header is missing.
-    assert!(!explanation(json!("aws_sns"), &[], b"{\"Type\":\"Notification\"}").contains("headers"));
+    assert!(
+        !explanation(json!("aws_sns"), &[], b"{\"Type\":\"Notification\"}").contains("headers")
+    );
 }
 
 #[test]
@@ -46,10 +76,16 @@ fn wrong_verify_token_is_not_blamed_on_the_secret() {
         body: Vec::new(),
         remote_addr: None,
     };
-    let meta =
-        Settings { verify_token: Some(Secret::from("the-right-token")), ..settings(json!("meta"), SECRET) };
+    let meta = Settings {
+        verify_token: Some(Secret::from("the-right-token")),
+        ..settings(json!("meta"), SECRET)
+    };
     let diagnosis = examined(&meta, &request);
-    assert_found(&diagnosis, "bad_signature", "enter the same value at the provider");
+    assert_found(
+        &diagnosis,
+        "bad_signature",
+        "enter the same value at the provider",
+    );
     assert_eq!(diagnosis.reasons.len(), 1, "{diagnosis:?}");
 }
 
@@ -57,17 +93,29 @@ fn wrong_verify_token_is_not_blamed_on_the_secret() {
 fn missing_header_and_found_ones_are_named() {
     let request = sent(&json!("stripe"), SECRET, BODY, URL);
     let diagnosis = examined(&settings(github(), SECRET), &request);
-    assert_found(&diagnosis, "missing_header", "X-Hub-Signature-256 is missing");
+    assert_found(
+        &diagnosis,
+        "missing_header",
+        "X-Hub-Signature-256 is missing",
+    );
     assert!(diagnosis.reasons[1].contains("stripe"), "{diagnosis:?}");
-    let unsigned = OwnedRequest { headers: vec![(b"Accept".to_vec(), b"*/*".to_vec())], ..request };
+    let unsigned = OwnedRequest {
+        headers: vec![(b"Accept".to_vec(), b"*/*".to_vec())],
+        ..request
+    };
     let diagnosis = examined(&settings(github(), SECRET), &unsigned);
-    assert!(diagnosis.reasons[1].contains("no secret is set there"), "{diagnosis:?}");
+    assert!(
+        diagnosis.reasons[1].contains("no secret is set there"),
+        "{diagnosis:?}"
+    );
 }
 
 #[test]
 fn repeated_header_is_named() {
     let mut request = sent(&json!("slack"), SECRET, BODY, URL);
-    request.headers.push((b"x-slack-signature".to_vec(), b"v0=00".to_vec()));
+    request
+        .headers
+        .push((b"x-slack-signature".to_vec(), b"v0=00".to_vec()));
     let diagnosis = examined(&settings(json!("slack"), SECRET), &request);
     assert_found(&diagnosis, "malformed", "twice");
 }
@@ -87,10 +135,19 @@ fn wrong_clock_is_reported_in_seconds() {
 fn timestamp_in_milliseconds_is_found() {
     let seconds = json!("slack");
     let millis = json!({"preset": "slack", "timestamp": {"unit": "ms"}});
-    let diagnosis = examined(&settings(seconds.clone(), SECRET), &sent(&millis, SECRET, BODY, URL));
+    let diagnosis = examined(
+        &settings(seconds.clone(), SECRET),
+        &sent(&millis, SECRET, BODY, URL),
+    );
     assert_found(&diagnosis, "future", "signature is right");
-    assert!(diagnosis.reasons[1].contains("in milliseconds"), "{diagnosis:?}");
-    let diagnosis = examined(&settings(millis, SECRET), &sent(&seconds, SECRET, BODY, URL));
+    assert!(
+        diagnosis.reasons[1].contains("in milliseconds"),
+        "{diagnosis:?}"
+    );
+    let diagnosis = examined(
+        &settings(millis, SECRET),
+        &sent(&seconds, SECRET, BODY, URL),
+    );
     assert_found(&diagnosis, "stale", "signature is right");
     assert!(diagnosis.reasons[1].contains("in seconds"), "{diagnosis:?}");
 }
@@ -99,15 +156,28 @@ fn timestamp_in_milliseconds_is_found() {
 fn wrong_unit_is_not_blamed_on_a_clock() {
     let slack = settings(json!("slack"), SECRET);
     let millis = json!({"preset": "slack", "timestamp": {"unit": "ms"}});
-    let held_up = at(NOW + Duration::hours(3), &slack, &sent(&millis, SECRET, BODY, URL));
+    let held_up = at(
+        NOW + Duration::hours(3),
+        &slack,
+        &sent(&millis, SECRET, BODY, URL),
+    );
     assert_found(&held_up, "future", "signature is right");
     let words = &held_up.reasons[1];
-    assert!(words.contains("in milliseconds") && words.contains("signed 10800 s (3 hours) ago"), "{words}");
+    assert!(
+        words.contains("in milliseconds") && words.contains("signed 10800 s (3 hours) ago"),
+        "{words}"
+    );
     // No scheme uses microseconds.
     let body = [b"v0:1700000000000000:", BODY].concat();
     let own = json!({"type": "hmac", "signature": "header:X-Slack-Signature", "format": "v0={sig}", "signed": "{body}"});
-    let mut request = OwnedRequest { body: BODY.to_vec(), ..sent(&own, SECRET, &body, URL) };
-    request.headers.push((b"X-Slack-Request-Timestamp".to_vec(), b"1700000000000000".to_vec()));
+    let mut request = OwnedRequest {
+        body: BODY.to_vec(),
+        ..sent(&own, SECRET, &body, URL)
+    };
+    request.headers.push((
+        b"X-Slack-Request-Timestamp".to_vec(),
+        b"1700000000000000".to_vec(),
+    ));
     let micros = examined(&slack, &request);
     assert_found(&micros, "future", "signature is right");
     assert!(micros.reasons[1].contains("in another unit"), "{micros:?}");
@@ -116,7 +186,10 @@ fn wrong_unit_is_not_blamed_on_a_clock() {
 /// Slack and others answer some requests without any signature.
 #[test]
 fn unsigned_handshake_proves_nothing() {
-    let form = [("Content-Type", "application/x-www-form-urlencoded"), ("X-Hub-Signature-256", "sha256=00")];
+    let form = [
+        ("Content-Type", "application/x-www-form-urlencoded"),
+        ("X-Hub-Signature-256", "sha256=00"),
+    ];
     let headers = form.map(|(name, value)| (name.as_bytes().to_vec(), value.as_bytes().to_vec()));
     let asked = |method: &str, target: &str, body: &[u8]| OwnedRequest {
         method: method.into(),
@@ -127,13 +200,21 @@ fn unsigned_handshake_proves_nothing() {
     };
     for request in [
         asked("POST", "/in", b"ssl_check=1"),
-        asked("GET", "/in?challenge=abc&crc_token=abc&bt_challenge=0123456789abcdef0123", b""),
+        asked(
+            "GET",
+            "/in?challenge=abc&crc_token=abc&bt_challenge=0123456789abcdef0123",
+            b"",
+        ),
     ] {
         let diagnosis = examined(&settings(github(), SECRET), &request);
         assert_eq!(diagnosis.verdict, "bad_signature");
         assert!(!diagnosis.certain, "{diagnosis:?}");
         assert!(
-            diagnosis.reasons.last().unwrap().starts_with("No common mistake explains this"),
+            diagnosis
+                .reasons
+                .last()
+                .unwrap()
+                .starts_with("No common mistake explains this"),
             "{diagnosis:?}"
         );
     }
@@ -161,27 +242,45 @@ fn signature_headers_of_all_schemes_are_recognized() {
         );
     }
     let words = explanation(github(), &[("X-Acme-Signature", "x")], b"{}");
-    assert!(words.contains("Perhaps") && words.contains("a scheme of its own"), "{words}");
+    assert!(
+        words.contains("Perhaps") && words.contains("a scheme of its own"),
+        "{words}"
+    );
 }
 
 #[test]
 fn older_digest_is_mentioned_only_for_sha1() {
     let older = "older SHA-1 header";
     let words = explanation(github(), &[("X-Hub-Signature", "sha1=00")], b"{}");
-    assert!(words.contains(older) && words.contains("algorithm: sha1"), "{words}");
+    assert!(
+        words.contains(older) && words.contains("algorithm: sha1"),
+        "{words}"
+    );
     let accepted = json!({"preset": "github", "algorithm": "sha1", "signature": "header:X-Hub-Signature",
         "format": "sha1={sig}"});
     let request = sent(&accepted, SECRET, b"{}", URL);
-    assert_eq!(examined(&settings(accepted, SECRET), &request).verdict, "ok");
+    assert_eq!(
+        examined(&settings(accepted, SECRET), &request).verdict,
+        "ok"
+    );
     // Bitbucket sends SHA-256 in this header, and other schemes use neither header.
     assert!(!explanation(github(), &[("X-Hub-Signature", "sha256=00")], b"{}").contains(older));
-    assert!(!explanation(json!("stripe"), &[("X-Hub-Signature", "sha1=00")], b"{}").contains(older));
+    assert!(
+        !explanation(json!("stripe"), &[("X-Hub-Signature", "sha1=00")], b"{}").contains(older)
+    );
 }
 
 #[test]
 fn body_is_reported_as_unpacked_only_if_it_is_text() {
     let sent = |encoding: &str, body: &[u8]| {
-        explanation(github(), &[("X-Hub-Signature-256", "sha256=00"), ("Content-Encoding", encoding)], body)
+        explanation(
+            github(),
+            &[
+                ("X-Hub-Signature-256", "sha256=00"),
+                ("Content-Encoding", encoding),
+            ],
+            body,
+        )
     };
     assert!(sent("br", b"{\"a\":1}\n").contains("unpacked it"));
     for (encoding, body) in [

@@ -22,9 +22,20 @@ const BODY: &[u8] = br#"{"id":"evt_1","list":[1,2],"name":"Zo\u00eb"}"#;
 
 /// A request as the provider sends it.
 fn sent(verifier: &Value, secret: &str, body: &[u8], url: &str) -> OwnedRequest {
-    let message = Message { method: "POST", url, body, id: "msg_1", event_type: None, now: NOW };
-    let signed = Signer::new(verifier, &Secret::from(secret)).unwrap().sign(&message).unwrap();
-    let pair = |(name, value): &(String, String)| (name.as_bytes().to_vec(), value.as_bytes().to_vec());
+    let message = Message {
+        method: "POST",
+        url,
+        body,
+        id: "msg_1",
+        event_type: None,
+        now: NOW,
+    };
+    let signed = Signer::new(verifier, &Secret::from(secret))
+        .unwrap()
+        .sign(&message)
+        .unwrap();
+    let pair =
+        |(name, value): &(String, String)| (name.as_bytes().to_vec(), value.as_bytes().to_vec());
     OwnedRequest {
         method: "POST".into(),
         target: "/ingest/test".into(),
@@ -44,8 +55,16 @@ fn settings(verifier: Value, secret: &str) -> Settings {
 }
 
 fn at(now: OffsetDateTime, settings: &Settings, request: &OwnedRequest) -> Diagnosis {
-    let others = [("other-source".to_owned(), Secret::from("secret-of-the-other-source"))];
-    let diagnosis = examine(&Case { settings, request, now, others: &others });
+    let others = [(
+        "other-source".to_owned(),
+        Secret::from("secret-of-the-other-source"),
+    )];
+    let diagnosis = examine(&Case {
+        settings,
+        request,
+        now,
+        others: &others,
+    });
     assert_no_secrets(&diagnosis, settings, request);
     diagnosis
 }
@@ -58,12 +77,21 @@ fn examined(settings: &Settings, request: &OwnedRequest) -> Diagnosis {
 fn assert_no_secrets(diagnosis: &Diagnosis, settings: &Settings, request: &OwnedRequest) {
     let explanation = diagnosis.reasons.join("\n");
     for secret in &settings.secrets {
-        assert!(!explanation.contains(secret.expose_secret().trim()), "{explanation}");
+        assert!(
+            !explanation.contains(secret.expose_secret().trim()),
+            "{explanation}"
+        );
     }
-    assert!(!explanation.contains("secret-of-the-other-source"), "{explanation}");
+    assert!(
+        !explanation.contains("secret-of-the-other-source"),
+        "{explanation}"
+    );
     for (_, value) in &request.headers {
         let value = String::from_utf8_lossy(value);
-        assert!(value.len() < 20 || !explanation.contains(&*value), "{explanation}");
+        assert!(
+            value.len() < 20 || !explanation.contains(&*value),
+            "{explanation}"
+        );
     }
 }
 
@@ -71,7 +99,10 @@ fn assert_no_secrets(diagnosis: &Diagnosis, settings: &Settings, request: &Owned
 #[track_caller]
 fn assert_found(diagnosis: &Diagnosis, verdict: &str, words: &str) {
     assert_eq!(diagnosis.verdict, verdict, "{diagnosis:?}");
-    assert!(diagnosis.certain && diagnosis.reasons[0].contains(words), "{diagnosis:?}");
+    assert!(
+        diagnosis.certain && diagnosis.reasons[0].contains(words),
+        "{diagnosis:?}"
+    );
 }
 
 fn github() -> Value {
@@ -87,12 +118,17 @@ fn explanation(verifier: Value, headers: &[(&str, &str)], body: &[u8]) -> String
         body: body.to_vec(),
         remote_addr: None,
     };
-    examined(&settings(verifier, SECRET), &request).reasons.join(" ")
+    examined(&settings(verifier, SECRET), &request)
+        .reasons
+        .join(" ")
 }
 
 #[test]
 fn genuine_request_is_reported_as_valid() {
-    let diagnosis = examined(&settings(github(), SECRET), &sent(&github(), SECRET, BODY, URL));
+    let diagnosis = examined(
+        &settings(github(), SECRET),
+        &sent(&github(), SECRET, BODY, URL),
+    );
     assert_found(&diagnosis, "ok", "matches");
 }
 
@@ -104,25 +140,47 @@ fn only_what_the_scheme_checks_is_reported_as_matching() {
         words.contains("token in header") && !words.contains("ignature") && !words.contains("time"),
         "{words}"
     );
-    let signed = examined(&settings(json!("slack"), SECRET), &sent(&json!("slack"), SECRET, BODY, URL));
-    assert!(signed.reasons[0].contains("the time is within limits"), "{signed:?}");
+    let signed = examined(
+        &settings(json!("slack"), SECRET),
+        &sent(&json!("slack"), SECRET, BODY, URL),
+    );
+    assert!(
+        signed.reasons[0].contains("the time is within limits"),
+        "{signed:?}"
+    );
 }
 
 #[test]
 fn forged_request_gets_no_explanation() {
-    for preset in ["github", "stripe", "slack", "standard_webhooks", "shopify", "square", "twilio", "netlify"]
-    {
+    for preset in [
+        "github",
+        "stripe",
+        "slack",
+        "standard_webhooks",
+        "shopify",
+        "square",
+        "twilio",
+        "netlify",
+    ] {
         let secret = if preset == "standard_webhooks" {
             "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYX"
         } else {
             "forged-by-someone-else"
         };
         let request = sent(&json!(preset), secret, BODY, URL);
-        let own = if preset == "standard_webhooks" { WHSEC } else { SECRET };
+        let own = if preset == "standard_webhooks" {
+            WHSEC
+        } else {
+            SECRET
+        };
         let diagnosis = examined(&settings(json!(preset), own), &request);
         assert!(!diagnosis.certain, "{preset}: {diagnosis:?}");
         assert!(
-            diagnosis.reasons.last().unwrap().starts_with("No common mistake explains this"),
+            diagnosis
+                .reasons
+                .last()
+                .unwrap()
+                .starts_with("No common mistake explains this"),
             "{preset}: {diagnosis:?}"
         );
     }

@@ -5,21 +5,31 @@ use super::*;
 #[test]
 fn white_space_around_the_secret_is_found() {
     let request = sent(&github(), SECRET, BODY, URL);
-    for (copied, words) in
-        [("\n", "ends in a line break"), ("\r\n", "ends in a line break"), ("  ", "white space around")]
-    {
+    for (copied, words) in [
+        ("\n", "ends in a line break"),
+        ("\r\n", "ends in a line break"),
+        ("  ", "white space around"),
+    ] {
         let diagnosis = examined(&settings(github(), &format!("{SECRET}{copied}")), &request);
         assert_found(&diagnosis, "bad_signature", words);
     }
     let request = sent(&github(), &format!("{SECRET}\n"), BODY, URL);
-    assert_found(&examined(&settings(github(), SECRET), &request), "bad_signature", "lacks a line break");
+    assert_found(
+        &examined(&settings(github(), SECRET), &request),
+        "bad_signature",
+        "lacks a line break",
+    );
 }
 
 #[test]
 fn quotes_around_the_secret_are_found() {
     let request = sent(&github(), SECRET, BODY, URL);
     for quoted in [format!("\"{SECRET}\""), format!("'{SECRET}'")] {
-        assert_found(&examined(&settings(github(), &quoted), &request), "bad_signature", "is in quotes");
+        assert_found(
+            &examined(&settings(github(), &quoted), &request),
+            "bad_signature",
+            "is in quotes",
+        );
     }
 }
 
@@ -32,12 +42,24 @@ fn secret_changed_by_a_file_format_is_found() {
         ("0x12ab", "4779", "a YAML file"),
         ("123.10", "123.1", "a YAML file"),
         ("+123", "123", "a YAML file"),
-        ("pa$$word-of-some-length", "pa$word-of-some-length", "turn `$$` into one `$`"),
-        ("pa$word-of-some-length", "pa$$word-of-some-length", "write a single `$`"),
+        (
+            "pa$$word-of-some-length",
+            "pa$word-of-some-length",
+            "turn `$$` into one `$`",
+        ),
+        (
+            "pa$word-of-some-length",
+            "pa$$word-of-some-length",
+            "write a single `$`",
+        ),
         (SECRET, &format!("\u{feff}{SECRET}\r\n"), "byte order mark"),
     ] {
         let request = sent(&github(), original, BODY, URL);
-        assert_found(&examined(&settings(github(), configured), &request), "bad_signature", words);
+        assert_found(
+            &examined(&settings(github(), configured), &request),
+            "bad_signature",
+            words,
+        );
     }
 }
 
@@ -47,18 +69,30 @@ fn quotes_that_prevent_decoding_the_secret_are_found() {
     for copied in [format!("\"{WHSEC}\""), format!("{WHSEC}\n")] {
         let diagnosis = examined(&settings(json!("standard_webhooks"), &copied), &request);
         assert_eq!(diagnosis.verdict, "config_error");
-        assert!(diagnosis.reasons[0].contains("matches without"), "{diagnosis:?}");
+        assert!(
+            diagnosis.reasons[0].contains("matches without"),
+            "{diagnosis:?}"
+        );
     }
 }
 
 #[test]
 fn literal_and_decoded_whsec_secrets_are_distinguished() {
     let decoded = json!({"preset": "standard_webhooks"});
-    let literal = json!({"preset": "standard_webhooks", "key": {"strip_prefix": [], "encoding": "utf8"}});
+    let literal =
+        json!({"preset": "standard_webhooks", "key": {"strip_prefix": [], "encoding": "utf8"}});
     let request = sent(&literal, WHSEC, BODY, URL);
-    assert_found(&examined(&settings(decoded.clone(), WHSEC), &request), "bad_signature", "nothing decoded");
+    assert_found(
+        &examined(&settings(decoded.clone(), WHSEC), &request),
+        "bad_signature",
+        "nothing decoded",
+    );
     let request = sent(&decoded, WHSEC, BODY, URL);
-    assert_found(&examined(&settings(literal, WHSEC), &request), "bad_signature", "decoded from base64");
+    assert_found(
+        &examined(&settings(literal, WHSEC), &request),
+        "bad_signature",
+        "decoded from base64",
+    );
     // Stripe's secret is the whole text.
     let request = sent(&json!("stripe"), "whsec_test_secret_long", BODY, URL);
     let diagnosis = examined(&settings(json!("stripe"), "test_secret_long"), &request);
@@ -68,9 +102,11 @@ fn literal_and_decoded_whsec_secrets_are_distinguished() {
 #[test]
 fn wrong_signature_encoding_is_found() {
     let hex = json!({"type": "hmac", "signature": "header:X-Sig", "signed": "{body}"});
-    let base64 =
-        json!({"type": "hmac", "signature": "header:X-Sig", "signed": "{body}", "encoding": "base64"});
-    let diagnosis = examined(&settings(hex.clone(), SECRET), &sent(&base64, SECRET, BODY, URL));
+    let base64 = json!({"type": "hmac", "signature": "header:X-Sig", "signed": "{body}", "encoding": "base64"});
+    let diagnosis = examined(
+        &settings(hex.clone(), SECRET),
+        &sent(&base64, SECRET, BODY, URL),
+    );
     assert_found(&diagnosis, "bad_signature", "encoded in base64");
     let diagnosis = examined(&settings(base64, SECRET), &sent(&hex, SECRET, BODY, URL));
     assert_found(&diagnosis, "bad_signature", "encoded in hexadecimal");
@@ -79,7 +115,10 @@ fn wrong_signature_encoding_is_found() {
 #[test]
 fn wrong_digest_and_wrong_format_are_found() {
     let sha512 = json!({"preset": "github", "algorithm": "sha512"});
-    let diagnosis = examined(&settings(github(), SECRET), &sent(&sha512, SECRET, BODY, URL));
+    let diagnosis = examined(
+        &settings(github(), SECRET),
+        &sent(&sha512, SECRET, BODY, URL),
+    );
     assert_found(&diagnosis, "bad_signature", "SHA512");
     let bare = json!({"preset": "github", "format": "{sig}"});
     let diagnosis = examined(&settings(github(), SECRET), &sent(&bare, SECRET, BODY, URL));
@@ -89,7 +128,11 @@ fn wrong_digest_and_wrong_format_are_found() {
 #[test]
 fn secret_of_another_source_is_found_and_named() {
     let request = sent(&github(), "secret-of-the-other-source", BODY, URL);
-    assert_found(&examined(&settings(github(), SECRET), &request), "bad_signature", "source `other-source`");
+    assert_found(
+        &examined(&settings(github(), SECRET), &request),
+        "bad_signature",
+        "source `other-source`",
+    );
 }
 
 #[test]
@@ -102,15 +145,29 @@ fn wrong_value_next_to_a_right_signature_is_found() {
     }
     let diagnosis = examined(&settings(json!("box"), SECRET), &request);
     assert_found(&diagnosis, "bad_signature", "The signature is right");
-    assert!(diagnosis.reasons[1].contains("box-signature-version"), "{diagnosis:?}");
+    assert!(
+        diagnosis.reasons[1].contains("box-signature-version"),
+        "{diagnosis:?}"
+    );
     // The same with a custom scheme.
     let own = json!({"type": "hmac", "signature": "header:X-Sig", "signed": "{body}",
         "require": [{"at": "header:X-V", "equals": "1"}]});
-    let request =
-        sent(&json!({"type": "hmac", "signature": "header:X-Sig", "signed": "{body}"}), SECRET, BODY, URL);
-    assert_found(&examined(&settings(own, SECRET), &request), "bad_signature", "The signature is right");
+    let request = sent(
+        &json!({"type": "hmac", "signature": "header:X-Sig", "signed": "{body}"}),
+        SECRET,
+        BODY,
+        URL,
+    );
+    assert_found(
+        &examined(&settings(own, SECRET), &request),
+        "bad_signature",
+        "The signature is right",
+    );
     let words = explanation(json!("cloudevents"), &[("Authorization", SECRET)], b"{}");
-    assert!(words.starts_with("The token is right") && words.contains("`Bearer `"), "{words}");
+    assert!(
+        words.starts_with("The token is right") && words.contains("`Bearer `"),
+        "{words}"
+    );
 }
 
 #[test]
@@ -122,7 +179,10 @@ fn each_cause_is_reported_once() {
     assert_found(&diagnosis, "bad_signature", "lacks the `whsec_`");
     assert_eq!(diagnosis.reasons.len(), 2, "{diagnosis:?}");
     let base64 = json!({"preset": "github", "encoding": "base64"});
-    let diagnosis = examined(&settings(github(), SECRET), &sent(&base64, SECRET, BODY, URL));
+    let diagnosis = examined(
+        &settings(github(), SECRET),
+        &sent(&base64, SECRET, BODY, URL),
+    );
     assert_found(&diagnosis, "bad_signature", "encoded in base64");
     assert_eq!(diagnosis.reasons.len(), 2, "{diagnosis:?}");
 }
@@ -130,7 +190,9 @@ fn each_cause_is_reported_once() {
 #[test]
 fn scheme_of_another_provider_is_found() {
     let mut request = sent(&json!("bitbucket"), SECRET, BODY, URL);
-    request.headers.extend(sent(&github(), "another-secret-entirely", BODY, URL).headers);
+    request
+        .headers
+        .extend(sent(&github(), "another-secret-entirely", BODY, URL).headers);
     let diagnosis = examined(&settings(github(), SECRET), &request);
     assert_found(&diagnosis, "bad_signature", "verifier: bitbucket");
 }

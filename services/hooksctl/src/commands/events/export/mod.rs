@@ -51,23 +51,40 @@ pub async fn run(global: &Global, args: ExportArgs) -> Result<()> {
         (Some(path), Some(source)) if args.continues => Target::continued(path, source)?,
         // The last line does not say what the sources before it have received since.
         _ if args.continues => {
-            return Err(
-                CommandError::usage("--continue needs a source; export all sources to a new file").into()
-            );
+            return Err(CommandError::usage(
+                "--continue needs a source; export all sources to a new file",
+            )
+            .into());
         }
         (Some(path), _) => Target::new_file(path)?,
         (None, _) => Target::stdout(),
     };
-    let mut export = Export { endpoint, target, screen: Screen::plain(false), events: 0, bytes: 0 };
+    let mut export = Export {
+        endpoint,
+        target,
+        screen: Screen::plain(false),
+        events: 0,
+        bytes: 0,
+    };
     let writing = export.write(global, &args, &selection);
-    let result = if args.output.is_some() { unless_interrupted(writing).await } else { writing.await };
+    let result = if args.output.is_some() {
+        unless_interrupted(writing).await
+    } else {
+        writing.await
+    };
     export.screen.clear();
-    let can_continue = args.output.is_some() && selection.source.is_some() && selection.containing.is_none();
+    let can_continue =
+        args.output.is_some() && selection.source.is_some() && selection.containing.is_none();
     match &result {
         Ok(()) => export.summarize(&selection),
         Err(_) if export.events == 0 => export.target.abandon(),
-        Err(_) if can_continue => note("The export is incomplete. Run the command again with --continue."),
-        Err(_) => note(&format!("The export has {}, and is not marked as complete.", export.amount())),
+        Err(_) if can_continue => {
+            note("The export is incomplete. Run the command again with --continue.")
+        }
+        Err(_) => note(&format!(
+            "The export has {}, and is not marked as complete.",
+            export.amount()
+        )),
     }
     result.map_err(|error| selection.explain(error))
 }
@@ -82,7 +99,12 @@ struct Export {
 }
 
 impl Export {
-    async fn write(&mut self, global: &Global, args: &ExportArgs, selection: &Selection) -> Result<()> {
+    async fn write(
+        &mut self,
+        global: &Global,
+        args: &ExportArgs,
+        selection: &Selection,
+    ) -> Result<()> {
         // The scan has a status line of its own.
         let scanned = plan::scan(global, selection, args.period).await?;
         if args.output.is_some() || !stdout_is_terminal() {
@@ -95,14 +117,22 @@ impl Export {
         let after = self.target.last_sequence();
         // `--since 2h` means a later time in every run, which would leave a gap after the file's last event.
         let from = from.filter(|_| after.is_none());
-        let query = EventQuery { after, from, until, q: selection.text.clone(), ..EventQuery::default() };
+        let query = EventQuery {
+            after,
+            from,
+            until,
+            q: selection.text.clone(),
+            ..EventQuery::default()
+        };
         let sources = match &selection.source {
             Some(source) => vec![source.clone()],
             None => self.endpoint.searched_sources().await?,
         };
         if selection.source.is_none() {
             let count = counted(sources.len() as i64, "source", "sources");
-            self.screen.note(&format!("Exporting from the {count} that the token may read."));
+            self.screen.note(&format!(
+                "Exporting from the {count} that the token may read."
+            ));
         }
         for source in sources {
             self.write_source(&source, query.clone()).await?;
@@ -112,15 +142,26 @@ impl Export {
 
     /// Ends with the event that is the newest now, so that a busy source cannot keep the export running.
     async fn write_source(&mut self, source: &str, query: EventQuery) -> Result<()> {
-        let end = |order| EventQuery { q: None, order: Some(order), ..query.clone() };
+        let end = |order| EventQuery {
+            q: None,
+            order: Some(order),
+            ..query.clone()
+        };
         let first = self.endpoint.first(source, end(Order::OldestFirst)).await?;
         let last = self.endpoint.first(source, end(Order::NewestFirst)).await?;
-        let Some((first, last)) = first.zip(last) else { return Ok(()) };
-        let mut next = Some(EventQuery { after: Some(first - 1), before: last.checked_add(1), ..query });
+        let Some((first, last)) = first.zip(last) else {
+            return Ok(());
+        };
+        let mut next = Some(EventQuery {
+            after: Some(first - 1),
+            before: last.checked_add(1),
+            ..query
+        });
         while let Some(query) = next {
             let checked = query.after.unwrap_or(0) - (first - 1);
             let percent = checked as f64 * 100.0 / (last - first + 1) as f64;
-            self.screen.status(format!("{source} {percent:.0}%  {}", self.amount()));
+            self.screen
+                .status(format!("{source} {percent:.0}%  {}", self.amount()));
             let page = self.endpoint.export_page(source, &query).await?;
             if let Some(lines) = &page.open_lines {
                 self.append(lines)?;
@@ -141,8 +182,14 @@ impl Export {
                 until: Some(Timestamp(event.received_at.0 + Duration::from_micros(1))),
                 ..EventQuery::default()
             };
-            let Some(line) = self.endpoint.export_page(&event.source, &query).await?.open_lines else {
-                let advice = "check that --server and --inspector name the same relay, and export again";
+            let Some(line) = self
+                .endpoint
+                .export_page(&event.source, &query)
+                .await?
+                .open_lines
+            else {
+                let advice =
+                    "check that --server and --inspector name the same relay, and export again";
                 return Err(CommandError::failed(format!(
                     "{} is missing or was just erased; {advice}",
                     event.key()
@@ -179,6 +226,10 @@ impl Export {
     }
 
     fn amount(&self) -> String {
-        format!("{} ({})", counted(self.events, "event", "events"), size(self.bytes))
+        format!(
+            "{} ({})",
+            counted(self.events, "event", "events"),
+            size(self.bytes)
+        )
     }
 }

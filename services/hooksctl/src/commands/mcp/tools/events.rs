@@ -84,9 +84,15 @@ impl Tool for ListEvents {
             query.limit = Some(i64::from(limit) - events.len() as i64);
             let mut pages = endpoint.event_pages(&self.source, &query)?;
             let page = pages.next().await?.unwrap_or_default();
-            events.extend(page.iter().map(|event| Summary::listed(&self.source, event)));
+            events.extend(
+                page.iter()
+                    .map(|event| Summary::listed(&self.source, event)),
+            );
             query.before = pages.next_query().and_then(|next: EventQuery| next.before);
-            if query.before.is_none() || events.len() >= usize::from(limit) || Instant::now() >= deadline {
+            if query.before.is_none()
+                || events.len() >= usize::from(limit)
+                || Instant::now() >= deadline
+            {
                 let mut result = json!({"events": events, "next_before": query.before});
                 let search = EventSearch::parse(query.q.as_deref().unwrap_or_default())?;
                 if let Some(hint) = search.hint().filter(|_| events.is_empty()) {
@@ -143,8 +149,16 @@ async fn fetch(
     let format = BodyFormat::from_headers(&message.headers);
     // Parsing a large body takes a while, which must not hold up other requests.
     let (excerpt, is_decoded) = tokio::task::spawn_blocking(move || {
-        let decoded = if is_raw { None } else { body::decode(&format, &body) };
-        let excerpt = body::excerpt(decoded.as_ref().unwrap_or(&body), pointer.as_deref(), offset);
+        let decoded = if is_raw {
+            None
+        } else {
+            body::decode(&format, &body)
+        };
+        let excerpt = body::excerpt(
+            decoded.as_ref().unwrap_or(&body),
+            pointer.as_deref(),
+            offset,
+        );
         excerpt.map(|excerpt| (excerpt, decoded.is_some()))
     })
     .await??;
@@ -153,7 +167,8 @@ async fn fetch(
     event["decoded"] = json!(is_decoded);
     event["encoding"] = json!(excerpt.encoding);
     event["next_offset"] = json!(excerpt.next_offset);
-    event["untrusted"] = json!({"content_type": content_type.as_deref().map(short), "body": excerpt.content});
+    event["untrusted"] =
+        json!({"content_type": content_type.as_deref().map(short), "body": excerpt.content});
     Ok(event)
 }
 
@@ -185,17 +200,26 @@ impl Tool for WaitForEvent {
         let busy = |_| anyhow!("{MAX_WAITS} waits are running: retry when one has finished");
         let _permit = context.waits.try_acquire().map_err(busy)?;
         let (endpoint, search) = (context.global.subscribe()?, self.r#where.map(String::from));
-        let reader = Reader { endpoint: &endpoint, source: &self.source, search, from: None, limit: 1 };
+        let reader = Reader {
+            endpoint: &endpoint,
+            source: &self.source,
+            search,
+            from: None,
+            limit: 1,
+        };
         let deadline = Instant::now() + Duration::from_secs(seconds);
         let after = match self.after {
             Some(after) => after.0,
             None => endpoint.newest(&self.source).await?,
         };
-        wait(&reader, after, deadline).await.map_err(|error| match Exit::from(&error) {
-            Exit::NotFound | Exit::Rejected | Exit::Usage => error,
-            _ => error
-                .context(format!("the wait failed; to miss no event, call again with {after} as `after`")),
-        })
+        wait(&reader, after, deadline)
+            .await
+            .map_err(|error| match Exit::from(&error) {
+                Exit::NotFound | Exit::Rejected | Exit::Usage => error,
+                _ => error.context(format!(
+                    "the wait failed; to miss no event, call again with {after} as `after`"
+                )),
+            })
     }
 }
 

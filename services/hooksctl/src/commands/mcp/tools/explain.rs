@@ -44,7 +44,8 @@ impl Tool for ListDeliveries {
     const NAME: &str = "list_deliveries";
 
     async fn call(self, context: &Context) -> Result<Value> {
-        let (inspector, Limit(limit)) = (context.global.inspector()?, self.limit.unwrap_or_default());
+        let (inspector, Limit(limit)) =
+            (context.global.inspector()?, self.limit.unwrap_or_default());
         let subscription = match &self.subscription {
             Some(name) => Some(inspector.subscription_id(name).await?),
             None => None,
@@ -61,7 +62,9 @@ impl Tool for ListDeliveries {
         if let Some(source) = self.source.as_ref().filter(|_| deliveries.is_empty()) {
             inspector.source(source).await?;
         }
-        Ok(json!({"deliveries": deliveries.iter().map(delivery).collect::<Vec<_>>(), "has_more": has_more}))
+        Ok(
+            json!({"deliveries": deliveries.iter().map(delivery).collect::<Vec<_>>(), "has_more": has_more}),
+        )
     }
 }
 
@@ -91,14 +94,23 @@ impl Tool for ExplainEvent {
 
     async fn call(self, context: &Context) -> Result<Value> {
         let inspector = context.global.inspector()?;
-        let event = inspector.event_detail(&self.event.source, self.event.sequence).await?;
+        let event = inspector
+            .event_detail(&self.event.source, self.event.sequence)
+            .await?;
         let behind = behind(&inspector, &event).await?;
         let mut deliveries = Vec::new();
         for listed in event.deliveries.iter().take(MAX_SUBSCRIPTIONS) {
             deliveries.push(explained(&inspector.delivery(&listed.id).await?));
         }
-        let longest = event.deliveries.len().max(event.excluded.len()).max(behind.len());
-        let headers = event.headers.iter().map(|header| (header.name.as_str(), header.value.as_str()));
+        let longest = event
+            .deliveries
+            .len()
+            .max(event.excluded.len())
+            .max(behind.len());
+        let headers = event
+            .headers
+            .iter()
+            .map(|header| (header.name.as_str(), header.value.as_str()));
         Ok(json!({
             "event": self.event.to_string(),
             "received_at": event.received_at,
@@ -121,11 +133,19 @@ async fn behind(inspector: &Inspector, event: &EventDetail) -> Result<Vec<Value>
     let subscriptions = inspector.subscriptions(Some(&event.source)).await?;
     let is_behind = |subscription: &&Subscription| {
         subscription.cursor < event.sequence
-            && !event.deliveries.iter().any(|delivery| delivery.subscription_id == subscription.id)
-            && !event.excluded.iter().any(|excluded| excluded.subscription_id == subscription.id)
+            && !event
+                .deliveries
+                .iter()
+                .any(|delivery| delivery.subscription_id == subscription.id)
+            && !event
+                .excluded
+                .iter()
+                .any(|excluded| excluded.subscription_id == subscription.id)
     };
     let behind = subscriptions.iter().filter(is_behind);
-    Ok(behind.map(|behind| json!({"subscription": behind.settings.name, "state": behind.state})).collect())
+    Ok(behind
+        .map(|behind| json!({"subscription": behind.settings.name, "state": behind.state}))
+        .collect())
 }
 
 fn exclusion(excluded: &ExcludedSubscription) -> Value {
@@ -162,8 +182,10 @@ fn request<'a>(
     headers: impl ExactSizeIterator<Item = (&'a str, &'a str)>,
 ) -> Value {
     let omitted = headers.len().saturating_sub(MAX_HEADERS);
-    let headers: Vec<String> =
-        headers.take(MAX_HEADERS).map(|(name, value)| short(&format!("{name}: {value}"))).collect();
+    let headers: Vec<String> = headers
+        .take(MAX_HEADERS)
+        .map(|(name, value)| short(&format!("{name}: {value}")))
+        .collect();
     json!({"method": short(method), "path": short(path), "headers": headers, "omitted_headers": omitted})
 }
 
@@ -182,7 +204,12 @@ impl Tool for ExplainRejection {
     const NAME: &str = "explain_rejection";
 
     async fn call(self, context: &Context) -> Result<Value> {
-        let detail = match context.global.inspector()?.rejected_request(&self.source, self.id).await? {
+        let detail = match context
+            .global
+            .inspector()?
+            .rejected_request(&self.source, self.id)
+            .await?
+        {
             RejectedLookup::Found(detail) => detail,
             RejectedLookup::Missing(error) => return Err(error),
         };
@@ -201,11 +228,22 @@ impl Tool for ExplainRejection {
 
 /// What explains a rejection, without the path, the body and the values that the scheme does not read.
 fn rejected_request(detail: &RejectedRequestDetail) -> Value {
-    let RejectedRequestDetail { rejected, headers, scheme_headers, .. } = detail;
-    let names = headers.iter().take(MAX_NAMES).map(|(name, _)| shortened(name, MAX_NAME_BYTES));
-    let read = headers.iter().filter(|(name, _)| scheme_headers.contains(&name.to_ascii_lowercase()));
-    let values =
-        read.take(MAX_VALUES).map(|(name, value)| format!("{name}: {}", shortened(value, MAX_VALUE_BYTES)));
+    let RejectedRequestDetail {
+        rejected,
+        headers,
+        scheme_headers,
+        ..
+    } = detail;
+    let names = headers
+        .iter()
+        .take(MAX_NAMES)
+        .map(|(name, _)| shortened(name, MAX_NAME_BYTES));
+    let read = headers
+        .iter()
+        .filter(|(name, _)| scheme_headers.contains(&name.to_ascii_lowercase()));
+    let values = read
+        .take(MAX_VALUES)
+        .map(|(name, value)| format!("{name}: {}", shortened(value, MAX_VALUE_BYTES)));
     json!({
         "method": shortened(&rejected.method, MAX_METHOD_BYTES),
         "header_names": names.collect::<Vec<_>>(),

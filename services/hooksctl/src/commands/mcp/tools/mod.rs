@@ -44,10 +44,17 @@ pub fn all() -> Vec<Entry> {
 fn entry<T: Tool>() -> Entry {
     let mut schema = arguments::input_schema::<T>();
     let description = schema.remove("description").unwrap_or_default();
-    let definition =
-        rmcp::model::Tool::new(T::NAME, description.as_str().unwrap_or_default().to_owned(), schema)
-            .annotate(ToolAnnotations::new().read_only(T::IS_READ_ONLY));
-    Entry { definition, is_read_only: T::IS_READ_ONLY, call: call::<T> }
+    let definition = rmcp::model::Tool::new(
+        T::NAME,
+        description.as_str().unwrap_or_default().to_owned(),
+        schema,
+    )
+    .annotate(ToolAnnotations::new().read_only(T::IS_READ_ONLY));
+    Entry {
+        definition,
+        is_read_only: T::IS_READ_ONLY,
+        call: call::<T>,
+    }
 }
 
 fn call<T: Tool>(context: &Context, arguments: JsonObject) -> BoxFuture<'_, Result<Value>> {

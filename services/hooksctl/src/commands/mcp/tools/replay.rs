@@ -42,16 +42,26 @@ async fn queue(context: &Context, event: &Event, name: &str) -> Result<Value> {
         context.args.allow_replay,
         "replays to subscriptions are off: ask the user to start `hooksctl mcp` with --allow-replay"
     );
-    ensure!(name != "all", "subscription must name one subscription, not `all`");
+    ensure!(
+        name != "all",
+        "subscription must name one subscription, not `all`"
+    );
     let inspector = context.global.inspector()?;
     let push = PushTargets::Only(vec![recipient(&inspector, event, name).await?]);
-    let targets = ReplayTargets { push, ..ReplayTargets::default() };
-    let replayed = inspector.replay_event(&event.source, event.sequence, &targets).await?;
+    let targets = ReplayTargets {
+        push,
+        ..ReplayTargets::default()
+    };
+    let replayed = inspector
+        .replay_event(&event.source, event.sequence, &targets)
+        .await?;
     ensure!(
         replayed.filtered_out.is_empty(),
         "the filter of {name} excludes this event: explain_event has the condition"
     );
-    let busy = || format!("{name} is sending this event now or has not reached it yet: call explain_event");
+    let busy = || {
+        format!("{name} is sending this event now or has not reached it yet: call explain_event")
+    };
     let delivery = replayed.deliveries.first().with_context(busy)?;
     Ok(json!({"event": event.to_string(), "subscription": name, "delivery": delivery}))
 }
@@ -64,7 +74,9 @@ async fn recipient(inspector: &Inspector, event: &Event, name: &str) -> Result<S
     let id = inspector.subscription_id(name).await?;
     let subscriptions = inspector.subscriptions(Some(&event.source)).await?;
     ensure!(
-        subscriptions.iter().any(|subscription| subscription.id == id),
+        subscriptions
+            .iter()
+            .any(|subscription| subscription.id == id),
         "{name} is not a subscription of the source {}: explain_event lists those that get this event",
         event.source
     );
@@ -78,10 +90,18 @@ async fn send(context: &Context, event: &Event) -> Result<Value> {
     let (message, _) = endpoint.event(&event.source, event.sequence).await?;
     let body = endpoint.body(&message).await?;
     // Built for each call, because `--sign-with auto` depends on the source.
-    let forwarder = context.args.sending.forwarder(to, endpoint, &event.source).await;
-    let mut forwarder = forwarder
-        .context("ask the user to change the options of `hooksctl mcp`, which fail for this source")?;
-    let request = forwarder.request(&message, &body, true, &mut Vec::new()).await?.map_err(not_delivered)?;
+    let forwarder = context
+        .args
+        .sending
+        .forwarder(to, endpoint, &event.source)
+        .await;
+    let mut forwarder = forwarder.context(
+        "ask the user to change the options of `hooksctl mcp`, which fail for this source",
+    )?;
+    let request = forwarder
+        .request(&message, &body, true, &mut Vec::new())
+        .await?
+        .map_err(not_delivered)?;
     let started = Instant::now();
     let response = forwarder.send(&request, &message).await;
     let response = response.map_err(|error| not_delivered(AttemptResult::NoResponse(error)))?;
@@ -105,7 +125,9 @@ fn not_delivered(outcome: AttemptResult) -> anyhow::Error {
     let reason = match outcome {
         // A script's error can quote the event.
         AttemptResult::Unsendable(reason) => json!({"untrusted": short(&reason)}).to_string(),
-        _ => outcome.explanation().unwrap_or_else(|| "the script of --transform has cancelled it".to_owned()),
+        _ => outcome
+            .explanation()
+            .unwrap_or_else(|| "the script of --transform has cancelled it".to_owned()),
     };
     anyhow!("the event was not delivered: {reason}")
 }

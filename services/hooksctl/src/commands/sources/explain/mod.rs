@@ -37,7 +37,13 @@ pub struct Args {
     #[arg(value_name = "ID", conflicts_with_all = ["verifier", "secrets", "now"])]
     id: Option<i64>,
     /// Configuration file
-    #[arg(long, env = "HOOKS_CONFIG", default_value = "hooks.yaml", value_name = "FILE", hide_env = true)]
+    #[arg(
+        long,
+        env = "HOOKS_CONFIG",
+        default_value = "hooks.yaml",
+        value_name = "FILE",
+        hide_env = true
+    )]
     config: PathBuf,
     /// For a source: verify with the secret in this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["verifier", "secrets", "now"])]
@@ -58,16 +64,27 @@ pub struct Args {
 pub async fn run(global: &Global, args: Args) -> Result<()> {
     match source(&args) {
         Some(source) => {
-            let secret = args.secret_file.as_deref().map(value::secret_file).transpose()?;
+            let secret = args
+                .secret_file
+                .as_deref()
+                .map(value::secret_file)
+                .transpose()?;
             let done = rejected::explain(global, source, args.id, &args.config, secret).await;
-            if args.file.is_file() && done.as_ref().is_err_and(|error| !crate::error::is_silent(error)) {
-                note(&format!("To explain the file of that name, write ./{source}"));
+            if args.file.is_file()
+                && done
+                    .as_ref()
+                    .is_err_and(|error| !crate::error::is_silent(error))
+            {
+                note(&format!(
+                    "To explain the file of that name, write ./{source}"
+                ));
             }
             done
         }
-        None if args.secret_file.is_some() => {
-            Err(CommandError::usage("--secret-file is for a source; for a file, use --secret @FILE").into())
-        }
+        None if args.secret_file.is_some() => Err(CommandError::usage(
+            "--secret-file is for a source; for a file, use --secret @FILE",
+        )
+        .into()),
         None => explain(global, &args),
     }
 }
@@ -76,7 +93,10 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
 /// With options that only apply to files, every name means a file.
 fn source(args: &Args) -> Option<&str> {
     let text = args.file.to_str()?;
-    let is_name = text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_')) && text != "-";
+    let is_name = text
+        .bytes()
+        .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_'))
+        && text != "-";
     let for_files = args.verifier.is_some() || !args.secrets.is_empty() || args.now.is_some();
     (args.id.is_some() || (is_name && !for_files)).then_some(text)
 }
@@ -94,7 +114,11 @@ fn explain(global: &Global, args: &Args) -> Result<()> {
     }
     let mut settings = recorded.settings();
     if !args.secrets.is_empty() {
-        settings.secrets = args.secrets.iter().map(|text| secret(text)).collect::<Result<_>>()?;
+        settings.secrets = args
+            .secrets
+            .iter()
+            .map(|text| secret(text))
+            .collect::<Result<_>>()?;
     }
     let diagnosis = diagnose(&recorded, &settings, verification_time(args, &recorded)?)?;
     if global.json {
@@ -102,12 +126,23 @@ fn explain(global: &Global, args: &Args) -> Result<()> {
     } else {
         show(&diagnosis)?
     }
-    if diagnosis.is_accepted() { Ok(()) } else { Err(CommandError::silent(Exit::Failure).into()) }
+    if diagnosis.is_accepted() {
+        Ok(())
+    } else {
+        Err(CommandError::silent(Exit::Failure).into())
+    }
 }
 
 fn diagnose(recorded: &Recorded, settings: &Settings, now: OffsetDateTime) -> Result<Diagnosis> {
-    let request = recorded.parts().map_err(|error| CommandError::usage(error.to_string()))?;
-    Ok(doctor::examine(&Case { settings, request: &request, now, others: &[] }))
+    let request = recorded
+        .parts()
+        .map_err(|error| CommandError::usage(error.to_string()))?;
+    Ok(doctor::examine(&Case {
+        settings,
+        request: &request,
+        now,
+        others: &[],
+    }))
 }
 
 fn read(args: &Args) -> Result<Recorded> {
@@ -119,8 +154,9 @@ fn read(args: &Args) -> Result<Recorded> {
         std::fs::File::open(&args.file).and_then(|mut file| file.read_to_end(&mut text))
     };
     read.map_err(|error| CommandError::usage(format!("{name} cannot be read: {error}")))?;
-    Recorded::read(&text)
-        .map_err(|error| CommandError::usage(format!("{name} is not a recorded request: {error}")).into())
+    Recorded::read(&text).map_err(|error| {
+        CommandError::usage(format!("{name} is not a recorded request: {error}")).into()
+    })
 }
 
 fn secret(text: &str) -> Result<Secret> {
@@ -149,12 +185,18 @@ fn verification_time(args: &Args, recorded: &Recorded) -> Result<OffsetDateTime>
 }
 
 fn show(diagnosis: &Diagnosis) -> Result<()> {
-    let colour = if diagnosis.is_accepted() { Colour::Good } else { Colour::Bad };
+    let colour = if diagnosis.is_accepted() {
+        Colour::Good
+    } else {
+        Colour::Bad
+    };
     line(&Paint::stdout().paint(colour, diagnosis.verdict))?;
     for reason in &diagnosis.reasons {
         prose(reason)?;
     }
-    let Some(response) = &diagnosis.response else { return Ok(()) };
+    let Some(response) = &diagnosis.response else {
+        return Ok(());
+    };
     line(&format!("Response: {}", response.status))?;
     for (name, value) in &response.headers {
         line(&format!("  {name}: {value}"))?;
@@ -174,7 +216,10 @@ fn as_json(diagnosis: &Diagnosis) -> Value {
 }
 
 fn response_json(response: &ChallengeResponse) -> Value {
-    let headers: Map<String, Value> =
-        response.headers.iter().map(|(name, value)| (name.clone(), Value::from(value.as_str()))).collect();
+    let headers: Map<String, Value> = response
+        .headers
+        .iter()
+        .map(|(name, value)| (name.clone(), Value::from(value.as_str())))
+        .collect();
     json!({"status": response.status, "headers": headers, "body": String::from_utf8_lossy(&response.body)})
 }

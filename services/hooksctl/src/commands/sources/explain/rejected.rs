@@ -35,7 +35,10 @@ pub async fn explain(
         json_line(&detail)?
     } else {
         show(source, &detail)?;
-        let definition = Definition::find_or_ask(config, source, Some(inspector)).await.ok().flatten();
+        let definition = Definition::find_or_ask(config, source, Some(inspector))
+            .await
+            .ok()
+            .flatten();
         if let Some(verdict) = definition.and_then(|found| verify_again(found, secret, &detail)) {
             line("")?;
             prose(&verdict)?;
@@ -52,9 +55,14 @@ async fn explain_missing(
     has_id: bool,
     error: anyhow::Error,
 ) -> anyhow::Error {
-    let Ok(sources) = inspector.sources().await else { return error };
-    let names: Vec<String> =
-        sources.iter().map(|source| printable(&source.name)).filter(|name| name != SYSTEM_SOURCE).collect();
+    let Ok(sources) = inspector.sources().await else {
+        return error;
+    };
+    let names: Vec<String> = sources
+        .iter()
+        .map(|source| printable(&source.name))
+        .filter(|name| name != SYSTEM_SOURCE)
+        .collect();
     if !names.iter().any(|name| name == source) {
         let names = names.join(", ");
         return CommandError::not_found(format!(
@@ -69,7 +77,10 @@ async fn explain_missing(
     let text = format!("{source} has rejected no request in the last day");
     CommandError::not_found(with_commands(
         &text,
-        &[("see what arrived", &format!("hooksctl events list {source}"))],
+        &[(
+            "see what arrived",
+            &format!("hooksctl events list {source}"),
+        )],
     ))
     .into()
 }
@@ -81,7 +92,14 @@ fn verify_again(
     secret: Option<Secret>,
     detail: &RejectedRequestDetail,
 ) -> Option<String> {
-    let RejectedRequestDetail { rejected, target, headers, remote_addr, body_base64, .. } = detail;
+    let RejectedRequestDetail {
+        rejected,
+        target,
+        headers,
+        remote_addr,
+        body_base64,
+        ..
+    } = detail;
     // These rejections have nothing to do with the signature.
     if matches!(rejected.status, 405 | 408 | 413 | 500 | 508)
         || rejected.verdict == "late_handshake"
@@ -102,13 +120,23 @@ fn verify_again(
         "method": rejected.method, "url": target, "headers": headers, "body_base64": body_base64,
         "remote_addr": remote_addr,
     });
-    let request = Recorded::read(record.to_string().as_bytes()).ok()?.parts().ok()?;
+    let request = Recorded::read(record.to_string().as_bytes())
+        .ok()?
+        .parts()
+        .ok()?;
     let now = rejected.at.0;
-    let is_whole =
-        request.body.len() as i64 == rejected.body_bytes && credentials(&settings.verifier).is_empty();
-    let diagnosis = doctor::examine(&Case { settings: &settings, request: &request, now, others: &[] });
+    let is_whole = request.body.len() as i64 == rejected.body_bytes
+        && credentials(&settings.verifier).is_empty();
+    let diagnosis = doctor::examine(&Case {
+        settings: &settings,
+        request: &request,
+        now,
+        others: &[],
+    });
     match diagnosis.is_accepted() {
-        true => Some(format!("With {with} it verifies. Ask the provider to send it again.")),
+        true => Some(format!(
+            "With {with} it verifies. Ask the provider to send it again."
+        )),
         false if is_whole => Some(format!("With {with} it still does not verify.")),
         false => None,
     }
@@ -117,13 +145,22 @@ fn verify_again(
 fn show(source: &str, detail: &RejectedRequestDetail) -> Result<()> {
     let (paint, rejected) = (Paint::stdout(), &detail.rejected);
     line(&paint.paint(Colour::Bad, &printable(&rejected.verdict)))?;
-    rejected.reasons.iter().try_for_each(|reason| prose(&printable(reason)))?;
+    rejected
+        .reasons
+        .iter()
+        .try_for_each(|reason| prose(&printable(reason)))?;
     line("")?;
     facts(&[
-        ("Rejected", format!("{}, with status {}", time(rejected.at), rejected.status)),
+        (
+            "Rejected",
+            format!("{}, with status {}", time(rejected.at), rejected.status),
+        ),
         ("Source", source.to_owned()),
         ("From", optional(detail.remote_addr.as_deref())),
-        ("Request", printable(&format!("{} {}", rejected.method, detail.target))),
+        (
+            "Request",
+            printable(&format!("{} {}", rejected.method, detail.target)),
+        ),
         ("Body", size(rejected.body_bytes.unsigned_abs())),
         ("Id", rejected.id.to_string()),
     ])?;

@@ -47,7 +47,10 @@ impl Form {
     /// A section is open if it has changes that are not saved.
     fn section(&self, section: &Section, fields: Markup) -> Markup {
         let is_set = section.is_filled(&self.stored);
-        let is_open = self.entered.as_ref().is_some_and(|entered| section.differs(entered, &self.stored));
+        let is_open = self
+            .entered
+            .as_ref()
+            .is_some_and(|entered| section.differs(entered, &self.stored));
         html! { details open[is_open] {
             summary data-name=[(section.fields.len() > 1).then_some(section.setting.as_str())] {
                 (section.title) @if is_set { " " span.badge { "set" } }
@@ -69,7 +72,13 @@ impl Form {
 
     /// `new-password` keeps browsers from filling in the user's own password.
     fn password(&self, name: &str, label: &str) -> Markup {
-        self.input("password", "new-password", name, label, self.secret_hint(name))
+        self.input(
+            "password",
+            "new-password",
+            name,
+            label,
+            self.secret_hint(name),
+        )
     }
 
     fn secret_hint(&self, name: &str) -> &'static str {
@@ -99,9 +108,14 @@ impl Form {
     }
 
     fn headers(&self) -> Markup {
-        let hint =
-            "One per line. Values are stored encrypted and shown as ***, which keeps the stored value.";
-        self.text("headers", "Names and values", hint, 3, "X-Api-Key: value\nAuthorization: Bearer token")
+        let hint = "One per line. Values are stored encrypted and shown as ***, which keeps the stored value.";
+        self.text(
+            "headers",
+            "Names and values",
+            hint,
+            3,
+            "X-Api-Key: value\nAuthorization: Bearer token",
+        )
     }
 
     fn basic_auth(&self) -> Markup {
@@ -112,7 +126,10 @@ impl Form {
     }
 
     fn oauth2(&self) -> Markup {
-        let (name, ways) = ("oauth2.client_auth", [("", "Authorization header"), ("body", "Request body")]);
+        let (name, ways) = (
+            "oauth2.client_auth",
+            [("", "Authorization header"), ("body", "Request body")],
+        );
         html! {
             (self.line("oauth2.token_url", "Token URL", "Tokens are requested with the client credentials grant."))
             (self.line("oauth2.client_id", "Client id", ""))
@@ -135,16 +152,19 @@ impl Form {
     }
 
     fn script(&self) -> Markup {
-        let hint =
-            "JavaScript that changes or cancels each request. Leave empty to send events as they arrived.";
+        let hint = "JavaScript that changes or cancels each request. Leave empty to send events as they arrived.";
         self.text("transform", "Script", hint, 9, EXAMPLE_SCRIPT)
     }
 }
 
 /// Such as `Headers, Transformation`.
 pub fn titles(settings: &[EncryptedSetting]) -> String {
-    let used = values::SECTIONS.iter().filter(|section| settings.contains(&section.setting));
-    used.map(|section| section.title).collect::<Vec<_>>().join(", ")
+    let used = values::SECTIONS
+        .iter()
+        .filter(|section| settings.contains(&section.setting));
+    used.map(|section| section.title)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// Asks for the secrets that [`entered`] has removed.
@@ -157,5 +177,12 @@ pub fn lost_secrets_note(form: &Pairs) -> Markup {
 /// A switch like the others, so it has no section.
 pub fn preserve_path(checked: bool) -> Markup {
     let hint = "Sends a webhook for /ingest/shop/eu?x=1 to your URL followed by /eu?x=1.";
-    check("checkbox", "preserve_path", "true", "Keep path and query", hint, checked)
+    check(
+        "checkbox",
+        "preserve_path",
+        "true",
+        "Keep path and query",
+        hint,
+        checked,
+    )
 }

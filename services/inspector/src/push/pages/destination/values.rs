@@ -31,12 +31,18 @@ pub struct Section {
     pub fields: &'static [(&'static str, Kind)],
 }
 
-pub const HEADERS: Section =
-    Section { setting: EncryptedSetting::Headers, title: "Headers", fields: &[("headers", Kind::Headers)] };
+pub const HEADERS: Section = Section {
+    setting: EncryptedSetting::Headers,
+    title: "Headers",
+    fields: &[("headers", Kind::Headers)],
+};
 pub const BASIC_AUTH: Section = Section {
     setting: EncryptedSetting::BasicAuth,
     title: "Basic authentication",
-    fields: &[("basic_auth.username", Kind::Text), ("basic_auth.password", Kind::Secret)],
+    fields: &[
+        ("basic_auth.username", Kind::Text),
+        ("basic_auth.password", Kind::Secret),
+    ],
 };
 pub const OAUTH2: Section = Section {
     setting: EncryptedSetting::OAuth2,
@@ -53,7 +59,11 @@ pub const OAUTH2: Section = Section {
 pub const TLS: Section = Section {
     setting: EncryptedSetting::Tls,
     title: "TLS certificates",
-    fields: &[("tls.ca", Kind::Certificate), ("tls.cert", Kind::Certificate), ("tls.key", Kind::Secret)],
+    fields: &[
+        ("tls.ca", Kind::Certificate),
+        ("tls.cert", Kind::Certificate),
+        ("tls.key", Kind::Secret),
+    ],
 };
 pub const TRANSFORM: Section = Section {
     setting: EncryptedSetting::Transform,
@@ -73,12 +83,15 @@ impl Section {
     }
 
     pub fn is_filled(&self, form: &Pairs) -> bool {
-        self.fields.iter().any(|(name, _)| !text(form, name).trim().is_empty())
+        self.fields
+            .iter()
+            .any(|(name, _)| !text(form, name).trim().is_empty())
     }
 
     /// Fields that the form lacks count as unchanged.
     pub fn differs(&self, form: &Pairs, stored: &Pairs) -> bool {
-        let differs = |name: &str| form.raw(name).is_some() && text(form, name) != text(stored, name);
+        let differs =
+            |name: &str| form.raw(name).is_some() && text(form, name) != text(stored, name);
         form.has(&self.remove_field()) || self.fields.iter().any(|(name, _)| differs(name))
     }
 
@@ -90,7 +103,9 @@ impl Section {
         let mut members = Map::new();
         for (name, kind) in self.fields {
             let text = text(form, name);
-            let Some((_, member)) = name.split_once('.') else { return kind.read(name, &text) };
+            let Some((_, member)) = name.split_once('.') else {
+                return kind.read(name, &text);
+            };
             // Some services take an API key as the username, and an empty password.
             if !text.is_empty() || self.setting == EncryptedSetting::BasicAuth {
                 members.insert(member.to_owned(), kind.read(name, &text)?);
@@ -117,9 +132,10 @@ impl Kind {
         let separator = if self == Kind::Headers { ": " } else { "=" };
         match value {
             Value::Array(words) => words.iter().map(plain).collect::<Vec<_>>().join(" "),
-            Value::Object(members) => {
-                members.iter().map(|(name, value)| format!("{name}{separator}{}\n", plain(value))).collect()
-            }
+            Value::Object(members) => members
+                .iter()
+                .map(|(name, value)| format!("{name}{separator}{}\n", plain(value)))
+                .collect(),
             _ => plain(value),
         }
     }
@@ -129,8 +145,14 @@ impl Kind {
             Kind::Secret if text.trim() != MASK => String::new(),
             Kind::Certificate if text.contains("PRIVATE KEY") => String::new(),
             Kind::Url => without_user(text),
-            Kind::Headers => text.split_inclusive('\n').map(|line| without_value(line, ": ")).collect(),
-            Kind::Parameters => text.split_inclusive('\n').map(|line| without_value(line, "=")).collect(),
+            Kind::Headers => text
+                .split_inclusive('\n')
+                .map(|line| without_value(line, ": "))
+                .collect(),
+            Kind::Parameters => text
+                .split_inclusive('\n')
+                .map(|line| without_value(line, "="))
+                .collect(),
             Kind::Text | Kind::Words | Kind::Secret | Kind::Certificate => text.to_owned(),
         }
     }
@@ -139,12 +161,20 @@ impl Kind {
 /// Errors name the line, because a line in the wrong form may be a secret.
 fn read_lines(field: &str, text: &str, separator: char, form: &str) -> Result<Value, Error> {
     let mut members = Map::new();
-    for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
-        let pair = line.split_once(separator).filter(|(_, value)| !value.trim().is_empty());
+    for (number, line) in (1..)
+        .zip(text.lines())
+        .filter(|(_, line)| !line.trim().is_empty())
+    {
+        let pair = line
+            .split_once(separator)
+            .filter(|(_, value)| !value.trim().is_empty());
         let (name, value) = pair.ok_or_else(|| {
             Error::invalid_field(field, format!("line {number} must have the form `{form}`"))
         })?;
-        if members.insert(name.trim().to_owned(), value.trim().into()).is_some() {
+        if members
+            .insert(name.trim().to_owned(), value.trim().into())
+            .is_some()
+        {
             return Err(Error::invalid_field(
                 field,
                 format!("line {number} repeats a name; remove one of the two"),
@@ -158,7 +188,9 @@ fn read_lines(field: &str, text: &str, separator: char, form: &str) -> Result<Va
 fn without_value(line: &str, separator: &str) -> String {
     let is_name = |name: &str| name.trim().chars().all(|c| c.is_ascii_graphic());
     match line.split_once(separator.trim_end()) {
-        Some((name, value)) if is_name(name) && ["", MASK].contains(&value.trim()) => line.to_owned(),
+        Some((name, value)) if is_name(name) && ["", MASK].contains(&value.trim()) => {
+            line.to_owned()
+        }
         Some((name, _)) if is_name(name) => format!("{name}{separator}\n"),
         _ => "\n".to_owned(),
     }
@@ -167,13 +199,18 @@ fn without_value(line: &str, separator: &str) -> String {
 /// A URL as it was typed, but without `user:password@`.
 pub fn without_user(url: &str) -> String {
     let start = url.find("://").map_or(0, |at| at + "://".len());
-    let authority = url[start..].split(['/', '?', '#']).next().unwrap_or_default();
+    let authority = url[start..]
+        .split(['/', '?', '#'])
+        .next()
+        .unwrap_or_default();
     let host = authority.rfind('@').map_or(start, |at| start + at + 1);
     format!("{}{}", &url[..start], &url[host..])
 }
 
 fn all_fields() -> impl Iterator<Item = (&'static str, Kind)> {
-    SECTIONS.into_iter().flat_map(|section| section.fields.iter().copied())
+    SECTIONS
+        .into_iter()
+        .flat_map(|section| section.fields.iter().copied())
 }
 
 /// The fields for the settings of a subscription.
@@ -196,13 +233,18 @@ pub fn stored(settings: &Settings) -> Pairs {
 pub fn entered(form: &Pairs) -> Pairs {
     let fields = all_fields().map(|(name, kind)| (name.to_owned(), kind));
     let switches = SECTIONS.map(|section| (section.remove_field(), Kind::Text));
-    let sent = fields.chain(switches).filter(|(name, _)| form.raw(name).is_some());
-    sent.map(|(name, kind)| (name.clone(), kind.without_secrets(&text(form, &name)))).collect()
+    let sent = fields
+        .chain(switches)
+        .filter(|(name, _)| form.raw(name).is_some());
+    sent.map(|(name, kind)| (name.clone(), kind.without_secrets(&text(form, &name))))
+        .collect()
 }
 
 /// Whether [`entered`] removes anything.
 pub fn has_secrets(form: &Pairs) -> bool {
-    all_fields().any(|(name, kind)| kind.without_secrets(&text(form, name)).trim() != text(form, name).trim())
+    all_fields().any(|(name, kind)| {
+        kind.without_secrets(&text(form, name)).trim() != text(form, name).trim()
+    })
 }
 
 /// The settings that a form changes, as the API takes them.
@@ -210,6 +252,10 @@ pub fn has_secrets(form: &Pairs) -> bool {
 /// # Errors
 /// [`Error::Invalid`] for a line of headers or parameters that cannot be read.
 pub fn changes(form: &Pairs, stored: &Pairs) -> Result<Map<String, Value>, Error> {
-    let changed = SECTIONS.into_iter().filter(|section| section.differs(form, stored));
-    changed.map(|section| Ok((section.setting.to_string(), section.read(form)?))).collect()
+    let changed = SECTIONS
+        .into_iter()
+        .filter(|section| section.differs(form, stored));
+    changed
+        .map(|section| Ok((section.setting.to_string(), section.read(form)?)))
+        .collect()
 }
