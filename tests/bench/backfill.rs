@@ -4,7 +4,7 @@
 use crate::listener::Listeners;
 use crate::load;
 use crate::options::Options;
-use crate::relay::{Relay, stop};
+use crate::relay::{Testbed, stop};
 use crate::report::{Report, counted};
 use futures_util::{StreamExt, pin_mut};
 use std::slice;
@@ -12,7 +12,7 @@ use std::slice;
 const EVENTS: usize = 1_000_000;
 
 pub async fn run(options: &Options) {
-    let relays = Relay::per_build(options).await;
+    let relays = Testbed::per_build(options).await;
     let events = options.events.unwrap_or(EVENTS);
     for relay in relays.values() {
         relay.store("s0", events, &load::body(1)).await;

@@ -5,7 +5,7 @@ use crate::listener::Listeners;
 use crate::load;
 use crate::meter::Meter;
 use crate::options::{Options, Side};
-use crate::relay::{Relay, start_each, stop};
+use crate::relay::{Testbed, start_each, stop};
 use crate::report::{Report, Values, counted};
 use crate::tail_latency::percentiles;
 use hooks_core::server::raise_descriptors;
@@ -24,7 +24,7 @@ enum Events {
 }
 
 pub async fn run(options: &Options) {
-    let relays = Relay::per_build(options).await;
+    let relays = Testbed::per_build(options).await;
     let ingests = start_each(&relays, "hooks-ingest").await;
     let messages = options.events.unwrap_or(MESSAGES);
     // Each listener takes two file descriptors of hooks-subscribe.

@@ -4,7 +4,7 @@
 use crate::load;
 use crate::options::Options;
 use crate::push::{drain, subscribe};
-use crate::relay::{Relay, stop};
+use crate::relay::{Testbed, stop};
 use crate::report::{Report, Values, counted};
 use hooks_testkit::pg::{self, Cluster};
 use std::slice;
@@ -29,12 +29,12 @@ const DELIVER: &str = "
     select id, 1, gen_random_uuid(), now(), 5, 'succeeded', 200, 'http://127.0.0.1/', 'worker', false from deliveries;";
 
 struct LoadedRelay {
-    relay: Relay,
+    relay: Testbed,
     received: Arc<AtomicUsize>,
 }
 
 async fn load_relay(cluster: &Cluster, events: usize) -> LoadedRelay {
-    let relay = Relay::on(cluster, "").await;
+    let relay = Testbed::on(cluster, "").await;
     let received = subscribe(&relay).await;
     relay.store("s0", events, b"{}").await;
     relay
@@ -126,7 +126,7 @@ pub async fn run(options: &Options) {
     report.finish();
 }
 
-async fn ingest(relay: &Relay, events: usize) -> Values {
+async fn ingest(relay: &Testbed, events: usize) -> Values {
     let ingest = relay.start("hooks-ingest").await;
     let address = ingest.address().await;
     let meter = relay.meter(&[("ingest", slice::from_ref(&ingest))]).await;

@@ -4,7 +4,7 @@
 use crate::cpu;
 use crate::ingest::{FULL, accepted};
 use crate::options::Options;
-use crate::relay::{Relay, postmaster, start_each, stop};
+use crate::relay::{Testbed, postmaster, start_each, stop};
 use crate::report::Report;
 use hooks_testkit::until;
 use std::slice;
@@ -18,7 +18,7 @@ const SERVICES: [&str; 4] = [
 ];
 
 pub async fn run(options: &Options) {
-    let relays = Relay::per_build(options).await;
+    let relays = Testbed::per_build(options).await;
     let relay = &relays[""];
     let mut report = Report::new(options);
     let postmaster = postmaster(&relay.client).await;

@@ -6,7 +6,7 @@
 
 use crate::load;
 use crate::options::{Options, Side};
-use crate::relay::{Relay, SOURCES, stop};
+use crate::relay::{SOURCES, Testbed, stop};
 use crate::report::{Report, Values, counted};
 use hooks_testkit::until;
 use std::fmt;
@@ -85,7 +85,7 @@ impl fmt::Display for Shape {
 }
 
 pub async fn run(options: &Options) {
-    let relays = Relay::per_build(options).await;
+    let relays = Testbed::per_build(options).await;
     let (relay, seconds) = (&relays[""], options.seconds);
     let mut report = Report::new(options);
     for shape in SHAPES {
@@ -103,8 +103,9 @@ pub async fn run(options: &Options) {
             .await;
     }
     // On a new database each time, so that no round inherits unindexed events.
-    let measure =
-        async |folder: &String| with_all_services(&Relay::from_build(folder).await, seconds).await;
+    let measure = async |folder: &String| {
+        with_all_services(&Testbed::from_build(folder).await, seconds).await
+    };
     report
         .compare("64 connections, all services", &options.builds(), measure)
         .await;
@@ -149,7 +150,7 @@ pub async fn run(options: &Options) {
     report.finish();
 }
 
-pub async fn with_ingest(relay: &Relay, shape: Shape, seconds: Duration) -> Values {
+pub async fn with_ingest(relay: &Testbed, shape: Shape, seconds: Duration) -> Values {
     let (mut services, mut addresses) = (Vec::new(), Vec::new());
     for _ in 0..shape.processes {
         let service = relay.start("hooks-ingest").await;
@@ -167,7 +168,7 @@ pub async fn with_ingest(relay: &Relay, shape: Shape, seconds: Duration) -> Valu
 }
 
 /// The other services have no listener, subscription or open page, so this shows what their background work costs.
-async fn with_all_services(relay: &Relay, seconds: Duration) -> Values {
+async fn with_all_services(relay: &Testbed, seconds: Duration) -> Values {
     let mut services = Vec::new();
     for name in ["ingest", "subscribe", "push-worker", "inspector"] {
         services.push((name, relay.start(&format!("hooks-{name}")).await));
@@ -224,7 +225,7 @@ pub async fn offered(addresses: &[SocketAddr], shape: Shape, seconds: Duration) 
 }
 
 /// Inserts batches without ingest.
-async fn without(relay: &Relay, sequence: &mut i64, batch: i64, seconds: Duration) -> Values {
+async fn without(relay: &Testbed, sequence: &mut i64, batch: i64, seconds: Duration) -> Values {
     let statement = relay
         .client
         .prepare(INSERT)
@@ -262,7 +263,7 @@ async fn without(relay: &Relay, sequence: &mut i64, batch: i64, seconds: Duratio
 }
 
 /// Checks that the sequence numbers of every source have no gaps.
-async fn check(relay: &Relay) {
+async fn check(relay: &Testbed) {
     let sql = "select count(*) as stored, count(distinct (source, sequence)) as numbers, \
         (select coalesce(sum(last_sequence), 0)::bigint from source_heads) as heads from events where source <> 'baseline'";
     let row = relay.database.query_one(sql, &[]).await;

@@ -1,7 +1,7 @@
 //! Sends signed webhooks of 1.5 KB, to the relay or to another server that accepts them.
 
 use crate::ingest::Shape;
-use crate::relay::ADMIN;
+use hooks_testkit::relay::ADMIN;
 use hooks_testkit::sign;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -7,12 +7,13 @@
 use crate::ingest::{FULL, accepted};
 use crate::load;
 use crate::options::Options;
-use crate::relay::{ADMIN, Relay, SOURCES, stop};
+use crate::relay::{SOURCES, Testbed, stop};
 use crate::report::{Report, Values, counted, median};
 use futures_util::{StreamExt, stream};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::process::Service;
+use hooks_testkit::relay::ADMIN;
 use hooks_testkit::until;
 use serde_json::{Value, json};
 use std::net::SocketAddr;
@@ -37,17 +38,17 @@ pub async fn run(options: &Options) {
         MANAGED
     };
     let mut report = Report::new(options);
-    let managed = Relay {
+    let managed = Testbed {
         config: ConfigFile::write("sources: {}\n"),
-        ..Relay::new().await
+        ..Testbed::new().await
     };
     create(&managed, count).await;
     let sides = [
         ("with".to_owned(), (managed, count)),
-        ("without".to_owned(), (Relay::new().await, 0)),
+        ("without".to_owned(), (Testbed::new().await, 0)),
     ];
     let mut changes = 0;
-    let side = async |(relay, count): &(Relay, usize)| {
+    let side = async |(relay, count): &(Testbed, usize)| {
         measure(relay, *count, &mut changes, options.seconds).await
     };
     report
@@ -61,7 +62,7 @@ pub async fn run(options: &Options) {
 }
 
 /// Creates the sources `s0`, `s1`, … through the API.
-async fn create(relay: &Relay, count: usize) {
+async fn create(relay: &Testbed, count: usize) {
     let inspector = relay.start("hooks-inspector").await;
     let address = inspector.address().await;
     let create = async |n| {
@@ -75,7 +76,12 @@ async fn create(relay: &Relay, count: usize) {
 }
 
 /// Runs the load for `seconds`. `changes` counts the changes of all rounds.
-async fn measure(relay: &Relay, managed: usize, changes: &mut usize, seconds: Duration) -> Values {
+async fn measure(
+    relay: &Testbed,
+    managed: usize,
+    changes: &mut usize,
+    seconds: Duration,
+) -> Values {
     let ingest = [relay.start("hooks-ingest").await];
     let inspector = [relay.start("hooks-inspector").await];
     let subscribe = [relay.start("hooks-subscribe").await];

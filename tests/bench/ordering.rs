@@ -2,7 +2,7 @@
 //! defaults, and every measurement has a new database.
 
 use crate::options::Options;
-use crate::relay::{Relay, stop};
+use crate::relay::{Testbed, stop};
 use crate::report::{Report, Values};
 use crate::{load, receiver};
 use std::sync::Arc;
@@ -37,7 +37,7 @@ pub async fn run(options: &Options) {
 }
 
 async fn measure(settings: &[&str], options: &Options) -> Values {
-    let (relay, received) = (Relay::new().await, Arc::new(AtomicU32::new(0)));
+    let (relay, received) = (Testbed::new().await, Arc::new(AtomicU32::new(0)));
     let count = received.clone();
     let receiver = receiver::start(move |_| {
         count.fetch_add(1, Ordering::Relaxed);

@@ -4,7 +4,7 @@
 use crate::load;
 use crate::options::Options;
 use crate::receiver::{self, header};
-use crate::relay::{Relay, postmaster, stop};
+use crate::relay::{Testbed, postmaster, stop};
 use crate::report::{Report, Values};
 use crate::tail_latency::{latencies, until_arrived};
 use futures_util::future::join_all;
@@ -28,9 +28,9 @@ pub async fn run(options: &Options) {
          s0: {{verifier: standard_webhooks, secret: \"{}\"}}\npush: {{allow_destinations: [loopback]}}\n",
         load::SECRET
     ));
-    let relay = Relay {
+    let relay = Testbed {
         config,
-        ..Relay::new().await
+        ..Testbed::new().await
     };
     let tables = "create table orders (id bigserial primary key, item text);
         create table plain (id bigserial primary key, source text, type text, data jsonb, key text)";
@@ -113,7 +113,7 @@ async fn commits(client: Client, seconds: Duration) -> UnboundedReceiver<(String
 }
 
 /// Runs transactions of an order and another statement.
-async fn transactions(relay: &Relay, sql: &str, seconds: Duration) -> Values {
+async fn transactions(relay: &Testbed, sql: &str, seconds: Duration) -> Values {
     let clients = join_all((0..CLIENTS).map(|_| relay.database.client())).await;
     let server = postmaster(&relay.client).await;
     let meter =

@@ -4,7 +4,7 @@
 use crate::load;
 use crate::options::Options;
 use crate::receiver;
-use crate::relay::{Relay, stop};
+use crate::relay::{Testbed, stop};
 use crate::report::{Report, Values, counted};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::until;
@@ -23,7 +23,7 @@ const SCRIPT: &str = "function handler(webhook) {
 pub async fn run(options: &Options) {
     let mut sides = Vec::new();
     for (name, folder) in options.builds() {
-        let relay = Relay::from_build(&folder).await;
+        let relay = Testbed::from_build(&folder).await;
         sides.push((name, (subscribe(&relay).await, relay)));
     }
     let backlog = options.events.unwrap_or(BACKLOG);
@@ -51,8 +51,8 @@ pub async fn run(options: &Options) {
 }
 
 /// Measures one worker of this build with a script, beside `plain`, which has none.
-async fn compare_script(report: &mut Report, plain: (Arc<AtomicUsize>, Relay), backlog: usize) {
-    let relay = Relay::new().await;
+async fn compare_script(report: &mut Report, plain: (Arc<AtomicUsize>, Testbed), backlog: usize) {
+    let relay = Testbed::new().await;
     let received = subscribe(&relay).await;
     let folder = ConfigFile::write("");
     let script = folder.add_file("script.js", SCRIPT);
@@ -79,7 +79,7 @@ async fn compare_script(report: &mut Report, plain: (Arc<AtomicUsize>, Relay), b
 }
 
 /// Measures from the first webhook until the receiver has the last one.
-async fn live(relay: &Relay, events: usize, received: &AtomicUsize) -> Values {
+async fn live(relay: &Testbed, events: usize, received: &AtomicUsize) -> Values {
     let ingest = [relay.start("hooks-ingest").await];
     let worker = [relay.start("hooks-push-worker").await];
     relay
@@ -102,7 +102,7 @@ async fn live(relay: &Relay, events: usize, received: &AtomicUsize) -> Values {
 }
 
 /// Subscribes a receiver that responds at once to the source `s0`. Returns the number of its requests.
-pub async fn subscribe(relay: &Relay) -> Arc<AtomicUsize> {
+pub async fn subscribe(relay: &Testbed) -> Arc<AtomicUsize> {
     let received = Arc::new(AtomicUsize::new(0));
     let count = received.clone();
     let receiver = receiver::start(move |_| {
@@ -117,7 +117,7 @@ pub async fn subscribe(relay: &Relay) -> Arc<AtomicUsize> {
 
 /// Stores events, and measures until they are delivered and recorded.
 pub async fn drain(
-    relay: &Relay,
+    relay: &Testbed,
     build: &str,
     workers: usize,
     backlog: usize,

@@ -5,7 +5,7 @@
 use crate::ingest::{ONE_SOURCE, accepted};
 use crate::options::Options;
 use crate::receiver;
-use crate::relay::{Relay, stop};
+use crate::relay::{Testbed, stop};
 use crate::report::{Report, counted};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::until;
@@ -19,7 +19,7 @@ const MATCHING: &str = "select count(*) from events
     where sequence > $1 and convert_from(body, 'UTF8')::jsonb->'data'->>'id' ~ '[0-9]{3}07$'";
 
 pub async fn run(options: &Options) {
-    let relay = Relay::new().await;
+    let relay = Testbed::new().await;
     let receiver = receiver::start(|_| Duration::ZERO).await;
     let subscription = |number: usize| {
         let filter = format!("data.id$={:05}", number * 100 + 7);

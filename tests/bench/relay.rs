@@ -2,10 +2,13 @@
 
 use crate::meter::Meter;
 use crate::{cpu, distance, load};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::pg::{Cluster, Options};
 use hooks_testkit::process::{Launch, Service, Signal, run};
+use hooks_testkit::relay::{ADMIN, KEYS};
 use sha2::{Digest, Sha256};
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -13,34 +16,13 @@ use std::time::Duration;
 use tokio::sync::OnceCell;
 use tokio_postgres::Client;
 
-/// Push-workers need keys for the secrets of subscriptions.
-pub const KEYS: (&str, &str) = (
-    "HOOKS_SECRET_KEYS",
-    "k1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=",
-);
 /// Of a listener of the source `s0`.
 pub const LISTENER: &str = "hk_benchmark-benchmark-benchmark-benchmark-00";
-/// Of an administrator.
-pub const ADMIN: &str = "hk_benchmark-benchmark-benchmark-benchmark-01";
 /// The sources are called `s0` to `s7`.
 pub const SOURCES: usize = 8;
-const START: Duration = Duration::from_secs(30);
-
-/// Stores the events $2 of the source $1, all with the body $3.
-const STORE: &str = "with head as (
-        insert into source_heads as h (source, last_sequence, last_received_at) values ($1, $2, now())
-        on conflict (source) do update set last_sequence = h.last_sequence + $2, last_received_at = now()
-        returning last_sequence - $2 as before),
-    day as (
-        insert into event_days (source, day, first_sequence)
-        select $1, (now() at time zone 'UTC')::date, before + 1 from head on conflict do nothing)
-    insert into events (source, sequence, received_at, event_id, dedupe_key, method, target, headers, exact, body, body_sha256)
-    select $1, before + n, now(), 'evt_' || $1 || lpad((before + n)::text, 24, '0'), sha256(int8send(before + n)), 'POST',
-        convert_to('/ingest/' || $1, 'UTF8'), convert_to('Content-Type:application/json' || E'\\n', 'UTF8'), true, $3, sha256($3)
-    from head, generate_series(1, $2) n";
 
 #[derive(Debug)]
-pub struct Relay {
+pub struct Testbed {
     pub database: TestDb,
     pub client: Client,
     pub config: ConfigFile,
@@ -50,7 +32,7 @@ pub struct Relay {
     pub ports: (u16, u16),
 }
 
-impl Relay {
+impl Testbed {
     /// Creates a database without events, and the tokens.
     pub async fn new() -> Self {
         Self::from_build("").await
@@ -89,13 +71,8 @@ impl Relay {
         run(&format!("{folder}hooksctl"), &["migrate"], &env, b"")
             .await
             .expect_success();
-        for (token, kind, scope) in [(LISTENER, "listener", "s0"), (ADMIN, "pat", "admin")] {
-            let sql = "insert into tokens (id, name, kind, scopes, secret_hash) values ($1, $2, $2, array[$3], $4)";
-            let hash = Sha256::digest(token.as_bytes()).to_vec();
-            database
-                .execute(sql, &[&uuid::Uuid::new_v4(), &kind, &scope, &hash])
-                .await;
-        }
+        database.add_token(LISTENER, "listener", &["s0"]).await;
+        database.add_token(ADMIN, "pat", &["admin"]).await;
         let ports = (cluster.port(), cluster.port());
         Self {
             client: database.client().await,
@@ -141,10 +118,11 @@ impl Relay {
 
     /// Stores events without ingest.
     pub async fn store(&self, source: &str, events: usize, body: &[u8]) {
-        self.client
-            .execute(STORE, &[&source, &(events as i64), &body])
-            .await
-            .expect("stored events");
+        let event = NewEvent {
+            body: body.to_vec(),
+            ..NewEvent::of(source)
+        };
+        self.database.append_copies(&event, events as i64).await;
     }
 
     /// Creates a push subscription to all events of a source, as operators do.
@@ -176,8 +154,11 @@ impl Relay {
     }
 }
 
-/// Starts `binary` for each relay of [`Relay::per_build`].
-pub async fn start_each(relays: &HashMap<String, Relay>, binary: &str) -> HashMap<String, Service> {
+/// Starts `binary` for each relay of [`Testbed::per_build`].
+pub async fn start_each(
+    relays: &HashMap<String, Testbed>,
+    binary: &str,
+) -> HashMap<String, Service> {
     let mut services = HashMap::new();
     for (folder, relay) in relays {
         services.insert(folder.clone(), relay.start(binary).await);
@@ -216,13 +197,13 @@ async fn launch(binary: &str, (name, url): (String, String), config: &ConfigFile
     let launch = Launch::service(binary)
         .config(config.path())
         .env(name, url)
-        .env(KEYS.0, KEYS.1);
-    launch.start_ready(START).await
+        .env("HOOKS_SECRET_KEYS", KEYS);
+    launch.start_ready(TIMEOUT).await
 }
 
 pub async fn stop(service: &Service) {
     service.signal(Signal::Term);
-    service.wait_exit(Duration::from_secs(60)).await;
+    service.wait_exit(TIMEOUT).await;
 }
 
 /// The postmaster's pid: the parent of any backend.

@@ -3,10 +3,12 @@
 //! uncompressed bodies. The benchmark also prints how fast the inspector indexes these events.
 
 use crate::options::Options;
-use crate::relay::{ADMIN, Relay, stop};
+use crate::relay::{Testbed, stop};
 use crate::report::{Report, counted};
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::http::get;
 use hooks_testkit::process::Service;
+use hooks_testkit::relay::ADMIN;
 use hooks_testkit::until;
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
@@ -22,18 +24,9 @@ const OBJECTS: usize = 11;
 /// The number of accounts that the events refer to.
 const ACCOUNTS: usize = 5_000;
 
-/// Stores the bodies $2 as the events of `s0` after sequence $1. They all have the time of the source's head.
-const STORE: &str = "with head as (
-        update source_heads set last_sequence = $1::bigint + cardinality($2::bytea[]) where source = 's0'
-        returning last_received_at)
-    insert into events (source, sequence, received_at, event_id, dedupe_key, method, target, headers, exact, body, body_sha256)
-    select 's0', $1 + n, last_received_at, 'evt_' || lpad(($1 + n)::text, 26, '0'), sha256(int8send($1 + n)), 'POST',
-        '/ingest/s0', convert_to('Content-Type:application/json' || E'\\n', 'UTF8'), true, body, sha256(body)
-    from head, unnest($2) with ordinality as given (body, n)";
-
 pub async fn run(options: &Options) {
     let events = options.events.unwrap_or(EVENTS);
-    let relay = Relay::new().await;
+    let relay = Testbed::new().await;
     let body_bytes = store(&relay, events).await;
     let mut report = Report::new(options);
     let name = format!(
@@ -112,18 +105,15 @@ fn body(number: usize) -> Vec<u8> {
 }
 
 /// Returns the size of all bodies, in bytes.
-async fn store(relay: &Relay, events: usize) -> f64 {
-    // Creates the source and its day.
-    relay.store("s0", 0, b"").await;
+async fn store(relay: &Testbed, events: usize) -> f64 {
     let mut bytes = 0;
     for first in (0..events).step_by(BATCH) {
         let bodies: Vec<Vec<u8>> = (first..events.min(first + BATCH)).map(body).collect();
         bytes += bodies.iter().map(Vec::len).sum::<usize>();
         relay
-            .client
-            .execute(STORE, &[&(first as i64), &bodies])
-            .await
-            .expect("stored events");
+            .database
+            .append_bodies(&NewEvent::of("s0"), &bodies)
+            .await;
     }
     relay
         .client
@@ -134,7 +124,7 @@ async fn store(relay: &Relay, events: usize) -> f64 {
 }
 
 /// Waits until all events are indexed. Returns the rate, including the indexer's pauses, and the cost per event.
-async fn index(relay: &Relay, inspector: &Service, events: usize) -> Vec<(String, f64)> {
+async fn index(relay: &Testbed, inspector: &Service, events: usize) -> Vec<(String, f64)> {
     let meter = relay
         .meter(&[("inspector", slice::from_ref(inspector))])
         .await;

@@ -9,11 +9,9 @@ use crate::relay::{config, postmaster, start, stop};
 use crate::report::Report;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{self, Cluster};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub async fn run(options: &Options) {
     let (rounds, seconds) = (options.rounds.max(1), options.seconds);

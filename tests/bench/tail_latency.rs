@@ -5,9 +5,10 @@ use crate::listener;
 use crate::load;
 use crate::meter::Meter;
 use crate::options::{Options, Side};
-use crate::relay::{Relay, start_each, stop};
+use crate::relay::{Testbed, start_each, stop};
 use crate::report::{Report, Values, percentile};
 use futures_util::future::poll_fn;
+use hooks_testkit::TIMEOUT;
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::slice;
@@ -16,11 +17,9 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio_postgres::{AsyncMessage, NoTls};
 
 const PER_SECOND: u32 = 200;
-/// How long to wait for an event.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub async fn run(options: &Options) {
-    let relays = Relay::per_build(options).await;
+    let relays = Testbed::per_build(options).await;
     let ingests = start_each(&relays, "hooks-ingest").await;
     let mut report = Report::new(options);
     let measure = async |side: &Option<Side>| match side {

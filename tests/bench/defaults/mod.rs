@@ -6,7 +6,7 @@ mod subscriptions;
 use crate::ingest::{self, SIXTEEN_CONNECTIONS};
 use crate::options::Options;
 use crate::receiver;
-use crate::relay::{Relay, stop};
+use crate::relay::{Testbed, stop};
 use crate::report::{Report, Values, counted};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -39,7 +39,7 @@ pub async fn run(options: &Options) {
         divisor: if options.rounds == 0 { 20 } else { 1 },
     };
     let (mut report, builds) = (Report::new(options), options.builds());
-    let new = async |folder: &String| Relay::from_build(folder).await;
+    let new = async |folder: &String| Testbed::from_build(folder).await;
     let far = async |folder: &String| new(folder).await.at_distance(DATABASE_DELAY);
     for (name, behaviour) in receivers::STEADY {
         report
@@ -103,7 +103,7 @@ pub async fn run(options: &Options) {
 }
 
 /// Ingest runs at 16 connections, and the receiver responds at once. Measures from the third second on.
-async fn live(relay: &Relay, size: Size) -> Values {
+async fn live(relay: &Testbed, size: Size) -> Values {
     let received = Arc::new(AtomicUsize::new(0));
     let count = received.clone();
     let receiver = receiver::start(move |_| {

@@ -3,7 +3,7 @@
 use super::Size;
 use crate::load;
 use crate::receiver::{self, header};
-use crate::relay::{Relay, stop};
+use crate::relay::{Testbed, stop};
 use crate::report::{Values, median};
 use hooks_testkit::port;
 use parking_lot::Mutex;
@@ -56,7 +56,7 @@ fn rate_limited() -> Behaviour {
 }
 
 /// Delivers an endless backlog. Measures from the fifth second on.
-pub async fn steady(relay: &Relay, behaviour: Behaviour, size: Size) -> Values {
+pub async fn steady(relay: &Testbed, behaviour: Behaviour, size: Size) -> Values {
     let state = Arc::new(Mutex::new((behaviour, Vec::new())));
     let shared = state.clone();
     let address = receiver::start_at(0, move |_| {
@@ -138,7 +138,7 @@ pub const BURSTS: [(&str, Burst); 3] = [
 ];
 
 /// Measures until all good events have arrived, for at most 20 seconds.
-pub async fn burst(relay: &Relay, burst: Burst, size: Size) -> Values {
+pub async fn burst(relay: &Testbed, burst: Burst, size: Size) -> Values {
     let (events, port) = (size.count(burst.events), port::free());
     relay
         .subscribe("sink", "s0", SocketAddr::from(([127, 0, 0, 1], port)), &[])

@@ -1,7 +1,7 @@
 //! Single events, and many subscriptions.
 
 use super::Size;
-use crate::relay::{Relay, stop};
+use crate::relay::{Testbed, stop};
 use crate::report::{Values, median};
 use crate::tail_latency::percentiles;
 use crate::{load, receiver};
@@ -21,7 +21,7 @@ const OTHERS: &str = "with made as (
     select 'dlv_' || id, id, 's1', 1, now(), 'pending', 1, 1, now() + interval '1 hour' from made where $2";
 
 /// The time from sending a webhook to its request at the receiver, beside `others` subscriptions of another source.
-pub async fn latency(relay: &Relay, others: usize, are_waiting: bool, size: Size) -> Values {
+pub async fn latency(relay: &Testbed, others: usize, are_waiting: bool, size: Size) -> Values {
     let (address, mut arrivals) = timing_receiver().await;
     relay.subscribe("sink", "s0", address, &[]).await;
     relay.store("s1", 1, b"{}").await;
@@ -60,7 +60,7 @@ pub async fn latency(relay: &Relay, others: usize, are_waiting: bool, size: Size
 }
 
 /// The time from sending a webhook until all subscriptions have sent it. They have the same host.
-pub async fn fan_out(relay: &Relay, subscriptions: usize) -> Values {
+pub async fn fan_out(relay: &Testbed, subscriptions: usize) -> Values {
     let (address, mut arrivals) = timing_receiver().await;
     let all: String = (0..subscriptions)
         .map(|n| format!("    f{n}: {{source: s0, url: 'http://{address}/{n}'}}\n"))

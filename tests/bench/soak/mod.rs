@@ -16,10 +16,11 @@ use crate::options::Options;
 use crate::report::short;
 use event::{BILLING, SHOP, secret};
 use hooks_testkit::pg::StopMode;
+use hooks_testkit::relay::Program;
 use ledger::{Ledger, Run};
 use plan::{Plan, Step};
 use provider::Provider;
-use relay::{Program, Relay};
+use relay::Deployment;
 use samples::{Measure, Samples};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
@@ -51,7 +52,12 @@ pub async fn run(options: &Options) -> ExitCode {
         "\n# soak\n\n{} events in {} min",
         plan.events, options.minutes
     );
-    let soak = Soak::start(plan, options.out.clone(), Relay::start(&plan, logs).await).await;
+    let soak = Soak::start(
+        plan,
+        options.out.clone(),
+        Deployment::start(&plan, logs).await,
+    )
+    .await;
     let mut samples = Samples::default();
     tokio::select! {
         () = soak.load() => {}
@@ -68,7 +74,7 @@ pub async fn run(options: &Options) -> ExitCode {
 
 struct Soak {
     run: Arc<Run>,
-    relay: Relay,
+    relay: Deployment,
     subscriptions: Vec<Arc<Subscription>>,
     /// Those of the listeners and of the subscriptions.
     ledgers: Vec<Arc<Ledger>>,
@@ -77,7 +83,7 @@ struct Soak {
 }
 
 impl Soak {
-    async fn start(plan: Plan, out: PathBuf, relay: Relay) -> Self {
+    async fn start(plan: Plan, out: PathBuf, relay: Deployment) -> Self {
         let run = Arc::new(Run::new(plan));
         let subscriptions = subscriptions::create(&run, &relay).await;
         let token = relay

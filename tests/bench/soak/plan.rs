@@ -1,7 +1,7 @@
 //! The schedule of a run. Times are multiples of a unit, which is a minute in a full run and less in a shorter one.
 
-use super::relay::Program;
 use crate::options::Options;
+use hooks_testkit::relay::Program;
 use std::time::Duration;
 
 const MINUTE: Duration = Duration::from_secs(60);

@@ -2,10 +2,10 @@
 
 use super::event::{BILLING, SHOP, secret};
 use super::plan::Plan;
-use crate::relay::{ADMIN, KEYS};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::pg::{self, Cluster, Options};
 use hooks_testkit::process::{Launch, Service, Signal, run};
+use hooks_testkit::relay::{ADMIN, KEYS, Program};
 use hooks_testkit::{port, until};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -19,47 +19,21 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 /// How many lines of each log a failed run prints.
 const LAST_LINES: usize = 15;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Program {
-    Ingest,
-    Subscribe,
-    PushWorker,
-    Inspector,
-}
-
-impl Program {
-    const ALL: [Self; 4] = [
-        Self::Ingest,
-        Self::Subscribe,
-        Self::PushWorker,
-        Self::Inspector,
-    ];
-
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Ingest => "ingest",
-            Self::Subscribe => "subscribe",
-            Self::PushWorker => "push-worker",
-            Self::Inspector => "inspector",
-        }
-    }
-}
-
 /// Dropping it saves the logs, also after a panic.
 #[derive(Debug)]
-pub struct Relay {
+pub struct Deployment {
     services: Mutex<BTreeMap<Program, Service>>,
     /// A service keeps its address when it restarts.
     launches: BTreeMap<Program, (SocketAddr, Launch)>,
     /// The database on the first primary. None after the failover, which frees its disk space.
-    first: Mutex<Option<crate::relay::Relay>>,
+    first: Mutex<Option<crate::relay::Testbed>>,
     standby: Cluster,
     database: String,
     config: ConfigFile,
     logs: PathBuf,
 }
 
-impl Relay {
+impl Deployment {
     /// Starts everything and creates both sources. `logs` is an existing directory.
     pub async fn start(plan: &Plan, logs: PathBuf) -> Self {
         // PostgreSQL's defaults, which limit the WAL on the disk.
@@ -67,7 +41,7 @@ impl Relay {
             .with("max_wal_size", "1GB")
             .with("checkpoint_timeout", "5min");
         let primary = Cluster::start(options.with("log_autovacuum_min_duration", "0")).await;
-        let relay = crate::relay::Relay::on(&primary, "").await;
+        let relay = crate::relay::Testbed::on(&primary, "").await;
         let standby = synchronous_standby(&primary).await;
         let billing = format!(
             "{BILLING}: {{verifier: standard_webhooks, secret: \"{}\"}}",
@@ -213,7 +187,7 @@ impl Relay {
     }
 }
 
-impl Drop for Relay {
+impl Drop for Deployment {
     fn drop(&mut self) {
         self.save_logs();
     }
@@ -243,7 +217,7 @@ async fn synchronous_standby(primary: &Cluster) -> Cluster {
 /// The database URLs list both servers, as the failover guide describes.
 fn launch(
     program: Program,
-    relay: &crate::relay::Relay,
+    relay: &crate::relay::Testbed,
     standby: &Cluster,
     config: &ConfigFile,
 ) -> (SocketAddr, Launch) {
@@ -267,8 +241,8 @@ fn launch(
             "127.0.0.1:0",
         ])
         .config(config.path())
-        .envs([database(&program.name().replace('-', "_"))])
+        .envs([database(&program.role())])
         .envs((program == Program::PushWorker).then(|| database("maintenance")))
-        .env(KEYS.0, KEYS.1);
+        .env("HOOKS_SECRET_KEYS", KEYS);
     (address, launch)
 }

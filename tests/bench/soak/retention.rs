@@ -1,7 +1,7 @@
 //! Checks that maintenance deletes what has expired, and nothing else.
 
 use super::ledger::Run;
-use super::relay::Relay;
+use super::relay::Deployment;
 use super::wait_for;
 use std::time::{Duration, SystemTime};
 
@@ -15,7 +15,7 @@ const COUNTS: &str =
         + (select count(*) from hooks_relay.duplicates where received_at < $1)";
 
 /// Call it when all consumers have their events. Returns the number of deleted events.
-pub async fn judge(run: &Run, relay: &Relay) -> u64 {
+pub async fn judge(run: &Run, relay: &Deployment) -> u64 {
     let (retention, accepted) = (run.plan.retention(), run.accepted.count() as u64);
     let expired = run
         .plan

@@ -1,7 +1,7 @@
 //! Measures the relay over time, and decides whether something grows.
 
 use super::ledger::{Ledger, Run};
-use super::relay::Relay;
+use super::relay::Deployment;
 use crate::cpu;
 use crate::report::{percentile, short};
 use serde_json::{Value, json};
@@ -79,7 +79,13 @@ type Values = Vec<(Measure, String, f64)>;
 
 impl Samples {
     /// Adds a point to every series. `measured` names the ledgers whose latency counts.
-    pub async fn take(&mut self, run: &Run, relay: &Relay, ledgers: &[&Ledger], measured: &[&str]) {
+    pub async fn take(
+        &mut self,
+        run: &Run,
+        relay: &Deployment,
+        ledgers: &[&Ledger],
+        measured: &[&str],
+    ) {
         let (seconds, mut values) = (run.elapsed().as_secs_f64(), Values::new());
         for ledger in ledgers.iter().copied().chain([&run.accepted]) {
             let latencies = ledger.take_latencies();

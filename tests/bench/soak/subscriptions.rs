@@ -2,7 +2,7 @@
 
 use super::event::{BILLING, Event, SHOP, secret};
 use super::ledger::{Ledger, Promise, Run};
-use super::relay::Relay;
+use super::relay::Deployment;
 use crate::receiver::{self, header};
 use hooks_testkit::sign::hmac_sha256;
 use serde_json::{Value, json};
@@ -100,7 +100,7 @@ pub struct Subscription {
 }
 
 /// Starts the receivers and creates their subscriptions.
-pub async fn create(run: &Arc<Run>, relay: &Relay) -> Vec<Arc<Subscription>> {
+pub async fn create(run: &Arc<Run>, relay: &Deployment) -> Vec<Arc<Subscription>> {
     let (script, secret_file) = (
         relay.file("script.js", SCRIPT),
         relay.file("secret", &secret(0)),

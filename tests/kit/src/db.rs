@@ -7,6 +7,7 @@ use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, Error, Row};
 
 use crate::pg::{self, Cluster, ROLE_PASSWORD, ROLES, TEMPLATE};
+use crate::{TIMEOUT, until};
 
 /// A separate database for one test. A separate schema is not enough, because NOTIFY reaches every schema of a
 /// database. Dropping the value drops the database (best effort).
@@ -169,7 +170,25 @@ impl TestDb {
         }
     }
 
-    async fn with_idle<T>(
+    /// Waits until a query returns this text.
+    pub async fn wait_for(&self, sql: &str, expected: &str) {
+        let as_text = format!("select ({sql})::text");
+        until(
+            TIMEOUT,
+            &format!("{sql} to return {expected}"),
+            async || {
+                let found: Option<String> = self.query_one(&as_text, &[]).await.get(0);
+                if found.as_deref() == Some(expected) {
+                    Ok(())
+                } else {
+                    Err(found)
+                }
+            },
+        )
+        .await;
+    }
+
+    pub(crate) async fn with_idle<T>(
         &self,
         sql: &str,
         run: impl AsyncFnOnce(&Client) -> Result<T, Error>,

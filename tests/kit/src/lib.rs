@@ -1,6 +1,6 @@
 //! The library that every test of this repository uses: a private PostgreSQL with a database per test, a proxy that
 //! breaks connections on purpose, a scripted webhook receiver, the real binaries as processes, and HTTP and SSE
-//! clients that expose the raw bytes.
+//! clients that expose the raw bytes. Most tests begin with [`relay::Relay::builder`].
 //!
 //! The kit depends on no other crate of the workspace. It starts binaries by path and signs with its own code, so that
 //! a bug in the product cannot hide by also being in the test. Waits for a condition go through [`until`].
@@ -10,6 +10,7 @@
 
 pub mod config;
 pub mod db;
+pub mod events;
 pub mod gate;
 pub mod generated;
 pub mod http;
@@ -20,11 +21,23 @@ pub mod port;
 pub mod process;
 pub mod proxy;
 pub mod receiver;
+pub mod relay;
 pub mod sign;
 pub mod sse;
+pub mod tokens;
 mod until;
 
-pub use until::{Observation, until};
+pub use until::{Observation, TIMEOUT, until};
+
+/// The size of a large case: the number in the environment variable `name`, or `default`.
+/// `tests/README.md` lists these variables.
+pub fn size<T: std::str::FromStr>(name: &str, default: T) -> T {
+    let Ok(text) = std::env::var(name) else {
+        return default;
+    };
+    text.parse()
+        .unwrap_or_else(|_| panic!("{name} must be a number"))
+}
 
 /// How late receivers respond and the output of processes arrives. It exposes races in tests.
 fn lag() -> Option<std::time::Duration> {

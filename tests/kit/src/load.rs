@@ -12,10 +12,7 @@ use tokio::task::JoinHandle;
 use crate::db::TestDb;
 use crate::http::{RawConnection, request};
 use crate::sign::{Headers, borrowed};
-use crate::until;
-
-/// How long to wait for the load to make progress on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::{TIMEOUT, until};
 
 /// A source, and the function that signs an event for it from an id and a body.
 pub type Feed = (&'static str, fn(&str, &[u8]) -> Headers);

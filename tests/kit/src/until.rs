@@ -3,6 +3,9 @@
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
+/// How long a test waits for anything. It is longer than any step takes on a busy machine.
+pub const TIMEOUT: Duration = Duration::from_secs(60);
+
 /// The first pause between probes. Each later pause is longer, up to [`MAX_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(1);
 /// Short enough not to delay a test noticeably, and long enough not to take CPU time from the code under test.

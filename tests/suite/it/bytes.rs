@@ -3,15 +3,19 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawConnection, get};
 use hooks_testkit::nasty::Nasty;
 use hooks_testkit::receiver::Receiver;
+use hooks_testkit::relay::{Program, Relay};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-use crate::relay::{Relay, SOURCES, TIMEOUT, TOKEN, listen, make_token, signed, start};
+use crate::support::{
+    PUSHING, SOURCES, STREAMING, TOKEN, github_relay, listen, make_token, signed,
+};
 
 /// The names and values of a `header_list`, as bytes.
 fn header_list(data: &Value) -> Vec<(Vec<u8>, Vec<u8>)> {
@@ -47,14 +51,14 @@ fn assert_same(nasty: &Nasty, data: &Value, body: &[u8]) {
 
 #[tokio::test]
 async fn nasty_requests_are_unchanged_in_the_stream_and_the_fetch_routes() {
-    let db = TestDb::create().await;
-    make_token(&db).await;
-    db.execute("update tokens set scopes = scopes || '{credentials}'", &[])
+    let relay = Relay::builder(SOURCES).start(&STREAMING).await;
+    relay
+        .db
+        .add_token(TOKEN, "listener", &["one", "credentials"])
         .await;
-    let config = ConfigFile::write(SOURCES);
-    let ingest = start("ingest", &config, &db.url_for("ingest")).await;
-    let subscribe = start("subscribe", &config, &db.url_for("subscribe")).await;
-    let (ingest, subscribe) = (ingest.address().await, subscribe.address().await);
+    let ingest = relay.address(Program::Ingest);
+    let subscribe = relay.address(Program::Subscribe);
+
     let all = Nasty::all("/ingest/one", signed);
     assert!(all.len() >= 60, "{}", all.len());
     let mut live = listen(subscribe, "one", 0).await;
@@ -112,23 +116,24 @@ async fn nasty_requests_are_unchanged_in_the_stream_and_the_fetch_routes() {
 
 #[tokio::test]
 async fn nasty_requests_are_pushed_unchanged() {
-    let receiver = Receiver::start().await;
-    let add = [
-        &receiver.url("/hook"),
-        "--preserve-method",
-        "--forward-credentials",
-    ];
-    let relay = Relay::start("", &add, &[]).await;
+    let relay = github_relay("").start(&PUSHING).await;
+    relay
+        .push_add(
+            "one",
+            "hook",
+            &["--preserve-method", "--forward-credentials"],
+        )
+        .await;
     let all = Nasty::all("/ingest/one", signed);
     for nasty in &all {
-        let mut connection = RawConnection::connect(relay.ingest.address().await).await;
+        let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
         let response = nasty
             .send(&mut connection)
             .await
             .unwrap_or_else(|e| panic!("{}: {e}", nasty.name));
         assert_eq!(response.status, 200, "{}: {}", nasty.name, response.text());
     }
-    let mut got = receiver.wait_for(all.len(), TIMEOUT).await;
+    let mut got = relay.receiver.wait_for(all.len(), TIMEOUT).await;
     assert_eq!(got.len(), all.len());
     // Requests are pushed concurrently, so they can arrive out of order.
     got.sort_by_key(|request| {

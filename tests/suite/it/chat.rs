@@ -1,10 +1,10 @@
 //! Alerts arrive in chat services. The receivers apply the rules that the vendors document.
 
-use crate::full_relay::Relay;
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, whole_relay};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::receiver::{Request, Script};
-use hooks_testkit::until;
+use hooks_testkit::relay::{ADMIN, Relay};
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 
 const SYSTEM_SOURCE: &str = "hooks.system";
@@ -80,7 +80,7 @@ async fn report(relay: &Relay, problem: &str) {
 
 #[tokio::test]
 async fn each_service_shows_the_test_and_a_long_hostile_alert() {
-    let relay = Relay::start(SOURCE).await;
+    let relay = whole_relay(SOURCE).await;
     relay.receiver.respond("/teams", Script::status(202));
     for format in FORMATS {
         relay
@@ -129,7 +129,7 @@ async fn each_service_shows_the_test_and_a_long_hostile_alert() {
 
 #[tokio::test]
 async fn format_follows_the_url_and_is_never_ignored() {
-    let relay = Relay::start(SOURCE).await;
+    let relay = whole_relay(SOURCE).await;
     let tested = async || {
         relay.ctl(&["push", "test", "chat"]).await;
         relay.receiver.requests().pop().expect("a test")
@@ -188,7 +188,7 @@ async fn format_follows_the_url_and_is_never_ignored() {
 
 #[tokio::test]
 async fn overview_and_doctor_say_when_alerts_do_not_arrive() {
-    let relay = Relay::start(SOURCE).await;
+    let relay = whole_relay(SOURCE).await;
     let both_say = async |text: &str, expected: bool| {
         until(TIMEOUT, text, async || {
             relay.get(ADMIN, "/").await.text().contains(text) == expected

@@ -1,12 +1,13 @@
 //! A server that is shared or small: the roles of two installations, and limits on connections.
 
-use crate::relay::{FEEDS, TIMEOUT};
-use crate::small::{Installation, migrate, owned_database};
+use crate::managed_server::{expect_working, migrate, owned_database, start_installation};
+use crate::support::FEEDS;
 use hooks_testkit::load::{Load, assert_accounts_agree};
 use hooks_testkit::pg::{Cluster, Options};
 use hooks_testkit::process::{Launch, Signal};
 use hooks_testkit::receiver::Receiver;
-use hooks_testkit::until;
+use hooks_testkit::relay::{Program, Relay};
+use hooks_testkit::{TIMEOUT, until};
 
 #[tokio::test]
 async fn services_fit_into_15_connections_under_load() {
@@ -15,10 +16,8 @@ async fn services_fit_into_15_connections_under_load() {
     migrate(&db, "first-password", &["--role-prefix", "small"])
         .await
         .expect_success();
-    let (relay, receiver) = (
-        Installation::start(&db, "small", "first-password").await,
-        Receiver::start().await,
-    );
+    let relay = start_installation(db, "small", "first-password").await;
+    let Relay { db, receiver, .. } = &relay;
     relay
         .ctl(&["push", "add", "one", &receiver.url("/all")])
         .await
@@ -34,7 +33,7 @@ async fn services_fit_into_15_connections_under_load() {
         ])
         .await
         .expect_success();
-    let load = Load::start(&[relay.ingest.address().await], 8, &FEEDS);
+    let load = Load::start(&[relay.address(Program::Ingest)], 8, &FEEDS);
     let open = "select count(*) from pg_stat_activity where usename like 'small%'";
     for _ in 0..5 {
         let (listed, tailed, delivered) = tokio::join!(
@@ -87,12 +86,11 @@ async fn worker_that_cannot_claim_is_not_ready() {
         &[],
     )
     .await;
-    let config = hooks_testkit::config::ConfigFile::write(crate::relay::SOURCES);
-    let (name, url) = db.env_for("push_worker");
-    let launch = Launch::service("hooks-push-worker")
-        .config(config.path())
-        .env(name, url);
-    let worker = launch.env("HOOKS_SECRET_KEYS", crate::relay::KEYS).start();
+    let relay = Relay::builder(crate::support::SOURCES)
+        .database(db)
+        .spawn(&[Program::PushWorker])
+        .await;
+    let worker = relay.worker();
     until(
         TIMEOUT,
         "the worker to say why it is not ready",
@@ -104,11 +102,13 @@ async fn worker_that_cannot_claim_is_not_ready() {
         },
     )
     .await;
-    db.execute(
-        "grant update on subscription_cursors to hooks_push_worker",
-        &[],
-    )
-    .await;
+    relay
+        .db
+        .execute(
+            "grant update on subscription_cursors to hooks_push_worker",
+            &[],
+        )
+        .await;
     worker.wait_ready(TIMEOUT).await;
     worker.signal(Signal::Term);
 }
@@ -123,11 +123,11 @@ async fn second_installation_gets_its_own_roles() {
     migrate(&first, "first-password", &["--role-prefix", "one"])
         .await
         .expect_success();
-    let relay = Installation::start(&first, "one", "first-password").await;
+    let relay = start_installation(first, "one", "first-password").await;
 
     let rejected = migrate(&second, "second-password", &["--role-prefix", "one"]).await;
     assert!(
-        rejected.code() != 0 && rejected.stderr.contains(first.name()),
+        rejected.code() != 0 && rejected.stderr.contains(relay.db.name()),
         "{rejected:?}"
     );
     assert_ne!(
@@ -162,11 +162,8 @@ async fn second_installation_gets_its_own_roles() {
     migrate(&second, "second-password", &[])
         .await
         .expect_success();
-    Installation::start(&second, "two", "second-password")
-        .await
-        .expect_working()
-        .await;
-    relay.expect_working().await;
+    let second = expect_working(start_installation(second, "two", "second-password").await).await;
+    let first = expect_working(relay).await;
     let readers = "select has_table_privilege('two_subscribe', 'events', 'select')";
     assert!(!first.query_one(readers, &[]).await.get::<_, bool>(0));
 
@@ -177,10 +174,7 @@ async fn second_installation_gets_its_own_roles() {
         !second.query_one(readers, &[]).await.get::<_, bool>(0),
         "the former roles lose their rights"
     );
-    Installation::start(&second, "three", "third-password")
-        .await
-        .expect_working()
-        .await;
+    expect_working(start_installation(second, "three", "third-password").await).await;
 }
 
 #[tokio::test]

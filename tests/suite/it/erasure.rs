@@ -1,12 +1,13 @@
 //! Erasing events with `hooksctl` and the API, while all services run.
 
 use crate::erasure_scenario::{ADDRESS, OTHERS, SOURCES, Scenario, has_address};
-use crate::full_relay::Relay;
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{store_event, whole_relay};
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::process::Signal;
 use hooks_testkit::receiver::Script;
-use hooks_testkit::until;
+use hooks_testkit::relay::{ADMIN, Program, Relay};
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 
 /// The tables in which a row has the address.
@@ -126,7 +127,7 @@ async fn erased_address_is_in_no_page_stream_push_table_or_log() {
     );
     let remains = "select count(*) from events
         where erased_at is not null and (body || body_sha256 || headers || target <> '' or remote_addr is not null)";
-    relay.wait_for(remains, "0").await;
+    relay.db.wait_for(remains, "0").await;
 
     // The ordered subscription went on with the other events, and nothing else was sent.
     let pushed: Vec<_> = relay
@@ -140,6 +141,7 @@ async fn erased_address_is_in_no_page_stream_push_table_or_log() {
         [&br#"{"to": "babbage@example.com"}"#[..], b"\x89PNG\xff"]
     );
     relay
+        .db
         .wait_for(
             "select count(*) from deliveries where completed_at is null",
             "0",
@@ -166,7 +168,7 @@ async fn erased_address_is_in_no_page_stream_push_table_or_log() {
             .status,
         410
     );
-    let next = relay.store("shop", &[], b"next").await;
+    let next = store_event(&relay, "shop", &[], b"next").await;
     assert_eq!(
         scenario.listener.next_message(TIMEOUT).await.sequence(),
         next
@@ -176,17 +178,17 @@ async fn erased_address_is_in_no_page_stream_push_table_or_log() {
     assert_eq!(tables_with_address(relay).await, [""; 0]);
     let audit =
         "select string_agg(actor || ' ' || affected, ', ') from audit where action = 'event.erase'";
-    relay.wait_for(audit, "token test 7").await;
+    relay.db.wait_for(audit, "token test 7").await;
     relay
         .ctl_on_database(&["admin", "check-bodies"])
         .await
         .expect_success();
     relay.stop().await;
     for service in [
-        &relay.ingest,
-        &relay.subscribe,
-        &relay.inspector,
-        &relay.worker,
+        relay.ingest(),
+        relay.subscribe(),
+        relay.inspector(),
+        relay.worker(),
     ] {
         assert!(!has_address(&service.logs()), "{}", service.logs());
     }
@@ -194,7 +196,7 @@ async fn erased_address_is_in_no_page_stream_push_table_or_log() {
 
 #[tokio::test]
 async fn only_a_confirming_administrator_erases_and_only_the_selected_events() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     for (source, customer, order) in [
         ("shop", 1, 1),
         ("shop", 2, 2),
@@ -203,13 +205,13 @@ async fn only_a_confirming_administrator_erases_and_only_the_selected_events() {
         ("crm", 3, 5),
     ] {
         let body = json!({"customer": customer, "order": order});
-        relay
-            .store(
-                source,
-                &[("Content-Type", "application/json")],
-                body.to_string().as_bytes(),
-            )
-            .await;
+        store_event(
+            &relay,
+            source,
+            &[("Content-Type", "application/json")],
+            body.to_string().as_bytes(),
+        )
+        .await;
     }
     let (_, member) = relay.user("grace", "member", &["shop"]).await;
     let first = json!({"events": [{"source": "shop", "sequence": 1}]});
@@ -305,21 +307,18 @@ async fn only_a_confirming_administrator_erases_and_only_the_selected_events() {
 
 #[tokio::test]
 async fn scan_continues_across_requests_days_and_sources() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     // 1,500 events of each source, on two days. Two of three contain the address.
-    let fill = "with heads as (
-            insert into source_heads (source, last_sequence) values ('gone', 1500), ('old', 1500)),
-        days as (
-            insert into event_days (source, day, first_sequence, last_sequence)
-            select source, (now() at time zone 'UTC')::date + d.ahead, d.first, d.last
-            from unnest(array['gone', 'old']) source, (values (0, 1, 700), (1, 701, null)) d (ahead, first, last))
-        insert into events (source, sequence, received_at, event_id, dedupe_key, method, target, headers, exact, body,
-            body_sha256)
-        select source, n, now() + (n > 700)::int * interval '24 hours', source || n, '', 'POST', '/', '', true, body,
-            sha256(body)
-        from unnest(array['gone', 'old']) source, generate_series(1, 1500) n,
-            convert_to(case when n % 3 = 0 then 'other' else $1 end, 'UTF8') body";
-    relay.db.execute(fill, &[&ADDRESS]).await;
+    let bodies = [ADDRESS, ADDRESS, "other"].repeat(500);
+    for source in ["gone", "old"] {
+        let today = NewEvent::of(source);
+        relay.db.append_bodies(&today, &bodies[..700]).await;
+        let tomorrow = NewEvent {
+            received_at: Some(time::OffsetDateTime::now_utc() + time::Duration::DAY),
+            ..today
+        };
+        relay.db.append_bodies(&tomorrow, &bodies[700..]).await;
+    }
     let part = relay
         .call(
             ADMIN,
@@ -344,6 +343,7 @@ async fn scan_continues_across_requests_days_and_sources() {
         "{said}"
     );
     relay
+        .db
         .wait_for(
             "select count(*) from events where (erased_at is null) <> (sequence % 3 = 0)",
             "0",
@@ -353,13 +353,16 @@ async fn scan_continues_across_requests_days_and_sources() {
 
 #[tokio::test]
 async fn detached_partition_that_will_return_does_not_escape() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     relay.receiver.respond("/shop", Script::status(500));
     relay.push_add("shop", "shop", &["--retry", "1h"]).await;
-    relay.store("shop", &[], ADDRESS.as_bytes()).await;
-    relay.wait_for("select count(*) from attempts", "1").await;
-    relay.worker.signal(Signal::Term);
-    relay.worker.wait_exit(TIMEOUT).await;
+    store_event(&relay, "shop", &[], ADDRESS.as_bytes()).await;
+    relay
+        .db
+        .wait_for("select count(*) from attempts", "1")
+        .await;
+    relay.worker().signal(Signal::Term);
+    relay.worker().wait_exit(TIMEOUT).await;
     let partition: String = relay
         .db
         .query_one("select tableoid::regclass::text from events", &[])
@@ -391,21 +394,23 @@ async fn detached_partition_that_will_return_does_not_escape() {
         1
     );
     relay
+        .db
         .wait_for(&format!("select sum(length(body)) from {partition}"), "0")
         .await;
 }
 
 #[tokio::test]
 async fn rejected_requests_with_the_text_are_counted_and_deleted() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     let unsigned = request("POST", "/ingest/shop", &[], b"to=lovelace%40example.com");
     assert_eq!(
-        exchange(relay.ingest.address().await, &unsigned)
+        exchange(relay.address(Program::Ingest), &unsigned)
             .await
             .status,
         401
     );
     relay
+        .db
         .wait_for("select count(*) from rejected_requests", "1")
         .await;
     // Ingest stores one per second. These are more than one batch of the scan, and every other one has the address.
@@ -443,6 +448,7 @@ async fn rejected_requests_with_the_text_are_counted_and_deleted() {
     assert!(said.contains("deleted 41 rejected requests"), "{said}");
     assert_eq!(tables_with_address(&relay).await, [""; 0]);
     relay
+        .db
         .wait_for("select count(*) from rejected_requests", "40")
         .await;
     assert!(

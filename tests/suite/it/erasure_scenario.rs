@@ -1,12 +1,13 @@
 //! A relay that holds one person's address in every form and place, with a listener connected, a retry pending and a
 //! request in flight.
 
-use crate::full_relay::Relay;
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, store_event, whole_relay};
 use flate2::write::GzEncoder;
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::process::Output;
 use hooks_testkit::receiver::Script;
+use hooks_testkit::relay::{ADMIN, Relay};
 use hooks_testkit::sse::Stream;
 use std::io::Write;
 
@@ -46,7 +47,7 @@ pub struct Scenario {
 impl Scenario {
     /// The ordered subscription `shop` waits for a retry of `shop/1`. `crm` waits for the response to `crm/1`.
     pub async fn start() -> Self {
-        let (relay, gate) = (Relay::start(SOURCES).await, Gate::closed());
+        let (relay, gate) = (whole_relay(SOURCES).await, Gate::closed());
         let rejection = Script::status(500).body(format!("no customer {ADDRESS}"));
         relay
             .receiver
@@ -65,40 +66,45 @@ impl Scenario {
         relay.push_add("crm", "crm", &options).await;
         let mut listener = relay.listen(ADMIN, "shop?since=0").await;
 
-        relay
-            .store("shop", &[JSON], br#"{"to": "Ada <LoveLace@Example.com>"}"#)
-            .await;
-        relay
-            .store("shop", &[JSON], br#"{"to": "lovelace\u0040example.com"}"#)
-            .await;
+        store_event(
+            &relay,
+            "shop",
+            &[JSON],
+            br#"{"to": "Ada <LoveLace@Example.com>"}"#,
+        )
+        .await;
+        store_event(
+            &relay,
+            "shop",
+            &[JSON],
+            br#"{"to": "lovelace\u0040example.com"}"#,
+        )
+        .await;
         let form = ("Content-Type", "application/x-www-form-urlencoded");
-        relay
-            .store("shop", &[form], b"to=lovelace%40example.com")
-            .await;
-        relay
-            .store(
-                "shop",
-                &[JSON, ("Content-Encoding", "gzip")],
-                &gzip(&format!("[\"{ADDRESS}\"]")),
-            )
-            .await;
-        relay
-            .store("shop", &[JSON, ("X-Customer", ADDRESS)], b"[5]")
-            .await;
-        relay
-            .store("shop?to=lovelace%40example.com", &[JSON], b"[6]")
-            .await;
-        relay
-            .store("shop", &[JSON], br#"{"to": "babbage@example.com"}"#)
-            .await;
-        relay.store("shop", &[], b"\x89PNG\xff").await;
-        relay
-            .store("crm", &[JSON], format!("[\"{ADDRESS}\"]").as_bytes())
-            .await;
+        store_event(&relay, "shop", &[form], b"to=lovelace%40example.com").await;
+        store_event(
+            &relay,
+            "shop",
+            &[JSON, ("Content-Encoding", "gzip")],
+            &gzip(&format!("[\"{ADDRESS}\"]")),
+        )
+        .await;
+        store_event(&relay, "shop", &[JSON, ("X-Customer", ADDRESS)], b"[5]").await;
+        store_event(&relay, "shop?to=lovelace%40example.com", &[JSON], b"[6]").await;
+        store_event(&relay, "shop", &[JSON], br#"{"to": "babbage@example.com"}"#).await;
+        store_event(&relay, "shop", &[], b"\x89PNG\xff").await;
+        store_event(
+            &relay,
+            "crm",
+            &[JSON],
+            format!("[\"{ADDRESS}\"]").as_bytes(),
+        )
+        .await;
 
         listener.collect_until(8, TIMEOUT).await;
         relay.receiver.wait_for(2, TIMEOUT).await;
         relay
+            .db
             .wait_for(
                 "select count(*) from attempts where response is not null",
                 "1",
@@ -119,9 +125,9 @@ impl Scenario {
             .await;
         self.gate.open();
         let attempts = "select count(*) from attempts a join deliveries d on d.id = a.delivery_id where d.source = 'crm'";
-        self.relay.wait_for(attempts, "1").await;
+        self.relay.db.wait_for(attempts, "1").await;
         let delivered = "select string_agg(sequence::text, ' ' order by sequence) from deliveries where state = 'delivered'";
-        self.relay.wait_for(delivered, "7 8").await;
+        self.relay.db.wait_for(delivered, "7 8").await;
         output
     }
 }

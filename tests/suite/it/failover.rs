@@ -10,10 +10,11 @@ use hooks_testkit::http::{exchange, request};
 use hooks_testkit::pg::{Cluster, Options, StopMode};
 use hooks_testkit::process::Launch;
 use hooks_testkit::proxy::Proxy;
+use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::sign::borrowed;
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 
-use crate::relay::{SOURCES, TIMEOUT, listen, make_token, signed, start};
+use crate::support::{SOURCES, STREAMING, listen, make_token, signed};
 
 /// Sends an event until it is accepted, and returns its sequence number.
 async fn store(ingest: SocketAddr, id: &str) -> i64 {
@@ -54,10 +55,12 @@ async fn listener_that_has_seen_lost_events_is_notified_and_gets_all_new_events(
     let replication = Proxy::to(primary.address()).await;
     let standby = primary.standby_via(replication.addr()).await;
     let link = Proxy::to(primary.address()).await;
-    let config = ConfigFile::write(SOURCES);
-    let ingest = start("ingest", &config, &link.url(&db.url_for("ingest"))).await;
-    let subscribe = start("subscribe", &config, &link.url(&db.url_for("subscribe"))).await;
-    let (ingest_at, subscribe_at) = (ingest.address().await, subscribe.address().await);
+    let relay = Relay::builder(SOURCES)
+        .database_via(db, |url| link.url(url))
+        .start(&STREAMING)
+        .await;
+    let ingest_at = relay.address(Program::Ingest);
+    let subscribe_at = relay.address(Program::Subscribe);
 
     store_and_lose(ingest_at, &primary, &standby, &replication).await;
     let mut open = listen(subscribe_at, "one", 0).await;
@@ -73,7 +76,10 @@ async fn listener_that_has_seen_lost_events_is_notified_and_gets_all_new_events(
     standby.promote().await;
     link.retarget(standby.address());
     link.cut().await;
-    subscribe.wait_log("the log became shorter", TIMEOUT).await;
+    relay
+        .subscribe()
+        .wait_log("the log became shorter", TIMEOUT)
+        .await;
 
     let mut back = listen(subscribe_at, "one", 8).await;
     back.collect_until_comment("ahead of log", TIMEOUT).await;
@@ -108,26 +114,30 @@ async fn lost_events_are_not_read_from_a_standby_of_the_old_primary() {
     let read_link = Proxy::to(reads.address()).await;
     let link = Proxy::to(primary.address()).await;
     // With such a small ring, listeners read from the standby.
-    let config = ConfigFile::write(&SOURCES.replace("keepalive", "ring_bytes: 1KiB, keepalive"));
-    let ingest = start("ingest", &config, &link.url(&db.url_for("ingest"))).await;
-    let ingest_at = ingest.address().await;
+    let yaml = SOURCES.replace("keepalive", "ring_bytes: 1KiB, keepalive");
+    let relay = Relay::builder(&yaml)
+        .database_via(db, |url| link.url(url))
+        .start(&[Program::Ingest])
+        .await;
+    let ingest_at = relay.address(Program::Ingest);
     store_and_lose(ingest_at, &primary, &standby, &replication).await;
     // The WAL of the old primary stays longer than that of the new one, so its length does not give the standby away.
-    db.execute(
-        "select pg_logical_emit_message(false, 'test', repeat('x', 20000000))",
-        &[],
-    )
-    .await;
+    relay
+        .db
+        .execute(
+            "select pg_logical_emit_message(false, 'test', repeat('x', 20000000))",
+            &[],
+        )
+        .await;
     reads.caught_up_with(&primary, TIMEOUT).await;
     primary.stop(StopMode::Immediate).await;
     standby.promote().await;
     link.retarget(standby.address());
     link.cut().await;
 
-    let url = db.url_for("subscribe");
-    let subscribe = Launch::service("hooks-subscribe")
-        .config(config.path())
-        .env("HOOKS_SUBSCRIBE_DATABASE_URL", link.url(&url))
+    let url = relay.db.url_for("subscribe");
+    let subscribe = relay
+        .launch(Program::Subscribe)
         .env("HOOKS_SUBSCRIBE_READ_DATABASE_URL", read_link.url(&url))
         .start_ready(TIMEOUT)
         .await;

@@ -3,7 +3,7 @@
 //! A module is a file. An import is any path to another module, in a `use` or in an expression. Unit tests do not count,
 //! nor does a parent's use of its own children.
 
-use crate::edges::root;
+use crate::package_dependencies::root;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, Options, StopMode};
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 async fn count(db: &TestDb) -> i64 {
     db.query_one("select count(*) from t", &[]).await.get(0)

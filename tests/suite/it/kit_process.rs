@@ -6,10 +6,7 @@ use std::time::Duration;
 use hooks_testkit::pg::BINDIR_VARIABLE;
 use hooks_testkit::process::{Launch, Signal, run};
 use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::until;
-
-/// Long enough to create a cluster on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(60);
+use hooks_testkit::{TIMEOUT, until};
 
 fn shell(script: &str) -> Launch {
     Launch::binary("/bin/sh").args(["-c", script])

@@ -9,11 +9,10 @@ use hooks_testkit::http::{RawConnection, request};
 use hooks_testkit::pg::{self, Cluster};
 use hooks_testkit::proxy::{At, Cut, Proxy};
 use hooks_testkit::receiver::Receiver;
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use tokio::time::timeout;
 use tokio_postgres::Client;
 
-const TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to watch for something that must not happen.
 const SHORT_WAIT: Duration = Duration::from_millis(50);
 

@@ -6,12 +6,10 @@ use std::time::Duration;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::{RawConnection, exchange, request};
 use hooks_testkit::receiver::{Certificate, Receiver, Script};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-
-const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[tokio::test]
 async fn requests_on_one_connection_are_recorded_byte_for_byte() {

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::sse::{End, Item, Next, Stream};
 
-const TIMEOUT: Duration = Duration::from_secs(10);
 const HEAD: &str =
     "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n";
 

@@ -1,16 +1,16 @@
 //! A receiver works, but is too slow, so its backlog stays in the log.
 
-use crate::full_relay::Relay;
-use crate::outage::system_events;
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::receiver_outage::system_events;
+use crate::support::{KEY, store_event, whole_relay};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::get;
 use hooks_testkit::receiver::Script;
-use hooks_testkit::until;
+use hooks_testkit::relay::{ADMIN, Relay};
+use hooks_testkit::{TIMEOUT, until};
 
 async fn wait_for_metrics(relay: &Relay, holds: impl Fn(&str) -> bool) {
     until(TIMEOUT, "the gauges", async || {
-        let metrics = get(relay.worker.admin().await, "/metrics", &[])
+        let metrics = get(relay.worker().admin().await, "/metrics", &[])
             .await
             .text();
         if holds(&metrics) {
@@ -25,7 +25,7 @@ async fn wait_for_metrics(relay: &Relay, holds: impl Fn(&str) -> bool) {
 #[tokio::test]
 async fn backlog_behind_the_cursor_shows_in_alerts_metrics_and_commands() {
     let (relay, gate) = (
-        Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await,
+        whole_relay("  door: {verifier: generic_api_key, secret: KEY}").await,
         Gate::default(),
     );
     relay
@@ -33,7 +33,7 @@ async fn backlog_behind_the_cursor_shows_in_alerts_metrics_and_commands() {
         .respond("/shop", Script::status(200).after(gate.clone()));
     relay.push_add("door", "shop", &[]).await;
     for _ in 0..40 {
-        relay.store("door", &[], b"{}").await;
+        store_event(&relay, "door", &[], b"{}").await;
     }
     relay.receiver.wait_for(10, TIMEOUT).await;
     let six_hours_later = r#"update subscription_cursors set state_at = now() - interval '1 day';

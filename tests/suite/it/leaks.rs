@@ -1,8 +1,9 @@
 //! Credentials of sources, proxies and receivers stay where they belong, also after a source has changed.
 
-use crate::full_relay::{KEY, Relay};
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, store_event, whole_relay, with_sources};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::receiver::{Receiver, Script};
+use hooks_testkit::relay::ADMIN;
 use serde_json::json;
 
 const PROXIED: [(&str, &str); 7] = [
@@ -17,7 +18,7 @@ const PROXIED: [(&str, &str); 7] = [
 
 #[tokio::test]
 async fn headers_of_proxies_are_left_out_or_masked() {
-    let relay = Relay::start(
+    let relay = whole_relay(
         "  door: {verifier: {type: token, from: ['query:auth', 'header:Cf-Webhook-Auth']}, secret: KEY}",
     )
     .await;
@@ -26,9 +27,7 @@ async fn headers_of_proxies_are_left_out_or_masked() {
         .push_add("door", "kept", &["--keep-proxy-headers"])
         .await;
     let headers = [&PROXIED[..], &[("Cf-Webhook-Auth", "read-by-the-scheme")]].concat();
-    relay
-        .store(&format!("door?auth={KEY}"), &headers, b"{}")
-        .await;
+    store_event(&relay, &format!("door?auth={KEY}"), &headers, b"{}").await;
     relay
         .ctl(&["replay", "door/1", "--to", &relay.receiver.url("/replayed")])
         .await;
@@ -89,14 +88,14 @@ async fn headers_of_proxies_are_left_out_or_masked() {
 #[tokio::test]
 async fn removed_or_changed_source_keeps_its_credentials_and_its_retention() {
     let lab = "  lab: {verifier: {type: token, from: 'header:X-Pass'}, secret: KEY, retention: forever}\n";
-    let relay = Relay::start(&format!("{lab}{}", lab.replace("lab", "changed"))).await;
+    let relay = whole_relay(&format!("{lab}{}", lab.replace("lab", "changed"))).await;
     for source in ["lab", "changed"] {
         relay.push_add(source, source, &[]).await;
         relay.ctl(&["push", "pause", source]).await;
-        relay.store(source, &[("X-Pass", KEY)], b"{}").await;
+        store_event(&relay, source, &[("X-Pass", KEY)], b"{}").await;
     }
     let relay = relay
-        .restart("  changed: {verifier: github, secret: KEY}")
+        .restart(&with_sources("  changed: {verifier: github, secret: KEY}"))
         .await;
     for source in ["lab", "changed"] {
         relay.ctl(&["push", "resume", source]).await;
@@ -110,6 +109,7 @@ async fn removed_or_changed_source_keeps_its_credentials_and_its_retention() {
         assert_eq!(request.header("X-Pass"), None, "{}", request.path());
     }
     relay
+        .db
         .wait_for(
             "select count(*) from deliveries where state = 'delivered'",
             "2",
@@ -137,13 +137,14 @@ async fn removed_or_changed_source_keeps_its_credentials_and_its_retention() {
         .await
         .expect_success();
     relay
+        .db
         .wait_for("select string_agg(source, ' ') from events", "lab")
         .await;
 }
 
 #[tokio::test]
 async fn only_administrators_see_the_path_of_a_receiver() {
-    let relay = Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
+    let relay = whole_relay("  door: {verifier: generic_api_key, secret: KEY}").await;
     let (_, member) = relay.user("ada", "member", &["door", "hooks.system"]).await;
     relay.receiver.respond_elsewhere(Script::status(410));
     relay.push_add("door", "chat", &[]).await;
@@ -156,8 +157,9 @@ async fn only_administrators_see_the_path_of_a_receiver() {
             &relay.receiver.url("/services/secret-path"),
         ])
         .await;
-    relay.store("door", &[], b"{}").await;
+    store_event(&relay, "door", &[], b"{}").await;
     relay
+        .db
         .wait_for(
             "select count(*) from events where source = 'hooks.system'",
             "2",
@@ -184,7 +186,7 @@ async fn only_administrators_see_the_path_of_a_receiver() {
     }
     let elsewhere = "select concat((select string_agg(convert_from(body, 'UTF8'), '') from events), (select json_agg(a) from audit a))";
     let elsewhere =
-        relay.db.query_one(elsewhere, &[]).await.get::<_, String>(0) + &relay.worker.logs();
+        relay.db.query_one(elsewhere, &[]).await.get::<_, String>(0) + &relay.worker().logs();
     assert!(
         elsewhere.contains(&relay.receiver.url("")) && !elsewhere.contains("secret-path"),
         "{elsewhere}"
@@ -200,7 +202,7 @@ async fn only_administrators_see_the_path_of_a_receiver() {
 
 #[tokio::test]
 async fn loopback_never_uses_a_proxy_and_errors_name_one_that_was_used() {
-    let relay = Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
+    let relay = whole_relay("  door: {verifier: generic_api_key, secret: KEY}").await;
     let proxy = Receiver::start().await;
     proxy.respond_elsewhere(Script::status(502));
     let url = format!("http://user:proxy-password@{}", proxy.address());
@@ -235,7 +237,7 @@ async fn loopback_never_uses_a_proxy_and_errors_name_one_that_was_used() {
 #[tokio::test]
 async fn copy_of_a_credential_header_is_masked_everywhere() {
     let relay =
-        Relay::start("  lab: {verifier: {type: token, from: 'header:X-Pass'}, secret: KEY}").await;
+        whole_relay("  lab: {verifier: {type: token, from: 'header:X-Pass'}, secret: KEY}").await;
     relay.receiver.respond(
         "/path-secret",
         Script::status(404).body("Cannot POST /path-secret"),
@@ -243,9 +245,13 @@ async fn copy_of_a_credential_header_is_masked_everywhere() {
     relay
         .push_add("lab", "path-secret", &["--record-response", "200"])
         .await;
-    relay
-        .store("lab", &[("X-Pass", KEY), ("X-Original-Pass", KEY)], b"{}")
-        .await;
+    store_event(
+        &relay,
+        "lab",
+        &[("X-Pass", KEY), ("X-Original-Pass", KEY)],
+        b"{}",
+    )
+    .await;
     assert_eq!(
         relay.receiver.wait_for(1, TIMEOUT).await[0].header("X-Original-Pass"),
         Some("***")
@@ -265,7 +271,10 @@ async fn copy_of_a_credential_header_is_masked_everywhere() {
         )
         .await;
     assert_eq!(found.json()["items"], json!([]));
-    relay.wait_for("select count(*) from attempts", "1").await;
+    relay
+        .db
+        .wait_for("select count(*) from attempts", "1")
+        .await;
     let id: String = relay
         .db
         .query_one("select id from deliveries", &[])
@@ -284,17 +293,18 @@ async fn copy_of_a_credential_header_is_masked_everywhere() {
 #[tokio::test]
 async fn removing_a_paused_source_does_not_release_its_events() {
     let other = "  other: {verifier: generic_api_key, secret: KEY}\n";
-    let relay = Relay::start(&format!(
+    let relay = whole_relay(&format!(
         "{other}  held: {{verifier: generic_api_key, secret: KEY, paused: true}}"
     ))
     .await;
     for source in ["held", "other"] {
         relay.push_add(source, source, &[]).await;
     }
-    relay.store("held", &[], b"{}").await;
-    let relay = relay.restart(other).await;
-    relay.store("other", &[], b"{}").await;
+    store_event(&relay, "held", &[], b"{}").await;
+    let relay = relay.restart(&with_sources(other)).await;
+    store_event(&relay, "other", &[], b"{}").await;
     relay
+        .db
         .wait_for(
             "select count(*) from deliveries where source = 'other' and state = 'delivered'",
             "1",
@@ -305,8 +315,8 @@ async fn removing_a_paused_source_does_not_release_its_events() {
 
 #[tokio::test]
 async fn replay_masks_an_encoded_echo_of_its_header() {
-    let relay = Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
-    relay.store("door", &[], b"{}").await;
+    let relay = whole_relay("  door: {verifier: generic_api_key, secret: KEY}").await;
+    store_event(&relay, "door", &[], b"{}").await;
     relay.receiver.respond(
         "/local",
         Script::status(400).body("wrong key SEKRET/a%2Bb%3Dc."),

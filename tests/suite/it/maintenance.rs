@@ -1,12 +1,12 @@
 //! In production, maintenance is a job of its own, and the push-workers never get its role.
 
-use crate::full_relay::Relay;
-use crate::relay::{SOURCES, TIMEOUT};
+use crate::support::{KEY, SOURCES, store_event, whole_relay};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::get;
 use hooks_testkit::process::{Launch, Service, Signal, run};
-use hooks_testkit::until;
+use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 
 const URL: &str = "HOOKS_MAINTENANCE_DATABASE_URL";
@@ -193,31 +193,34 @@ async fn times(worker: &Service) -> [i64; 2] {
 
 #[tokio::test]
 async fn relay_works_with_the_job_and_reports_when_it_is_missing_or_late() {
-    let relay = Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
+    let relay = whole_relay("  door: {verifier: generic_api_key, secret: KEY}").await;
     relay.db.execute(OLD_AUDIT_ROW, &[]).await;
     relay
-        .worker
+        .worker()
         .wait_log("leaves maintenance to", TIMEOUT)
         .await;
     assert_eq!(
-        get(relay.worker.admin().await, "/readyz", &[]).await.text(),
+        get(relay.worker().admin().await, "/readyz", &[])
+            .await
+            .text(),
         "ready\n"
     );
     relay.push_add("door", "app", &[]).await;
-    relay.store("door", &[], b"1").await;
+    store_event(&relay, "door", &[], b"1").await;
     relay.receiver.wait_for(1, TIMEOUT).await;
     let found = doctor(&relay.db).await;
     assert!(found.starts_with("warn: has never completed"), "{found}");
-    assert_eq!(times(&relay.worker).await, [0, 0]);
+    assert_eq!(times(relay.worker()).await, [0, 0]);
 
     let job = start_job(&relay.db, &relay.config);
     relay
+        .db
         .wait_for(
             "select (late_at - completed_at)::text from last_maintenance",
             "03:00:00",
         )
         .await;
-    relay.wait_for(OLD_AUDIT_ROWS, "0").await;
+    relay.db.wait_for(OLD_AUDIT_ROWS, "0").await;
     let found = doctor(&relay.db).await;
     assert!(found.starts_with("ok: "), "{found}");
     job.signal(Signal::Term);
@@ -228,7 +231,7 @@ async fn relay_works_with_the_job_and_reports_when_it_is_missing_or_late() {
     let found = doctor(&relay.db).await;
     assert!(found.starts_with("warn: is late"), "{found}");
     // A new worker reads the times at once.
-    let worker = relay.another("push-worker", crate::relay::KEYS).await;
+    let worker = relay.launch(Program::PushWorker).start_ready(TIMEOUT).await;
     until(TIMEOUT, "the metrics", async || {
         times(&worker).await == [1000, 2000]
     })

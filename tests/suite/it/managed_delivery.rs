@@ -1,10 +1,10 @@
 //! Sources that the API creates get the same delivery, alerts and retention as those in `hooks.yaml`.
 
-use crate::full_relay::{KEY, Relay};
-use crate::outage::{arrivals, is_fresh, system_events};
-use crate::relay::ADMIN;
+use crate::receiver_outage::{arrivals, is_fresh, system_events};
+use crate::support::{KEY, post_with_key, store_event, whole_relay};
 use hooks_testkit::process::run;
 use hooks_testkit::receiver::Script;
+use hooks_testkit::relay::{ADMIN, Relay};
 use hooks_testkit::sign::{self, borrowed};
 use serde_json::{Value, json};
 
@@ -23,15 +23,14 @@ async fn change(relay: &Relay, method: &str, path: &str, body: Value) {
 async fn applied(relay: &Relay) {
     let behind = "select count(*) from service_instances i, source_revision r
         where i.revision is distinct from r.revision";
-    relay.wait_for(behind, "0").await;
+    relay.db.wait_for(behind, "0").await;
 }
 
 /// Sends an event that Stripe has signed 200 seconds ago. Returns the status.
 async fn pay(relay: &Relay, secret: &str, id: &str, event_type: &str) -> u16 {
     let body = json!({"id": id, "type": event_type}).to_string();
     let headers = sign::stripe(secret, sign::now() - 200, body.as_bytes());
-    relay
-        .post("pay", &borrowed(&headers), body.as_bytes())
+    post_with_key(&relay, "pay", &borrowed(&headers), body.as_bytes())
         .await
         .status
 }
@@ -79,7 +78,7 @@ async fn age_events(relay: &Relay, source: &str) {
 
 #[tokio::test]
 async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
-    let relay = Relay::start(IN_FILE).await;
+    let relay = whole_relay(IN_FILE).await;
     change(
         &relay,
         "POST",
@@ -98,12 +97,14 @@ async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
         "{late:?}"
     );
     relay
+        .db
         .wait_for(
             "select string_agg(sequence || ' ' || state, ',') from deliveries",
             "2 delivered",
         )
         .await;
     relay
+        .db
         .wait_for("select string_agg(signature, ' ') from attempts", "renewed")
         .await;
 
@@ -121,6 +122,7 @@ async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
         );
     }
     relay
+        .db
         .wait_for("select sum(requests) from source_rejections", "3")
         .await;
     relay
@@ -146,7 +148,7 @@ async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
 
 /// Adds the source `pay` with the paused subscription `shop`, and waits until the workers have its secret.
 async fn paused_shop() -> Relay {
-    let relay = Relay::start(IN_FILE).await;
+    let relay = whole_relay(IN_FILE).await;
     change(
         &relay,
         "POST",
@@ -157,6 +159,7 @@ async fn paused_shop() -> Relay {
     relay.push_add("pay", "shop", &["--ordered"]).await;
     relay.ctl(&["push", "pause", "shop"]).await;
     relay
+        .db
         .wait_for("select count(for_renewal) from source_secrets", "1")
         .await;
     relay
@@ -180,6 +183,7 @@ async fn revoke(relay: &Relay, options: &[&str]) -> (String, String) {
 /// Rotates a generated secret to a shorter one, with an overlap. Waits until the workers have only the new one.
 async fn rotate(relay: &Relay, secret: &str) {
     relay
+        .db
         .wait_for("select count(for_renewal) from source_secrets", "1")
         .await;
     let before: i32 = relay
@@ -195,6 +199,7 @@ async fn rotate(relay: &Relay, secret: &str) {
     )
     .await;
     relay
+        .db
         .wait_for(
             &format!("select length(for_renewal) < {before} from source_secrets"),
             "true",
@@ -217,7 +222,10 @@ async fn event_forged_with_a_revoked_secret_is_never_renewed() {
     );
     assert!(is_fresh(&sent[1], &secret), "{sent:?}");
     let signatures = "select string_agg(signature, ' ' order by signature) from attempts";
-    relay.wait_for(signatures, "renewed secret_revoked").await;
+    relay
+        .db
+        .wait_for(signatures, "renewed secret_revoked")
+        .await;
 
     // A later rotation does not make it trustworthy.
     rotate(&relay, "whsec_third").await;
@@ -225,6 +233,7 @@ async fn event_forged_with_a_revoked_secret_is_never_renewed() {
         .ctl(&["replay", "pay/1", "--subscription", "shop"])
         .await;
     relay
+        .db
         .wait_for(signatures, "renewed secret_revoked secret_revoked")
         .await;
 }
@@ -273,6 +282,7 @@ async fn revoking_a_secret_also_cancels_failed_deliveries() {
     assert_eq!(pay(&relay, SECRET, "forged", "invoice.paid").await, 200);
     relay.ctl(&["push", "resume", "shop"]).await;
     relay
+        .db
         .wait_for(
             "select state from deliveries where source <> 'hooks.system'",
             "failed",
@@ -284,6 +294,7 @@ async fn revoking_a_secret_also_cancels_failed_deliveries() {
         "{messages}"
     );
     relay
+        .db
         .wait_for(
             "select state from deliveries where source <> 'hooks.system'",
             "cancelled",
@@ -293,7 +304,7 @@ async fn revoking_a_secret_also_cancels_failed_deliveries() {
 
 #[tokio::test]
 async fn managed_source_pauses_and_finishes_its_deliveries_after_it_is_deleted() {
-    let relay = Relay::start(IN_FILE).await;
+    let relay = whole_relay(IN_FILE).await;
     let verifier = json!({"type": "token", "from": "header:X-Gate"});
     change(
         &relay,
@@ -308,16 +319,18 @@ async fn managed_source_pauses_and_finishes_its_deliveries_after_it_is_deleted()
     relay.push_add("gate", "shop", &["--retry", "1h"]).await;
     relay.push_add("door", "other", &[]).await;
     relay.ctl(&["push", "pause", "shop"]).await;
-    relay.store("gate", &[("X-Gate", KEY)], b"{}").await;
+    store_event(&relay, "gate", &[("X-Gate", KEY)], b"{}").await;
     change(&relay, "PATCH", "/gate", json!({"paused": true})).await;
     relay.ctl(&["push", "resume", "shop"]).await;
-    relay.store("door", &[], b"{}").await;
+    store_event(&relay, "door", &[], b"{}").await;
     arrivals(&relay, "/other", 1).await;
     relay
+        .db
         .wait_for("select count(*) from deliveries where source = 'gate'", "0")
         .await;
     change(&relay, "PATCH", "/gate", json!({"paused": false})).await;
     relay
+        .db
         .wait_for(
             "select count(*) from deliveries where state = 'pending' and attempts = 1",
             "1",
@@ -333,6 +346,7 @@ async fn managed_source_pauses_and_finishes_its_deliveries_after_it_is_deleted()
         )
         .await;
     relay
+        .db
         .wait_for(
             "select state from deliveries where source = 'gate'",
             "delivered",

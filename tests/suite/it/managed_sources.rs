@@ -1,13 +1,13 @@
 //! Sources that the API creates, with all services in their production roles and two ingest processes.
 
-use crate::relay::{ADMIN, KEYS, TIMEOUT};
 use futures_util::future::join_all;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::process::{Launch, Service};
 use hooks_testkit::receiver::Receiver;
-use hooks_testkit::{sign, until};
+use hooks_testkit::relay::{ADMIN, Program, Relay};
+use hooks_testkit::{TIMEOUT, sign, until};
 use serde_json::{Value, json};
 
 /// A tenth of the full size, which `HOOKS_TEST_ROUNDS=200` runs.
@@ -15,48 +15,29 @@ const ROUNDS: usize = 20;
 /// Without NOTIFY, a round takes up to a second, so rounds run side by side.
 const CONCURRENT_ROUNDS: usize = 4;
 
-struct Relay {
-    /// The inspector, two ingest processes, subscribe and a push-worker.
-    services: Vec<Service>,
-    db: TestDb,
-    _config: ConfigFile,
+/// A whole relay with a second ingest process.
+struct TwoIngests {
+    second_ingest: Service,
+    relay: Relay,
 }
 
-impl Relay {
+impl TwoIngests {
     async fn start(settings: &str) -> Self {
-        let db = TestDb::create().await;
-        let sql = "insert into tokens (id, name, kind, scopes, secret_hash)
-            values (gen_random_uuid(), 'test', 'pat', '{admin}', sha256(convert_to($1, 'UTF8')))";
-        db.execute(sql, &[&ADMIN]).await;
-        let config = ConfigFile::write(&format!(
-            "push: {{allow_destinations: [loopback]}}\n{settings}"
-        ));
-        let start = async |service: &str| {
-            let (name, value) = db.env_for(&service.replace('-', "_"));
-            let launch = Launch::service(&format!("hooks-{service}"))
-                .config(config.path())
-                .env(name, value);
-            launch
-                .env("HOOKS_SECRET_KEYS", KEYS)
-                .env("HOOKS_LOG_LEVEL", "debug")
-                .start_ready(TIMEOUT)
-                .await
-        };
-        let services =
-            join_all(["inspector", "ingest", "ingest", "subscribe", "push-worker"].map(start))
-                .await;
-        until(TIMEOUT, "all services to report a revision", async || {
-            let count: i64 = db
-                .query_one("select count(revision) from service_instances", &[])
-                .await
-                .get(0);
-            if count == 5 { Ok(()) } else { Err(count) }
-        })
-        .await;
+        let yaml = format!("push: {{allow_destinations: [loopback]}}\n{settings}");
+        let relay = Relay::builder(&yaml)
+            .with_admin()
+            .env("HOOKS_LOG_LEVEL", "debug")
+            .start(&Program::ALL)
+            .await;
+        let second_ingest = relay.launch(Program::Ingest).start_ready(TIMEOUT).await;
+
+        relay
+            .db
+            .wait_for("select count(revision) from service_instances", "5")
+            .await;
         Self {
-            services,
-            db,
-            _config: config,
+            second_ingest,
+            relay,
         }
     }
 
@@ -74,7 +55,7 @@ impl Relay {
             ("Idempotency-Key", &body),
         ];
         let request = request(method, &format!("/api/{path}"), &headers, body.as_bytes());
-        let response = exchange(self.services[0].address().await, &request).await;
+        let response = exchange(self.relay.address(Program::Inspector), &request).await;
         assert!(
             response.status < 300,
             "{method} {path}: {}",
@@ -93,7 +74,7 @@ impl Relay {
             b"{}",
         );
         let send = async |ingest: &Service| exchange(ingest.address().await, &request).await.status;
-        join_all(self.services[1..3].iter().map(send)).await
+        join_all([self.relay.ingest(), &self.second_ingest].map(send)).await
     }
 
     /// Makes a change and returns its response once all services use it. Only an overloaded machine has to wait.
@@ -102,7 +83,7 @@ impl Relay {
         if changed["applied"] != true {
             let behind = "select count(*) from service_instances i, source_revision r where i.revision < r.revision";
             until(TIMEOUT, "all services to apply the change", async || {
-                let count: i64 = self.db.query_one(behind, &[]).await.get(0);
+                let count: i64 = self.relay.db.query_one(behind, &[]).await.get(0);
                 if count == 0 { Ok(()) } else { Err(count) }
             })
             .await;
@@ -115,8 +96,9 @@ impl Relay {
         let tables = "select oid::regclass::text from pg_class
             where relnamespace = 'hooks_relay'::regnamespace and relkind = 'r'";
         let mut dump = String::new();
-        for table in self.db.query(tables, &[]).await {
+        for table in self.relay.db.query(tables, &[]).await {
             let rows = self
+                .relay
                 .db
                 .query(
                     &format!("select t::text from {} t", table.get::<_, &str>(0)),
@@ -130,16 +112,15 @@ impl Relay {
 }
 
 async fn create_and_send_at_once(settings: &str) {
-    let relay = Relay::start(settings).await;
-    let rounds =
-        std::env::var("HOOKS_TEST_ROUNDS").map_or(ROUNDS, |text| text.parse().expect("a number"));
+    let setup = TwoIngests::start(settings).await;
+    let rounds = hooks_testkit::size("HOOKS_TEST_ROUNDS", ROUNDS);
     let client = async |first: usize| {
         let mut applied = 0;
         for round in (first..rounds).step_by(CONCURRENT_ROUNDS) {
             let name = format!("round-{round}");
             let new = json!({"name": name, "verifier": "stripe", "generate_secret": true});
-            let created = relay.change("POST", "sources", new).await;
-            let statuses = relay
+            let created = setup.change("POST", "sources", new).await;
+            let statuses = setup
                 .send(&name, created["secret"].as_str().expect("a secret"))
                 .await;
             assert_eq!(statuses, [200, 200], "{name}");
@@ -179,20 +160,24 @@ async fn secrets_work_but_appear_in_no_response_log_or_table() {
         "whsec_the_second_secret",
         "the-verify-token",
     );
-    let relay = Relay::start("").await;
+    let setup = TwoIngests::start("").await;
     let plant =
         "insert into source_secrets (source, captured) values ('planted', convert_to($1, 'UTF8'))";
-    relay.db.execute(plant, &[&first]).await;
+    setup.relay.db.execute(plant, &[&first]).await;
     assert!(
-        reveals(&relay.dump().await, first),
+        reveals(&setup.dump().await, first),
         "the search misses an unencrypted secret"
     );
-    relay.db.execute("delete from source_secrets", &[]).await;
+    setup
+        .relay
+        .db
+        .execute("delete from source_secrets", &[])
+        .await;
 
     let new = json!({"name": "billing", "verifier": "stripe", "secret": first});
-    let mut responses = vec![relay.change("POST", "sources", new).await];
+    let mut responses = vec![setup.change("POST", "sources", new).await];
     let receiver = Receiver::start().await;
-    relay
+    setup
         .call(
             "POST",
             "push-subscriptions",
@@ -200,43 +185,43 @@ async fn secrets_work_but_appear_in_no_response_log_or_table() {
         )
         .await;
     responses.push(
-        relay
+        setup
             .change("POST", "sources/billing/secret", json!({"secret": second}))
             .await,
     );
     assert_eq!(
         [
-            relay.send("billing", first).await,
-            relay.send("billing", second).await
+            setup.send("billing", first).await,
+            setup.send("billing", second).await
         ],
         [[200, 200]; 2]
     );
     receiver.wait_for(1, TIMEOUT).await;
     let generate = json!({"generate_secret": true, "overlap_seconds": 0});
-    let generated = relay
+    let generated = setup
         .change("POST", "sources/billing/secret", generate.clone())
         .await;
     assert_eq!(
-        relay
+        setup
             .call("POST", "sources/billing/secret", generate)
             .await
             .json(),
         generated
     );
     let generated = generated["secret"].as_str().expect("a secret");
-    assert_eq!(relay.send("billing", second).await, [401, 401]);
-    assert_eq!(relay.send("billing", generated).await, [200, 200]);
+    assert_eq!(setup.send("billing", second).await, [401, 401]);
+    assert_eq!(setup.send("billing", generated).await, [200, 200]);
     let new = json!({"name": "chat", "verifier": "meta", "secret": first, "verify_token": token});
-    responses.push(relay.change("POST", "sources", new).await);
+    responses.push(setup.change("POST", "sources", new).await);
     responses.push(
-        relay
+        setup
             .change("PATCH", "sources/chat", json!({"retention": "7d"}))
             .await,
     );
     let handshake =
         format!("/ingest/chat?hub.mode=subscribe&hub.challenge=42&hub.verify_token={token}");
     let echo = exchange(
-        relay.services[1].address().await,
+        setup.relay.address(Program::Ingest),
         &request("GET", &handshake, &[], b""),
     )
     .await;
@@ -250,13 +235,18 @@ async fn secrets_work_but_appear_in_no_response_log_or_table() {
         "audit",
         "events",
     ] {
-        responses.push(relay.call("GET", path, Value::Null).await.json());
+        responses.push(setup.call("GET", path, Value::Null).await.json());
     }
-    let logs: String = relay.services.iter().map(Service::logs).collect();
+    let logs: String = setup
+        .relay
+        .services()
+        .chain([&setup.second_ingest])
+        .map(Service::logs)
+        .collect();
     let places = [
         ("a response", json!(responses).to_string()),
         ("a log", logs),
-        ("a table", relay.dump().await),
+        ("a table", setup.dump().await),
     ];
     for (place, text) in places {
         for secret in [first, second, generated, token] {
@@ -264,14 +254,14 @@ async fn secrets_work_but_appear_in_no_response_log_or_table() {
         }
     }
 
-    relay
+    setup
         .change(
             "PATCH",
             "sources/billing",
             json!({"verifier": {"preset": "stripe"}}),
         )
         .await;
-    assert_eq!(relay.send("billing", generated).await, [503, 503]);
-    relay.change("DELETE", "sources/billing", Value::Null).await;
-    assert_eq!(relay.send("billing", generated).await, [404, 404]);
+    assert_eq!(setup.send("billing", generated).await, [503, 503]);
+    setup.change("DELETE", "sources/billing", Value::Null).await;
+    assert_eq!(setup.send("billing", generated).await, [404, 404]);
 }

@@ -1,8 +1,10 @@
 //! Filters and the search see every event in every form, or say that they cannot.
 
-use crate::full_relay::Relay;
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, store_event, whole_relay};
 use flate2::write::GzEncoder;
+use hooks_testkit::TIMEOUT;
+use hooks_testkit::events::NewEvent;
+use hooks_testkit::relay::{ADMIN, Relay};
 use serde_json::{Map, Value, json};
 use std::io::Write as _;
 
@@ -41,21 +43,20 @@ async fn search(relay: &Relay, query: &str) -> Vec<i64> {
 
 #[tokio::test]
 async fn push_stream_and_search_agree_on_batches_patterns_and_compressed_bodies() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     let batch =
         br#"[{"type": "contact.creation", "id": 1}, {"type": "contact.deletion", "id": 2}]"#;
-    relay.store("crm", &[], batch).await;
+    store_event(&relay, "crm", &[], batch).await;
+    store_event(
+        &relay,
+        "crm",
+        &GZIP,
+        &gzip(br#"{"type": "contact.deletion", "id": 1}"#),
+    )
+    .await;
+    store_event(&relay, "crm", &[], br#"{"type": "deal.creation", "id": 2}"#).await;
     relay
-        .store(
-            "crm",
-            &GZIP,
-            &gzip(br#"{"type": "contact.deletion", "id": 1}"#),
-        )
-        .await;
-    relay
-        .store("crm", &[], br#"{"type": "deal.creation", "id": 2}"#)
-        .await;
-    relay
+        .db
         .wait_for("select max(last_sequence) from search_terms", "3")
         .await;
     for (pattern, found) in [
@@ -98,6 +99,7 @@ async fn push_stream_and_search_agree_on_batches_patterns_and_compressed_bodies(
              where name = '{name}' and state = 'delivered'"
         );
         relay
+            .db
             .wait_for(
                 &pushed,
                 &format!(
@@ -113,7 +115,7 @@ async fn push_stream_and_search_agree_on_batches_patterns_and_compressed_bodies(
         "contact.deletion"
     );
 
-    relay.store("crm", &GZIP, b"\x1f\x8b broken").await;
+    store_event(&relay, "crm", &GZIP, b"\x1f\x8b broken").await;
     let preview = relay
         .ctl(&["filters", "try", "crm", "--where", "id=1"])
         .await
@@ -126,7 +128,7 @@ async fn push_stream_and_search_agree_on_batches_patterns_and_compressed_bodies(
 
 #[tokio::test]
 async fn search_finds_events_that_are_cut_too_large_or_not_indexed() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     let mut wide: Map<String, Value> = (0..500).map(|n| (format!("field{n}"), n.into())).collect();
     wide.insert("wanted".into(), true.into());
     let deep = (0..14).fold(json!({"wanted": true}), |inner, _| json!([inner]));
@@ -138,9 +140,10 @@ async fn search_finds_events_that_are_cut_too_large_or_not_indexed() {
         json!({"wanted": false}),
         json!({"wanted": true}),
     ] {
-        relay.store("crm", &[], body.to_string().as_bytes()).await;
+        store_event(&relay, "crm", &[], body.to_string().as_bytes()).await;
     }
     relay
+        .db
         .wait_for("select max(last_sequence) from search_terms", "5")
         .await;
     // The indexer waits for this lock.
@@ -149,13 +152,8 @@ async fn search_finds_events_that_are_cut_too_large_or_not_indexed() {
         .batch_execute("select pg_advisory_lock(7523094288207667817)")
         .await
         .expect("locked");
-    relay
-        .store("crm", &[], br#"{"type": "late", "wanted": true}"#)
-        .await;
-    let burst = r#"insert into events select source, sequence + n, received_at, event_id || n, sha256(n::text::bytea), null, null,
-            null, method, target, headers, exact, null, '{}', body_sha256 from events, generate_series(1, 5000) n where sequence = 6;
-        update source_heads set last_sequence = 5006 where source = 'crm'"#;
-    indexer.batch_execute(burst).await.expect("a burst");
+    store_event(&relay, "crm", &[], br#"{"type": "late", "wanted": true}"#).await;
+    relay.db.append_copies(&NewEvent::of("crm"), 5_000).await;
     assert_eq!(search(&relay, "wanted=true").await, [1, 2, 3, 5, 6]);
     assert_eq!(search(&relay, "late").await, [6]);
 }

@@ -1,8 +1,9 @@
 //! Genuine requests are accepted in every form, and operators see all others.
 
-use crate::full_relay::{KEY, Relay};
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, post_with_key, store_event, whole_relay};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{exchange, get, request};
+use hooks_testkit::relay::{ADMIN, Program};
 use hooks_testkit::sign::{hmac_sha256, now};
 
 const SOURCES: &str = "
@@ -37,7 +38,7 @@ fn mail(key: &str, attachment: usize) -> Vec<u8> {
 
 #[tokio::test]
 async fn mail_with_an_attachment_is_verified_and_filtered() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     relay
         .push_add(
             "mail",
@@ -47,31 +48,29 @@ async fn mail_with_an_attachment_is_verified_and_filtered() {
         .await;
     let multipart = [("Content-Type", "multipart/form-data; boundary=xyz")];
     let body = mail(KEY, 2 << 20);
-    assert_eq!(relay.store("mail", &multipart, &body).await, 1);
+    assert_eq!(store_event(&relay, "mail", &multipart, &body).await, 1);
     assert!(relay.receiver.wait_for(1, TIMEOUT).await[0].body == body);
     assert_eq!(
-        relay
-            .post("mail", &multipart, &mail("another key", 10))
+        post_with_key(&relay, "mail", &multipart, &mail("another key", 10))
             .await
             .text(),
         "bad_signature\n"
     );
     // Whoever has the token and the signature can send any mail.
     let stored = "select convert_from(body, 'UTF8') ~ 'Invoice' and convert_from(body, 'UTF8') !~ 'token-of' from rejected_requests";
-    relay.wait_for(stored, "true").await;
+    relay.db.wait_for(stored, "true").await;
 }
 
 #[tokio::test]
 async fn basic_source_asks_for_the_password() {
-    let relay = Relay::start(SOURCES).await;
-    let response = relay.post("basic", &[], b"{}").await;
+    let relay = whole_relay(SOURCES).await;
+    let response = post_with_key(&relay, "basic", &[], b"{}").await;
     assert_eq!(
         (response.status, response.header("www-authenticate")),
         (401, Some("Basic realm=\"hooks\""))
     );
     assert_eq!(
-        relay
-            .post("mail", &[], b"{}")
+        post_with_key(&relay, "mail", &[], b"{}")
             .await
             .header("www-authenticate"),
         None
@@ -80,15 +79,20 @@ async fn basic_source_asks_for_the_password() {
 
 #[tokio::test]
 async fn doctor_shows_every_rejection_and_unknown_sources() {
-    let relay = Relay::start(SOURCES).await;
-    let ingest = relay.ingest.address().await;
+    let relay = whole_relay(SOURCES).await;
+    let ingest = relay.address(Program::Ingest);
     assert_eq!(
         get(ingest, "/ingest/door", &[("X-Api-Key", KEY)])
             .await
             .status,
         405
     );
-    assert_eq!(relay.post("door", &[], &[b'x'; 2000]).await.status, 413);
+    assert_eq!(
+        post_with_key(&relay, "door", &[], &[b'x'; 2000])
+            .await
+            .status,
+        413
+    );
     assert_eq!(
         exchange(
             ingest,
@@ -108,23 +112,26 @@ async fn doctor_shows_every_rejection_and_unknown_sources() {
         .into_iter()
         .chain((0..200).map(|n| format!("scan-{n}")))
     {
-        assert_eq!(relay.post(&name, &[], b"").await.status, 404);
+        assert_eq!(post_with_key(&relay, &name, &[], b"").await.status, 404);
     }
     let verdicts =
         "select string_agg(verdict || ' ' || status, ', ' order by id) from rejected_requests";
     relay
+        .db
         .wait_for(
             verdicts,
             "method_not_allowed 405, too_large 413, no_token 401",
         )
         .await;
     relay
+        .db
         .wait_for(
             "select requests from unknown_sources where name = 'dor'",
             "2",
         )
         .await;
     relay
+        .db
         .wait_for("select count(*) <= 40 from unknown_sources", "true")
         .await;
     assert!(
@@ -151,22 +158,23 @@ async fn doctor_shows_every_rejection_and_unknown_sources() {
 
 #[tokio::test]
 async fn push_to_its_own_source_ends_after_three_hops() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     relay
         .ctl(&[
             "push",
             "add",
             "door",
-            &relay.ingest.url("/ingest/door").await,
+            &relay.ingest().url("/ingest/door").await,
             "--forward-credentials",
         ])
         .await;
-    relay.store("door", &[], b"{}").await;
+    store_event(&relay, "door", &[], b"{}").await;
     relay
+        .db
         .wait_for(
             "select string_agg(distinct verdict || ' ' || status, '') from rejected_requests",
             "loop 508",
         )
         .await;
-    relay.wait_for("select count(*) from events", "3").await;
+    relay.db.wait_for("select count(*) from events", "3").await;
 }

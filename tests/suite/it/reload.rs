@@ -1,16 +1,17 @@
 //! SIGHUP reloads the configuration.
 
 use hooks_testkit::process::Signal;
-use hooks_testkit::until;
+use hooks_testkit::relay::ADMIN;
+use hooks_testkit::{TIMEOUT, until};
 
-use crate::full_relay;
-use crate::relay::{ADMIN, Relay, SOURCES, TIMEOUT};
+use crate::support::{KEY, PUSHING, SOURCES, github_relay, whole_relay};
 
 #[tokio::test]
 async fn inspector_and_push_worker_apply_a_changed_configuration_in_place() {
-    let relay = Relay::start("drain: 2s", &["http://127.0.0.1:9/"], &[]).await;
+    let relay = github_relay("drain: 2s").start(&PUSHING).await;
+    relay.push_add("one", "hook", &[]).await;
     let hash = "select count(distinct config_hash) from service_instances where service in ('inspector', 'push-worker')";
-    for service in [&relay.inspector, &relay.worker] {
+    for service in [relay.inspector(), relay.worker()] {
         let address = service.address().await;
         relay.config.rewrite("sources: [");
         service.signal(Signal::Hup);
@@ -39,19 +40,20 @@ async fn inspector_and_push_worker_apply_a_changed_configuration_in_place() {
 /// A restart stops the running service first, so an error that only the start finds would end the process.
 #[tokio::test]
 async fn reload_with_an_unusable_url_leaves_the_service_running() {
-    let relay = Relay::start("drain: 2s", &["http://127.0.0.1:9/"], &[]).await;
+    let relay = github_relay("drain: 2s").start(&PUSHING).await;
+    relay.push_add("one", "hook", &[]).await;
     for (service, setting, key) in [
         (
-            &relay.inspector,
+            relay.inspector(),
             "listen_database_url: nonsense",
             "listen_database_url",
         ),
         (
-            &relay.worker,
+            relay.worker(),
             "listen_database_url: nonsense",
             "listen_database_url",
         ),
-        (&relay.worker, "push: {proxy: nonsense}", "push.proxy"),
+        (relay.worker(), "push: {proxy: nonsense}", "push.proxy"),
     ] {
         relay.config.rewrite(&format!("{setting}\n{SOURCES}"));
         service.signal(Signal::Hup);
@@ -67,11 +69,11 @@ async fn reload_with_an_unusable_url_leaves_the_service_running() {
 
 #[tokio::test]
 async fn inspector_restarts_only_for_settings_of_its_connections() {
-    let relay = full_relay::Relay::start("  one: {verifier: github, secret: KEY}").await;
+    let relay = whole_relay("  one: {verifier: github, secret: KEY}").await;
     let reload = async |yaml: &str, line: &str| {
         relay.config.rewrite(yaml);
-        relay.inspector.signal(Signal::Hup);
-        relay.inspector.wait_log(line, TIMEOUT).await;
+        relay.inspector().signal(Signal::Hup);
+        relay.inspector().wait_log(line, TIMEOUT).await;
     };
     let yaml =
         "public_url: https://hooks.example.com\nsources: {two: {verifier: github, secret: x}}";
@@ -89,7 +91,13 @@ async fn inspector_restarts_only_for_settings_of_its_connections() {
         "starting again with the changed configuration",
     )
     .await;
-    let starts = || relay.inspector.logs().matches("listening address").count();
+    let starts = || {
+        relay
+            .inspector()
+            .logs()
+            .matches("listening address")
+            .count()
+    };
     until(TIMEOUT, "the second start", async || {
         if starts() == 2 { Ok(()) } else { Err(starts()) }
     })

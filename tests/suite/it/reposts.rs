@@ -1,9 +1,9 @@
 //! What a reader finds in stored requests, and what they can add when they send one again.
 
-use crate::full_relay::{KEY, Relay};
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, store_event, whole_relay};
 use hooks_testkit::http::{exchange, request};
-use hooks_testkit::sign;
+use hooks_testkit::relay::{ADMIN, Program, Relay};
+use hooks_testkit::{TIMEOUT, sign};
 use serde_json::json;
 
 const SOURCES: &str = "
@@ -31,17 +31,18 @@ async fn browser_cookies(relay: &Relay) -> String {
 
 #[tokio::test]
 async fn cookies_of_the_inspector_are_never_stored() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     let own = browser_cookies(&relay).await;
     let mixed = format!("a=\"1\";b=2; {own}; __Host-hooks_later=3;  my_hooks_c=4");
     let headers = [("cOOkie", mixed.as_str()), ("Cookie", own.as_str())];
-    relay.store("door", &headers, b"{}").await;
+    store_event(&relay, "door", &headers, b"{}").await;
 
-    let token = "insert into tokens (id, name, kind, scopes, secret_hash)
-        values (gen_random_uuid(), 'shop', 'publish', '{shop}', sha256('hk_token_of_the_shop'))";
-    relay.db.execute(token, &[]).await;
+    relay
+        .db
+        .add_token("hk_token_of_the_shop", "publish", &["shop"])
+        .await;
     let event = json!({"type": "a", "data": {}, "headers": {"cOOkie": mixed}}).to_string();
-    let ingest = relay.ingest.address().await;
+    let ingest = relay.address(Program::Ingest);
     let publish = request(
         "POST",
         "/publish/shop",
@@ -84,12 +85,12 @@ async fn cookies_of_the_inspector_are_never_stored() {
     }
     let without =
         "select count(*) from rejected_requests where convert_from(headers, 'UTF8') !~* 'cookie'";
-    relay.wait_for(without, "3").await;
+    relay.db.wait_for(without, "3").await;
 }
 
 #[tokio::test]
 async fn repost_cannot_override_the_method_or_the_url() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     let options = [
         "--preserve-path",
         "--keep-proxy-headers",
@@ -110,7 +111,7 @@ async fn repost_cannot_override_the_method_or_the_url() {
     let signed = sign::github(KEY, "id-1", "delete", b"{}");
     let others = [("X-Forwarded-Host", "hooks.example"), ("X-Method", "card")];
     let headers = [&sign::borrowed(&signed)[..], &overrides, &others].concat();
-    relay.store("hub?_method=DELETE&a=1", &headers, b"{}").await;
+    store_event(&relay, "hub?_method=DELETE&a=1", &headers, b"{}").await;
     let url = relay.receiver.url("/replayed");
     relay
         .ctl(&[&["replay", "hub/1", "--to", &url], &options[..]].concat())

@@ -1,7 +1,8 @@
 //! No number is used twice after a restore, and nobody takes the gap for events.
 
-use crate::full_relay::Relay;
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, store_event, whole_relay, with_sources};
+use hooks_testkit::TIMEOUT;
+use hooks_testkit::relay::{ADMIN, Program, Relay};
 
 const OLD: &str = "  old: {verifier: generic_api_key, secret: KEY}\n";
 const BOTH: &str = "  old: {verifier: generic_api_key, secret: KEY}\n  new: {verifier: generic_api_key, secret: KEY}\n";
@@ -24,27 +25,28 @@ async fn restore(relay: Relay) -> Relay {
         .await
         .expect_success();
     assert!(doctor.stdout.contains("revoked"), "{}", doctor.stdout);
-    relay.restart(BOTH).await
+    relay.restart(&with_sources(BOTH)).await
 }
 
 #[tokio::test]
 async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
-    let relay = Relay::start(OLD).await;
-    assert_eq!(relay.store("old", &[], b"{}").await, 1);
+    let relay = whole_relay(OLD).await;
+    assert_eq!(store_event(&relay, "old", &[], b"{}").await, 1);
     relay.push_add("old", "shop", &["--after", "0"]).await;
     relay
+        .db
         .wait_for(
             "select count(*) from deliveries where state = 'delivered'",
             "1",
         )
         .await;
     relay.ctl(&["push", "pause", "shop"]).await;
-    let mut relay = relay.restart(BOTH).await;
-    let mut seen = [1, relay.store("new", &[], b"{}").await];
+    let mut relay = relay.restart(&with_sources(BOTH)).await;
+    let mut seen = [1, store_event(&relay, "new", &[], b"{}").await];
     for _ in 0..2 {
         relay = restore(relay).await;
         for (source, cursor) in ["old", "new"].into_iter().zip(&mut seen) {
-            let sequence = relay.store(source, &[], br#"{"after": "restore"}"#).await;
+            let sequence = store_event(&relay, source, &[], br#"{"after": "restore"}"#).await;
             assert!(
                 sequence > *cursor + 1_000,
                 "{source}: {sequence} after {cursor}"
@@ -65,6 +67,7 @@ async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
     let count = |name: &str| subscriptions["items"][0][name].as_i64().expect("a count");
     assert_eq!(count("behind") + count("open"), 1);
     relay
+        .db
         .wait_for(
             "select max(last_sequence) from search_terms where source = 'old'",
             &seen[0].to_string(),
@@ -81,7 +84,7 @@ async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
             "{page}"
         );
     }
-    let subscribe = relay.subscribe.address().await;
+    let subscribe = relay.address(Program::Subscribe);
     let count = hooks_testkit::http::get(
         subscribe,
         "/subscribe/old/count",
@@ -91,6 +94,7 @@ async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
     assert_eq!(count.json()["count"], 2);
     relay.ctl(&["push", "resume", "shop"]).await;
     relay
+        .db
         .wait_for(
             "select count(*) from deliveries where state = 'delivered'",
             "2",
@@ -115,15 +119,16 @@ async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
 /// The head stays the same here, as after a promotion that nobody noticed before the numbers were raised.
 #[tokio::test]
 async fn caches_forget_the_events_that_the_log_has_lost() {
-    let relay = Relay::start(OLD).await;
+    let relay = whole_relay(OLD).await;
     relay.push_add("old", "first", &["--where", "n?"]).await;
     let mut connected = relay.listen(ADMIN, "old").await;
     for body in [r#"{"n": 1}"#, r#"{"n": 2}"#] {
-        relay.store("old", &[], body.as_bytes()).await;
+        store_event(&relay, "old", &[], body.as_bytes()).await;
     }
     relay.ctl(&["replay", "old/1", "--listeners"]).await;
     connected.collect_until(3, TIMEOUT).await;
     relay
+        .db
         .wait_for(
             "select count(*) from deliveries where state <> 'delivered'",
             "0",
@@ -138,7 +143,7 @@ async fn caches_forget_the_events_that_the_log_has_lost() {
         .batch_execute(lose)
         .await
         .expect("lost");
-    let next = relay.store("old", &[], br#"{"n": 3}"#).await;
+    let next = store_event(&relay, "old", &[], br#"{"n": 3}"#).await;
     assert_eq!(connected.next_message(TIMEOUT).await.sequence(), next);
     let messages = relay
         .listen(ADMIN, "old?since=0")
@@ -159,12 +164,12 @@ async fn caches_forget_the_events_that_the_log_has_lost() {
         .await;
     let created = "select array_agg(sequence order by sequence) from deliveries d
         join push_subscriptions s on s.id = subscription_id where name = 'second'";
-    relay.wait_for(created, &format!("{{1,{next}}}")).await;
+    relay.db.wait_for(created, &format!("{{1,{next}}}")).await;
 }
 
 #[tokio::test]
 async fn doctor_reports_a_source_whose_time_is_in_the_future() {
-    let relay = Relay::start(OLD).await;
+    let relay = whole_relay(OLD).await;
     relay
         .db
         .execute(

@@ -1,8 +1,10 @@
 //! Rights are checked when they are used, by the same rules in every service.
 
-use crate::full_relay::Relay;
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, store_event, whole_relay};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{exchange, get, request};
+use hooks_testkit::relay::{ADMIN, Program, Relay};
+use hooks_testkit::tokens::NewToken;
 use serde_json::{Value, json};
 use std::os::unix::fs::OpenOptionsExt as _;
 
@@ -32,7 +34,7 @@ fn text(token: &Value) -> &str {
 async fn reads(relay: &Relay, token: &str, source: &str) -> u16 {
     let path = format!("/subscribe/{source}/events");
     get(
-        relay.subscribe.address().await,
+        relay.address(Program::Subscribe),
         &path,
         &[("Authorization", &format!("Bearer {token}"))],
     )
@@ -43,7 +45,7 @@ async fn reads(relay: &Relay, token: &str, source: &str) -> u16 {
 async fn publishes(relay: &Relay, token: &str) -> u16 {
     let (bearer, body) = (format!("Bearer {token}"), br#"{"type": "a", "data": 1}"#);
     exchange(
-        relay.ingest.address().await,
+        relay.address(Program::Ingest),
         &request("POST", "/publish/shop", &[("Authorization", &bearer)], body),
     )
     .await
@@ -52,7 +54,7 @@ async fn publishes(relay: &Relay, token: &str) -> u16 {
 
 #[tokio::test]
 async fn tokens_streams_and_invites_end_with_the_rights_of_their_creator() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     relay.user("grace", "admin", &[]).await;
     let (ada, login) = relay.user("ada", "admin", &[]).await;
     let listener = create(&relay, &login, "/api/me/tokens", "listener", "one").await;
@@ -115,7 +117,7 @@ async fn tokens_streams_and_invites_end_with_the_rights_of_their_creator() {
 
 #[tokio::test]
 async fn subscribe_and_the_inspector_show_a_token_the_same_sources() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     let (ada, member) = relay.user("ada", "member", &["one", "two"]).await;
     let narrow = create(&relay, ADMIN, "/api/tokens", "pat", "two").await;
     let (mut lost, mut kept) = (
@@ -131,7 +133,7 @@ async fn subscribe_and_the_inspector_show_a_token_the_same_sources() {
         )
         .await;
     lost.to_end(TIMEOUT).await;
-    let sequence = relay.store("one", &[], b"{}").await;
+    let sequence = store_event(&relay, "one", &[], b"{}").await;
     assert_eq!(kept.next_message(TIMEOUT).await.sequence(), sequence);
     for (token, visible) in [
         (ADMIN, [true, true]),
@@ -165,7 +167,7 @@ async fn subscribe_and_the_inspector_show_a_token_the_same_sources() {
 
 #[tokio::test]
 async fn nothing_outlives_the_token_that_created_it() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     let (_, login) = relay.user("ada", "admin", &[]).await;
     let short =
         json!({"name": "short", "kind": "pat", "scopes": ["admin"], "expires_in_seconds": 600});
@@ -193,7 +195,7 @@ async fn nothing_outlives_the_token_that_created_it() {
 
 #[tokio::test]
 async fn one_login_serves_subscribe_and_the_inspector() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     let (_, login) = relay.user("ada", "member", &["one"]).await;
     let folder = relay.config.dir().join("hooks");
     std::fs::create_dir(&folder).expect("a folder");
@@ -202,7 +204,7 @@ async fn one_login_serves_subscribe_and_the_inspector() {
         .write(true)
         .mode(0o600)
         .open(folder.join("profiles.json"));
-    let (inspector, subscribe) = (relay.inspector.url("").await, relay.subscribe.url("").await);
+    let (inspector, subscribe) = (relay.url(Program::Inspector), relay.url(Program::Subscribe));
     let profile = json!({"name": "a", "inspector": inspector, "subscribe": subscribe, "ingest": inspector, "token": login});
     let line = json!({"profiles": [profile]}).to_string();
     std::io::Write::write_all(file.as_mut().expect("a file"), line.as_bytes()).expect("written");
@@ -228,7 +230,7 @@ async fn one_login_serves_subscribe_and_the_inspector() {
 
 #[tokio::test]
 async fn tokens_in_the_database_are_audited_and_all_are_listed() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     let made = relay
         .ctl_on_database(&["tokens", "add", "--scope", "one", "--json"])
         .await
@@ -242,10 +244,20 @@ async fn tokens_in_the_database_are_audited_and_all_are_listed() {
     let actions = format!(
         "select string_agg(action, ' ' order by id) from audit where subject = 'token:{id}'"
     );
-    relay.wait_for(&actions, "token.create token.revoke").await;
-    let many = "insert into tokens (id, name, kind, scopes, secret_hash)
-        select gen_random_uuid(), 'many', 'listener', '{one}', sha256(n::text::bytea) from generate_series(1, 250) n";
-    relay.db.execute(many, &[]).await;
+    relay
+        .db
+        .wait_for(&actions, "token.create token.revoke")
+        .await;
+    for n in 0..250 {
+        let token = NewToken {
+            text: &n.to_string(),
+            name: "many",
+            kind: "listener",
+            scopes: &["one"],
+            owner: None,
+        };
+        relay.db.insert_token(&token).await;
+    }
     assert_eq!(
         relay
             .ctl(&["tokens", "list"])

@@ -1,11 +1,11 @@
 //! Push, the preview of a script and `replay --to` build the same request, apart from the headers that
 //! `shared/docs/reference/forward.md` lists. hooksctl runs in an empty folder.
 
-use crate::full_relay::{KEY, Relay};
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, store_event, whole_relay};
 use hooks_testkit::process::Output;
 use hooks_testkit::receiver::Request;
-use hooks_testkit::sign;
+use hooks_testkit::relay::{ADMIN, Relay};
+use hooks_testkit::{TIMEOUT, sign};
 use serde_json::{Value, json};
 
 const SVIX_SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
@@ -96,7 +96,7 @@ fn cases() -> Vec<Case> {
 
 async fn start() -> Relay {
     let entry = "  entry: {verifier: {type: token, from: 'header:X-Entry'}, secret: KEY}";
-    Relay::start(&format!(
+    whole_relay(&format!(
         "{entry}\n  svix: {{verifier: svix, secret: {SVIX_SECRET}}}"
     ))
     .await
@@ -118,9 +118,7 @@ async fn store(relay: &Relay, source: &str, id: &str) -> String {
     let headers = [&sign::borrowed(&own)[..], &others].concat();
     format!(
         "{source}/{}",
-        relay
-            .store(&format!("{source}/eu?x=%2F"), &headers, BODY)
-            .await
+        store_event(&relay, &format!("{source}/eu?x=%2F"), &headers, BODY).await
     )
 }
 

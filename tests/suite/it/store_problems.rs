@@ -1,10 +1,10 @@
 //! `hooksctl doctor` and the overview say why ingest cannot store events, although the database accepts no writes.
 
-use crate::full_relay::Relay;
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, post_with_key, store_event, with_sources};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, Options};
-use hooks_testkit::{port, until};
+use hooks_testkit::relay::{ADMIN, Program, Relay};
+use hooks_testkit::{TIMEOUT, port, until};
 use serde_json::json;
 use std::time::Duration;
 
@@ -15,7 +15,11 @@ async fn assert_reported(cause: &[&str], cure: &[&str], sends: bool, problem: &s
     // The URL has a second host, which is down.
     let hosts = format!("{},127.0.0.1:{}", cluster.address(), port::free());
     let route = |url: &str| url.replace(&cluster.address().to_string(), &hosts);
-    let relay = Relay::start_on(TestDb::on(&cluster).await, sources, &route).await;
+    let relay = Relay::builder(&with_sources(sources))
+        .database_via(TestDb::on(&cluster).await, route)
+        .with_admin()
+        .start(&Program::ALL)
+        .await;
     let admin = relay.db.client().await;
     admin
         .batch_execute("set default_transaction_read_only = off")
@@ -25,7 +29,10 @@ async fn assert_reported(cause: &[&str], cure: &[&str], sends: bool, problem: &s
         admin.batch_execute(statement).await.expect(statement);
     }
     if sends {
-        assert_eq!(relay.post("shop", &[], b"not held").await.status, 503);
+        assert_eq!(
+            post_with_key(&relay, "shop", &[], b"not held").await.status,
+            503
+        );
     }
     let wait_for_problems = async |expected| {
         until(
@@ -86,7 +93,7 @@ async fn assert_reported(cause: &[&str], cure: &[&str], sends: bool, problem: &s
     wait_for_problems(json!([])).await;
     let doctor = relay.ctl_on_database(&["doctor"]).await;
     assert!(!doctor.stdout.contains("cannot store"), "{doctor:?}");
-    relay.store("shop", &[], b"after").await;
+    store_event(&relay, "shop", &[], b"after").await;
 }
 
 const RELOAD: &str = "select pg_reload_conf()";

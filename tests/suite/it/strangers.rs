@@ -1,11 +1,11 @@
 //! What a client without credentials can cost ingest, subscribe and the inspector by the way it uses connections.
 
-use crate::full_relay::{KEY, Relay};
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, store_event, whole_relay};
 use futures_util::future::join_all;
 use hooks_testkit::http::{RawConnection, get};
 use hooks_testkit::process::Service;
-use hooks_testkit::until;
+use hooks_testkit::relay::{ADMIN, Program, Relay};
+use hooks_testkit::{TIMEOUT, until};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 const SOURCES: &str = "  shop: {verifier: generic_api_key, secret: KEY}";
@@ -15,9 +15,9 @@ const BEGUN: &[u8] = b"GET /nowhere HTTP/1.1\r\nHost: localhost\r\nX-Long: ";
 /// Each service, with its memory for the connections of strangers in MiB.
 fn services(relay: &Relay) -> [(&Service, u64); 3] {
     [
-        (&relay.ingest, 128),
-        (&relay.subscribe, 128),
-        (&relay.inspector, 32),
+        (relay.ingest(), 128),
+        (relay.subscribe(), 128),
+        (relay.inspector(), 32),
     ]
 }
 
@@ -38,7 +38,7 @@ async fn metric(service: &Service, name: &str) -> u64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_head_has_a_time_limit() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     let checks = services(&relay).map(async |(service, _)| {
         let mut first = RawConnection::connect(service.address().await).await;
         let (mut second, mut pipelined) = (
@@ -84,7 +84,7 @@ async fn stalled_heads_displace_each_other_but_no_listener_or_new_request() {
         },
     )
     .expect("more descriptors");
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     let mut listener = relay.listen(ADMIN, "shop").await;
     let stalled = [BEGUN, &[b'a'; 120_000]].concat();
     for (service, budget) in services(&relay) {
@@ -101,7 +101,7 @@ async fn stalled_heads_displace_each_other_but_no_listener_or_new_request() {
         .await;
         assert!(metric(service, "hooks_http_connections_dropped_total").await > 0);
         assert!(strangers[0].closed_within(TIMEOUT).await || strangers[0].recv().await.is_ok());
-        relay.store("shop", &[("X-API-Key", KEY)], b"{}").await;
+        store_event(&relay, "shop", &[("X-API-Key", KEY)], b"{}").await;
         assert_eq!(relay.get(ADMIN, "/api/sources").await.status, 200);
         listener.next_message(TIMEOUT).await;
         let grown = (service.peak_kib() - before) >> 10;
@@ -112,7 +112,7 @@ async fn stalled_heads_displace_each_other_but_no_listener_or_new_request() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pipelined_requests_are_parsed_one_at_a_time() {
-    let relay = Relay::start(SOURCES).await;
+    let relay = whole_relay(SOURCES).await;
     // The first request of each connection waits for its token to be looked up.
     let blocker = relay.db.client().await;
     blocker
@@ -127,17 +127,17 @@ async fn pipelined_requests_are_parsed_one_at_a_time() {
         &b"GET / HTTP/1.1\r\nHost:x\r\n\r\n".repeat(2000),
     ]
     .concat();
-    let before = relay.subscribe.rss_kib();
+    let before = relay.subscribe().rss_kib();
     let mut strangers = Vec::new();
     for _ in 0..100 {
-        let mut connection = RawConnection::connect(relay.subscribe.address().await).await;
+        let mut connection = RawConnection::connect(relay.address(Program::Subscribe)).await;
         connection.send(&requests).await.expect("send");
         strangers.push(connection);
     }
     until(TIMEOUT, "all connections", async || {
-        metric(&relay.subscribe, "hooks_http_connections").await >= 100
+        metric(relay.subscribe(), "hooks_http_connections").await >= 100
     })
     .await;
-    let grown = (relay.subscribe.peak_kib() - before) >> 10;
+    let grown = (relay.subscribe().peak_kib() - before) >> 10;
     assert!(grown < 32, "grew by {grown} MiB");
 }

@@ -1,14 +1,14 @@
 //! A subscription's filter holds on every way to its receiver. The tests of hooksctl cover MCP.
 
-use crate::full_relay::{KEY, Relay};
-use crate::relay::ADMIN;
+use crate::support::{KEY, store_event, whole_relay};
 use hooks_testkit::receiver::Script;
+use hooks_testkit::relay::{ADMIN, Relay};
 use hooks_testkit::sign;
 use serde_json::json;
 
 /// Stores events of the tenants acme, globex and initech. The receiver of acme responds with `status`.
 async fn start(status: u16) -> Relay {
-    let relay = Relay::start(
+    let relay = whole_relay(
         "  shop: {verifier: github, secret: KEY}\n  door: {verifier: generic_api_key, secret: KEY}",
     )
     .await;
@@ -20,6 +20,7 @@ async fn start(status: u16) -> Relay {
         store(&relay, tenant, tenant).await;
     }
     relay
+        .db
         .wait_for("select cursor from subscription_cursors", "3")
         .await;
     expect(&relay, "shop/1:1").await;
@@ -29,16 +30,14 @@ async fn start(status: u16) -> Relay {
 async fn store(relay: &Relay, id: &str, tenant: &str) {
     let body = json!({"tenant": tenant}).to_string();
     let signed = sign::github(KEY, id, "push", body.as_bytes());
-    relay
-        .store("shop", &sign::borrowed(&signed), body.as_bytes())
-        .await;
+    store_event(&relay, "shop", &sign::borrowed(&signed), body.as_bytes()).await;
 }
 
 /// Waits until nothing is due, and these are all deliveries with their numbers of attempts.
 async fn expect(relay: &Relay, deliveries: &str) {
     let sql = "select string_agg(concat(source, '/', sequence, ':', attempts), ' ' order by sequence) from deliveries
         having bool_and(state = 'delivered' or state = 'pending' and next_attempt_at > now())";
-    relay.wait_for(sql, deliveries).await;
+    relay.db.wait_for(sql, deliveries).await;
 }
 
 async fn says(relay: &Relay, command: &str, code: i32, part: &str) {
@@ -52,7 +51,7 @@ async fn says(relay: &Relay, command: &str, code: i32, part: &str) {
 #[tokio::test]
 async fn replay_shows_its_plan_and_sends_only_what_the_filter_matches() {
     let relay = start(200).await;
-    relay.store("door", &[], br#"{"tenant":"globex"}"#).await;
+    store_event(&relay, "door", &[], br#"{"tenant":"globex"}"#).await;
     for (options, code, part) in [
         ("shop --since 2h", 2, "add --yes"),
         ("shop --since 2h --dry-run", 0, "leaves out 2 events"),
@@ -142,6 +141,7 @@ async fn replay_shows_its_plan_and_sends_only_what_the_filter_matches() {
     .await;
     expect(&relay, "shop/1:2 shop/2:1").await;
     relay
+        .db
         .wait_for(
             "select details->>'sequence' from audit where details->>'ignored_filter' = 'true'",
             "2",
@@ -206,6 +206,7 @@ async fn retry_resume_and_recovery_send_only_existing_deliveries() {
     relay.ctl(&["deliveries", "retry", "shop/1"]).await;
     expect(&relay, "shop/1:4").await;
     relay
+        .db
         .wait_for("select cycle_attempts from deliveries", "1")
         .await;
 

@@ -7,49 +7,43 @@ use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::process::{Signal, run};
 use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::{http, port, until};
+use hooks_testkit::relay::{KEYS, Program, Relay};
+use hooks_testkit::{TIMEOUT, http, port, until};
 use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use prost::Message;
 
-use crate::relay::{KEYS, Relay, SOURCES, TIMEOUT, signed};
+use crate::support::{PUSHING, SOURCES, github_relay, signed};
 
 const SAMPLED: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 const UNSAMPLED: &str = "00-1bf7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00";
 
-/// A relay that pushes the events of source `one` and sends spans to a collector.
-struct Traced(Relay);
+/// Starts a relay that pushes the events of source `one` and sends spans to a collector.
+async fn start_traced(receiver: &Receiver, collector: &str) -> Relay {
+    let push = "retry: {schedule: [100ms, 100ms, 100ms, 100ms, 100ms, 100ms, 100ms, 100ms]}";
+    let relay = github_relay(push)
+        .env("OTEL_EXPORTER_OTLP_ENDPOINT", collector)
+        .env("OTEL_BSP_SCHEDULE_DELAY", "50")
+        .start(&PUSHING)
+        .await;
+    relay
+        .ctl(&["push", "add", "one", &receiver.url("/hook")])
+        .await;
+    relay
+}
 
-impl Traced {
-    async fn start(receiver: &Receiver, collector: &str) -> Self {
-        let push = "retry: {schedule: [100ms, 100ms, 100ms, 100ms, 100ms, 100ms, 100ms, 100ms]}";
-        let env = [
-            ("OTEL_EXPORTER_OTLP_ENDPOINT", collector),
-            ("OTEL_BSP_SCHEDULE_DELAY", "50"),
-        ];
-        Self(Relay::start(push, &[&receiver.url("/hook")], &env).await)
-    }
-
-    async fn send(&self, id: &str, more: &[(&str, &str)]) -> u16 {
-        let body = format!("{{\"id\":\"{id}\"}}");
-        let signature = signed(id, body.as_bytes());
-        let mut headers: Vec<(&str, &str)> = signature
-            .iter()
-            .map(|(name, value)| (name.as_str(), value.as_str()))
-            .collect();
-        headers.extend(more);
-        let request = http::request("POST", "/ingest/one", &headers, body.as_bytes());
-        http::exchange(self.0.ingest.address().await, &request)
-            .await
-            .status
-    }
-
-    async fn stop(&self) {
-        for service in [&self.0.ingest, &self.0.worker] {
-            service.signal(Signal::Term);
-            service.wait_exit(TIMEOUT).await;
-        }
-    }
+async fn send(relay: &Relay, id: &str, more: &[(&str, &str)]) -> u16 {
+    let body = format!("{{\"id\":\"{id}\"}}");
+    let signature = signed(id, body.as_bytes());
+    let mut headers: Vec<(&str, &str)> = signature
+        .iter()
+        .map(|(name, value)| (name.as_str(), value.as_str()))
+        .collect();
+    headers.extend(more);
+    let request = http::request("POST", "/ingest/one", &headers, body.as_bytes());
+    http::exchange(relay.address(Program::Ingest), &request)
+        .await
+        .status
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -113,15 +107,16 @@ fn spans(collector: &Receiver) -> Vec<Span> {
 async fn trace_connects_provider_ingest_and_every_push_attempt() {
     let (receiver, collector) = (Receiver::start().await, Receiver::start().await);
     receiver.respond_in_turn("/hook", [Script::status(503), Script::status(200)]);
-    let relay = Traced::start(&receiver, &collector.url("")).await;
-    assert_eq!(relay.send("joined", &[("Traceparent", SAMPLED)]).await, 200);
+    let relay = start_traced(&receiver, &collector.url("")).await;
+    assert_eq!(
+        send(&relay, "joined", &[("Traceparent", SAMPLED)]).await,
+        200
+    );
     receiver.wait_for(2, TIMEOUT).await;
-    assert_eq!(relay.send("own", &[]).await, 200);
+    assert_eq!(send(&relay, "own", &[]).await, 200);
     receiver.wait_for(3, TIMEOUT).await;
     assert_eq!(
-        relay
-            .send("not-recorded", &[("traceparent", UNSAMPLED)])
-            .await,
+        send(&relay, "not-recorded", &[("traceparent", UNSAMPLED)]).await,
         200
     );
     receiver.wait_for(4, TIMEOUT).await;
@@ -131,7 +126,7 @@ async fn trace_connects_provider_ingest_and_every_push_attempt() {
     ];
     assert_eq!(
         http::exchange(
-            relay.0.ingest.address().await,
+            relay.address(Program::Ingest),
             &http::request("POST", "/ingest/one", &forged, b"{}")
         )
         .await
@@ -201,18 +196,18 @@ async fn trace_connects_provider_ingest_and_every_push_attempt() {
 async fn unreachable_collector_delays_nothing_and_is_logged_once_without_its_url() {
     let receiver = Receiver::start().await;
     let away = format!("http://127.0.0.1:{}", port::free());
-    let relay = Traced::start(&receiver, &away).await;
+    let relay = start_traced(&receiver, &away).await;
     for number in 0..3 {
-        assert_eq!(relay.send(&format!("e{number}"), &[]).await, 200);
+        assert_eq!(send(&relay, &format!("e{number}"), &[]).await, 200);
         receiver.wait_for(number + 1, TIMEOUT).await;
     }
-    for service in [&relay.0.ingest, &relay.0.worker] {
+    for service in [relay.ingest(), relay.worker()] {
         service
             .wait_log("the collector does not accept spans", TIMEOUT)
             .await;
     }
     relay.stop().await;
-    for service in [&relay.0.ingest, &relay.0.worker] {
+    for service in [relay.ingest(), relay.worker()] {
         let logs = service.logs();
         assert_eq!(logs.matches("does not accept spans").count(), 1, "{logs}");
         assert!(!logs.contains(&away), "{logs}");

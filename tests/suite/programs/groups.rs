@@ -8,61 +8,48 @@ use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawConnection, exchange, request};
 use hooks_testkit::process::{Launch, Service, run};
 use hooks_testkit::receiver::Receiver;
+use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::sign::borrowed;
-use hooks_testkit::{port, until};
+use hooks_testkit::{TIMEOUT, port, until};
 
-use crate::relay::{SOURCES, TIMEOUT, TOKEN, make_token, signed, start};
+use crate::support::{SOURCES, STREAMING, TOKEN, make_token, signed};
 
 const NGINX: &str = include_str!("../../../deploy/proxy/nginx.conf");
 
-/// An ingest and a subscribe that know only some sources, with a database of their own.
-struct Deployment {
-    ingest: Service,
-    subscribe: Service,
-    db: TestDb,
-    _config: ConfigFile,
-}
-
-impl Deployment {
-    async fn start(sources: &[&str]) -> Self {
-        let db = TestDb::create().await;
-        make_token(&db).await;
-        let held = |line: &&str| {
+/// Starts an ingest and a subscribe that know only some sources, with a database of their own.
+async fn deployment(sources: &[&str]) -> Relay {
+    let lines: Vec<&str> = SOURCES
+        .lines()
+        .filter(|line| {
             !line.starts_with("  ")
                 || sources
                     .iter()
                     .any(|name| line.trim_start().starts_with(name))
-        };
-        let config =
-            ConfigFile::write(&SOURCES.lines().filter(held).collect::<Vec<_>>().join("\n"));
-        let ingest = start("ingest", &config, &db.url_for("ingest")).await;
-        let subscribe = start("subscribe", &config, &db.url_for("subscribe")).await;
-        Self {
-            ingest,
-            subscribe,
-            db,
-            _config: config,
-        }
-    }
+        })
+        .collect();
+
+    let relay = Relay::builder(&lines.join("\n")).start(&STREAMING).await;
+    make_token(&relay.db).await;
+    relay
 }
 
 /// Starts nginx with the shipped file. Activates its example of a group, and replaces the sources and addresses.
-async fn proxy(rest: &Deployment, group: &Deployment) -> (SocketAddr, Service, ConfigFile) {
+async fn proxy(rest: &Relay, group: &Relay) -> (SocketAddr, Service, ConfigFile) {
     let address = SocketAddr::from(([127, 0, 0, 1], port::free()));
     let mut shipped = NGINX.to_owned();
     for (old, new) in [
         ("# ~", "~"),
         ("# upstream", "upstream"),
         ("stripe|adyen", "two|three"),
-        ("127.0.0.1:8080", &rest.ingest.address().await.to_string()),
+        ("127.0.0.1:8080", &rest.address(Program::Ingest).to_string()),
         (
             "127.0.0.1:8081",
-            &rest.subscribe.address().await.to_string(),
+            &rest.address(Program::Subscribe).to_string(),
         ),
-        ("10.0.0.2:8080", &group.ingest.address().await.to_string()),
+        ("10.0.0.2:8080", &group.address(Program::Ingest).to_string()),
         (
             "10.0.0.2:8081",
-            &group.subscribe.address().await.to_string(),
+            &group.address(Program::Subscribe).to_string(),
         ),
         ("listen 80;", &format!("listen {address};")),
     ] {
@@ -111,8 +98,8 @@ async fn proxy(rest: &Deployment, group: &Deployment) -> (SocketAddr, Service, C
 #[tokio::test]
 async fn sources_of_two_deployments_have_one_address() {
     let (rest, group) = (
-        Deployment::start(&["one"]).await,
-        Deployment::start(&["two", "three"]).await,
+        deployment(&["one"]).await,
+        deployment(&["two", "three"]).await,
     );
     let (address, _nginx, _config) = proxy(&rest, &group).await;
     let server = format!("http://{address}");

@@ -4,15 +4,13 @@ mod erasure;
 #[path = "../it/erasure_scenario.rs"]
 #[allow(dead_code, reason = "the suite uses the rest")]
 mod erasure_scenario;
-#[path = "../it/full_relay.rs"]
-#[allow(dead_code, reason = "the suite uses the rest")]
-mod full_relay;
+
 mod groups;
 mod managed;
+#[path = "../it/managed_server.rs"]
+mod managed_server;
 mod metrics;
-#[path = "../it/relay.rs"]
+#[path = "../it/support.rs"]
 #[allow(dead_code, reason = "the suite uses the rest")]
-mod relay;
-#[path = "../it/small.rs"]
-mod small;
+mod support;
 mod tls;

@@ -1,10 +1,12 @@
 //! Checks that Prometheus can read `/metrics`.
 
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::get;
 use hooks_testkit::process::run;
 use hooks_testkit::receiver::Receiver;
+use hooks_testkit::relay::Program;
 
-use crate::relay::{Relay, TIMEOUT, listen, make_token, signed, start};
+use crate::support::{TOKEN, github_relay, listen, make_token, signed};
 
 /// The `Accept` header that Prometheus sends.
 const OPEN_METRICS_FIRST: &str =
@@ -12,12 +14,11 @@ const OPEN_METRICS_FIRST: &str =
 
 #[tokio::test]
 async fn promtool_accepts_the_metrics_of_every_service() {
-    let receiver = Receiver::start().await;
-    let relay = Relay::start("", &[&receiver.url("/hook")], &[]).await;
+    let relay = github_relay("").start(&Program::ALL).await;
+    relay.push_add("one", "hook", &[]).await;
     make_token(&relay.db).await;
-    let subscribe = start("subscribe", &relay.config, &relay.db.url_for("subscribe")).await;
     // Metrics with labels appear only after they have counted something, so send an event first.
-    let mut stream = listen(subscribe.address().await, "one", 0).await;
+    let mut stream = relay.listen(TOKEN, "one?since=0").await;
     let event = hooks_testkit::http::request(
         "POST",
         "/ingest/one",
@@ -25,14 +26,14 @@ async fn promtool_accepts_the_metrics_of_every_service() {
         b"{}",
     );
     assert_eq!(
-        hooks_testkit::http::exchange(relay.ingest.address().await, &event)
+        hooks_testkit::http::exchange(relay.address(Program::Ingest), &event)
             .await
             .status,
         200
     );
     stream.next_message(TIMEOUT).await;
-    receiver.wait_for(1, TIMEOUT).await;
-    for service in [&relay.ingest, &subscribe, &relay.inspector, &relay.worker] {
+    relay.receiver.wait_for(1, TIMEOUT).await;
+    for service in relay.services() {
         let admin = service.admin().await;
         for accept in [&[][..], &[("Accept", "text/plain")], &[("Accept", "*/*")]] {
             let classic = get(admin, "/metrics", accept).await;

@@ -1,23 +1,19 @@
 //! Users: the first administrator, invites, `login`, and the audit log.
 
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::process::{Launch, Output, run};
+use hooks_testkit::relay::{ADMIN, Program, Relay};
 use serde_json::{Value, json};
 
-use crate::context::{ADMIN, TestContext};
-use crate::support::{TIMEOUT, assert_says};
+use crate::support::{add_subscription, as_admin, assert_says, whole_relay};
 
 const PASSWORD: &str = "correct horse battery";
 const ADA: &str = "ada@example.com";
 
 /// Posts JSON to the inspector as a browser would.
-async fn post(
-    context: &TestContext,
-    path: &str,
-    headers: &[(&str, &str)],
-    body: &Value,
-) -> RawResponse {
-    let address = context.inspector.address().await;
+async fn post(relay: &Relay, path: &str, headers: &[(&str, &str)], body: &Value) -> RawResponse {
+    let address = relay.address(Program::Inspector);
     let (host, origin) = (address.to_string(), format!("http://{address}"));
     let own = [
         ("Host", host.as_str()),
@@ -33,21 +29,21 @@ async fn post(
 }
 
 /// Signs up with the link of an invite.
-async fn sign_up(context: &TestContext, link: &str, email: &str) {
+async fn sign_up(relay: &Relay, link: &str, email: &str) {
     let (_, code) = link
         .trim()
         .split_once("/signup?code=")
         .unwrap_or_else(|| panic!("{link}"));
     let body = json!({"code": code, "email": email, "name": "Somebody", "password": PASSWORD});
-    let made = post(context, "/api/auth/signup", &[], &body).await;
+    let made = post(relay, "/api/auth/signup", &[], &body).await;
     assert_eq!(made.status, 201, "{}", made.text());
 }
 
-async fn admin_init(context: &TestContext, more: &[&str]) -> Output {
-    let url = context.relay.db.url();
+async fn admin_init(relay: &Relay, more: &[&str]) -> Output {
+    let url = relay.db.url();
     let env = [
         ("HOOKS_DATABASE_URL", url.as_str()),
-        ("HOOKS_INSPECTOR", context.inspector_url.as_str()),
+        ("HOOKS_INSPECTOR", relay.url(Program::Inspector).as_str()),
     ];
     run(
         "hooksctl",
@@ -60,32 +56,32 @@ async fn admin_init(context: &TestContext, more: &[&str]) -> Output {
 
 #[tokio::test]
 async fn first_administrator_signs_up_by_invite_and_invites_others() {
-    let context = TestContext::start("").await;
-    let init = admin_init(&context, &[]).await.expect_success();
+    let relay = whole_relay("").await;
+    let init = admin_init(&relay, &[]).await.expect_success();
     assert!(
-        init.stdout.starts_with(&context.inspector_url) && !init.stderr.contains("code="),
+        init.stdout.starts_with(&relay.url(Program::Inspector)) && !init.stderr.contains("code="),
         "{init:?}"
     );
-    let unused = admin_init(&context, &[]).await.expect_success();
-    sign_up(&context, &init.stdout, ADA).await;
+    let unused = admin_init(&relay, &[]).await.expect_success();
+    sign_up(&relay, &init.stdout, ADA).await;
     assert_says(
-        &admin_init(&context, &[]).await,
+        &admin_init(&relay, &[]).await,
         4,
         &["users invites add", "--force"],
     );
-    admin_init(&context, &["--force"]).await.expect_success();
+    admin_init(&relay, &["--force"]).await.expect_success();
     let (_, code) = unused.stdout.trim().split_once("code=").expect("a code");
     let body =
         json!({"code": code, "email": "eve@example.com", "name": "Eve", "password": PASSWORD});
-    let late = post(&context, "/api/auth/signup", &[], &body).await;
+    let late = post(&relay, "/api/auth/signup", &[], &body).await;
     assert_eq!(late.status, 409, "{}", late.text());
 
-    let invite = context
+    let invite = as_admin(&relay)
         .run(&["users", "invites", "add", "--scope", "demo"])
         .await
         .expect_success();
-    sign_up(&context, &invite.stdout, "bob@example.com").await;
-    let users = context
+    sign_up(&relay, &invite.stdout, "bob@example.com").await;
+    let users = as_admin(&relay)
         .run(&["users", "list"])
         .await
         .expect_success()
@@ -94,7 +90,7 @@ async fn first_administrator_signs_up_by_invite_and_invites_others() {
         users.contains(ADA) && users.contains("bob@example.com"),
         "{users}"
     );
-    context
+    as_admin(&relay)
         .run(&[
             "users",
             "update",
@@ -106,7 +102,7 @@ async fn first_administrator_signs_up_by_invite_and_invites_others() {
         ])
         .await
         .expect_success();
-    let bob = context
+    let bob = as_admin(&relay)
         .json(&["users", "show", "bob@example.com"])
         .await
         .remove(0);
@@ -114,7 +110,7 @@ async fn first_administrator_signs_up_by_invite_and_invites_others() {
         (&bob["role"], &bob["name"]),
         (&json!("admin"), &json!("Bob"))
     );
-    let reset = context
+    let reset = as_admin(&relay)
         .run(&["users", "reset-password", "bob@example.com"])
         .await
         .expect_success();
@@ -123,42 +119,46 @@ async fn first_administrator_signs_up_by_invite_and_invites_others() {
         "{reset:?}"
     );
     assert_says(
-        &context
+        &as_admin(&relay)
             .run(&["users", "deactivate", "bob@example.com"])
             .await,
         2,
         &["--yes"],
     );
-    context
+    as_admin(&relay)
         .run(&["users", "deactivate", "bob@example.com", "-y"])
         .await
         .expect_success();
-    context
+    as_admin(&relay)
         .run(&["users", "reactivate", "bob@example.com"])
         .await
         .expect_success();
     assert_says(
-        &context.run(&["users", "show", "nobody@example.com"]).await,
+        &as_admin(&relay)
+            .run(&["users", "show", "nobody@example.com"])
+            .await,
         3,
         &["nobody@example.com"],
     );
 
-    context
+    as_admin(&relay)
         .run(&["users", "invites", "add"])
         .await
         .expect_success();
-    let open = context.json(&["users", "invites", "list"]).await;
+    let open = as_admin(&relay).json(&["users", "invites", "list"]).await;
     let id = open[0]["id"].as_str().expect("an id").to_owned();
     assert_eq!(
-        context.json(&["users", "invites", "show", &id]).await[0],
+        as_admin(&relay)
+            .json(&["users", "invites", "show", &id])
+            .await[0],
         open[0]
     );
-    context
+    as_admin(&relay)
         .run(&["users", "invites", "revoke", &id])
         .await
         .expect_success();
     assert_says(
-        &context
+        &as_admin(&relay)
             .run(&["users", "invites", "revoke", "AAAA-BBBB-CCCC-DDDD"])
             .await,
         3,
@@ -168,20 +168,19 @@ async fn first_administrator_signs_up_by_invite_and_invites_others() {
 
 #[tokio::test]
 async fn login_stores_a_token_and_logout_removes_it() {
-    let context =
-        TestContext::start("inspector: {subscribe_url: 'http://127.0.0.1:9/stream'}\n").await;
-    let init = admin_init(&context, &[]).await.expect_success();
-    sign_up(&context, &init.stdout, ADA).await;
+    let relay = whole_relay("inspector: {subscribe_url: 'http://127.0.0.1:9/stream'}\n").await;
+    let init = admin_init(&relay, &[]).await.expect_success();
+    sign_up(&relay, &init.stdout, ADA).await;
     let home = tempfile::tempdir().expect("a folder");
     let ctl = |args: &[&str]| {
         let launch = Launch::binary("hooksctl").args(args.iter().copied());
         launch.dir(home.path()).home(home.path())
     };
-    let login = ctl(&["login", &context.inspector_url, "--admin"]).start();
+    let login = ctl(&["login", &relay.url(Program::Inspector), "--admin"]).start();
     let said = login.wait_log("and confirm the code", TIMEOUT).await;
     let code = said.trim().rsplit(' ').next().expect("a code").to_owned();
     let signed_in = post(
-        &context,
+        &relay,
         "/api/auth/login",
         &[],
         &json!({"email": ADA, "password": PASSWORD}),
@@ -201,7 +200,7 @@ async fn login_stores_a_token_and_logout_removes_it() {
     let browser = [("Cookie", cookie.as_str()), ("X-Hooks-CSRF", csrf.as_str())];
     let body =
         json!({"user_code": code, "password": PASSWORD, "granted_scopes": ["account", "admin"]});
-    let approved = post(&context, "/api/auth/device/approve", &browser, &body).await;
+    let approved = post(&relay, "/api/auth/device/approve", &browser, &body).await;
     assert_eq!(approved.status, 200, "{}", approved.text());
     assert!(login.wait_exit(TIMEOUT).await.success(), "{}", login.logs());
     assert!(
@@ -243,9 +242,9 @@ async fn login_stores_a_token_and_logout_removes_it() {
     );
     let (code, _, logs) = run(&["whoami"]).await;
     assert!(code == Some(2) && logs.contains("no token"), "{logs}");
-    let login = format!("hooksctl login {}", context.inspector_url);
+    let login = format!("hooksctl login {}", relay.url(Program::Inspector));
     assert_says(
-        &context.run(&["whoami"]).await,
+        &as_admin(&relay).run(&["whoami"]).await,
         4,
         &["belongs to no user", &login],
     );
@@ -253,17 +252,22 @@ async fn login_stores_a_token_and_logout_removes_it() {
 
 #[tokio::test]
 async fn audit_log_is_filtered_and_exported() {
-    let context = TestContext::start("").await;
-    context.add("a", "http://127.0.0.1:9/", &[]).await;
-    context
+    let relay = whole_relay("").await;
+    add_subscription(&relay, "a", "http://127.0.0.1:9/", &[]).await;
+    as_admin(&relay)
         .run(&["push", "pause", "a", "-r", "quiet"])
         .await
         .expect_success();
-    let pushes = context.json(&["audit", "list", "--action", "push."]).await;
+    let pushes = as_admin(&relay)
+        .json(&["audit", "list", "--action", "push."])
+        .await;
     let id = pushes[0]["id"].as_str().expect("an id");
-    assert_eq!(context.json(&["audit", "show", id]).await[0], pushes[0]);
+    assert_eq!(
+        as_admin(&relay).json(&["audit", "show", id]).await[0],
+        pushes[0]
+    );
     assert_says(
-        &context.run(&["audit", "show", "999999"]).await,
+        &as_admin(&relay).run(&["audit", "show", "999999"]).await,
         3,
         &["audit entry 999999"],
     );
@@ -275,7 +279,7 @@ async fn audit_log_is_filtered_and_exported() {
             .is_some_and(|actor| actor.contains("token")),
         "{pushes:?}"
     );
-    let text = context
+    let text = as_admin(&relay)
         .run(&["audit", "list", "-n", "1"])
         .await
         .expect_success();
@@ -285,7 +289,7 @@ async fn audit_log_is_filtered_and_exported() {
         text.stdout
     );
     assert!(text.stderr.contains("There are more"), "{}", text.stderr);
-    let csv = context
+    let csv = as_admin(&relay)
         .run(&["audit", "list", "--export", "csv"])
         .await
         .expect_success()
@@ -294,7 +298,7 @@ async fn audit_log_is_filtered_and_exported() {
         csv.starts_with("id,at,actor") && csv.lines().count() >= 3,
         "{csv}"
     );
-    let lines = context
+    let lines = as_admin(&relay)
         .run(&[
             "audit",
             "list",

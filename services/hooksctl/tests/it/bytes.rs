@@ -3,13 +3,14 @@
 use hooks_testkit::http::RawConnection;
 use hooks_testkit::nasty::Nasty;
 use hooks_testkit::receiver::{Receiver, Request};
-use hooks_testkit::sign;
+use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, sign};
 
-use crate::support::{Relay, SECRET, TIMEOUT};
+use crate::support::{SECRET, as_listener, stream_relay};
 
 #[tokio::test]
 async fn forward_and_replay_change_no_byte() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     relay
         .db
         .execute("update tokens set scopes = scopes || '{credentials}'", &[])
@@ -19,7 +20,7 @@ async fn forward_and_replay_change_no_byte() {
     });
     assert!(all.len() >= 40, "{}", all.len());
     for nasty in &all {
-        let mut connection = RawConnection::connect(relay.ingest.address().await).await;
+        let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
         let mut response = nasty
             .send(&mut connection)
             .await
@@ -32,8 +33,8 @@ async fn forward_and_replay_change_no_byte() {
         }
         assert_eq!(response.status, 202, "{}: {}", nasty.name, response.text());
     }
-    let _forward = relay
-        .ctl(&[
+    let _forward = as_listener(&relay)
+        .launch(&[
             "forward",
             "demo",
             "--to",
@@ -45,7 +46,7 @@ async fn forward_and_replay_change_no_byte() {
     let forwarded = receiver.wait_for(all.len(), TIMEOUT).await;
     compare(&all, &forwarded);
     let range = format!("1..{}", all.len());
-    relay
+    as_listener(&relay)
         .run(&[
             "replay",
             "-y",

@@ -6,7 +6,7 @@ use hooks_testkit::port;
 use hooks_testkit::process::run;
 use serde_json::Value;
 
-use crate::support::{Relay, assert_says};
+use crate::support::{as_listener, assert_says, store_demo, stream_relay};
 
 async fn ctl(db: &TestDb, args: &[&str]) -> hooks_testkit::process::Output {
     run("hooksctl", args, &[("HOOKS_DATABASE_URL", &db.url())], b"").await
@@ -14,8 +14,8 @@ async fn ctl(db: &TestDb, args: &[&str]) -> hooks_testkit::process::Output {
 
 #[tokio::test]
 async fn token_is_created_used_listed_and_revoked() {
-    let relay = Relay::start().await;
-    relay.store("one", b"1").await;
+    let relay = stream_relay("").await;
+    store_demo(&relay, "one", b"1").await;
     let made = ctl(
         &relay.db,
         &["tokens", "add", "--scope", "demo", "--name", "laptop"],
@@ -28,7 +28,7 @@ async fn token_is_created_used_listed_and_revoked() {
         "{made:?}"
     );
     let tail = ["tail", "demo", "-n", "1"];
-    relay
+    as_listener(&relay)
         .run_with(&tail, &[("HOOKS_TOKEN", token)])
         .await
         .expect_success();
@@ -52,7 +52,9 @@ async fn token_is_created_used_listed_and_revoked() {
     ctl(&relay.db, &["tokens", "revoke", &id])
         .await
         .expect_success();
-    let refused = relay.run_with(&tail, &[("HOOKS_TOKEN", token)]).await;
+    let refused = as_listener(&relay)
+        .run_with(&tail, &[("HOOKS_TOKEN", token)])
+        .await;
     assert_says(&refused, 4, &["401"]);
     let list = ctl(&relay.db, &["tokens", "list"]).await.expect_success();
     assert!(!list.stdout.contains("laptop"), "{}", list.stdout);
@@ -120,11 +122,9 @@ async fn admin_token_is_a_pat_and_expires() {
 
 #[tokio::test]
 async fn verify_finds_a_changed_body() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     for n in 1..=7 {
-        relay
-            .store(&format!("id-{n}"), n.to_string().as_bytes())
-            .await;
+        store_demo(&relay, &format!("id-{n}"), n.to_string().as_bytes()).await;
     }
     let good = ctl(&relay.db, &["admin", "check-bodies", "--page", "3"])
         .await
@@ -162,8 +162,8 @@ async fn verify_finds_a_changed_body() {
 
 #[tokio::test]
 async fn sources_are_listed_with_their_last_sequence() {
-    let relay = Relay::start().await;
-    relay.store("one", b"1").await;
+    let relay = stream_relay("").await;
+    store_demo(&relay, "one", b"1").await;
     let list = ctl(&relay.db, &["sources", "list", "--json"])
         .await
         .expect_success();

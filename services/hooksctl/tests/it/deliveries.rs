@@ -1,30 +1,30 @@
 //! `deliveries`, and `replay` by the relay.
 
 use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 
-use crate::context::TestContext;
-use crate::support::{TIMEOUT, assert_says};
+use crate::support::{
+    add_subscription, as_admin, as_listener, assert_says, show_delivery, store_demo,
+    wait_for_deliveries, whole_relay,
+};
 
 #[tokio::test]
 async fn failed_deliveries_are_retried_by_filter_and_by_name() {
-    let context = TestContext::start("").await;
+    let relay = whole_relay("").await;
     let receiver = Receiver::start().await;
     receiver.respond("/a", Script::status(500));
-    context
-        .add("a", &receiver.url("/a"), &["--retry", "none"])
-        .await;
+    add_subscription(&relay, "a", &receiver.url("/a"), &["--retry", "none"]).await;
     for n in 1..=4 {
-        context.relay.store(&format!("id-{n}"), b"{}").await;
+        store_demo(&relay, &format!("id-{n}"), b"{}").await;
     }
-    let failed = context.wait_for("a", "failed", 4, 1).await;
-    let why = context.why(&failed[0]).await;
+    let failed = wait_for_deliveries(&relay, "a", "failed", 4, 1).await;
+    let why = show_delivery(&relay, &failed[0]).await;
     assert!(
         why.contains("Failed after 1 attempt.") && why.contains("500 Internal Server Error"),
         "{why}"
     );
-    let plan = context
+    let plan = as_admin(&relay)
         .json(&["deliveries", "retry", "-s", "a", "--dry-run"])
         .await
         .remove(0);
@@ -32,7 +32,7 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
         (&plan["count"], &plan["dry_run"]),
         (&json!(4), &json!(true))
     );
-    let none = context
+    let none = as_admin(&relay)
         .json(&[
             "deliveries",
             "retry",
@@ -45,21 +45,27 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
         .await;
     assert_eq!(none[0]["count"], 0);
     assert_says(
-        &context
+        &as_admin(&relay)
             .run(&["deliveries", "retry", "--source", "demo"])
             .await,
         2,
         &["4 failed", "--yes"],
     );
-    assert_says(&context.run(&["deliveries", "retry"]).await, 2, &["--all"]);
+    assert_says(
+        &as_admin(&relay).run(&["deliveries", "retry"]).await,
+        2,
+        &["--all"],
+    );
     receiver.respond("/a", Script::status(200));
     assert_says(
-        &context.run(&["deliveries", "retry", "demo/1"]).await,
+        &as_admin(&relay)
+            .run(&["deliveries", "retry", "demo/1"])
+            .await,
         0,
         &["retried dlv_"],
     );
-    context.wait_for("a", "delivered", 1, 2).await;
-    let done = context
+    wait_for_deliveries(&relay, "a", "delivered", 1, 2).await;
+    let done = as_admin(&relay)
         .run(&[
             "deliveries",
             "retry",
@@ -71,19 +77,19 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
         ])
         .await;
     assert_says(&done, 0, &["3 failed deliveries", "retried 3"]);
-    context.wait_for("a", "delivered", 4, 2).await;
+    wait_for_deliveries(&relay, "a", "delivered", 4, 2).await;
     assert_says(
-        &context
+        &as_admin(&relay)
             .run(&["deliveries", "retry", "--all", "--yes"])
             .await,
         3,
         &["no failed or waiting deliveries"],
     );
-    let again = context
+    let again = as_admin(&relay)
         .run(&["deliveries", "retry", "demo/1", "--subscription", "a"])
         .await;
     assert_says(&again, 4, &["delivered", "only a failed or pending one"]);
-    let mixed = context
+    let mixed = as_admin(&relay)
         .run(&["deliveries", "retry", "demo/1", "dlv_nosuch"])
         .await;
     assert_says(&mixed, 4, &["dlv_nosuch"]);
@@ -91,24 +97,24 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
 
 #[tokio::test]
 async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
-    let context = TestContext::start("  retry: {schedule: [1h]}\n").await;
+    let relay = whole_relay("  retry: {schedule: [1h]}\n").await;
     let receiver = Receiver::start().await;
     receiver.respond("/a", Script::status(503).header("Retry-After", "7200"));
-    context.add("a", &receiver.url("/a"), &[]).await;
+    add_subscription(&relay, "a", &receiver.url("/a"), &[]).await;
     for n in 1..=3 {
-        context.relay.store(&format!("id-{n}"), b"{}").await;
+        store_demo(&relay, &format!("id-{n}"), b"{}").await;
     }
-    let pending = context.wait_for("a", "pending", 3, 1).await;
-    let why = context.why(&pending[0]).await;
+    let pending = wait_for_deliveries(&relay, "a", "pending", 3, 1).await;
+    let why = show_delivery(&relay, &pending[0]).await;
     assert!(
         why.contains("Retry-After") && why.contains("responded with 503 Service Unavailable"),
         "{why}"
     );
-    context
+    as_admin(&relay)
         .run(&["push", "pause", "a", "-r", "too loud"])
         .await
         .expect_success();
-    let why = context.why(&pending[0]).await;
+    let why = show_delivery(&relay, &pending[0]).await;
     for part in [
         "The subscription is paused with the token",
         "too loud",
@@ -117,26 +123,32 @@ async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
         assert!(why.contains(part), "no {part:?} in {why}");
     }
     assert_says(
-        &context.run(&["deliveries", "retry", "demo/1"]).await,
+        &as_admin(&relay)
+            .run(&["deliveries", "retry", "demo/1"])
+            .await,
         4,
         &["paused"],
     );
     assert_says(
-        &context.run(&["deliveries", "cancel", "demo/3"]).await,
+        &as_admin(&relay)
+            .run(&["deliveries", "cancel", "demo/3"])
+            .await,
         0,
         &["cancelled dlv_"],
     );
     assert_says(
-        &context.run(&["deliveries", "cancel", &pending[0]]).await,
+        &as_admin(&relay)
+            .run(&["deliveries", "cancel", &pending[0]])
+            .await,
         4,
         &["only a pending one"],
     );
-    let plan = context
+    let plan = as_admin(&relay)
         .json(&["deliveries", "cancel", "-s", "a", "--dry-run"])
         .await
         .remove(0);
     assert_eq!(plan["count"], 2);
-    let later = context
+    let later = as_admin(&relay)
         .json(&[
             "deliveries",
             "cancel",
@@ -150,18 +162,20 @@ async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
         .remove(0);
     assert_eq!(later["count"], 0);
     assert_says(
-        &context.run(&["deliveries", "cancel", "-s", "a"]).await,
+        &as_admin(&relay)
+            .run(&["deliveries", "cancel", "-s", "a"])
+            .await,
         2,
         &["2 pending", "--yes"],
     );
     assert_says(
-        &context
+        &as_admin(&relay)
             .run(&["deliveries", "cancel", "-s", "a", "-y"])
             .await,
         0,
         &["cancelled 2"],
     );
-    let list = context
+    let list = as_admin(&relay)
         .run(&["deliveries", "list", "--state", "cancelled", "-n", "2"])
         .await
         .expect_success();
@@ -176,18 +190,16 @@ async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
 
 #[tokio::test]
 async fn relay_replays_events_to_listeners_and_subscriptions() {
-    let context = TestContext::start("").await;
+    let relay = whole_relay("").await;
     let receiver = Receiver::start().await;
-    context.add("a", &receiver.url("/a"), &[]).await;
-    context.relay.store("one", b"{\"n\":1}").await;
-    context.wait_for("a", "delivered", 1, 1).await;
-    let listener = context
-        .relay
-        .ctl(&["tail", "demo", "--after", "latest", "--json"])
+    add_subscription(&relay, "a", &receiver.url("/a"), &[]).await;
+    store_demo(&relay, "one", b"{\"n\":1}").await;
+    wait_for_deliveries(&relay, "a", "delivered", 1, 1).await;
+    let listener = as_listener(&relay)
+        .launch(&["tail", "demo", "--after", "latest", "--json"])
         .start();
     until(TIMEOUT, "the listener", async || {
-        let row = context
-            .relay
+        let row = relay
             .db
             .query_one("select count(*) from listeners", &[])
             .await;
@@ -195,7 +207,7 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
     })
     .await;
     let both = ["replay", "demo/1", "--listeners", "--subscription", "a"];
-    let done = context.run(&both).await.expect_success();
+    let done = as_admin(&relay).run(&both).await.expect_success();
     assert!(
         done.stdout.starts_with("dlv_") && done.stderr.contains("demo/1 sent to 1 listener"),
         "{done:?}"
@@ -204,26 +216,25 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
     assert_eq!(arrived[1].header("x-hooks-replay"), Some("1"));
     listener.wait_log("\"replay\":true", TIMEOUT).await;
     assert_says(
-        &context.run(&["replay", "demo/1"]).await,
+        &as_admin(&relay).run(&["replay", "demo/1"]).await,
         2,
         &["--to <URL>", "--subscription", "--listeners"],
     );
-    let both = context
+    let both = as_admin(&relay)
         .run(&["replay", "demo/1", "--to", "3000", "--listeners"])
         .await;
     assert_says(&both, 2, &["cannot be used with"]);
-    let missing = context
+    let missing = as_admin(&relay)
         .run(&["replay", "demo/99", "--subscription", "all"])
         .await;
     assert_says(&missing, 3, &["no event demo/99"]);
-    let many = context
+    let many = as_admin(&relay)
         .run(&["replay", "-y", "demo/1..9999", "--listeners"])
         .await;
     assert_says(&many, 2, &["more than 1000 events"]);
-    // Some of the numbers do not exist.
-    context.relay.store("two", b"{\"n\":2}").await;
-    context.wait_for("a", "delivered", 2, 1).await;
-    let all = context
+    // Some of the numbers do not store_demo(&exist.relay, "two", b"{\"n\":2}").await;
+    wait_for_deliveries(&relay, "a", "delivered", 2, 1).await;
+    let all = as_admin(&relay)
         .run(&[
             "replay",
             "-y",
@@ -236,61 +247,64 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
         .await
         .expect_success();
     assert_eq!(all.stdout.lines().count(), 2, "{all:?}");
-    let range = context
+    let range = as_admin(&relay)
         .run(&["replay", "-y", "demo/2..9", "--listeners", "--json"])
         .await
         .expect_success();
     assert_eq!(range.stdout.lines().count(), 1, "{range:?}");
-    context.wait_for("a", "delivered", 2, 2).await;
+    wait_for_deliveries(&relay, "a", "delivered", 2, 2).await;
 }
 
 #[tokio::test]
 async fn redirect_names_its_target_and_can_count_as_success() {
-    let context = TestContext::start("  retry: {schedule: [1h]}\n").await;
+    let relay = whole_relay("  retry: {schedule: [1h]}\n").await;
     let receiver = Receiver::start().await;
     receiver.respond(
         "/exec",
         Script::redirect(receiver.url("/echo?user_content_key=s3cret")),
     );
-    context.add("a", &receiver.url("/exec"), &[]).await;
-    context.relay.store("id-1", b"{}").await;
-    let pending = context.wait_for("a", "pending", 1, 1).await;
-    let why = context.why(&pending[0]).await;
+    add_subscription(&relay, "a", &receiver.url("/exec"), &[]).await;
+    store_demo(&relay, "id-1", b"{}").await;
+    let pending = wait_for_deliveries(&relay, "a", "pending", 1, 1).await;
+    let why = show_delivery(&relay, &pending[0]).await;
     assert!(
         why.contains(&format!("redirects to {} ", receiver.url(""))) && !why.contains("/echo"),
         "{why}"
     );
-    let test = context.run(&["push", "test", "a"]).await.stdout;
+    let test = as_admin(&relay).run(&["push", "test", "a"]).await.stdout;
     assert!(
         test.contains(&receiver.url("/echo")) && test.contains("--success-statuses"),
         "{test}"
     );
     assert!(!test.contains("s3cret"), "{test}");
 
-    context
+    as_admin(&relay)
         .run(&["push", "update", "a", "--success-statuses", "302,409"])
         .await
         .expect_success();
     assert!(
-        context
+        as_admin(&relay)
             .run(&["push", "show", "a"])
             .await
             .stdout
             .contains("2xx, 302, 409")
     );
-    context.run(&["push", "test", "a"]).await.expect_success();
-    context
+    as_admin(&relay)
+        .run(&["push", "test", "a"])
+        .await
+        .expect_success();
+    as_admin(&relay)
         .run(&["deliveries", "retry", "demo/1"])
         .await
         .expect_success();
-    context.wait_for("a", "delivered", 1, 2).await;
+    wait_for_deliveries(&relay, "a", "delivered", 1, 2).await;
     assert!(receiver.requests_to("/echo").is_empty());
-    context
+    as_admin(&relay)
         .run(&["push", "update", "a", "--no-success-statuses"])
         .await
         .expect_success();
     assert_eq!(
-        context.json(&["push", "show", "a"]).await[0]["success_statuses"],
+        as_admin(&relay).json(&["push", "show", "a"]).await[0]["success_statuses"],
         json!([])
     );
 }

@@ -2,11 +2,14 @@
 
 use hooks_testkit::process::{Output, Signal};
 use hooks_testkit::receiver::{Certificate, Receiver};
-use hooks_testkit::until;
+use hooks_testkit::relay::Relay;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 
-use crate::context::{TestContext, yaml};
-use crate::support::{Relay, SECRET, TIMEOUT, assert_says};
+use crate::support::{
+    SECRET, add_subscription, as_admin, as_listener, assert_says, cursor_is, store_demo, store_in,
+    stream_relay, whole_relay, yaml,
+};
 
 /// Changes the event with `n` 1, cancels 2, and fails for 3.
 const SCRIPT: &str = "function handler(webhook) {
@@ -25,13 +28,13 @@ fn file(relay: &Relay, name: &str, text: &str) -> String {
 
 async fn store_three(relay: &Relay) {
     for n in 1..=3 {
-        relay
-            .store_in(
-                "demo/eu?x=1",
-                &format!("id-{n}"),
-                json!({"n": n}).to_string().as_bytes(),
-            )
-            .await;
+        store_in(
+            &relay,
+            "demo/eu?x=1",
+            &format!("id-{n}"),
+            json!({"n": n}).to_string().as_bytes(),
+        )
+        .await;
     }
 }
 
@@ -49,8 +52,8 @@ fn assert_prints(output: &Output, code: i32, parts: &[&str]) {
 
 #[tokio::test]
 async fn options_set_keep_and_remove_credentials() {
-    let (context, receiver) = (TestContext::start("").await, Receiver::start().await);
-    let from_file = format!("X-File: @{}", file(&context.relay, "key", "hunter1\n"));
+    let (relay, receiver) = (whole_relay("").await, Receiver::start().await);
+    let from_file = format!("X-File: @{}", file(&relay, "key", "hunter1\n"));
     let options = [
         "--header",
         &from_file,
@@ -58,9 +61,11 @@ async fn options_set_keep_and_remove_credentials() {
         "me:hunter:2",
         "--preserve-path",
     ];
-    context.add("a", &receiver.url("/a"), &options).await;
+    add_subscription(&relay, "a", &receiver.url("/a"), &options).await;
     let update = ["push", "update", "a", "--header", "X-Env: env:KEY"];
-    let updated = context.run_with(&update, &[("KEY", "hunter3")]).await;
+    let updated = as_admin(&relay)
+        .run_with(&update, &[("KEY", "hunter3")])
+        .await;
     assert_prints(
         &updated,
         0,
@@ -71,11 +76,11 @@ async fn options_set_keep_and_remove_credentials() {
         ],
     );
     assert_prints(
-        &context.run(&["push", "list"]).await,
+        &as_admin(&relay).run(&["push", "list"]).await,
         0,
         &["headers,basic_auth,preserve_path"],
     );
-    context.relay.store_in("demo/eu?x=1", "one", b"{}").await;
+    store_in(&relay, "demo/eu?x=1", "one", b"{}").await;
     let sent = receiver.wait_for(1, TIMEOUT).await.remove(0);
     assert_eq!(
         (
@@ -93,12 +98,9 @@ async fn options_set_keep_and_remove_credentials() {
     );
 
     let oauth2 = json!({"token_url": receiver.url("/token"), "client_id": "relay", "client_secret": "hunter4"});
-    let oauth2 = format!(
-        "@{}",
-        file(&context.relay, "oauth2.json", &oauth2.to_string())
-    );
+    let oauth2 = format!("@{}", file(&relay, "oauth2.json", &oauth2.to_string()));
     let update = async |more: &[&str]| {
-        context
+        as_admin(&relay)
             .run(&[&["push", "update", "a"], more].concat())
             .await
     };
@@ -119,7 +121,10 @@ async fn options_set_keep_and_remove_credentials() {
     update(&["--no-headers", "--no-oauth2", "--no-preserve-path"])
         .await
         .expect_success();
-    let shown = context.json(&["push", "show", "a"]).await.remove(0);
+    let shown = as_admin(&relay)
+        .json(&["push", "show", "a"])
+        .await
+        .remove(0);
     assert_eq!(
         (&shown["encrypted_names"], &shown["preserve_path"]),
         (&json!([]), &json!(false))
@@ -128,8 +133,8 @@ async fn options_set_keep_and_remove_credentials() {
 
 #[tokio::test]
 async fn preview_shows_each_result_and_sends_nothing() {
-    let (context, receiver) = (TestContext::start("").await, Receiver::start().await);
-    store_three(&context.relay).await;
+    let (relay, receiver) = (whole_relay("").await, Receiver::start().await);
+    store_three(&relay).await;
     let add = [
         "push",
         "add",
@@ -140,9 +145,9 @@ async fn preview_shows_each_result_and_sends_nothing() {
         "--header",
         "X-Key: hunter",
     ];
-    context.run(&add).await.expect_success();
-    let script = file(&context.relay, "a.js", SCRIPT);
-    let tried = context
+    as_admin(&relay).run(&add).await.expect_success();
+    let script = file(&relay, "a.js", SCRIPT);
+    let tried = as_admin(&relay)
         .run(&["push", "preview", "a", "--transform", &script])
         .await;
     assert_prints(
@@ -156,14 +161,14 @@ async fn preview_shows_each_result_and_sends_nothing() {
         ],
     );
     assert_prints(
-        &context
+        &as_admin(&relay)
             .run(&["push", "update", "a", "--transform", &script])
             .await,
         0,
         &["6 lines"],
     );
-    context.relay.store("four", b"{\"n\":2}").await;
-    let newest = context
+    store_demo(&relay, "four", b"{\"n\":2}").await;
+    let newest = as_admin(&relay)
         .json(&["push", "preview", "a", "--limit", "1"])
         .await;
     assert_eq!(
@@ -176,10 +181,10 @@ async fn preview_shows_each_result_and_sends_nothing() {
 #[tokio::test]
 async fn saving_warns_of_a_script_that_fails() {
     let declared = "  subscriptions:\n    a: {source: demo, url: 'http://127.0.0.1:9/', transform_file: a.js}\n";
-    let context = TestContext::start(declared).await;
+    let relay = whole_relay(declared).await;
     let write = |name: &str| {
         file(
-            &context.relay,
+            &relay,
             "a.js",
             &format!("addHandler('transform', () => ({{body: process.env.{name}}}));"),
         )
@@ -187,7 +192,7 @@ async fn saving_warns_of_a_script_that_fails() {
     let warns = async |command: &[&str], event: &str| {
         let warning = format!("the script fails for {event}");
         assert_prints(
-            &context.run(command).await,
+            &as_admin(&relay).run(command).await,
             0,
             &["warning: ", &warning, "--header"],
         );
@@ -208,7 +213,7 @@ async fn saving_warns_of_a_script_that_fails() {
         "a sample",
     )
     .await;
-    context.relay.store("one", b"{}").await;
+    store_demo(&relay, "one", b"{}").await;
     write("TWO");
     warns(&["push", "apply", "--yes"], "demo/1").await;
     warns(&["push", "update", "b", "--transform", &script], "demo/1").await;
@@ -224,14 +229,17 @@ async fn only_apply_needs_variables_and_files_and_its_plan_has_no_secret() {
         "{entry}      headers: {{X-Key: '${{KEY}}'}}\n      tls: {{ca_file: ca.pem}}\n      transform_file: a.js\n"
     );
     // All four services start.
-    let context = TestContext::start(&declared).await;
-    context.run(&["sources", "check"]).await.expect_success();
-    let unset = context.run(&["push", "apply"]).await;
+    let relay = whole_relay(&declared).await;
+    as_admin(&relay)
+        .run(&["sources", "check"])
+        .await
+        .expect_success();
+    let unset = as_admin(&relay).run(&["push", "apply"]).await;
     assert_prints(&unset, 1, &["push.subscriptions.a.url", "URL is not set"]);
     assert!(!unset.stderr.contains("restart"), "{unset:?}");
     let url = receiver.url("/hunter");
     let apply = async |key: &str, more: &[&str]| {
-        context
+        as_admin(&relay)
             .run_with(
                 &[&["push", "apply"], more].concat(),
                 &[("URL", &url), ("KEY", key)],
@@ -243,14 +251,14 @@ async fn only_apply_needs_variables_and_files_and_its_plan_has_no_secret() {
         1,
         &["push.subscriptions.a.transform_file", "a.js"],
     );
-    file(&context.relay, "ca.pem", &pem);
-    file(&context.relay, "a.js", "function handler(");
+    file(&relay, "ca.pem", &pem);
+    file(&relay, "a.js", "function handler(");
     assert_prints(
         &apply("hunter1", &[]).await,
         1,
         &["push.subscriptions.a.transform_file", "line 1"],
     );
-    file(&context.relay, "a.js", SCRIPT);
+    file(&relay, "a.js", SCRIPT);
     assert_prints(
         &apply("hunter1", &["--dry-run", "--json"]).await,
         1,
@@ -272,14 +280,14 @@ async fn only_apply_needs_variables_and_files_and_its_plan_has_no_secret() {
         0,
         &["~ a: headers changed\n"],
     );
-    context.relay.store("one", b"{\"n\":1}").await;
+    store_demo(&relay, "one", b"{\"n\":1}").await;
     let sent = receiver.wait_for(1, TIMEOUT).await.remove(0);
     assert_eq!(
         (sent.header("x-key"), sent.json()),
         (Some("hunter2"), json!({"text": "got 1"}))
     );
 
-    context.relay.config.rewrite(&yaml(&format!(
+    relay.config.rewrite(&yaml(&format!(
         "{entry}      transform: 'return `${{n}}`'\n"
     )));
     assert_prints(
@@ -287,7 +295,7 @@ async fn only_apply_needs_variables_and_files_and_its_plan_has_no_secret() {
         1,
         &["push.subscriptions.a.transform:", "transform_file"],
     );
-    context.relay.config.rewrite(&yaml(entry));
+    relay.config.rewrite(&yaml(entry));
     assert_prints(
         &apply("", &["--yes"]).await,
         0,
@@ -297,16 +305,16 @@ async fn only_apply_needs_variables_and_files_and_its_plan_has_no_secret() {
 
 #[tokio::test]
 async fn export_applies_without_changes_and_neither_prints_a_secret() {
-    let context = TestContext::start("").await;
-    context.relay.store("one", b"{}").await;
+    let relay = whole_relay("").await;
+    store_demo(&relay, "one", b"{}").await;
     let certificate = Certificate::self_signed(&["localhost"]);
     let pem = file(
-        &context.relay,
+        &relay,
         "both.pem",
         &(certificate.pem() + &certificate.key_pem()),
     );
     let script = file(
-        &context.relay,
+        &relay,
         "a.js",
         "function handler(hunter) { return hunter; }",
     );
@@ -320,21 +328,31 @@ async fn export_applies_without_changes_and_neither_prints_a_secret() {
         "--cert",
         &pem,
     ];
-    context
-        .add("true", "https://localhost:9/a?key=hunter", &secrets)
-        .await;
+    add_subscription(&relay, "true", "https://localhost:9/a?key=hunter", &secrets).await;
     let chat = "http://127.0.0.1:9/api/v1/external/slack_incoming/hunter";
-    context
-        .add("chat", chat, &["--rate", "0.1", "--where", "type=a"])
-        .await;
-    context
-        .add("keyed", "http://127.0.0.2:9/hooks/hunter0123456789", &[])
-        .await;
-    context
-        .add("letters", "http://127.0.0.2:9/h/hunterabcdefghij", &[])
-        .await;
-    context.add("plain", "http://127.0.0.1:9/plain", &[]).await;
-    let export = context.run(&["push", "export"]).await;
+    add_subscription(
+        &relay,
+        "chat",
+        chat,
+        &["--rate", "0.1", "--where", "type=a"],
+    )
+    .await;
+    add_subscription(
+        &relay,
+        "keyed",
+        "http://127.0.0.2:9/hooks/hunter0123456789",
+        &[],
+    )
+    .await;
+    add_subscription(
+        &relay,
+        "letters",
+        "http://127.0.0.2:9/h/hunterabcdefghij",
+        &[],
+    )
+    .await;
+    add_subscription(&relay, "plain", "http://127.0.0.1:9/plain", &[]).await;
+    let export = as_admin(&relay).run(&["push", "export"]).await;
     assert_prints(
         &export,
         0,
@@ -342,12 +360,8 @@ async fn export_applies_without_changes_and_neither_prints_a_secret() {
     );
     assert!(!export.stdout.contains("PRIVATE KEY"));
     let plan = async |old: &str, new: &str, more: &[&str]| {
-        let path = file(
-            &context.relay,
-            "export.yaml",
-            &export.stdout.replace(old, new),
-        );
-        context
+        let path = file(&relay, "export.yaml", &export.stdout.replace(old, new));
+        as_admin(&relay)
             .run(&[&["push", "apply", &path, "--dry-run"], more].concat())
             .await
     };
@@ -377,24 +391,32 @@ async fn export_applies_without_changes_and_neither_prints_a_secret() {
 
 #[tokio::test]
 async fn doctor_warns_of_an_expired_certificate() {
-    let context = TestContext::start("").await;
+    let relay = whole_relay("").await;
     let valid = file(
-        &context.relay,
+        &relay,
         "valid.pem",
         &Certificate::self_signed(&["localhost"]).pem(),
     );
     let expired = file(
-        &context.relay,
+        &relay,
         "expired.pem",
         &Certificate::expired(&["localhost"]).pem(),
     );
-    context
-        .add("fine", "https://localhost:9/", &["--cacert", &valid])
-        .await;
-    context
-        .add("old", "https://localhost:9/", &["--cacert", &expired])
-        .await;
-    let report = context.run(&["doctor", "--json"]).await.stdout;
+    add_subscription(
+        &relay,
+        "fine",
+        "https://localhost:9/",
+        &["--cacert", &valid],
+    )
+    .await;
+    add_subscription(
+        &relay,
+        "old",
+        "https://localhost:9/",
+        &["--cacert", &expired],
+    )
+    .await;
+    let report = as_admin(&relay).run(&["doctor", "--json"]).await.stdout;
     assert!(
         report.contains("old: a CA certificate expired on 2002-01-01"),
         "{report}"
@@ -404,7 +426,7 @@ async fn doctor_warns_of_an_expired_certificate() {
 
 #[tokio::test]
 async fn replay_sends_only_the_output_of_a_script() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     store_three(&relay).await;
     let (script, to) = (file(&relay, "a.js", SCRIPT), receiver.url("/hook"));
     let replay = async |events: &str, more: &[&str]| {
@@ -413,7 +435,9 @@ async fn replay_sends_only_the_output_of_a_script() {
             more,
         ]
         .concat();
-        relay.run_with(&args, &[("KEY", "hunter2")]).await
+        as_listener(&relay)
+            .run_with(&args, &[("KEY", "hunter2")])
+            .await
     };
     let options = [
         "--preserve-path",
@@ -482,12 +506,10 @@ async fn replay_sends_only_the_output_of_a_script() {
 
 #[tokio::test]
 async fn forward_continues_after_cancelled_and_unsendable_events() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     store_three(&relay).await;
-    relay
-        .store_in("demo/..%2fadmin", "unsafe", b"{\"n\":4}")
-        .await;
-    relay.store("last", b"{\"n\":5}").await;
+    store_in(&relay, "demo/..%2fadmin", "unsafe", b"{\"n\":4}").await;
+    store_demo(&relay, "last", b"{\"n\":5}").await;
     let (script, to) = (file(&relay, "a.js", SCRIPT), receiver.url("/hook"));
     let args = [
         "forward",
@@ -500,8 +522,8 @@ async fn forward_continues_after_cancelled_and_unsendable_events() {
         &script,
         "--preserve-path",
     ];
-    let forward = relay.ctl(&args).start();
-    until(TIMEOUT, "the cursor to move", async || relay.cursor_is(5)).await;
+    let forward = as_listener(&relay).launch(&args).start();
+    until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 5)).await;
     forward.signal(Signal::Int);
     forward.wait_exit(TIMEOUT).await;
     assert!(

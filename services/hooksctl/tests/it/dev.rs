@@ -9,12 +9,11 @@ use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::Cluster;
 use hooks_testkit::process::{Launch, Output, Service, Signal, binary};
 use hooks_testkit::receiver::Receiver;
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use tempfile::TempDir;
 
 /// The first start creates a database and starts four services.
 pub const START: Duration = Duration::from_secs(90);
-const TIMEOUT: Duration = Duration::from_secs(30);
 const RUNNING: &str = "Ctrl-C stops everything";
 
 /// A project's folder. If `dev` runs as root, its data is elsewhere and is removed with the folder.

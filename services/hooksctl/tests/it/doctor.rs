@@ -1,15 +1,17 @@
 //! `doctor`: what works, what does not, and how to fix it.
 
+use crate::support::{
+    add_subscription, as_admin, as_listener, store_demo, stream_relay, stream_relay_from,
+    wait_for_deliveries, whole_relay,
+};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::pg::{Cluster, Options};
-use hooks_testkit::port;
 use hooks_testkit::process::Output;
+use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, port};
 use serde_json::Value;
-
-use crate::context::TestContext;
-use crate::support::{Relay, TIMEOUT};
 
 /// The findings by the name of their check.
 fn findings(output: &Output) -> std::collections::BTreeMap<String, (String, String)> {
@@ -30,17 +32,22 @@ fn findings(output: &Output) -> std::collections::BTreeMap<String, (String, Stri
 async fn doctor(relay: &Relay, args: &[&str], more: &[(&str, &str)]) -> Output {
     let url = relay.db.url();
     let more = [&[("HOOKS_DATABASE_URL", url.as_str())][..], more].concat();
-    relay
+    as_listener(&relay)
         .run_with(&[&["doctor", "--json"], args].concat(), &more)
         .await
 }
 
 #[tokio::test]
 async fn healthy_relay_has_no_problems() {
-    let relay = Relay::start().await;
-    relay.store("one", b"1").await;
+    let relay = stream_relay("").await;
+    store_demo(&relay, "one", b"1").await;
     // This relay has no inspector, so ingest takes its place.
-    let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &relay.ingest_url)]).await;
+    let output = doctor(
+        &relay,
+        &[],
+        &[("HOOKS_INSPECTOR", &relay.url(Program::Ingest))],
+    )
+    .await;
     let found = findings(&output);
     for name in [
         "config",
@@ -101,11 +108,11 @@ async fn old_snapshot_of_another_role_is_named() {
 
 #[tokio::test]
 async fn empty_source_is_checked_by_its_keepalive() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     let output = doctor(
         &relay,
         &["--source", "demo"],
-        &[("HOOKS_INSPECTOR", &relay.ingest_url)],
+        &[("HOOKS_INSPECTOR", &relay.url(Program::Ingest))],
     )
     .await;
     assert_eq!(findings(&output)["stream"].0, "ok", "{output:?}");
@@ -113,7 +120,7 @@ async fn empty_source_is_checked_by_its_keepalive() {
 
 #[tokio::test]
 async fn unreachable_server_exits_with_5_and_other_problems_with_1() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     let nowhere = format!("http://127.0.0.1:{}", port::free());
     let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &nowhere)]).await;
     assert_eq!(findings(&output)["inspector"].0, "away");
@@ -125,7 +132,12 @@ async fn unreachable_server_exits_with_5_and_other_problems_with_1() {
             &[],
         )
         .await;
-    let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &relay.ingest_url)]).await;
+    let output = doctor(
+        &relay,
+        &[],
+        &[("HOOKS_INSPECTOR", &relay.url(Program::Ingest))],
+    )
+    .await;
     let (state, detail) = &findings(&output)["schema"];
     assert!(
         state == "bad" && detail.contains("newer build"),
@@ -136,7 +148,7 @@ async fn unreachable_server_exits_with_5_and_other_problems_with_1() {
 
 #[tokio::test]
 async fn read_only_database_and_promotion_are_reported() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     let database = relay.db.name();
     relay
         .db
@@ -144,7 +156,12 @@ async fn read_only_database_and_promotion_are_reported() {
         .await;
     let set = format!("alter database {database} set default_transaction_read_only = on");
     relay.db.execute(&set, &[]).await;
-    let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &relay.ingest_url)]).await;
+    let output = doctor(
+        &relay,
+        &[],
+        &[("HOOKS_INSPECTOR", &relay.url(Program::Ingest))],
+    )
+    .await;
     let found = findings(&output);
     assert_eq!(found["writable"].0, "bad", "{output:?}");
     assert_eq!(found["timeline"].0, "warn", "{output:?}");
@@ -156,12 +173,12 @@ async fn read_only_database_and_promotion_are_reported() {
 
 #[tokio::test]
 async fn after_failover_raises_every_sequence() {
-    let relay = Relay::start().await;
-    relay.store("one", b"1").await;
+    let relay = stream_relay("").await;
+    store_demo(&relay, "one", b"1").await;
     let output = doctor(
         &relay,
         &["--after-failover"],
-        &[("HOOKS_INSPECTOR", &relay.ingest_url)],
+        &[("HOOKS_INSPECTOR", &relay.url(Program::Ingest))],
     )
     .await;
     assert_eq!(output.code(), 0, "{output:?}");
@@ -169,10 +186,10 @@ async fn after_failover_raises_every_sequence() {
         findings(&output)["numbers"].1.contains("were raised"),
         "{output:?}"
     );
-    assert!(relay.store("two", b"2").await > 1_000_001);
+    assert!(store_demo(&relay, "two", b"2").await > 1_000_001);
     // The summary says it too, although the database has a warning.
     let url = relay.db.url();
-    let summary = relay
+    let summary = as_listener(&relay)
         .run_with(
             &["doctor", "--after-restore"],
             &[("HOOKS_DATABASE_URL", &url)],
@@ -197,16 +214,19 @@ async fn after_restore_without_a_database_fails() {
 
 #[tokio::test]
 async fn summary_names_failing_deliveries_and_rejected_requests() {
-    let stage = TestContext::start("").await;
-    stage.add("shop", "http://127.0.0.1:9/", &[]).await;
-    let url = stage.relay.db.url();
+    let relay = whole_relay("").await;
+    add_subscription(&relay, "shop", "http://127.0.0.1:9/", &[]).await;
+    let url = relay.db.url();
     let more = [
         ("HOOKS_DATABASE_URL", url.as_str()),
-        ("HOOKS_SERVER", &stage.relay.subscribe_url),
-        ("HOOKS_INGEST", &stage.relay.ingest_url),
+        ("HOOKS_SERVER", &relay.url(Program::Subscribe)),
+        ("HOOKS_INGEST", &relay.url(Program::Ingest)),
         ("LC_ALL", "C.UTF-8"),
     ];
-    let quiet = stage.run_with(&["doctor"], &more).await.expect_success();
+    let quiet = as_admin(&relay)
+        .run_with(&["doctor"], &more)
+        .await
+        .expect_success();
     for line in [
         "✓ Configuration   ",
         "! Database        fsync is off",
@@ -224,13 +244,11 @@ async fn summary_names_failing_deliveries_and_rejected_requests() {
             "{line}: {quiet:?}"
         );
     }
-    stage.relay.store("one", b"1").await;
-    stage.wait_for("shop", "pending", 1, 1).await;
+    store_demo(&relay, "one", b"1").await;
+    wait_for_deliveries(&relay, "shop", "pending", 1, 1).await;
     let post = request("POST", "/ingest/demo", &[("Connection", "close")], b"x");
     assert_eq!(
-        exchange(stage.relay.ingest.address().await, &post)
-            .await
-            .status,
+        exchange(relay.address(Program::Ingest), &post).await.status,
         401
     );
     let expected = [
@@ -239,7 +257,10 @@ async fn summary_names_failing_deliveries_and_rejected_requests() {
          \x20                   hooksctl sources explain demo\n",
     ];
     until(TIMEOUT, "both warnings", async || {
-        let output = stage.run_with(&["doctor"], &more).await.expect_success();
+        let output = as_admin(&relay)
+            .run_with(&["doctor"], &more)
+            .await
+            .expect_success();
         if expected.iter().all(|part| output.stdout.contains(part)) {
             Ok(())
         } else {
@@ -324,13 +345,13 @@ async fn buffering_proxy(target: std::net::SocketAddr) -> String {
 
 #[tokio::test]
 async fn buffering_proxy_is_detected_despite_a_backlog() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     for id in ["one", "two"] {
-        relay.store(id, &[b'x'; 10_000]).await;
+        store_demo(&relay, id, &[b'x'; 10_000]).await;
     }
-    let server = buffering_proxy(relay.subscribe.address().await).await;
+    let server = buffering_proxy(relay.address(Program::Subscribe)).await;
     let more = [
-        ("HOOKS_INSPECTOR", relay.ingest_url.as_str()),
+        ("HOOKS_INSPECTOR", relay.url(Program::Ingest).as_str()),
         ("HOOKS_SERVER", &server),
     ];
     let output = doctor(&relay, &["--source", "demo"], &more).await;
@@ -340,7 +361,7 @@ async fn buffering_proxy_is_detected_despite_a_backlog() {
 
 #[tokio::test]
 async fn stream_that_lags_behind_the_log_is_detected() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     let list = serde_json::json!({"items": [{
         "sequence": 8, "event_id": "evt_8", "delivery_id": "8", "received_at": "2026-05-09T14:00:00Z",
         "method": "POST", "path": "/ingest/demo", "body_bytes": 0, "body_sha256": "",
@@ -350,7 +371,7 @@ async fn stream_that_lags_behind_the_log_is_detected() {
                   id:7\nevent:demo\ndata:a whole event, and the next is still in the buffer\n\n";
     let server = fake_server(list, stream).await;
     let more = [
-        ("HOOKS_INSPECTOR", relay.ingest_url.as_str()),
+        ("HOOKS_INSPECTOR", relay.url(Program::Ingest).as_str()),
         ("HOOKS_SERVER", &server),
     ];
     let output = doctor(&relay, &["--source", "demo"], &more).await;
@@ -363,10 +384,10 @@ async fn stream_that_lags_behind_the_log_is_detected() {
 
 #[tokio::test]
 async fn wrong_clock_of_ingest_is_detected() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     let server = fake_server(response("X-Hooks-Time: 2026-05-09T14:00:00.5Z", "ok\n"), "").await;
     let more = [
-        ("HOOKS_INSPECTOR", relay.ingest_url.as_str()),
+        ("HOOKS_INSPECTOR", relay.url(Program::Ingest).as_str()),
         ("HOOKS_INGEST", &server),
     ];
     let output = doctor(&relay, &[], &more).await;
@@ -381,24 +402,23 @@ async fn wrong_clock_of_ingest_is_detected() {
 /// Its events are still delivered, and nothing else shows that.
 #[tokio::test]
 async fn removed_source_with_push_subscriptions_is_reported() {
-    let stage = TestContext::start("").await;
-    stage.add("shop", "http://127.0.0.1:9/", &[]).await;
-    let url = stage.relay.db.url();
+    let relay = whole_relay("").await;
+    add_subscription(&relay, "shop", "http://127.0.0.1:9/", &[]).await;
+    let url = relay.db.url();
     let more = [
         ("HOOKS_DATABASE_URL", url.as_str()),
-        ("HOOKS_SERVER", &stage.relay.subscribe_url),
-        ("HOOKS_INGEST", &stage.relay.ingest_url),
+        ("HOOKS_SERVER", &relay.url(Program::Subscribe)),
+        ("HOOKS_INGEST", &relay.url(Program::Ingest)),
     ];
-    let listed = stage
+    let listed = as_admin(&relay)
         .run_with(&["sources", "list"], &more)
         .await
         .expect_success();
     assert!(!listed.stdout.contains("hooks.yaml"), "{}", listed.stdout);
-    stage
-        .relay
+    relay
         .config
         .rewrite("sources:\n  other: {verifier: github, secret: a-secret-of-the-tests}\n");
-    let listed = stage
+    let listed = as_admin(&relay)
         .run_with(&["sources", "list"], &more)
         .await
         .expect_success();
@@ -409,7 +429,9 @@ async fn removed_source_with_push_subscriptions_is_reported() {
         "{}",
         listed.stdout
     );
-    let output = stage.run_with(&["doctor", "--json"], &more).await;
+    let output = as_admin(&relay)
+        .run_with(&["doctor", "--json"], &more)
+        .await;
     let (state, detail) = &findings(&output)["removed source"];
     assert!(
         state == "warn" && detail.contains("hooksctl push list --source demo"),
@@ -419,10 +441,15 @@ async fn removed_source_with_push_subscriptions_is_reported() {
 
 #[tokio::test]
 async fn different_configurations_are_reported() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     let other = "update service_instances set config_hash = 'other' where service = 'ingest'";
     relay.db.execute(other, &[]).await;
-    let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &relay.ingest_url)]).await;
+    let output = doctor(
+        &relay,
+        &[],
+        &[("HOOKS_INSPECTOR", &relay.url(Program::Ingest))],
+    )
+    .await;
     let (state, detail) = &findings(&output)["same config"];
     assert!(
         state == "warn" && detail.contains("ingest other"),
@@ -432,7 +459,7 @@ async fn different_configurations_are_reported() {
 
 #[tokio::test]
 async fn outbox_that_is_away_is_reported() {
-    let relay = Relay::configured(&format!(
+    let relay = stream_relay_from(&format!(
         "outboxes:
   near: {{publish: {{billing: [public]}}}}
   far: {{database: 'postgres://127.0.0.1:{}/shop', publish: {{billing: [public]}}}}
@@ -449,7 +476,12 @@ sources: {{billing: {{verifier: publish}}}}",
             == 2
     })
     .await;
-    let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &relay.ingest_url)]).await;
+    let output = doctor(
+        &relay,
+        &[],
+        &[("HOOKS_INSPECTOR", &relay.url(Program::Ingest))],
+    )
+    .await;
     for (state, detail) in [
         ("ok", "near: events are moved"),
         ("bad", "far: cannot connect: error connecting"),

@@ -2,41 +2,45 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use hooks_testkit::TIMEOUT;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::process::Signal;
 use hooks_testkit::proxy::{At, Proxy};
+use hooks_testkit::relay::{ADMIN, Program, Relay};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
+use time::OffsetDateTime;
 
-use crate::context::{ADMIN, TestContext};
-use crate::support::{Relay, TIMEOUT, TOKEN, assert_says};
+use crate::support::{
+    TOKEN, as_admin, as_listener, assert_says, store_demo, stream_relay, whole_relay,
+};
 
 const EVENTS: i64 = 10_000;
 
 /// Stores the events 1 to `count`. Every seventh body is not UTF-8, and the others have their number in `n`.
 async fn fill(relay: &Relay, count: i64) {
-    relay.store("first", b"{\"n\": 1}").await;
-    let copy = r#"
-        insert into events (source, sequence, received_at, event_id, dedupe_key, provider_timestamp, method, target,
-            headers, exact, body, body_sha256)
-        select source, n, received_at, 'evt_' || n, int8send(n), provider_timestamp - interval '1 day', method, target,
-            headers, exact, content, sha256(content)
-        from events, generate_series(2, $1::bigint) n,
-            lateral (select case when n % 7 = 0 then '\xff00'::bytea || int8send(n)
-                else convert_to(format(E'{"n": %s,\r\n "é": "%s"}\n', n, repeat(md5(n::text), 20)), 'UTF8') end) c (content)"#;
-    relay.db.execute(copy, &[&count]).await;
+    store_demo(&relay, "first", b"{\"n\": 1}").await;
+
+    let stale = NewEvent {
+        signed_at: Some(OffsetDateTime::now_utc() - time::Duration::DAY),
+        ..NewEvent::of("demo")
+    };
+    let bodies: Vec<Vec<u8>> = (2..=count).map(numbered_body).collect();
+    relay.db.append_bodies(&stale, &bodies).await;
     relay.db.execute("analyze events", &[]).await;
-    relay
-        .db
-        .execute(
-            "update source_heads set last_sequence = $1 where source = 'demo'",
-            &[&count],
-        )
-        .await;
+}
+
+fn numbered_body(n: i64) -> Vec<u8> {
+    if n % 7 == 0 {
+        return [&b"\xff\0"[..], &n.to_be_bytes()].concat();
+    }
+    let padding = format!("{n:032x}").repeat(20);
+    format!("{{\"n\": {n},\r\n \"é\": \"{padding}\"}}\n").into_bytes()
 }
 
 fn lines(file: &Path) -> impl Iterator<Item = Value> + use<> {
@@ -60,9 +64,8 @@ fn sequences(stdout: &str) -> Vec<i64> {
 
 #[tokio::test]
 async fn export_has_the_stored_hashes_across_an_interruption() {
-    let count =
-        std::env::var("HOOKS_TEST_EXPORTED").map_or(EVENTS, |text| text.parse().expect("a number"));
-    let relay = Relay::start().await;
+    let count = hooks_testkit::size("HOOKS_TEST_EXPORTED", EVENTS);
+    let relay = stream_relay("").await;
     fill(&relay, count).await;
     relay
         .db
@@ -82,11 +85,11 @@ async fn export_has_the_stored_hashes_across_an_interruption() {
         "demo.jsonl",
     ];
 
-    let proxy = Proxy::to(relay.subscribe.address().await).await;
+    let proxy = Proxy::to(relay.address(Program::Subscribe)).await;
     let is_page = |bytes: &[u8]| bytes.starts_with(b"GET /subscribe/demo/export");
     let third_page = proxy.hold_when(At::bytes(is_page).nth(3), Gate::closed());
-    let running = relay
-        .ctl(&export)
+    let running = as_listener(&relay)
+        .launch(&export)
         .args(["--server", &format!("http://{}", proxy.addr())])
         .start();
     third_page.wait(4 * TIMEOUT).await;
@@ -98,7 +101,11 @@ async fn export_has_the_stored_hashes_across_an_interruption() {
         "-o",
         file.to_str().expect("UTF-8"),
     ];
-    assert_says(&relay.run(&second).await, 2, &["in use by another export"]);
+    assert_says(
+        &as_listener(&relay).run(&second).await,
+        2,
+        &["in use by another export"],
+    );
     running.signal(Signal::Kill);
     running.wait_exit(TIMEOUT).await;
     let written = std::fs::read_to_string(&file).expect("a part");
@@ -109,7 +116,10 @@ async fn export_has_the_stored_hashes_across_an_interruption() {
     );
     std::fs::write(&file, &written.as_bytes()[..written.len() - 200]).expect("half a line");
 
-    let continued = relay.ctl(&export).arg("--continue").start();
+    let continued = as_listener(&relay)
+        .launch(&export)
+        .arg("--continue")
+        .start();
     assert!(
         continued.wait_exit(20 * TIMEOUT).await.success(),
         "{}",
@@ -141,9 +151,9 @@ async fn export_has_the_stored_hashes_across_an_interruption() {
 
 #[tokio::test]
 async fn continuing_adds_new_events_and_changes_no_other_file() {
-    let relay = Relay::start().await;
-    relay.store("one", b"1").await;
-    relay.store("two", &vec![b'x'; 5 << 20]).await;
+    let relay = stream_relay("").await;
+    store_demo(&relay, "one", b"1").await;
+    store_demo(&relay, "two", &vec![b'x'; 5 << 20]).await;
     let file = relay.config.dir().join("demo.jsonl");
     let export = [
         "events",
@@ -154,20 +164,34 @@ async fn continuing_adds_new_events_and_changes_no_other_file() {
     ];
     let again = [&export[..], &["--continue"]].concat();
     assert_says(
-        &relay.run(&["events", "export", "demo", "-o", "-"]).await,
+        &as_listener(&relay)
+            .run(&["events", "export", "demo", "-o", "-"])
+            .await,
         2,
         &["omit the option"],
     );
     std::fs::write(&file, "{\"sour").expect("half a line");
     assert_says(
-        &relay.run(&export).await,
+        &as_listener(&relay).run(&export).await,
         2,
         &["already exists", "--continue"],
     );
-    assert_says(&relay.run(&again).await, 0, &["Exported 2 events"]);
-    assert_says(&relay.run(&again).await, 0, &["Exported 0 events"]);
-    relay.store("three", b"").await;
-    assert_says(&relay.run(&again).await, 0, &["Exported 1 event "]);
+    assert_says(
+        &as_listener(&relay).run(&again).await,
+        0,
+        &["Exported 2 events"],
+    );
+    assert_says(
+        &as_listener(&relay).run(&again).await,
+        0,
+        &["Exported 0 events"],
+    );
+    store_demo(&relay, "three", b"").await;
+    assert_says(
+        &as_listener(&relay).run(&again).await,
+        0,
+        &["Exported 1 event "],
+    );
     let found: Vec<Value> = lines(&file)
         .map(|line| json!([line["sequence"], line["last"]]))
         .collect();
@@ -183,14 +207,18 @@ async fn continuing_adds_new_events_and_changes_no_other_file() {
         line("demo", 2) + &line("demo", 1),
     ] {
         std::fs::write(&file, &other).expect("another file");
-        assert_says(&relay.run(&again).await, 2, &["was not written by"]);
+        assert_says(
+            &as_listener(&relay).run(&again).await,
+            2,
+            &["was not written by"],
+        );
         assert_eq!(std::fs::read_to_string(&file).expect("the file"), other);
     }
 }
 
 #[tokio::test]
 async fn credentials_are_masked_in_exports_and_match_no_search() {
-    let relay = Relay::with(
+    let relay = stream_relay(
         "  stripe:\n    verifier: {type: token, from: ['header:X-Pass', 'query:pass', 'json:/pin']}\n    \
          secret: the-sources-own-key\n",
     )
@@ -205,13 +233,13 @@ async fn credentials_are_masked_in_exports_and_match_no_search() {
     let body = json!({"pin": own, "password": "in-body", "to": ["ada@example.com"]}).to_string();
     let target = format!("/ingest/stripe?pass={own}&token=in-query&tenant=acme");
     let response = exchange(
-        relay.ingest.address().await,
+        relay.address(Program::Ingest),
         &request("POST", &target, &headers, body.as_bytes()),
     )
     .await;
     assert_eq!(response.status, 202, "{}", response.text());
 
-    let export = relay
+    let export = as_listener(&relay)
         .run(&["events", "export", "stripe", "--where", "ada@example.com"])
         .await
         .expect_success();
@@ -238,7 +266,7 @@ async fn credentials_are_masked_in_exports_and_match_no_search() {
         "in-body",
         "headers.x-pass^=the",
     ]) {
-        let list = relay
+        let list = as_listener(&relay)
             .run(&["events", "list", "stripe", search, "--json"])
             .await
             .expect_success();
@@ -252,10 +280,10 @@ async fn credentials_are_masked_in_exports_and_match_no_search() {
 
 #[tokio::test]
 async fn search_with_a_listeners_token_scans_and_says_how_far_it_got() {
-    let context = TestContext::start("").await;
-    fill(&context.relay, 2_010).await;
+    let relay = whole_relay("").await;
+    fill(&relay, 2_010).await;
     let as_listener = async |more: &[&str]| {
-        let running = context.ctl(
+        let running = relay.hooksctl(ADMIN).launch(
             &[
                 &["events", "list", "demo", "--json", "--token", TOKEN],
                 more,
@@ -287,9 +315,8 @@ async fn search_with_a_listeners_token_scans_and_says_how_far_it_got() {
 
 #[tokio::test]
 async fn index_and_scan_print_the_same() {
-    let context = TestContext::start("").await;
-    let relay = &context.relay;
-    relay.store("one", b"{\"to\": \"ada\"}").await;
+    let relay = whole_relay("").await;
+    store_demo(&relay, "one", b"{\"to\": \"ada\"}").await;
     relay
         .db
         .execute(
@@ -298,7 +325,7 @@ async fn index_and_scan_print_the_same() {
         )
         .await;
     let search = ["events", "list", "demo", "ada", "--json", "--token"];
-    let scanned = relay
+    let scanned = as_listener(&relay)
         .run(&[&search[..], &[TOKEN]].concat())
         .await
         .expect_success();
@@ -307,21 +334,21 @@ async fn index_and_scan_print_the_same() {
         "/ingest/demo?token=***&a=1"
     );
     assert_says(
-        &context
+        &as_admin(&relay)
             .run(&[
                 "events",
                 "list",
                 "dmeo",
                 "ada",
                 "--server",
-                &relay.subscribe.url("").await,
+                &relay.url(Program::Subscribe),
             ])
             .await,
         3,
         &["dmeo"],
     );
     // Only the inspector can respond to this one.
-    let indexed = context
+    let indexed = as_admin(&relay)
         .run(&[&search[..], &[ADMIN, "--server", "http://127.0.0.1:1"]].concat())
         .await;
     assert_eq!(indexed.expect_success().stdout, scanned.stdout);
@@ -330,19 +357,17 @@ async fn index_and_scan_print_the_same() {
 #[tokio::test]
 async fn token_for_another_source_finds_and_exports_nothing() {
     const OTHER: &str = "hk_listener_of_another_source_000000000000000";
-    let context = TestContext::start("").await;
-    context.relay.store("one", b"{\"to\": \"ada\"}").await;
-    context
-        .relay
-        .make_token(OTHER, "listener", &["other"])
-        .await;
+    let relay = whole_relay("").await;
+    store_demo(&relay, "one", b"{\"to\": \"ada\"}").await;
+    relay.db.add_token(OTHER, "listener", &["other"]).await;
     for command in [
         &["list"][..],
         &["export"],
         &["export", "--output", "demo.jsonl"],
     ] {
-        let running = context
-            .ctl(&[&["events"], command, &["demo", "ada", "--token", OTHER]].concat())
+        let running = relay
+            .hooksctl(ADMIN)
+            .launch(&[&["events"], command, &["demo", "ada", "--token", OTHER]].concat())
             .start();
         assert_eq!(
             running.wait_exit(TIMEOUT).await.code(),
@@ -353,16 +378,16 @@ async fn token_for_another_source_finds_and_exports_nothing() {
         assert_eq!(running.stdout(), "");
     }
     assert!(
-        !context.relay.config.dir().join("demo.jsonl").exists(),
+        !relay.config.dir().join("demo.jsonl").exists(),
         "an empty file means that nothing matches"
     );
 }
 
 #[tokio::test]
 async fn export_refuses_a_file_that_would_be_deleted_with_its_container() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     let export = ["events", "export", "demo", "--output", "/demo.jsonl"];
-    let output = relay
+    let output = as_listener(&relay)
         .run_with(&export, &[("HOOKS_COMPOSE_BIND", "127.0.0.1")])
         .await;
     assert_says(

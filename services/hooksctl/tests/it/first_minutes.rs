@@ -2,10 +2,10 @@
 
 use crate::dev::{Project, START, stop};
 use crate::screen::{self, COLUMNS};
-use crate::support::{TIMEOUT, assert_says};
+use crate::support::assert_says;
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::process::Service;
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use std::net::SocketAddr;
 
 fn socket_address(url: &str) -> SocketAddr {

@@ -3,13 +3,14 @@
 use std::fs::Permissions;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::process::{Launch, Output};
 use hooks_testkit::receiver::{Receiver, Script};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::support::{TIMEOUT, TOKEN, assert_says};
+use crate::support::{TOKEN, assert_says, yaml};
 
 /// A repository with a `.hooks` folder and the subfolder `src`.
 pub struct Repository(TempDir);
@@ -248,7 +249,7 @@ async fn address_of_another_relay_hides_the_folder() {
         production.url("/"),
     );
     repository.write(".hooks/tokens", "admin hk_of_the_folder\n", 0o600);
-    repository.write("src/hooks.yaml", &crate::context::yaml(""), 0o644);
+    repository.write("src/hooks.yaml", &yaml(""), 0o644);
     let (pause, send) = (
         ["--server", &url, "push", "pause", "sub_1"],
         ["--inspector", &url, "send", "demo"],

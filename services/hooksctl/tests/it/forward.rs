@@ -2,15 +2,18 @@
 
 use hooks_testkit::process::{Service, Signal};
 use hooks_testkit::receiver::{Certificate, Receiver, Script};
-use hooks_testkit::{port, sign, until};
+use hooks_testkit::relay::{Program, Relay};
+use hooks_testkit::{TIMEOUT, port, sign, until};
 
-use crate::support::{Relay, SECRET, TIMEOUT, TOKEN, assert_says};
+use crate::support::{
+    SECRET, TOKEN, age_everything, as_listener, assert_says, cursor_is, store_demo, stream_relay,
+};
 
 /// Forwards all stored events to `/hook` of the receiver.
 fn forward(relay: &Relay, receiver: &Receiver, more: &[&str]) -> Service {
     let to = receiver.url("/hook");
-    relay
-        .ctl(&[&["forward", "demo", "--to", &to, "--after", "0"], more].concat())
+    as_listener(&relay)
+        .launch(&[&["forward", "demo", "--to", &to, "--after", "0"], more].concat())
         .start()
 }
 
@@ -30,10 +33,10 @@ fn bodies(receiver: &Receiver) -> Vec<String> {
 
 #[tokio::test]
 async fn events_arrive_with_their_headers_and_the_next_run_continues() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
-    relay.store("one", b"{\"n\":1}").await;
-    let first_run = relay
-        .ctl(&[
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
+    store_demo(&relay, "one", b"{\"n\":1}").await;
+    let first_run = as_listener(&relay)
+        .launch(&[
             "forward",
             "demo",
             "--to",
@@ -52,19 +55,17 @@ async fn events_arrive_with_their_headers_and_the_next_run_continues() {
     assert_eq!(first.header("x-hooks-delivery-id"), Some("one"));
     assert_eq!(first.header("webhook-id"), Some("one"));
     first_run.wait_log("1 event behind", TIMEOUT).await;
-    // An event that arrives while `forward` runs.
-    relay.store("two", b"2").await;
+    // An event that arrives while `forward` store_demo(&runs.relay, "two", b"2").await;
     receiver.wait_for(2, TIMEOUT).await;
-    until(TIMEOUT, "the cursor to move", async || relay.cursor_is(2)).await;
+    until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 2)).await;
     let logs = interrupt(first_run).await;
     assert!(
         logs.contains("2 delivered. The next run continues after demo/2."),
         "{logs}"
     );
-    // An event that arrives in between. The next run continues after the last one.
-    relay.store("three", b"3").await;
-    let _again = relay
-        .ctl(&["forward", "demo", "--to", &receiver.url("/hook?x=1")])
+    // An event that arrives in between. The next run continues after the last store_demo(&one.relay, "three", b"3").await;
+    let _again = as_listener(&relay)
+        .launch(&["forward", "demo", "--to", &receiver.url("/hook?x=1")])
         .start();
     receiver.wait_for(3, TIMEOUT).await;
     assert_eq!(bodies(&receiver), ["{\"n\":1}", "2", "3"]);
@@ -72,34 +73,34 @@ async fn events_arrive_with_their_headers_and_the_next_run_continues() {
 
 #[tokio::test]
 async fn first_run_starts_with_new_events_and_the_next_one_where_it_began() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
-    relay.store("one", b"1").await;
-    relay.store("two", b"2").await;
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
+    store_demo(&relay, "one", b"1").await;
+    store_demo(&relay, "two", b"2").await;
     let args = ["forward", "demo", "--to", &receiver.url("/hook")];
-    let first = relay.ctl(&args).start();
+    let first = as_listener(&relay).launch(&args).start();
     first
         .wait_log(
             "starting with new events; 2 earlier ones: --after 0",
             TIMEOUT,
         )
         .await;
-    until(TIMEOUT, "the cursor", async || relay.cursor_is(2)).await;
+    until(TIMEOUT, "the cursor", async || cursor_is(&relay, 2)).await;
     interrupt(first).await;
-    relay.store("three", b"3").await;
-    let _second = relay.ctl(&args).start();
+    store_demo(&relay, "three", b"3").await;
+    let _second = as_listener(&relay).launch(&args).start();
     receiver.wait_for(1, TIMEOUT).await;
     assert_eq!(bodies(&receiver), ["3"]);
 }
 
 #[tokio::test]
 async fn every_target_has_its_own_cursor() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
-    relay.store("one", b"1").await;
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
+    store_demo(&relay, "one", b"1").await;
     let forwards_only = async |sequence: &str, path: &str, more: &[&str]| {
         receiver.clear();
         let to = receiver.url(path);
-        let forward = relay
-            .ctl(&[&["forward", "demo", "--to", &to], more].concat())
+        let forward = as_listener(&relay)
+            .launch(&[&["forward", "demo", "--to", &to], more].concat())
             .start();
         // The request alone is not enough: the cursor moves only when `forward` has read the response.
         forward
@@ -110,20 +111,20 @@ async fn every_target_has_its_own_cursor() {
     };
     forwards_only("1", "/a", &["--after", "0"]).await;
     forwards_only("1", "/b", &["--after", "0"]).await;
-    relay.store("two", b"2").await;
+    store_demo(&relay, "two", b"2").await;
     forwards_only("2", "/a", &[]).await;
     // The cursor of /a does not apply to /b.
     forwards_only("2", "/b", &[]).await;
     forwards_only("2", "/c", &["--after", "1", "--name", "shared"]).await;
-    relay.store("three", b"3").await;
+    store_demo(&relay, "three", b"3").await;
     forwards_only("3", "/d", &["--name", "shared"]).await;
 }
 
 #[tokio::test]
 async fn event_that_is_interrupted_before_its_response_is_sent_again() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     receiver.respond_in_turn("/hook", [Script::hang(), Script::status(200)]);
-    relay.store("one", b"1").await;
+    store_demo(&relay, "one", b"1").await;
     let first = forward(&relay, &receiver, &[]);
     receiver.wait_for(1, TIMEOUT).await;
     let logs = interrupt(first).await;
@@ -131,8 +132,8 @@ async fn event_that_is_interrupted_before_its_response_is_sent_again() {
         logs.contains("0 delivered. The next run continues after demo/0."),
         "{logs}"
     );
-    let _second = relay
-        .ctl(&["forward", "demo", "--to", &receiver.url("/hook")])
+    let _second = as_listener(&relay)
+        .launch(&["forward", "demo", "--to", &receiver.url("/hook")])
         .start();
     receiver.wait_for(2, TIMEOUT).await;
     assert_eq!(bodies(&receiver), ["1", "1"]);
@@ -140,7 +141,7 @@ async fn event_that_is_interrupted_before_its_response_is_sent_again() {
 
 #[tokio::test]
 async fn rejected_events_do_not_hold_back_the_next() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     let scripts = [
         Script::status(400).body("Message timestamp too old\nmore"),
         Script::redirect("/elsewhere"),
@@ -149,13 +150,11 @@ async fn rejected_events_do_not_hold_back_the_next() {
     ];
     receiver.respond_in_turn("/hook", scripts);
     for n in 1..=4 {
-        relay
-            .store(&format!("id-{n}"), n.to_string().as_bytes())
-            .await;
+        store_demo(&relay, &format!("id-{n}"), n.to_string().as_bytes()).await;
     }
     let forward = forward(&relay, &receiver, &["--json", "--attempt-timeout", "4s"]);
     until(TIMEOUT, "the cursor to pass all", async || {
-        relay.cursor_is(4)
+        cursor_is(&relay, 4)
     })
     .await;
     let logs = interrupt(forward).await;
@@ -196,15 +195,15 @@ async fn rejected_events_do_not_hold_back_the_next() {
 
 #[tokio::test]
 async fn event_with_5xx_is_retried_and_then_skipped() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     receiver.respond_with("/hook", |request| {
         Script::status(if request.body == b"poison" { 500 } else { 200 })
     });
-    relay.store("one", b"poison").await;
-    relay.store("two", b"fine").await;
+    store_demo(&relay, "one", b"poison").await;
+    store_demo(&relay, "two", b"fine").await;
     let forward = forward(&relay, &receiver, &["--max-attempts", "2"]);
     until(TIMEOUT, "the cursor to pass both", async || {
-        relay.cursor_is(2)
+        cursor_is(&relay, 2)
     })
     .await;
     assert_eq!(bodies(&receiver), ["poison", "poison", "fine"]);
@@ -216,11 +215,11 @@ async fn event_with_5xx_is_retried_and_then_skipped() {
 
 #[tokio::test]
 async fn exit_on_error_exits_with_1_after_the_first_failure() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     receiver.respond("/hook", Script::status(503).body("later"));
-    relay.store("one", b"1").await;
+    store_demo(&relay, "one", b"1").await;
     let to = receiver.url("/hook");
-    let output = relay
+    let output = as_listener(&relay)
         .run(&[
             "forward",
             "demo",
@@ -245,12 +244,12 @@ async fn exit_on_error_exits_with_1_after_the_first_failure() {
 
 #[tokio::test]
 async fn unreachable_target_is_reported_once_and_gets_the_event_later() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     let free = port::free();
-    relay.store("one", b"1").await;
+    store_demo(&relay, "one", b"1").await;
     let to = format!("127.0.0.1:{free}/hook?token=hunter2");
-    let forward = relay
-        .ctl(&["forward", "demo", "--to", &to, "--after", "0"])
+    let forward = as_listener(&relay)
+        .launch(&["forward", "demo", "--to", &to, "--after", "0"])
         .start();
     forward
         .wait_log(&format!("nothing is listening on port {free}"), TIMEOUT)
@@ -258,7 +257,7 @@ async fn unreachable_target_is_reported_once_and_gets_the_event_later() {
     let receiver = Receiver::start_on(([127, 0, 0, 1], free).into()).await;
     let request = receiver.wait_for(1, TIMEOUT).await.remove(0);
     assert_eq!(request.target(), "/hook?token=hunter2");
-    until(TIMEOUT, "the cursor to move", async || relay.cursor_is(1)).await;
+    until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 1)).await;
     let logs = interrupt(forward).await;
     assert_eq!(logs.matches("nothing is listening").count(), 1, "{logs}");
     assert!(!logs.contains("hunter2"), "{logs}");
@@ -266,24 +265,24 @@ async fn unreachable_target_is_reported_once_and_gets_the_event_later() {
 
 #[tokio::test]
 async fn event_is_sent_again_after_a_closed_connection() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     receiver.respond_in_turn(
         "/hook",
         [Script::close(), Script::reset(), Script::status(200)],
     );
-    relay.store("one", b"1").await;
+    store_demo(&relay, "one", b"1").await;
     let forward = forward(&relay, &receiver, &[]);
-    until(TIMEOUT, "the cursor to move", async || relay.cursor_is(1)).await;
+    until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 1)).await;
     assert_eq!(bodies(&receiver), ["1", "1", "1"]);
     assert!(interrupt(forward).await.contains("1 delivered."));
 }
 
 #[tokio::test]
 async fn replayed_event_is_sent_once() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
-    relay.store("one", b"1").await;
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
+    store_demo(&relay, "one", b"1").await;
     let forward = forward(&relay, &receiver, &[]);
-    until(TIMEOUT, "the cursor to move", async || relay.cursor_is(1)).await;
+    until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 1)).await;
     receiver.respond("/hook", Script::status(500));
     let replay =
         "with head as (update replay_head set last_number = last_number + 1 returning last_number)
@@ -296,23 +295,23 @@ async fn replayed_event_is_sent_once() {
         .await;
     // A retry would come before the next event.
     receiver.respond("/hook", Script::status(200));
-    relay.store("two", b"2").await;
-    until(TIMEOUT, "the cursor to move", async || relay.cursor_is(2)).await;
+    store_demo(&relay, "two", b"2").await;
+    until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 2)).await;
     assert_eq!(bodies(&receiver), ["1", "1", "2"]);
 }
 
 #[tokio::test]
 async fn event_that_crashes_the_application_does_not_hold_back_the_next() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     receiver.respond_with("/hook", |request| match request.body == b"poison" {
         true => Script::close(),
         false => Script::status(200),
     });
-    relay.store("one", b"poison").await;
-    relay.store("two", b"fine").await;
+    store_demo(&relay, "one", b"poison").await;
+    store_demo(&relay, "two", b"fine").await;
     let _forward = forward(&relay, &receiver, &[]);
     until(TIMEOUT, "the cursor to pass both", async || {
-        relay.cursor_is(2)
+        cursor_is(&relay, 2)
     })
     .await;
     assert_eq!(bodies(&receiver), ["poison", "poison", "poison", "fine"]);
@@ -320,13 +319,13 @@ async fn event_that_crashes_the_application_does_not_hold_back_the_next() {
 
 #[tokio::test]
 async fn large_body_is_fetched_separately() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     let body: Vec<u8> = (0..3_000_000u32).map(|n| (n % 251) as u8).collect();
-    relay.store("large", &body).await;
+    store_demo(&relay, "large", &body).await;
     let _forward = forward(&relay, &receiver, &[]);
     let request = receiver.wait_for(1, TIMEOUT).await.remove(0);
     assert!(request.body == body, "{} bytes came", request.body.len());
-    let output = relay
+    let output = as_listener(&relay)
         .run(&["events", "show", "demo", "1"])
         .await
         .expect_success();
@@ -361,10 +360,10 @@ async fn strict(secret: &'static str) -> Receiver {
 
 #[tokio::test]
 async fn events_show_lists_duplicates() {
-    let relay = Relay::start().await;
-    relay.store("one", b"1").await;
+    let relay = stream_relay("").await;
+    store_demo(&relay, "one", b"1").await;
     let show = async || {
-        relay
+        as_listener(&relay)
             .run(&["events", "show", "demo", "1"])
             .await
             .expect_success()
@@ -385,38 +384,34 @@ async fn events_show_lists_duplicates() {
 #[tokio::test]
 async fn sign_with_delivers_events_of_any_age() {
     const LOCAL: &str = "whsec_bG9jYWwtc2VjcmV0LWxvY2FsLXNlY3JldA==";
-    let (relay, receiver) = (Relay::start().await, strict(LOCAL).await);
+    let (relay, receiver) = (stream_relay("").await, strict(LOCAL).await);
     let file = relay.config.add_file("local-secret", format!("{LOCAL}\n"));
     for n in 1..=3 {
-        relay
-            .store(&format!("id-{n}"), n.to_string().as_bytes())
-            .await;
+        store_demo(&relay, &format!("id-{n}"), n.to_string().as_bytes()).await;
     }
-    relay.age_everything().await;
-    relay.store("id-4", b"4").await;
+    age_everything(&relay).await;
+    store_demo(&relay, "id-4", b"4").await;
     let with = format!("standard-webhooks:@{}", file.display());
     let forward = forward(&relay, &receiver, &["--sign-with", &with]);
-    until(TIMEOUT, "the cursor to move", async || relay.cursor_is(4)).await;
-    relay.store("id-5", b"5").await;
-    until(TIMEOUT, "the cursor to move", async || relay.cursor_is(5)).await;
+    until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 4)).await;
+    store_demo(&relay, "id-5", b"5").await;
+    until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 5)).await;
     assert_eq!(bodies(&receiver), ["1", "2", "3", "4", "5"]);
     assert!(interrupt(forward).await.contains("5 delivered."));
 }
 
 #[tokio::test]
 async fn suggested_command_delivers_skipped_events_to_a_strict_receiver() {
-    let (relay, receiver) = (Relay::start().await, strict(SECRET).await);
+    let (relay, receiver) = (stream_relay("").await, strict(SECRET).await);
     for n in 1..=5 {
-        relay
-            .store(&format!("id-{n}"), n.to_string().as_bytes())
-            .await;
+        store_demo(&relay, &format!("id-{n}"), n.to_string().as_bytes()).await;
     }
     // One in between is still fresh.
     let age = "update events set provider_timestamp = now() - interval '1 day' where sequence in (1, 2, 4)";
     relay.db.execute(age, &[]).await;
     let forward = forward(&relay, &receiver, &[]);
     let line = forward.wait_log("hooksctl replay", TIMEOUT).await;
-    until(TIMEOUT, "the cursor to move", async || relay.cursor_is(5)).await;
+    until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 5)).await;
     interrupt(forward).await;
     assert_eq!(bodies(&receiver), ["3", "5"]);
 
@@ -426,16 +421,16 @@ async fn suggested_command_delivers_skipped_events_to_a_strict_receiver() {
         "{command}"
     );
     let words: Vec<&str> = command.split(' ').skip(1).chain(["--yes"]).collect();
-    relay.run(&words).await.expect_success();
+    as_listener(&relay).run(&words).await.expect_success();
     assert_eq!(bodies(&receiver), ["3", "5", "1", "2", "4"]);
 }
 
 #[tokio::test]
 async fn numbers_skipped_by_a_failover_are_not_reported_as_events() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
-    relay.store("one", b"1").await;
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
+    store_demo(&relay, "one", b"1").await;
     relay.db.execute("select raise_heads(true)", &[]).await;
-    relay.store("two", b"2").await;
+    store_demo(&relay, "two", b"2").await;
     let forward = forward(&relay, &receiver, &[]);
     receiver.wait_for(2, TIMEOUT).await;
     let logs = interrupt(forward).await;
@@ -444,11 +439,9 @@ async fn numbers_skipped_by_a_failover_are_not_reported_as_events() {
 
 #[tokio::test]
 async fn events_deleted_by_retention_are_reported() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     for n in 1..=6 {
-        relay
-            .store(&format!("id-{n}"), n.to_string().as_bytes())
-            .await;
+        store_demo(&relay, &format!("id-{n}"), n.to_string().as_bytes()).await;
     }
     relay
         .db
@@ -459,7 +452,7 @@ async fn events_deleted_by_retention_are_reported() {
     for (runs, signed) in [(1, &[][..]), (2, &["--sign-with", &with])] {
         let to = receiver.url("/hook");
         let args = [&["forward", "demo", "--to", &to, "--after", "2"], signed].concat();
-        let forward = relay.ctl(&args).start();
+        let forward = as_listener(&relay).launch(&args).start();
         forward
             .wait_log(
                 "retention deleted 3 events before they were delivered: demo/3..5",
@@ -467,10 +460,10 @@ async fn events_deleted_by_retention_are_reported() {
             )
             .await;
         assert_eq!(receiver.wait_for(runs, TIMEOUT).await[runs - 1].body, b"6");
-        until(TIMEOUT, "the cursor to move", async || relay.cursor_is(6)).await;
+        until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 6)).await;
         assert!(!interrupt(forward).await.contains("left out"));
     }
-    let tail = relay
+    let tail = as_listener(&relay)
         .run(&["tail", "demo", "--after", "2", "-n", "1"])
         .await
         .expect_success();
@@ -484,8 +477,8 @@ async fn events_deleted_by_retention_are_reported() {
 
 #[tokio::test]
 async fn revoked_token_ends_forward_with_an_explanation() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
-    relay.store("one", b"1").await;
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
+    store_demo(&relay, "one", b"1").await;
     let forward = forward(&relay, &receiver, &[]);
     receiver.wait_for(1, TIMEOUT).await;
     relay
@@ -503,14 +496,14 @@ async fn revoked_token_ends_forward_with_an_explanation() {
 
 #[tokio::test]
 async fn forward_reconnects_after_a_server_restart() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
-    let address = relay.subscribe.address().await;
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
+    let address = relay.address(Program::Subscribe);
     let forward = forward(&relay, &receiver, &[]);
     forward.wait_log("waiting for events", TIMEOUT).await;
-    relay.subscribe.signal(Signal::Kill);
-    relay.subscribe.wait_exit(TIMEOUT).await;
+    relay.subscribe().signal(Signal::Kill);
+    relay.subscribe().wait_exit(TIMEOUT).await;
     forward.wait_log("reconnecting", TIMEOUT).await;
-    relay.store("one", b"1").await;
+    store_demo(&relay, "one", b"1").await;
     let (name, value) = relay.db.env_for("subscribe");
     let _again = hooks_testkit::process::Launch::binary("hooks-subscribe")
         .args([
@@ -536,7 +529,7 @@ async fn forward_reconnects_after_a_server_restart() {
 /// A self-signed certificate is rejected unless an option accepts it.
 #[tokio::test]
 async fn self_signed_certificate_is_accepted_with_an_option() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     let certificate = Certificate::from_openssl();
     let pem = relay
         .config
@@ -549,7 +542,7 @@ async fn self_signed_certificate_is_accepted_with_an_option() {
         .display()
         .to_string();
     let receiver = Receiver::start_tls(certificate).await;
-    relay.store("one", b"1").await;
+    store_demo(&relay, "one", b"1").await;
     let to = receiver.url("/hook");
     let args = [
         "forward",
@@ -561,18 +554,18 @@ async fn self_signed_certificate_is_accepted_with_an_option() {
         "--exit-on-error",
     ];
     assert_says(
-        &relay.run(&args).await,
+        &as_listener(&relay).run(&args).await,
         1,
         &["TLS", "--cacert FILE", "--insecure"],
     );
-    let output = relay
+    let output = as_listener(&relay)
         .run(&[&args[..], &["--cacert", &other]].concat())
         .await;
     assert_says(&output, 1, &["TLS"]);
     assert!(receiver.requests().is_empty());
     for trust in [&["--cacert", pem.as_str()][..], &["--insecure"]] {
         receiver.clear();
-        relay
+        as_listener(&relay)
             .run(&[&["replay", "demo/1", "--to", &to], trust].concat())
             .await
             .expect_success();

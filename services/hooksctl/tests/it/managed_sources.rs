@@ -1,10 +1,10 @@
 //! Managed sources with the commands that add them, sign for them and report on them.
 
 use crate::dev::{Project, stop};
-use crate::support::{TIMEOUT, assert_says};
+use crate::support::assert_says;
 use hooks_testkit::process::{Output, run};
 use hooks_testkit::receiver::{Certificate, Receiver, Script};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional};

@@ -16,11 +16,9 @@ use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{self, Cluster};
 use hooks_testkit::process::{Launch, Output, run};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use std::collections::BTreeSet;
 use std::time::Duration;
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Tables of an application, with names that the relay uses too.
 const APPLICATION: &str =
@@ -105,12 +103,12 @@ async fn dump(db: &TestDb, args: &[&str]) -> Vec<String> {
 
 fn assert_same(left: &[String], right: &[String]) {
     if let Some(line) = (0..left.len().max(right.len())).find(|&n| left.get(n) != right.get(n)) {
-        let context =
+        let relay =
             |lines: &[String]| lines[line.saturating_sub(5)..lines.len().min(line + 5)].join("\n");
         panic!(
             "the dumps differ:\n{}\n=====\n{}",
-            context(left),
-            context(right)
+            relay(left),
+            relay(right)
         );
     }
 }

@@ -1,20 +1,21 @@
 //! Usage errors: each has a clear message and its own exit code.
 
-use hooks_testkit::port;
 use hooks_testkit::process::run;
 use hooks_testkit::receiver::{Receiver, Script};
+use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, port};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::support::{Relay, assert_says};
+use crate::support::{as_listener, assert_says, store_demo, stream_relay};
 
 #[tokio::test]
 async fn unknown_source_and_wrong_tokens_have_different_errors() {
-    let relay = Relay::start().await;
-    relay.make_token("hk_pat", "pat", &["other"]).await;
-    relay.make_token("hk_other", "listener", &["other"]).await;
+    let relay = stream_relay("").await;
+    relay.db.add_token("hk_pat", "pat", &["other"]).await;
+    relay.db.add_token("hk_other", "listener", &["other"]).await;
     let to = "http://127.0.0.1:9/";
     let forward = async |source: &str, token: &str| {
-        relay
+        as_listener(&relay)
             .run_with(&["forward", source, "--to", to], &[("HOOKS_TOKEN", token)])
             .await
     };
@@ -34,12 +35,12 @@ async fn unknown_source_and_wrong_tokens_have_different_errors() {
 
 #[tokio::test]
 async fn tls_on_one_side_only_is_explained() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     let listen = async |url: &str| {
         let env = [("HOOKS_SERVER", url), ("HOOKS_TOKEN", "hk_x")];
         run("hooksctl", &["events", "list", "demo"], &env, b"").await
     };
-    let plain = relay.subscribe.address().await;
+    let plain = relay.address(Program::Subscribe);
     assert_says(
         &listen(&format!("https://{plain}")).await,
         5,
@@ -244,12 +245,12 @@ async fn unreachable_or_wrong_server_is_named() {
 
 #[tokio::test]
 async fn invalid_cursor_file_is_an_error() {
-    let relay = Relay::start().await;
-    relay.store("one", b"1").await;
+    let relay = stream_relay("").await;
+    store_demo(&relay, "one", b"1").await;
     let folder = relay.config.dir().join(".local/state/hooks");
     std::fs::create_dir_all(&folder).expect("make the folder");
     let host = relay
-        .subscribe_url
+        .url(Program::Subscribe)
         .trim_start_matches("http://")
         .replace(':', "_");
     std::fs::write(
@@ -257,8 +258,8 @@ async fn invalid_cursor_file_is_an_error() {
         "not a number",
     )
     .expect("spoil it");
-    let forward = relay
-        .ctl(&[
+    let forward = as_listener(&relay)
+        .launch(&[
             "forward",
             "demo",
             "--to",
@@ -267,7 +268,7 @@ async fn invalid_cursor_file_is_an_error() {
             "app",
         ])
         .start();
-    let status = forward.wait_exit(crate::support::TIMEOUT).await;
+    let status = forward.wait_exit(TIMEOUT).await;
     assert_eq!(status.code(), Some(1));
     assert!(
         forward.logs().contains("--after") && forward.logs().contains("cursor-"),
@@ -336,8 +337,11 @@ async fn short_help_is_short_and_long_help_says_what_a_command_talks_to() {
 
 #[tokio::test]
 async fn configuration_errors_have_key_paths_and_lines() {
-    let relay = Relay::start().await;
-    let good = relay.run(&["sources", "check"]).await.expect_success();
+    let relay = stream_relay("").await;
+    let good = as_listener(&relay)
+        .run(&["sources", "check"])
+        .await
+        .expect_success();
     assert!(
         good.stdout.contains("demo") && good.stderr.contains("is valid (1 source)"),
         "{good:?}"
@@ -348,7 +352,7 @@ async fn configuration_errors_have_key_paths_and_lines() {
             .add_file("bad.yaml", yaml)
             .display()
             .to_string();
-        relay.run(&["sources", "check", &file]).await
+        as_listener(&relay).run(&["sources", "check", &file]).await
     };
     let output = check(
         "sources:\n  demo:\n    verifier: standard_webhooks\n    secret: ${HOOKS_TEST_UNSET}\n",

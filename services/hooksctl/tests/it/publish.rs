@@ -1,15 +1,15 @@
 //! `publish`: publishes events of the user's own application.
 
-use crate::support::{Relay, assert_says};
+use crate::support::{as_listener, assert_says, stream_relay};
 
 #[tokio::test]
 async fn published_event_is_stored_and_named() {
-    let relay = Relay::with("  billing: {verifier: publish}\n").await;
+    let relay = stream_relay("  billing: {verifier: publish}\n").await;
     let token = "hk_publisher_of_the_tests";
-    relay.make_token(token, "publish", &["billing"]).await;
+    relay.db.add_token(token, "publish", &["billing"]).await;
     let env = [("HOOKS_TOKEN", token)];
     let publish = async |args: &[&str]| {
-        relay
+        as_listener(&relay)
             .run_with(&[&["publish", "billing"], args].concat(), &env)
             .await
     };
@@ -55,17 +55,19 @@ async fn published_event_is_stored_and_named() {
         &["Host is reserved"],
     );
     assert_says(
-        &relay.run(&["send", "billing"]).await,
+        &as_listener(&relay).run(&["send", "billing"]).await,
         2,
         &["hooksctl publish billing"],
     );
-    let checked = relay
+    let checked = as_listener(&relay)
         .run(&["sources", "check"])
         .await
         .expect_success()
         .stdout;
     assert!(checked.contains("/publish/billing"), "{checked}");
     // A listener's token cannot publish.
-    let output = relay.run(&["publish", "billing", "a", "1"]).await;
+    let output = as_listener(&relay)
+        .run(&["publish", "billing", "a", "1"])
+        .await;
     assert_says(&output, 4, &["tokens add --kind publish"]);
 }

@@ -1,32 +1,35 @@
 //! `push`: how operators manage subscriptions.
 
-use hooks_testkit::port;
 use hooks_testkit::process::run;
 use hooks_testkit::receiver::{Receiver, Script};
+use hooks_testkit::relay::{ADMIN, KEYS};
 use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, port};
 use serde_json::json;
 
-use crate::context::{ADMIN, KEYS, TestContext, yaml};
-use crate::support::{TIMEOUT, assert_says};
+use crate::support::{
+    add_subscription, as_admin, assert_says, show_delivery, store_demo, wait_for_deliveries,
+    whole_relay, yaml,
+};
 
 /// The receiver is down, the user finds out why nothing arrives, the receiver starts, and the event arrives.
 #[tokio::test]
 async fn receiver_gets_its_events_after_an_outage() {
-    let context = TestContext::start(&format!(
+    let relay = whole_relay(&format!(
         "  retry: {{schedule: [{}]}}\n",
         ["500ms"; 99].join(", ")
     ))
     .await;
     let address = format!("127.0.0.1:{}", port::free());
-    let secret = context
-        .add("shop", &format!("http://{address}/hook"), &[])
-        .await;
+    let secret = add_subscription(&relay, "shop", &format!("http://{address}/hook"), &[]).await;
     assert!(secret.starts_with("whsec_"), "{secret}");
-    context.relay.store("one", b"{\"n\":1}").await;
-    let id = context.wait_for("shop", "pending", 1, 1).await.remove(0);
+    store_demo(&relay, "one", b"{\"n\":1}").await;
+    let id = wait_for_deliveries(&relay, "shop", "pending", 1, 1)
+        .await
+        .remove(0);
     // Wait for the pause between two attempts.
     let waiting = async || {
-        let why = context.why(&id).await;
+        let why = show_delivery(&relay, &id).await;
         if why.contains("Next attempt in") {
             Ok(why)
         } else {
@@ -48,34 +51,40 @@ async fn receiver_gets_its_events_after_an_outage() {
     let receiver = Receiver::start_on(address.parse().expect("an address")).await;
     let arrived = receiver.wait_for(1, TIMEOUT).await;
     assert_eq!(arrived[0].body, b"{\"n\":1}");
-    context.wait_for("shop", "delivered", 1, 2).await;
-    let why = context.why(&id).await;
+    wait_for_deliveries(&relay, "shop", "delivered", 1, 2).await;
+    let why = show_delivery(&relay, &id).await;
     assert!(why.contains("Delivered") && why.contains("200 OK"), "{why}");
 }
 
 #[tokio::test]
 async fn subscription_is_created_paused_changed_and_deleted() {
-    let context = TestContext::start("").await;
+    let relay = whole_relay("").await;
     let receiver = Receiver::start().await;
     let url = receiver.url("/a");
-    let secret = context
-        .add("a", &url, &["--max-in-flight", "3", "--rate", "50"])
-        .await;
-    let list = context.run(&["push", "list"]).await.expect_success().stdout;
+    let secret =
+        add_subscription(&relay, "a", &url, &["--max-in-flight", "3", "--rate", "50"]).await;
+    let list = as_admin(&relay)
+        .run(&["push", "list"])
+        .await
+        .expect_success()
+        .stdout;
     assert!(
         list.starts_with("Name ") && list.contains("Active") && list.contains(&url),
         "{list}"
     );
-    let made = context.json(&["push", "show", "a"]).await.remove(0);
+    let made = as_admin(&relay)
+        .json(&["push", "show", "a"])
+        .await
+        .remove(0);
     assert_eq!(
         (&made["max_in_flight"], &made["rate"]),
         (&json!(3), &json!(50.0))
     );
-    context
+    as_admin(&relay)
         .run(&["push", "pause", "a", "--reason", "moving house"])
         .await
         .expect_success();
-    let shown = context
+    let shown = as_admin(&relay)
         .run(&["push", "show", "a"])
         .await
         .expect_success()
@@ -89,11 +98,11 @@ async fn subscription_is_created_paused_changed_and_deleted() {
         "--forward-credentials",
         "--keep-proxy-headers",
     ];
-    context
+    as_admin(&relay)
         .run(&[&["push", "update", "a"][..], &switches[..]].concat())
         .await
         .expect_success();
-    let switched = context
+    let switched = as_admin(&relay)
         .run(&["push", "show", "a"])
         .await
         .expect_success()
@@ -113,13 +122,16 @@ async fn subscription_is_created_paused_changed_and_deleted() {
         "--no-rate",
         "--ordered",
     ];
-    context.run(&args).await.expect_success();
-    let changed = context.json(&["push", "show", "b"]).await.remove(0);
+    as_admin(&relay).run(&args).await.expect_success();
+    let changed = as_admin(&relay)
+        .json(&["push", "show", "b"])
+        .await
+        .remove(0);
     assert_eq!(
         (&changed["rate"], &changed["ordered"]),
         (&json!(null), &json!(true))
     );
-    let rotated = context
+    let rotated = as_admin(&relay)
         .run(&["push", "set-secret", "b", "--generate-secret"])
         .await
         .expect_success();
@@ -132,21 +144,24 @@ async fn subscription_is_created_paused_changed_and_deleted() {
         rotated.stderr.contains("both secrets sign until 20"),
         "{rotated:?}"
     );
-    let shown = context
+    let shown = as_admin(&relay)
         .run(&["push", "show", "b"])
         .await
         .expect_success()
         .stdout;
     assert!(shown.contains("both secrets sign until 20"), "{shown}");
     assert_says(
-        &context
+        &as_admin(&relay)
             .run(&["push", "set-secret", "b", "--generate-secret", "--now"])
             .await,
         0,
         &["only the new secret signs"],
     );
-    context.run(&["push", "resume", "b"]).await.expect_success();
-    let tested = context
+    as_admin(&relay)
+        .run(&["push", "resume", "b"])
+        .await
+        .expect_success();
+    let tested = as_admin(&relay)
         .run(&["push", "test", "b"])
         .await
         .expect_success()
@@ -156,20 +171,23 @@ async fn subscription_is_created_paused_changed_and_deleted() {
     assert_eq!(arrived[0].header("x-hooks-source"), Some("demo"));
     assert_eq!(arrived[0].header("x-hooks-event-type"), Some("hooks.test"));
     assert_says(
-        &context.run(&["push", "rm", "b"]).await,
+        &as_admin(&relay).run(&["push", "rm", "b"]).await,
         2,
         &["nothing was done", "--yes"],
     );
-    context
+    as_admin(&relay)
         .run(&["push", "rm", "b", "--yes"])
         .await
         .expect_success();
-    let none = context.run(&["push", "list"]).await.expect_success();
+    let none = as_admin(&relay)
+        .run(&["push", "list"])
+        .await
+        .expect_success();
     assert!(
         none.stdout.is_empty() && none.stderr.contains("push add"),
         "{none:?}"
     );
-    let logs = context.inspector.logs();
+    let logs = relay.inspector().logs();
     assert!(
         !logs.contains("whsec_") && !logs.contains(ADMIN),
         "a secret is logged"
@@ -178,27 +196,24 @@ async fn subscription_is_created_paused_changed_and_deleted() {
 
 #[tokio::test]
 async fn filters_route_events_to_subscriptions() {
-    let context = TestContext::start("").await;
+    let relay = whole_relay("").await;
     let receiver = Receiver::start().await;
-    context
-        .add(
-            "large",
-            &receiver.url("/large"),
-            &["--where", "amount>=1000"],
-        )
-        .await;
-    context
-        .add(
-            "small",
-            &receiver.url("/small"),
-            &["--where", r#"{"body": {"amount": {"$lt": 1000}}}"#],
-        )
-        .await;
+    add_subscription(
+        &relay,
+        "large",
+        &receiver.url("/large"),
+        &["--where", "amount>=1000"],
+    )
+    .await;
+    add_subscription(
+        &relay,
+        "small",
+        &receiver.url("/small"),
+        &["--where", r#"{"body": {"amount": {"$lt": 1000}}}"#],
+    )
+    .await;
     for amount in [5, 1000, 7] {
-        context
-            .relay
-            .store("one", format!("{{\"amount\":{amount}}}").as_bytes())
-            .await;
+        store_demo(&relay, "one", format!("{{\"amount\":{amount}}}").as_bytes()).await;
     }
     let arrived = receiver.wait_for(3, TIMEOUT).await;
     let paths: Vec<_> = arrived
@@ -215,11 +230,15 @@ async fn filters_route_events_to_subscriptions() {
         2,
         "{paths:?}"
     );
-    let list = context.run(&["push", "list"]).await.expect_success().stdout;
+    let list = as_admin(&relay)
+        .run(&["push", "list"])
+        .await
+        .expect_success()
+        .stdout;
     for part in [" amount>=1000 ", r#" {"body":{"amount":{"$lt":1000}}} "#] {
         assert!(list.contains(part), "{list}");
     }
-    let tried = context
+    let tried = as_admin(&relay)
         .run(&["filters", "try", "demo", "--where", "amount>=1000"])
         .await
         .expect_success()
@@ -229,7 +248,7 @@ async fn filters_route_events_to_subscriptions() {
         tried,
         format!("1 of the last 3 events match: demo/2\n{excluded}")
     );
-    let printed = context
+    let printed = as_admin(&relay)
         .json(&[
             "filters",
             "try",
@@ -242,10 +261,10 @@ async fn filters_route_events_to_subscriptions() {
     assert_eq!(printed, [json!({"type": "a"})]);
     let busy = "select count(*) from deliveries where state <> 'delivered'";
     hooks_testkit::until(TIMEOUT, "the results", async || {
-        context.relay.db.query_one(busy, &[]).await.get::<_, i64>(0) == 0
+        relay.db.query_one(busy, &[]).await.get::<_, i64>(0) == 0
     })
     .await;
-    let replayed = context
+    let replayed = as_admin(&relay)
         .run(&["replay", "demo/1", "--subscription", "all"])
         .await;
     assert_says(
@@ -253,7 +272,7 @@ async fn filters_route_events_to_subscriptions() {
         0,
         &["excludes demo/1", "to all matching subscriptions"],
     );
-    let newest = context
+    let newest = as_admin(&relay)
         .json(&[
             "filters", "try", "demo", "--where", "amount=7", "--limit", "1",
         ])
@@ -263,11 +282,11 @@ async fn filters_route_events_to_subscriptions() {
         (&newest["checked"], &newest["matching"]),
         (&json!(1), &json!(1))
     );
-    let nosuch = context
+    let nosuch = as_admin(&relay)
         .run(&["filters", "try", "nosuch", "--where", "amount=7"])
         .await;
     assert_says(&nosuch, 3, &["nosuch"]);
-    let wrong = context
+    let wrong = as_admin(&relay)
         .run(&[
             "push",
             "update",
@@ -281,12 +300,12 @@ async fn filters_route_events_to_subscriptions() {
         2,
         &["--where", "where.body.a.$gt: expected a number or a string"],
     );
-    context
+    as_admin(&relay)
         .run(&["push", "update", "large", "--no-where"])
         .await
         .expect_success();
     assert_eq!(
-        context.json(&["push", "show", "large"]).await[0]["where"],
+        as_admin(&relay).json(&["push", "show", "large"]).await[0]["where"],
         json!(null)
     );
     let declare = |filter: &str| {
@@ -294,16 +313,16 @@ async fn filters_route_events_to_subscriptions() {
         let declared = format!(
             "  subscriptions:\n    small: {{source: demo, url: '{url}', where: {filter}}}\n"
         );
-        context.relay.config.rewrite(&yaml(&declared));
+        relay.config.rewrite(&yaml(&declared));
     };
     declare("{body: {amount: {$lt: 1000}}}");
     assert_says(
-        &context.run(&["push", "apply"]).await,
+        &as_admin(&relay).run(&["push", "apply"]).await,
         0,
         &["nothing to do"],
     );
     declare("amount<1000");
-    let done = context
+    let done = as_admin(&relay)
         .run(&["push", "apply", "--yes"])
         .await
         .expect_success();
@@ -315,82 +334,84 @@ async fn filters_route_events_to_subscriptions() {
     );
     declare("{body: {amount: {$lt: true}}}");
     let path = "push.subscriptions.small.where.body.amount.$lt";
-    assert_says(&context.run(&["push", "apply"]).await, 1, &[path]);
+    assert_says(&as_admin(&relay).run(&["push", "apply"]).await, 1, &[path]);
 }
 
 #[tokio::test]
 async fn errors_name_the_cause_and_have_their_own_exit_codes() {
-    let context = TestContext::start("").await;
+    let relay = whole_relay("").await;
     let url = "http://127.0.0.1:9/hook";
-    context.add("a", url, &[]).await;
+    add_subscription(&relay, "a", url, &[]).await;
     assert_says(
-        &context
+        &as_admin(&relay)
             .run(&["push", "add", "demo", url, "--name", "a"])
             .await,
         4,
         &["already has this name"],
     );
     assert_says(
-        &context.run(&["push", "add", "nosuch", url]).await,
+        &as_admin(&relay).run(&["push", "add", "nosuch", url]).await,
         2,
         &["nosuch"],
     );
     assert_says(
-        &context
+        &as_admin(&relay)
             .run(&["push", "add", "demo", "http://10.0.0.1/"])
             .await,
         2,
         &["url", "private"],
     );
     assert_says(
-        &context
+        &as_admin(&relay)
             .run(&["push", "add", "demo", "http://169.254.169.254/"])
             .await,
         2,
         &["url"],
     );
     assert_says(
-        &context
+        &as_admin(&relay)
             .run(&["push", "add", "demo", url, "--signing", "morse"])
             .await,
         2,
         &["signing", "morse"],
     );
     assert_says(
-        &context
+        &as_admin(&relay)
             .run(&["push", "add", "demo", url, "--retry", "soon"])
             .await,
         2,
         &["--retry", "not a duration"],
     );
     assert_says(
-        &context.run(&["push", "update", "a"]).await,
+        &as_admin(&relay).run(&["push", "update", "a"]).await,
         2,
         &["nothing to change"],
     );
     assert_says(
-        &context.run(&["push", "show", "nosuch"]).await,
+        &as_admin(&relay).run(&["push", "show", "nosuch"]).await,
         3,
         &["nosuch", "push list"],
     );
     assert_says(
-        &context
+        &as_admin(&relay)
             .run(&["push", "pause", "sub_00000000000000000000000000"])
             .await,
         3,
         &["sub_0000"],
     );
     assert_says(
-        &context.run(&["deliveries", "show", "dlv_nosuch"]).await,
+        &as_admin(&relay)
+            .run(&["deliveries", "show", "dlv_nosuch"])
+            .await,
         3,
         &["dlv_nosuch"],
     );
-    let nobody = context
+    let nobody = as_admin(&relay)
         .run_with(&["push", "list"], &[("HOOKS_TOKEN", "hk_wrong")])
         .await;
     assert_says(&nobody, 4, &["401", "scope admin"]);
     let away = format!("http://127.0.0.1:{}", port::free());
-    let away = context
+    let away = as_admin(&relay)
         .run_with(&["push", "list"], &[("HOOKS_INSPECTOR", &away)])
         .await;
     assert_says(&away, 5, &["inspector", "push list --inspector"]);
@@ -398,7 +419,7 @@ async fn errors_name_the_cause_and_have_their_own_exit_codes() {
 
 #[tokio::test]
 async fn apply_plans_and_creates_declared_subscriptions() {
-    let context = TestContext::start("").await;
+    let relay = whole_relay("").await;
     let receiver = Receiver::start().await;
     let declare = |more: &str| {
         let (a, b) = (receiver.url("/a"), receiver.url("/b"));
@@ -407,24 +428,23 @@ async fn apply_plans_and_creates_declared_subscriptions() {
              b: {{source: demo, url: '{b}', secret: '${{B_SECRET:-a-secret-of-sixteen}}'}}\n"
         );
         // This command must not need the secret of a provider.
-        context
-            .relay
+        relay
             .config
             .rewrite(&yaml(&two).replace("secret: whsec", "secret: ${NOT_SET_HERE} # whsec"));
     };
-    context.add("old", &receiver.url("/old"), &[]).await;
+    add_subscription(&relay, "old", &receiver.url("/old"), &[]).await;
     declare("");
-    let plan = context.run(&["push", "apply", "--dry-run"]).await;
+    let plan = as_admin(&relay).run(&["push", "apply", "--dry-run"]).await;
     assert_eq!(plan.code(), 1, "{plan:?}");
     for part in ["+ a: demo to", "+ b: demo to", "old", "not changed"] {
         assert!(plan.stdout.contains(part), "no {part:?} in {}", plan.stdout);
     }
     assert_says(
-        &context.run(&["push", "apply"]).await,
+        &as_admin(&relay).run(&["push", "apply"]).await,
         2,
         &["nothing was done", "--yes"],
     );
-    let done = context
+    let done = as_admin(&relay)
         .run(&["push", "apply", "--yes"])
         .await
         .expect_success();
@@ -439,12 +459,12 @@ async fn apply_plans_and_creates_declared_subscriptions() {
         "{done:?}"
     );
     assert_says(
-        &context.run(&["push", "apply"]).await,
+        &as_admin(&relay).run(&["push", "apply"]).await,
         0,
         &["nothing to do", "keep their signing secrets"],
     );
     declare(", max_in_flight: '${MOST:-2}'");
-    let done = context
+    let done = as_admin(&relay)
         .run(&["push", "apply", "--yes", "--prune"])
         .await
         .expect_success();
@@ -453,7 +473,7 @@ async fn apply_plans_and_creates_declared_subscriptions() {
         "{}",
         done.stdout
     );
-    let all = context.json(&["push", "list"]).await;
+    let all = as_admin(&relay).json(&["push", "list"]).await;
     let names: Vec<_> = all
         .iter()
         .map(|push| (&push["name"], &push["max_in_flight"]))
@@ -467,26 +487,30 @@ async fn apply_plans_and_creates_declared_subscriptions() {
         ]
     );
     for missing in ["", "  subscriptions:\n"] {
-        context.relay.config.rewrite(&yaml(missing));
+        relay.config.rewrite(&yaml(missing));
         assert_says(
-            &context.run(&["push", "apply", "--yes", "--prune"]).await,
+            &as_admin(&relay)
+                .run(&["push", "apply", "--yes", "--prune"])
+                .await,
             1,
             &["`{}`"],
         );
     }
-    context.relay.config.rewrite(&yaml("  subscriptions: {}\n"));
+    relay.config.rewrite(&yaml("  subscriptions: {}\n"));
     assert_says(
-        &context.run(&["push", "apply", "--yes", "--prune"]).await,
+        &as_admin(&relay)
+            .run(&["push", "apply", "--yes", "--prune"])
+            .await,
         0,
         &["has not created"],
     );
-    let left = context.json(&["push", "list"]).await;
+    let left = as_admin(&relay).json(&["push", "list"]).await;
     assert_eq!((left.len(), &left[0]["name"]), (1, &json!("old")));
-    context.relay.config.rewrite(&yaml(
+    relay.config.rewrite(&yaml(
         "  subscriptions:\n    c: {source: demo, url: x, speed: 9}\n",
     ));
     assert_says(
-        &context.run(&["push", "apply"]).await,
+        &as_admin(&relay).run(&["push", "apply"]).await,
         1,
         &["push.subscriptions.c", "speed"],
     );
@@ -494,11 +518,11 @@ async fn apply_plans_and_creates_declared_subscriptions() {
 
 #[tokio::test]
 async fn signing_secrets_are_encrypted_with_a_new_key() {
-    let context = TestContext::start("").await;
+    let relay = whole_relay("").await;
     let receiver = Receiver::start().await;
-    context.add("a", &receiver.url("/a"), &[]).await;
+    add_subscription(&relay, "a", &receiver.url("/a"), &[]).await;
     let both = format!("k2:ICEiIyQlJicoKSorLC0uLzAxMjM0NTY3ODk6Ozw9Pj8=,{KEYS}");
-    let url = context.relay.db.url();
+    let url = relay.db.url();
     let reencrypt = async |keys: &str| {
         let env = [
             ("HOOKS_DATABASE_URL", url.as_str()),
@@ -518,30 +542,31 @@ async fn signing_secrets_are_encrypted_with_a_new_key() {
 
 #[tokio::test]
 async fn stored_filter_keeps_every_digit() {
-    let context = TestContext::start("").await;
+    let relay = whole_relay("").await;
     let receiver = Receiver::start().await;
     let filter = r#"{"body": {"id": {"$in": [100000000000000000000001, 1e999]}}}"#;
-    context
-        .add("one", &receiver.url("/"), &["--where", filter, "--ordered"])
-        .await;
+    add_subscription(
+        &relay,
+        "one",
+        &receiver.url("/"),
+        &["--where", filter, "--ordered"],
+    )
+    .await;
     let wanted = br#"{"id":100000000000000000000001}"#;
-    context
-        .relay
-        .store("rounded", br#"{"id":100000000000000000000000}"#)
-        .await;
-    context.relay.store("exact", wanted).await;
+    store_demo(&relay, "rounded", br#"{"id":100000000000000000000000}"#).await;
+    store_demo(&relay, "exact", wanted).await;
     assert_eq!(receiver.wait_for(1, TIMEOUT).await[0].body[..], wanted[..]);
 }
 
 #[tokio::test]
 async fn disabled_subscription_shows_how_to_resume_it() {
-    let context = TestContext::start("").await;
+    let relay = whole_relay("").await;
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::status(410));
-    context.add("shop", &receiver.url("/"), &[]).await;
-    context.relay.store("one", b"{}").await;
+    add_subscription(&relay, "shop", &receiver.url("/"), &[]).await;
+    store_demo(&relay, "one", b"{}").await;
     let disabled = async || {
-        let shown = context
+        let shown = as_admin(&relay)
             .run(&["push", "show", "shop"])
             .await
             .expect_success()
@@ -560,26 +585,20 @@ async fn disabled_subscription_shows_how_to_resume_it() {
 
 #[tokio::test]
 async fn blocked_ordering_key_is_shown_until_the_setting_is_removed() {
-    let context = TestContext::start("").await;
+    let relay = whole_relay("").await;
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::status(400));
-    context
-        .add(
-            "shop",
-            &receiver.url("/"),
-            &["--ordering-key", "customer", "--retry", "1h"],
-        )
-        .await;
-    context
-        .relay
-        .store("one", br#"{"customer": "cus_1"}"#)
-        .await;
-    context
-        .relay
-        .store("two", br#"{"customer": "cus_1"}"#)
-        .await;
+    add_subscription(
+        &relay,
+        "shop",
+        &receiver.url("/"),
+        &["--ordering-key", "customer", "--retry", "1h"],
+    )
+    .await;
+    store_demo(&relay, "one", br#"{"customer": "cus_1"}"#).await;
+    store_demo(&relay, "two", br#"{"customer": "cus_1"}"#).await;
     let blocked = async || {
-        let shown = context
+        let shown = as_admin(&relay)
             .run(&["push", "show", "shop"])
             .await
             .expect_success()
@@ -591,13 +610,13 @@ async fn blocked_ordering_key_is_shown_until_the_setting_is_removed() {
         }
     };
     until(TIMEOUT, "a blocked key", blocked).await;
-    let doctor = context.run(&["doctor"]).await.stdout;
+    let doctor = as_admin(&relay).run(&["doctor"]).await.stdout;
     assert!(doctor.contains("blocks 1 event"), "{doctor}");
     for command in [
         &["deliveries", "retry", "demo/2"][..],
         &["replay", "demo/2", "--subscription", "shop"],
     ] {
-        let said = context.run(command).await.expect_success().stderr;
+        let said = as_admin(&relay).run(command).await.expect_success().stderr;
         assert!(
             said.contains("is not sent yet. Waiting for demo/1"),
             "{said}"
@@ -616,12 +635,12 @@ async fn blocked_ordering_key_is_shown_until_the_setting_is_removed() {
         "--ordering-key",
         "typo",
     ];
-    let said = context.run(&update).await.expect_success().stderr;
+    let said = as_admin(&relay).run(&update).await.expect_success().stderr;
     assert!(
         said.contains("2 of the last 2 events have a key") && said.contains("`typo`"),
         "{said}"
     );
-    context
+    as_admin(&relay)
         .run(&["push", "update", "shop", "--no-ordering-key"])
         .await
         .expect_success();
@@ -630,20 +649,22 @@ async fn blocked_ordering_key_is_shown_until_the_setting_is_removed() {
 
 #[tokio::test]
 async fn advice_for_a_stopped_subscription_keeps_the_order() {
-    let context = TestContext::start("").await;
-    context.relay.store("one", br#"{"a": 1, "n": 1}"#).await;
-    context.relay.store("two", br#"{"a": 1, "n": 2}"#).await;
+    let relay = whole_relay("").await;
+    store_demo(&relay, "one", br#"{"a": 1, "n": 1}"#).await;
+    store_demo(&relay, "two", br#"{"a": 1, "n": 2}"#).await;
     for (name, order) in [("keyed", "--ordering-key=a"), ("ordered", "--ordered")] {
         let receiver = Receiver::start().await;
         receiver.respond_in_turn("/", [400, 400, 204].map(Script::status));
-        context
-            .add(
-                name,
-                &receiver.url("/"),
-                &[order, "--on-failure=stop", "--retry", "100ms"],
-            )
-            .await;
-        let id = context.wait_for(name, "failed", 1, 2).await.remove(0);
+        add_subscription(
+            &relay,
+            name,
+            &receiver.url("/"),
+            &[order, "--on-failure=stop", "--retry", "100ms"],
+        )
+        .await;
+        let id = wait_for_deliveries(&relay, name, "failed", 1, 2)
+            .await
+            .remove(0);
         let advice = format!(
             "hooksctl deliveries retry -s {name} --state failed && hooksctl push resume {name}"
         );
@@ -653,11 +674,11 @@ async fn advice_for_a_stopped_subscription_keeps_the_order() {
             &["deliveries", "show", &id],
             &["deliveries", "retry", &id],
         ] {
-            let ran = context.run(command).await;
+            let ran = as_admin(&relay).run(command).await;
             let said = format!("{}{}", ran.stdout, ran.stderr);
             assert!(said.contains(&advice), "{said}");
         }
-        context
+        as_admin(&relay)
             .run(&[
                 "deliveries",
                 "retry",
@@ -669,7 +690,7 @@ async fn advice_for_a_stopped_subscription_keeps_the_order() {
             ])
             .await
             .expect_success();
-        context
+        as_admin(&relay)
             .run(&["push", "resume", name])
             .await
             .expect_success();
@@ -686,21 +707,23 @@ async fn advice_for_a_stopped_subscription_keeps_the_order() {
 
 #[tokio::test]
 async fn apply_replaces_only_its_own_subscriptions_and_loses_none() {
-    let (context, url) = (TestContext::start("").await, "http://127.0.0.1:9/");
+    let (relay, url) = (whole_relay("").await, "http://127.0.0.1:9/");
     let apply = async |name: &str, source: &str, url: &str| {
         let entry = format!("  subscriptions:\n    {name}: {{source: {source}, url: '{url}'}}\n");
-        context.relay.config.rewrite(&yaml(&entry));
-        context.run(&["push", "apply", "--yes", "--prune"]).await
+        relay.config.rewrite(&yaml(&entry));
+        as_admin(&relay)
+            .run(&["push", "apply", "--yes", "--prune"])
+            .await
     };
     let listed = async |field: &str| -> Vec<_> {
-        context
+        as_admin(&relay)
             .json(&["push", "list"])
             .await
             .iter()
             .map(|push| push[field].clone())
             .collect()
     };
-    context.add("manual", url, &[]).await;
+    add_subscription(&relay, "manual", url, &[]).await;
     apply("a", "demo", url).await.expect_success();
     let before = listed("id").await;
     for name in ["a", "b"] {
@@ -718,7 +741,7 @@ async fn apply_replaces_only_its_own_subscriptions_and_loses_none() {
     assert_eq!(listed("id").await, before);
     apply("a", "hooks.system", url).await.expect_success();
     assert_eq!(listed("id").await.len(), 2);
-    let shown = context
+    let shown = as_admin(&relay)
         .run(&["push", "show", "a"])
         .await
         .expect_success()

@@ -1,7 +1,8 @@
 //! `receive`: prints requests and answers them.
 
 use crate::screen;
-use crate::support::{TIMEOUT, assert_says};
+use crate::support::assert_says;
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::process::{Launch, Service, Signal, run};
 use std::net::SocketAddr;

@@ -2,17 +2,16 @@
 
 use hooks_testkit::port;
 use hooks_testkit::receiver::{Receiver, Script};
+use hooks_testkit::relay::Relay;
 
-use crate::support::{Relay, assert_says};
+use crate::support::{age_everything, as_listener, assert_says, store_demo, stream_relay};
 
 async fn with_old_events(count: usize) -> (Relay, Receiver) {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     for n in 1..=count {
-        relay
-            .store(&format!("id-{n}"), n.to_string().as_bytes())
-            .await;
+        store_demo(&relay, &format!("id-{n}"), n.to_string().as_bytes()).await;
     }
-    relay.age_everything().await;
+    age_everything(&relay).await;
     (relay, receiver)
 }
 
@@ -31,7 +30,7 @@ async fn events_are_selected_by_number_range_time_and_provider_id() {
     let replay = async |which: &[&str]| {
         receiver.clear();
         let args = [&["replay", "-y", "demo"][..], which, &["--to", &to]].concat();
-        relay.run(&args).await.expect_success();
+        as_listener(&relay).run(&args).await.expect_success();
         bodies(&receiver)
     };
     assert_eq!(replay(&["3"]).await, ["3"]);
@@ -41,7 +40,7 @@ async fn events_are_selected_by_number_range_time_and_provider_id() {
     assert_eq!(replay(&["--since", "1h"]).await, ["1", "2", "3", "4", "5"]);
     assert_eq!(replay(&["--provider-id", "id-2"]).await, ["2"]);
     receiver.clear();
-    relay
+    as_listener(&relay)
         .run(&["replay", "-y", "demo/2..3", "--to", &to])
         .await
         .expect_success();
@@ -51,7 +50,7 @@ async fn events_are_selected_by_number_range_time_and_provider_id() {
 #[tokio::test]
 async fn long_range_is_fetched_page_by_page() {
     let (relay, receiver) = with_old_events(120).await;
-    let output = relay
+    let output = as_listener(&relay)
         .run(&[
             "replay",
             "-y",
@@ -74,23 +73,27 @@ async fn missing_events_exit_with_3() {
     let (relay, receiver) = with_old_events(1).await;
     let to = receiver.url("/hook");
     assert_says(
-        &relay.run(&["replay", "demo", "9", "--to", &to]).await,
+        &as_listener(&relay)
+            .run(&["replay", "demo", "9", "--to", &to])
+            .await,
         3,
         &["no event demo/9"],
     );
     assert_says(
-        &relay
+        &as_listener(&relay)
             .run(&["replay", "-y", "demo", "7..9", "--to", &to])
             .await,
         3,
         &["no events demo/7..9"],
     );
-    let output = relay
+    let output = as_listener(&relay)
         .run(&["replay", "-y", "demo", "--provider-id", "gone", "--to", &to])
         .await;
     assert_says(&output, 3, &["provider's id gone"]);
     assert_says(
-        &relay.run(&["replay", "nosuch", "1", "--to", &to]).await,
+        &as_listener(&relay)
+            .run(&["replay", "nosuch", "1", "--to", &to])
+            .await,
         3,
         &["nosuch"],
     );
@@ -104,7 +107,7 @@ async fn rejected_events_are_listed_and_the_rest_is_sent() {
         Script::status(if request.body == b"2" { 422 } else { 200 })
     });
     let to = receiver.url("/hook");
-    let output = relay
+    let output = as_listener(&relay)
         .run(&[
             "replay",
             "-y",
@@ -122,7 +125,7 @@ async fn rejected_events_are_listed_and_the_rest_is_sent() {
         &["2 delivered, not accepted: demo/2", "replay demo/2 --to"],
     );
     assert_eq!(bodies(&receiver), ["1", "2", "3"]);
-    let output = relay
+    let output = as_listener(&relay)
         .run(&[
             "replay",
             "-y",
@@ -146,7 +149,7 @@ async fn rejected_events_are_listed_and_the_rest_is_sent() {
 async fn unreachable_target_stops_replay_and_the_rest_is_listed() {
     let (relay, _receiver) = with_old_events(3).await;
     let to = format!("http://127.0.0.1:{}/hook", port::free());
-    let output = relay
+    let output = as_listener(&relay)
         .run(&[
             "replay",
             "-y",

@@ -1,8 +1,11 @@
 //! Which responses of receivers are recorded.
 
-use crate::context::{ADMIN, TestContext, yaml};
+use crate::support::{
+    add_subscription, show_delivery, store_demo, wait_for_deliveries, whole_relay_from, yaml,
+};
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::receiver::{Receiver, Script};
+use hooks_testkit::relay::{ADMIN, Program, Relay};
 
 #[tokio::test]
 async fn setting_decides_whether_error_responses_are_recorded_and_the_environment_does_not() {
@@ -14,26 +17,35 @@ async fn setting_decides_whether_error_responses_are_recorded_and_the_environmen
         ("development", "", false),
         ("production", "  record_error_responses: true\n", true),
     ] {
-        let context =
-            TestContext::configured(&yaml(push), &[("HOOKS_ENVIRONMENT", environment)]).await;
-        context
-            .add("bad", &receiver.url("/bad"), &["--retry", "none"])
-            .await;
-        context.add("good", &receiver.url("/good"), &[]).await;
-        context
-            .add("empty", &receiver.url("/empty"), &["--retry", "none"])
-            .await;
-        context.relay.store("one", b"{}").await;
-        let empty = context
-            .why(&context.wait_for("empty", "failed", 1, 1).await[0])
-            .await;
-        assert_eq!(empty.contains("--record-response"), !is_recorded, "{empty}");
-        let shown = context
-            .why(&context.wait_for("bad", "failed", 1, 1).await[0])
-            .await
-            + &context
-                .why(&context.wait_for("good", "delivered", 1, 1).await[0])
+        let relay =
+            whole_relay_from(Relay::builder(&yaml(push)).env("HOOKS_ENVIRONMENT", environment))
                 .await;
+        add_subscription(&relay, "bad", &receiver.url("/bad"), &["--retry", "none"]).await;
+        add_subscription(&relay, "good", &receiver.url("/good"), &[]).await;
+        add_subscription(
+            &relay,
+            "empty",
+            &receiver.url("/empty"),
+            &["--retry", "none"],
+        )
+        .await;
+        store_demo(&relay, "one", b"{}").await;
+        let empty = show_delivery(
+            &relay,
+            &wait_for_deliveries(&relay, "empty", "failed", 1, 1).await[0],
+        )
+        .await;
+        assert_eq!(empty.contains("--record-response"), !is_recorded, "{empty}");
+        let shown = show_delivery(
+            &relay,
+            &wait_for_deliveries(&relay, "bad", "failed", 1, 1).await[0],
+        )
+        .await
+            + &show_delivery(
+                &relay,
+                &wait_for_deliveries(&relay, "good", "delivered", 1, 1).await[0],
+            )
+            .await;
         let bearer = format!("Bearer {ADMIN}");
         let get = request(
             "GET",
@@ -41,7 +53,7 @@ async fn setting_decides_whether_error_responses_are_recorded_and_the_environmen
             &[("Host", "localhost"), ("Authorization", &bearer)],
             b"",
         );
-        let page = exchange(context.inspector.address().await, &get)
+        let page = exchange(relay.address(Program::Inspector), &get)
             .await
             .text();
         assert_eq!(page.contains("is not recorded"), !is_recorded, "{page}");

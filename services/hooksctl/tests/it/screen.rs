@@ -1,9 +1,8 @@
 //! What a command shows in a terminal of 80 columns. Times, ids and other values that differ from run to run are masked.
 
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::process::{Launch, Service};
 use regex::{Captures, Regex};
-
-use crate::support::TIMEOUT;
 
 pub const COLUMNS: u16 = 80;
 

@@ -1,6 +1,6 @@
 //! `send`: sends test events without a provider.
 
-use crate::support::{Relay, SECRET, assert_says};
+use crate::support::{SECRET, as_listener, assert_says, stream_relay, stream_relay_from};
 use hooks_testkit::port;
 use hooks_verify::presets;
 use serde_json::Value;
@@ -63,9 +63,9 @@ async fn each_sample_sent_twice_is_two_events_of_its_type() {
     let types = sample_types();
     let presets: Vec<&str> = types.keys().map(String::as_str).collect();
     assert!(presets.len() > 30, "{presets:?}");
-    let relay = Relay::configured(&config_with(&presets)).await;
+    let relay = stream_relay_from(&config_with(&presets)).await;
     for (preset, event_type) in &types {
-        let sent = relay
+        let sent = as_listener(&relay)
             .run(&["send", preset, "--count", "2"])
             .await
             .expect_success();
@@ -94,9 +94,9 @@ async fn each_sample_sent_twice_is_two_events_of_its_type() {
 
 #[tokio::test]
 async fn samples_have_the_headers_and_encoding_of_their_provider() {
-    let relay = Relay::configured(&config_with(&["shopify", "twilio"])).await;
+    let relay = stream_relay_from(&config_with(&["shopify", "twilio"])).await;
     let stored = async |args: &[&str], sequence: i64| {
-        relay
+        as_listener(&relay)
             .run(&[&["send"], args].concat())
             .await
             .expect_success();
@@ -127,19 +127,19 @@ async fn samples_have_the_headers_and_encoding_of_their_provider() {
 #[tokio::test]
 async fn missing_sample_and_missing_key_are_explained() {
     let paypal = "  paypal: {verifier: {preset: paypal, webhook_id: WH1}}\n";
-    let relay = Relay::configured(&(config_with(&["dropbox"]) + paypal)).await;
+    let relay = stream_relay_from(&(config_with(&["dropbox"]) + paypal)).await;
     assert_says(
-        &relay.run(&["send", "dropbox"]).await,
+        &as_listener(&relay).run(&["send", "dropbox"]).await,
         0,
         &["no sample for Dropbox", "--data"],
     );
-    let own = relay
+    let own = as_listener(&relay)
         .run(&["send", "dropbox", "--data", "{}"])
         .await
         .expect_success();
     assert!(!own.stderr.contains("no sample"), "{}", own.stderr);
     assert_says(
-        &relay.run(&["send", "paypal"]).await,
+        &as_listener(&relay).run(&["send", "paypal"]).await,
         2,
         &["cannot sign for `paypal`", "hooksctl tail paypal"],
     );
@@ -157,9 +157,9 @@ async fn sample_of_every_preset_with_a_shared_secret_is_accepted() {
         .map(|preset| preset.name)
         .collect();
     assert!(presets.len() > 50, "{presets:?}");
-    let relay = Relay::configured(&config_with(&presets)).await;
+    let relay = stream_relay_from(&config_with(&presets)).await;
     for preset in &presets {
-        let sent = relay
+        let sent = as_listener(&relay)
             .run(&["send", preset, "--json"])
             .await
             .expect_success();
@@ -194,21 +194,24 @@ async fn signed_url_is_that_of_the_verifier() {
             ", public_url: 'https://other.example/in'",
         ),
     ];
-    let relay = Relay::configured(&format!("sources:\n{}", sources.concat())).await;
+    let relay = stream_relay_from(&format!("sources:\n{}", sources.concat())).await;
     for preset in ["square", "twilio", "hubspot"] {
-        relay.run(&["send", preset]).await.expect_success();
+        as_listener(&relay)
+            .run(&["send", preset])
+            .await
+            .expect_success();
     }
 }
 
 #[tokio::test]
 async fn options_set_body_type_and_id_and_duplicates_are_stored_once() {
-    let relay = Relay::with(OTHERS).await;
+    let relay = stream_relay(OTHERS).await;
     let file = relay
         .config
         .add_file("body.json", "{\"from\":\"a file\"}\n");
     let data = format!("@{}", file.display());
     let send = async |args: &[&str]| {
-        relay
+        as_listener(&relay)
             .run(&[&["send", "github"], args].concat())
             .await
             .expect_success()
@@ -239,18 +242,18 @@ async fn options_set_body_type_and_id_and_duplicates_are_stored_once() {
 
 #[tokio::test]
 async fn errors_name_the_cause() {
-    let relay = Relay::with(OTHERS).await;
+    let relay = stream_relay(OTHERS).await;
     assert_says(
-        &relay.run(&["send", "nosuch"]).await,
+        &as_listener(&relay).run(&["send", "nosuch"]).await,
         3,
         &["nosuch", "demo"],
     );
     let nowhere = format!("http://127.0.0.1:{}", port::free());
-    let output = relay
+    let output = as_listener(&relay)
         .run_with(&["send", "demo"], &[("HOOKS_INGEST", &nowhere)])
         .await;
     assert_says(&output, 5, &["nothing is listening", "--ingest"]);
-    let output = relay
+    let output = as_listener(&relay)
         .run(&["send", "demo", "--data", "@/nowhere/body"])
         .await;
     assert_says(&output, 2, &["--data", "/nowhere/body"]);
@@ -261,17 +264,23 @@ async fn errors_name_the_cause() {
          new:\n    verifier: github\n    secret: a-new-secret-of-the-tests\n  waiting:\n    verifier: notion\n",
     );
     let other = other.display().to_string();
-    let output = relay.run(&["send", "demo", "--config", &other]).await;
+    let output = as_listener(&relay)
+        .run(&["send", "demo", "--config", &other])
+        .await;
     assert_says(&output, 4, &["bad_signature", "SIGHUP"]);
     assert_says(
-        &relay.run(&["send", "new", "--config", &other]).await,
+        &as_listener(&relay)
+            .run(&["send", "new", "--config", &other])
+            .await,
         3,
         &["`new`", "SIGHUP"],
     );
-    let waiting = relay.run(&["send", "waiting", "--config", &other]).await;
+    let waiting = as_listener(&relay)
+        .run(&["send", "waiting", "--config", &other])
+        .await;
     assert_says(&waiting, 2, &["sources.waiting.secrets", "needed to sign"]);
     assert_says(
-        &relay
+        &as_listener(&relay)
             .run(&["send", "demo", "--config", "/nowhere.yaml"])
             .await,
         2,
@@ -281,7 +290,7 @@ async fn errors_name_the_cause() {
 
 #[tokio::test]
 async fn errors_of_another_source_do_not_prevent_sending() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     let yaml = format!(
         "sources:\n  demo:\n    verifier: standard_webhooks\n    secret: {SECRET}\n  other:\n    verifier: github\n    \
          secret: ${{HOOKS_TEST_NOT_SET_HERE}}\n"
@@ -291,11 +300,13 @@ async fn errors_of_another_source_do_not_prevent_sending() {
         .add_file("partial.yaml", yaml)
         .display()
         .to_string();
-    relay
+    as_listener(&relay)
         .run(&["send", "demo", "--config", &file])
         .await
         .expect_success();
-    let output = relay.run(&["send", "other", "--config", &file]).await;
+    let output = as_listener(&relay)
+        .run(&["send", "other", "--config", &file])
+        .await;
     assert_says(
         &output,
         2,

@@ -1,157 +1,157 @@
-//! A relay of ingest and subscribe with its own database, and hooksctl with the matching settings.
+//! The two relays of these tests, their source `demo`, and hooksctl as each kind of user.
 
-use std::time::Duration;
+use hooks_testkit::process::Output;
+use hooks_testkit::relay::{ADMIN, Builder, Hooksctl, Program, Relay};
+use hooks_testkit::{TIMEOUT, sign, until};
 
-use hooks_testkit::config::ConfigFile;
-use hooks_testkit::db::TestDb;
-use hooks_testkit::http::{exchange, request};
-use hooks_testkit::process::{Launch, Output, Service, run};
-use hooks_testkit::sign;
-
-pub const TIMEOUT: Duration = Duration::from_secs(30);
+/// A listener's token.
 pub const TOKEN: &str = "hk_listener_of_the_tests_000000000000000000";
 pub const SECRET: &str = sign::STANDARD_WEBHOOKS_SECRET;
 
-/// The services between a provider and a listener.
-pub struct Relay {
-    pub db: TestDb,
-    pub config: ConfigFile,
-    pub ingest: Service,
-    pub subscribe: Service,
-    pub ingest_url: String,
-    pub subscribe_url: String,
+/// Starts the services between a provider and a listener. `more_sources` follow `demo`.
+pub async fn stream_relay(more_sources: &str) -> Relay {
+    let yaml = format!(
+        "\
+subscribe:
+  keepalive: 2s
+  stall_timeout: 60s
+sources:
+  demo:
+    verifier: standard_webhooks
+    secret: {SECRET}
+    body_size_limit: 32MiB
+{more_sources}"
+    );
+    stream_relay_from(&yaml).await
 }
 
-impl Relay {
-    /// With one source, `demo`.
-    pub async fn start() -> Self {
-        Self::with("").await
-    }
+/// The same with a whole `hooks.yaml`.
+pub async fn stream_relay_from(yaml: &str) -> Relay {
+    let programs = [Program::Ingest, Program::Subscribe];
+    let relay = Relay::builder(yaml).keys("").start(&programs).await;
+    add_listener(&relay).await;
+    relay
+}
 
-    /// With more sources in `hooks.yaml`, after `demo`.
-    pub async fn with(more: &str) -> Self {
-        let demo = format!(
-            "  demo:\n    verifier: standard_webhooks\n    secret: {SECRET}\n    body_size_limit: 32MiB\n"
-        );
-        Self::configured(&format!(
-            "subscribe:\n  keepalive: 2s\n  stall_timeout: 60s\nsources:\n{demo}{more}"
-        ))
-        .await
-    }
+/// Starts all services with [`yaml`].
+pub async fn whole_relay(push: &str) -> Relay {
+    whole_relay_from(Relay::builder(&yaml(push))).await
+}
 
-    pub async fn configured(yaml: &str) -> Self {
-        let db = TestDb::create().await;
-        let config = ConfigFile::write(yaml);
-        let start = async |binary: &str, role: &str| {
-            let (name, value) = db.env_for(role);
-            Launch::service(binary)
-                .config(config.path())
-                .env(name, value)
-                .start_ready(TIMEOUT)
-                .await
-        };
-        let ingest = start("hooks-ingest", "ingest").await;
-        let subscribe = start("hooks-subscribe", "subscribe").await;
-        let (ingest_url, subscribe_url) = (ingest.url("").await, subscribe.url("").await);
-        let relay = Self {
-            db,
-            config,
-            ingest,
-            subscribe,
-            ingest_url,
-            subscribe_url,
-        };
-        relay
-            .make_token(TOKEN, "listener", &["demo", "stripe", "github", "slack"])
-            .await;
-        relay
-    }
+/// The same with other settings.
+pub async fn whole_relay_from(builder: Builder) -> Relay {
+    let relay = builder.with_admin().start(&Program::ALL).await;
+    add_listener(&relay).await;
+    relay
+}
 
-    pub async fn make_token(&self, text: &str, kind: &str, scopes: &[&str]) {
-        let insert = "insert into tokens (id, name, kind, scopes, secret_hash) \
-                      values (gen_random_uuid(), 'test', $2, $3, sha256(convert_to($1, 'UTF8')))";
-        self.db.execute(insert, &[&text, &kind, &scopes]).await;
-    }
+async fn add_listener(relay: &Relay) {
+    let sources = ["demo", "stripe", "github", "slack"];
+    relay.db.add_token(TOKEN, "listener", &sources).await;
+}
 
-    /// hooksctl with these arguments, in the folder of the configuration.
-    pub fn ctl(&self, args: &[&str]) -> Launch {
-        Launch::binary("hooksctl")
-            .args(args.iter().copied())
-            .dir(self.config.dir())
-            .home(self.config.dir())
-            .envs(self.env())
-    }
+/// `hooks.yaml` with one source. `push` are more lines below `push:`.
+pub fn yaml(push: &str) -> String {
+    format!(
+        "sources:\n  demo:\n    verifier: standard_webhooks\n    secret: {SECRET}\n\
+         push:\n  allow_destinations: [loopback]\n{push}"
+    )
+}
 
-    pub fn env(&self) -> Vec<(&'static str, String)> {
-        vec![
-            ("HOOKS_SERVER", self.subscribe_url.clone()),
-            ("HOOKS_INGEST", self.ingest_url.clone()),
-            ("HOOKS_TOKEN", TOKEN.to_owned()),
-            ("HOOKS_CONFIG", self.config.path().display().to_string()),
-        ]
-    }
+/// hooksctl of a listener, who does not know the inspector.
+pub fn as_listener(relay: &Relay) -> Hooksctl {
+    relay.hooksctl(TOKEN).without(Program::Inspector)
+}
 
-    /// Runs hooksctl and waits for its end.
-    pub async fn run(&self, args: &[&str]) -> Output {
-        self.run_with(args, &[]).await
-    }
+/// hooksctl of an administrator who knows only the inspector.
+pub fn as_admin(relay: &Relay) -> Hooksctl {
+    relay
+        .hooksctl(ADMIN)
+        .without(Program::Ingest)
+        .without(Program::Subscribe)
+}
 
-    pub async fn run_with(&self, args: &[&str], more: &[(&str, &str)]) -> Output {
-        let env = self.env();
-        let mut env: Vec<(&str, &str)> = env
-            .iter()
-            .map(|(name, value)| (*name, value.as_str()))
-            .collect();
-        env.extend_from_slice(more);
-        run("hooksctl", args, &env, b"").await
-    }
+/// Stores an event of `demo` with a new signature. Returns its sequence.
+pub async fn store_demo(relay: &Relay, id: &str, body: &[u8]) -> i64 {
+    store_in(relay, "demo", id, body).await
+}
 
-    /// Stores an event of `demo` with a new signature. Returns its sequence.
-    pub async fn store(&self, id: &str, body: &[u8]) -> i64 {
-        self.store_in("demo", id, body).await
-    }
+pub async fn store_in(relay: &Relay, source: &str, id: &str, body: &[u8]) -> i64 {
+    let headers = sign::standard_webhooks(SECRET, id, sign::now(), body);
+    let response = relay.post_signed(source, &headers, body).await;
+    assert_eq!(response.status, 202, "{}", response.text());
+    response.sequence()
+}
 
-    pub async fn store_in(&self, source: &str, id: &str, body: &[u8]) -> i64 {
-        let headers = sign::standard_webhooks(SECRET, id, sign::now(), body);
-        let post = request(
-            "POST",
-            &format!("/ingest/{source}"),
-            &sign::borrowed(&headers),
-            body,
-        );
-        let response = exchange(self.ingest.address().await, &post).await;
-        assert_eq!(response.status, 202, "{}", response.text());
-        response
-            .header("x-hooks-sequence")
-            .and_then(|text| text.parse().ok())
-            .expect("a sequence")
-    }
+/// Makes every stored event older than any skew window.
+pub async fn age_everything(relay: &Relay) {
+    let age = "update events set provider_timestamp = provider_timestamp - interval '1 day'";
+    relay.db.execute(age, &[]).await;
+}
 
-    /// Makes every stored event older than any skew window.
-    pub async fn age_everything(&self) {
-        let age = "update events set provider_timestamp = provider_timestamp - interval '1 day'";
-        self.db.execute(age, &[]).await;
-    }
+/// The cursor that the only `forward` has saved for `demo`.
+fn saved_cursor(relay: &Relay) -> Option<String> {
+    let folder = relay.config.dir().join(".local/state/hooks");
+    let mut entries = std::fs::read_dir(folder)
+        .ok()?
+        .flatten()
+        .map(|entry| entry.path());
+    let path = entries.find(|path| path.to_string_lossy().contains("-demo@"))?;
+    Some(std::fs::read_to_string(path).ok()?.trim().to_owned())
+}
 
-    /// The cursor that the only `forward` has saved for `demo`.
-    pub fn cursor(&self) -> Option<String> {
-        let folder = self.config.dir().join(".local/state/hooks");
-        let mut entries = std::fs::read_dir(folder)
-            .ok()?
-            .flatten()
-            .map(|entry| entry.path());
-        let path = entries.find(|path| path.to_string_lossy().contains("-demo@"))?;
-        Some(std::fs::read_to_string(path).ok()?.trim().to_owned())
+pub fn cursor_is(relay: &Relay, expected: i64) -> Result<(), String> {
+    let found = saved_cursor(relay);
+    if found.as_deref() == Some(&expected.to_string()) {
+        Ok(())
+    } else {
+        Err(format!("cursor {found:?}"))
     }
+}
 
-    pub fn cursor_is(&self, expected: i64) -> Result<(), String> {
-        let found = self.cursor();
-        if found.as_deref() == Some(&expected.to_string()) {
-            Ok(())
-        } else {
-            Err(format!("cursor {found:?}"))
-        }
-    }
+/// Subscribes a URL to `demo`, from the beginning of the log. Returns the signing secret.
+pub async fn add_subscription(relay: &Relay, name: &str, url: &str, more: &[&str]) -> String {
+    let add = ["push", "add", "demo", url, "--name", name, "--after", "0"];
+    let output = as_admin(relay).run(&[&add, more].concat()).await;
+    output.expect_success().stdout.trim().to_owned()
+}
+
+/// Waits until a subscription has `count` deliveries in a state, each with at least `attempts`
+/// attempts. Returns their ids.
+pub async fn wait_for_deliveries(
+    relay: &Relay,
+    name: &str,
+    state: &str,
+    count: usize,
+    attempts: i64,
+) -> Vec<String> {
+    until(
+        TIMEOUT,
+        &format!("{count} of {name} to be {state}"),
+        async || {
+            let all = as_admin(relay)
+                .json(&["deliveries", "list", "-s", name])
+                .await;
+            let ids: Vec<String> = all
+                .iter()
+                .filter(|delivery| delivery["state"] == state)
+                .filter(|delivery| delivery["attempts"].as_i64() >= Some(attempts))
+                .map(|delivery| delivery["id"].as_str().expect("an id").to_owned())
+                .collect();
+            if ids.len() == count {
+                Ok(ids)
+            } else {
+                Err(format!("{all:?}"))
+            }
+        },
+    )
+    .await
+}
+
+/// The output of `deliveries show`.
+pub async fn show_delivery(relay: &Relay, id: &str) -> String {
+    let output = as_admin(relay).run(&["deliveries", "show", id]).await;
+    output.expect_success().stdout
 }
 
 /// Asserts the exit code, and that standard error contains each part.

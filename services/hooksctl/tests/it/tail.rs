@@ -1,16 +1,19 @@
 //! `tail` and `events`: reading events.
 
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::process::Signal;
 use serde_json::Value;
 
-use crate::support::{Relay, SECRET, TIMEOUT, assert_says};
+use crate::support::{
+    SECRET, age_everything, as_listener, assert_says, store_demo, store_in, stream_relay,
+};
 
 #[tokio::test]
 async fn piped_output_is_plain_and_json_has_one_object_per_line() {
-    let relay = Relay::start().await;
-    relay.store("one", b"{\"type\":\"greeting\"}").await;
-    relay.store("two", b"\x1b[2J\"quoted\"").await;
-    let text = relay
+    let relay = stream_relay("").await;
+    store_demo(&relay, "one", b"{\"type\":\"greeting\"}").await;
+    store_demo(&relay, "two", b"\x1b[2J\"quoted\"").await;
+    let text = as_listener(&relay)
         .run(&["tail", "demo", "-n", "2"])
         .await
         .expect_success();
@@ -26,7 +29,7 @@ async fn piped_output_is_plain_and_json_has_one_object_per_line() {
         "{}",
         text.stderr
     );
-    let json = relay
+    let json = as_listener(&relay)
         .run(&["tail", "demo", "-n", "2", "--json"])
         .await
         .expect_success();
@@ -43,13 +46,13 @@ async fn piped_output_is_plain_and_json_has_one_object_per_line() {
 
 #[tokio::test]
 async fn latest_shows_only_new_events_and_skipped_ones_are_reported() {
-    let relay = Relay::start().await;
-    relay.store("old", b"old").await;
-    relay.age_everything().await;
-    let latest = relay
-        .ctl(&["tail", "demo", "--after", "latest", "--json"])
+    let relay = stream_relay("").await;
+    store_demo(&relay, "old", b"old").await;
+    age_everything(&relay).await;
+    let latest = as_listener(&relay)
+        .launch(&["tail", "demo", "--after", "latest", "--json"])
         .start();
-    let all = relay.ctl(&["tail", "demo"]).start();
+    let all = as_listener(&relay).launch(&["tail", "demo"]).start();
     all.wait_log(
         "1 event left out, older than the skew window: demo/1",
         TIMEOUT,
@@ -63,7 +66,7 @@ async fn latest_shows_only_new_events_and_skipped_ones_are_reported() {
         row.get::<_, i64>(0) == 2
     })
     .await;
-    relay.store("new", b"new").await;
+    store_demo(&relay, "new", b"new").await;
     latest.wait_log("\"sequence\":2", TIMEOUT).await;
     all.wait_log("demo/2", TIMEOUT).await;
     for tail in [latest, all] {
@@ -76,11 +79,11 @@ async fn latest_shows_only_new_events_and_skipped_ones_are_reported() {
 #[tokio::test]
 async fn several_sources_are_followed_at_the_same_time() {
     let stripe = format!("  stripe:\n    verifier: standard_webhooks\n    secret: {SECRET}\n");
-    let relay = Relay::with(&stripe).await;
-    relay.store("one", b"1").await;
-    relay.store_in("stripe", "two", b"2").await;
+    let relay = stream_relay(&stripe).await;
+    store_demo(&relay, "one", b"1").await;
+    store_in(&relay, "stripe", "two", b"2").await;
     for sources in [&["stripe", "demo"][..], &["--all"]] {
-        let tail = relay
+        let tail = as_listener(&relay)
             .run(&[&["tail", "-n", "2"], sources].concat())
             .await
             .expect_success();
@@ -100,8 +103,8 @@ async fn several_sources_are_followed_at_the_same_time() {
     }
     // Live events, whichever source they are from.
     let began = std::time::SystemTime::now();
-    let tail = relay
-        .ctl(&["tail", "demo", "stripe", "--after", "latest"])
+    let tail = as_listener(&relay)
+        .launch(&["tail", "demo", "stripe", "--after", "latest"])
         .start();
     hooks_testkit::until(TIMEOUT, "both to be followed", async || {
         let row = relay
@@ -115,15 +118,17 @@ async fn several_sources_are_followed_at_the_same_time() {
     })
     .await;
     for (source, id) in [("stripe", "three"), ("demo", "four"), ("stripe", "five")] {
-        let sequence = relay.store_in(source, id, b"{}").await;
+        let sequence = store_in(&relay, source, id, b"{}").await;
         tail.wait_log(&format!("{source}/{sequence}"), TIMEOUT)
             .await;
     }
-    let missing = relay.run(&["tail", "demo", "nosuch"]).await;
+    let missing = as_listener(&relay).run(&["tail", "demo", "nosuch"]).await;
     assert_says(&missing, 3, &["nosuch"]);
-    assert_says(&relay.run(&["tail"]).await, 2, &["SOURCE"]);
+    assert_says(&as_listener(&relay).run(&["tail"]).await, 2, &["SOURCE"]);
     assert_says(
-        &relay.run(&["tail", "demo", "stripe", "--after", "5"]).await,
+        &as_listener(&relay)
+            .run(&["tail", "demo", "stripe", "--after", "5"])
+            .await,
         2,
         &["works with one source"],
     );
@@ -131,12 +136,12 @@ async fn several_sources_are_followed_at_the_same_time() {
 
 #[tokio::test]
 async fn closed_pipe_ends_tail_quietly() {
-    let relay = Relay::start().await;
-    relay.store("one", b"1").await;
+    let relay = stream_relay("").await;
+    store_demo(&relay, "one", b"1").await;
     let exe = hooks_testkit::process::binary("hooksctl");
     let script = format!("{} tail demo | head -n 1", exe.display());
     let output = tokio::task::spawn_blocking({
-        let env = relay.env();
+        let env = as_listener(&relay).env();
         move || {
             std::process::Command::new("sh")
                 .args(["-c", &script])
@@ -154,7 +159,7 @@ async fn closed_pipe_ends_tail_quietly() {
         row.get::<_, i64>(0) == 1
     })
     .await;
-    relay.store("two", b"2").await;
+    store_demo(&relay, "two", b"2").await;
     let output = tokio::time::timeout(TIMEOUT, output)
         .await
         .expect("it ends")
@@ -168,14 +173,17 @@ async fn closed_pipe_ends_tail_quietly() {
 
 #[tokio::test]
 async fn stored_events_are_listed_and_shown() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     for n in 1..=3 {
-        relay
-            .store(&format!("id-{n}"), format!("{{\"n\":{n}}}").as_bytes())
-            .await;
+        store_demo(
+            &relay,
+            &format!("id-{n}"),
+            format!("{{\"n\":{n}}}").as_bytes(),
+        )
+        .await;
     }
-    relay.age_everything().await;
-    let list = relay
+    age_everything(&relay).await;
+    let list = as_listener(&relay)
         .run(&["events", "list", "demo"])
         .await
         .expect_success();
@@ -183,33 +191,33 @@ async fn stored_events_are_listed_and_shown() {
         .map(|id| list.stdout.find(id).expect(id))
         .to_vec();
     assert!(order.is_sorted(), "{}", list.stdout);
-    let some = relay
+    let some = as_listener(&relay)
         .run(&["events", "list", "demo", "-n", "1", "--asc", "--json"])
         .await
         .expect_success();
     let first: Value = serde_json::from_str(some.stdout.trim()).expect("one line of JSON");
     assert_eq!(first["sequence"], 1);
     assert_eq!(
-        relay
+        as_listener(&relay)
             .run(&["events", "show", "demo", "2", "--body"])
             .await
             .expect_success()
             .stdout,
         "{\"n\":2}"
     );
-    let shown = relay
+    let shown = as_listener(&relay)
         .run(&["events", "show", "demo/2"])
         .await
         .expect_success();
     for part in ["id-2", "webhook-id: id-2", "{\"n\":2}"] {
         assert!(shown.stdout.contains(part), "no {part} in {}", shown.stdout);
     }
-    let body = relay
+    let body = as_listener(&relay)
         .run(&["events", "show", "demo/2", "--body"])
         .await
         .expect_success();
     assert_eq!(body.stdout, "{\"n\":2}");
-    let found = relay
+    let found = as_listener(&relay)
         .run(&["events", "list", "demo", "--provider-id", "id-1", "--json"])
         .await;
     assert_eq!(found.expect_success().stdout.lines().count(), 1);

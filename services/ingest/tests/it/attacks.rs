@@ -1,9 +1,10 @@
 //! Requests from senders without a secret must not block valid events.
 
-use crate::stage::{SECRET, Stage, TIMEOUT, hub, post};
+use crate::support::{SECRET, hub, ingest_with, post, start_ingest};
 use hooks_testkit::http::{Body, RawConnection, exchange, request};
+use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::sign::Headers;
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use std::time::Duration;
 
 /// The default budget and GitHub's largest body, both scaled down by 32. Ten large and 540 small bodies exceed it.
@@ -35,7 +36,7 @@ fn forwarded(sender: Option<String>) -> Headers {
 }
 
 async fn begin(
-    stage: &Stage,
+    relay: &Relay,
     attack: Attack,
     named: Named,
     number: usize,
@@ -47,7 +48,7 @@ async fn begin(
         Attack::Trickle => 1000,
         Attack::Finish => 0,
     };
-    let mut connection = RawConnection::connect(stage.address).await;
+    let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
     // The service may reject the request before everything is sent.
     let _ = connection.send(&bytes[..bytes.len() - missing]).await;
     connection
@@ -55,7 +56,7 @@ async fn begin(
 
 /// Attacks source `a` and meanwhile sends valid events to `a` and `b`. At least 99 % of them must be accepted.
 async fn withstand(trusted_proxies: &str, attack: Attack, named: Named) {
-    let stage = Stage::with(&format!(
+    let relay = ingest_with(&format!(
         "trusted_proxies: [{trusted_proxies}]
 ingest: {{byte_budget: {BUDGET}}}
 sources:
@@ -66,9 +67,9 @@ sources:
     let mut strangers = Vec::new();
     for number in 0..550 {
         let length = if number < 10 { LARGE } else { SMALL };
-        strangers.push(begin(&stage, attack, named, number, length).await);
+        strangers.push(begin(&relay, attack, named, number, length).await);
     }
-    let admin = stage.service.admin().await;
+    let admin = relay.ingest().admin().await;
     until(TIMEOUT, "the attack to have an effect", async || {
         let metrics = exchange(admin, &request("GET", "/metrics", &[], b""))
             .await
@@ -82,7 +83,7 @@ sources:
     let mut accepted = [0; 2];
     for number in 0..EVENTS {
         for (source, accepted) in ["a", "b"].into_iter().zip(&mut accepted) {
-            strangers.push(begin(&stage, attack, named, number, LARGE).await);
+            strangers.push(begin(&relay, attack, named, number, LARGE).await);
             if attack == Attack::Trickle {
                 for stranger in strangers.iter_mut().rev().take(10) {
                     let _ = stranger.send(b"x").await;
@@ -90,7 +91,8 @@ sources:
             }
             let (id, body) = (format!("{source}-{number}"), vec![b'v'; 2000]);
             let headers = [hub(&id, &body), forwarded(named(1000))].concat();
-            *accepted += usize::from(stage.post(source, &headers, &body).await.status == 200);
+            *accepted +=
+                usize::from(relay.post_signed(source, &headers, &body).await.status == 200);
         }
     }
     assert!(
@@ -121,8 +123,8 @@ async fn events_are_accepted_during_unsigned_uploads_from_unnamed_senders() {
 
 #[tokio::test]
 async fn slow_body_gets_408() {
-    let stage = Stage::start().await;
-    let mut connection = RawConnection::connect(stage.address).await;
+    let relay = start_ingest().await;
+    let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
     connection
         .send(b"POST /ingest/hub HTTP/1.1\r\nHost: x\r\nContent-Length: 100000\r\n\r\n")
         .await

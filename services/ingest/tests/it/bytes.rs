@@ -1,8 +1,9 @@
 //! Requests are stored byte for byte.
 
-use crate::stage::{SECRET, Stage};
+use crate::support::{SECRET, ingest_with, start_ingest, wait_for_metric};
 use hooks_testkit::http::RawConnection;
 use hooks_testkit::nasty::Nasty;
+use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::sign;
 
 /// Headers in the stored format: one per line.
@@ -13,8 +14,8 @@ fn packed(headers: &[(Vec<u8>, Vec<u8>)]) -> Vec<u8> {
         .collect()
 }
 
-async fn assert_stored(stage: &Stage, nasty: &Nasty, sequence: i64) {
-    let row = stage
+async fn assert_stored(relay: &Relay, nasty: &Nasty, sequence: i64) {
+    let row = relay
         .db
         .query_one(
             "select method, target, headers, body, exact, body_sha256 = sha256(body), provider_id
@@ -46,36 +47,34 @@ fn all() -> Vec<Nasty> {
 
 #[tokio::test]
 async fn unusual_requests_are_stored_byte_for_byte() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let all = all();
     assert!(all.len() >= 60, "{}", all.len());
     for (nasty, sequence) in all.iter().zip(1..) {
-        let mut connection = RawConnection::connect(stage.address).await;
+        let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
         let response = nasty
             .send(&mut connection)
             .await
             .unwrap_or_else(|error| panic!("{}: {error}", nasty.name));
         assert_eq!(response.status, 200, "{}: {}", nasty.name, response.text());
-        assert_stored(&stage, nasty, sequence).await;
+        assert_stored(&relay, nasty, sequence).await;
     }
-    stage
-        .wait_for_metric("hooks_ingest_inexact_heads_total", 0.0)
-        .await;
+    wait_for_metric(&relay, "hooks_ingest_inexact_heads_total", 0.0).await;
 }
 
 #[tokio::test]
 async fn unusual_requests_do_not_affect_the_next_request_on_the_connection() {
-    let stage = Stage::start().await;
-    let mut connection = RawConnection::connect(stage.address).await;
+    let relay = start_ingest().await;
+    let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
     for (nasty, sequence) in all().iter().zip(1..) {
         let response = nasty
             .send(&mut connection)
             .await
             .unwrap_or_else(|error| panic!("{}: {error}", nasty.name));
         assert_eq!(response.status, 200, "{}: {}", nasty.name, response.text());
-        assert_stored(&stage, nasty, sequence).await;
+        assert_stored(&relay, nasty, sequence).await;
         if response.header("connection") == Some("close") {
-            connection = RawConnection::connect(stage.address).await;
+            connection = RawConnection::connect(relay.address(Program::Ingest)).await;
         }
     }
 }
@@ -83,14 +82,14 @@ async fn unusual_requests_do_not_affect_the_next_request_on_the_connection() {
 /// Readers mask only the locations in the table `sources`, and its row may be written late.
 #[tokio::test]
 async fn location_of_a_credential_is_recorded_before_the_first_event() {
-    let stage = Stage::with("sources: {shop: {verifier: gitlab, secret: key-of-the-source}}").await;
-    stage
+    let relay = ingest_with("sources: {shop: {verifier: gitlab, secret: key-of-the-source}}").await;
+    relay
         .db
         .execute("update sources set credentials = '{}'", &[])
         .await;
     let key = vec![("X-Gitlab-Token".to_owned(), "key-of-the-source".to_owned())];
-    assert_eq!(stage.post("shop", &key, b"{}").await.status, 200);
-    let row = stage
+    assert_eq!(relay.post_signed("shop", &key, b"{}").await.status, 200);
+    let row = relay
         .db
         .query_one("select credentials from sources where name = 'shop'", &[])
         .await;

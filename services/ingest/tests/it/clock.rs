@@ -1,13 +1,13 @@
 //! Clock jumps, day changes and pruned logs.
 
-use crate::stage::{Stage, hub, sequence};
+use crate::support::{hub, start_ingest, store_plain};
 
 #[tokio::test]
 async fn received_at_never_decreases_after_a_clock_jump() {
-    let stage = Stage::start().await;
-    assert_eq!(stage.store("one").await, 1);
+    let relay = start_ingest().await;
+    assert_eq!(store_plain(&relay, "one").await, 1);
     // Simulate a server clock that was a day ahead when the newest event arrived.
-    let client = stage.db.client().await;
+    let client = relay.db.client().await;
     client
         .batch_execute(
             "update events set received_at = received_at + interval '1 day';
@@ -17,28 +17,34 @@ async fn received_at_never_decreases_after_a_clock_jump() {
         .await
         .expect("move the clock");
     for (number, id) in ["two", "three"].into_iter().enumerate() {
-        assert_eq!(stage.store(id).await, number as i64 + 2);
+        assert_eq!(store_plain(&relay, id).await, number as i64 + 2);
     }
-    let again = stage
-        .post("plain", &crate::stage::plain("one", b"{}"), b"{}")
+    let again = relay
+        .post_signed("plain", &crate::support::plain("one", b"{}"), b"{}")
         .await;
     assert_eq!(
-        (again.status, sequence(&again)),
+        (again.status, again.sequence()),
         (200, 1),
         "duplicates are found ahead of the clock, too"
     );
-    let repeat = stage
-        .post("plain", &crate::stage::plain("three", b"{}"), b"{}")
+    let repeat = relay
+        .post_signed("plain", &crate::support::plain("three", b"{}"), b"{}")
         .await;
-    assert_eq!((repeat.status, sequence(&repeat)), (200, 3));
+    assert_eq!((repeat.status, repeat.sequence()), (200, 3));
     let sorted = "select bool_and(ok) from (select received_at >= lag(received_at, 1, received_at)
         over (order by sequence) as ok from events where source = 'plain') e";
-    assert!(stage.db.query_one(sorted, &[]).await.get::<_, bool>(0));
+    assert!(relay.db.query_one(sorted, &[]).await.get::<_, bool>(0));
     // Other sources keep the right time.
-    assert_eq!(sequence(&stage.post("hub", &hub("d", b"1"), b"1").await), 1);
+    assert_eq!(
+        relay
+            .post_signed("hub", &hub("d", b"1"), b"1")
+            .await
+            .sequence(),
+        1
+    );
     let now = "select abs(extract(epoch from received_at - now())) < 600 from events where source = 'hub'";
-    assert!(stage.db.query_one(now, &[]).await.get::<_, bool>(0));
-    let days = stage
+    assert!(relay.db.query_one(now, &[]).await.get::<_, bool>(0));
+    let days = relay
         .db
         .query(
             "select source, day::text, first_sequence, last_sequence from event_days",
@@ -54,11 +60,11 @@ async fn received_at_never_decreases_after_a_clock_jump() {
 
 #[tokio::test]
 async fn first_event_of_a_day_closes_the_previous_day() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     for id in ["one", "two"] {
-        stage.store(id).await;
+        store_plain(&relay, id).await;
     }
-    let client = stage.db.client().await;
+    let client = relay.db.client().await;
     client
         .batch_execute(
             "update events set received_at = received_at - interval '1 day';
@@ -67,8 +73,8 @@ async fn first_event_of_a_day_closes_the_previous_day() {
         )
         .await
         .expect("move the clock");
-    assert_eq!(stage.store("three").await, 3);
-    let days = stage
+    assert_eq!(store_plain(&relay, "three").await, 3);
+    let days = relay
         .db
         .query(
             "select first_sequence, last_sequence from event_days where source = 'plain' order by day",
@@ -81,11 +87,11 @@ async fn first_event_of_a_day_closes_the_previous_day() {
 
 #[tokio::test]
 async fn sequence_numbers_continue_after_pruning() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     for id in ["one", "two", "three"] {
-        stage.store(id).await;
+        store_plain(&relay, id).await;
     }
-    stage
+    relay
         .db
         .client()
         .await
@@ -93,9 +99,9 @@ async fn sequence_numbers_continue_after_pruning() {
         .await
         .expect("prune");
     assert_eq!(
-        stage.store("one").await,
+        store_plain(&relay, "one").await,
         4,
         "a pruned event is stored as new, and its number is never reused"
     );
-    assert_eq!(stage.store("four").await, 5);
+    assert_eq!(store_plain(&relay, "four").await, 5);
 }

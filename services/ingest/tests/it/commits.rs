@@ -1,35 +1,39 @@
 //! If the response to a COMMIT is lost, the lane sends the same batch again until the result is certain.
 
-use crate::stage::{FEEDS, SOURCES, Stage, TIMEOUT, hub, post, sequence};
+use crate::support::{
+    FEEDS, SOURCES, event_count, finish_load, hub, ingest_on, post, start_ingest, store_plain,
+    wait_for_metric,
+};
 use futures_util::future::join_all;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::{RawResponse, exchange};
 use hooks_testkit::load::Load;
 use hooks_testkit::proxy::{At, Cut, Proxy, is_commit};
-use hooks_testkit::until;
+use hooks_testkit::relay::{Program, Relay};
+use hooks_testkit::{TIMEOUT, until};
 use std::collections::BTreeSet;
 
 const LANE_WAITS: &str = "select 1 from pg_stat_activity where datname = current_database()
     and application_name = 'hooks-ingest lane' and wait_event_type = 'Lock'";
 const CUTS: [Cut; 3] = [Cut::Before, Cut::AfterForwarding, Cut::AfterResponse];
 
-async fn behind_a_proxy(settings: &str) -> (Stage, Proxy) {
+async fn behind_a_proxy(settings: &str) -> (Relay, Proxy) {
     let db = TestDb::create().await;
     let url = db.url_for("ingest");
     let proxy = Proxy::to_database(&url).await;
     let through = proxy.url(&url);
     (
-        Stage::on(db, &through, &format!("{settings}{SOURCES}")).await,
+        ingest_on(db, &through, &format!("{settings}{SOURCES}")).await,
         proxy,
     )
 }
 
-async fn send_twenty(stage: &Stage, prefix: &str) -> Vec<RawResponse> {
+async fn send_twenty(relay: &Relay, prefix: &str) -> Vec<RawResponse> {
     let requests: Vec<_> = (0..20).map(|n| format!("{prefix}-{n}")).collect();
     join_all(requests.iter().map(|id| async move {
         exchange(
-            stage.address,
+            relay.address(Program::Ingest),
             &post("hub", &hub(id, id.as_bytes()), id.as_bytes()),
         )
         .await
@@ -40,17 +44,17 @@ async fn send_twenty(stage: &Stage, prefix: &str) -> Vec<RawResponse> {
 #[tokio::test]
 async fn interrupted_commit_is_retried_without_duplicates() {
     for window in ["24h", "off"] {
-        let (stage, proxy) = behind_a_proxy(&format!("dedupe_window: {window}")).await;
+        let (relay, proxy) = behind_a_proxy(&format!("dedupe_window: {window}")).await;
         let mut expected = 0;
         for cut in CUTS {
             let trip = proxy.cut_when(At::commit(), cut);
-            let responses = send_twenty(&stage, &format!("{cut:?}")).await;
+            let responses = send_twenty(&relay, &format!("{cut:?}")).await;
             assert!(
                 responses.iter().all(|response| response.status == 200),
                 "{cut:?}, window {window}"
             );
             assert_eq!(trip.fired(), 1);
-            let numbers: BTreeSet<_> = responses.iter().map(sequence).collect();
+            let numbers: BTreeSet<_> = responses.iter().map(RawResponse::sequence).collect();
             assert_eq!(
                 numbers,
                 (expected + 1..=expected + 20).collect(),
@@ -58,7 +62,7 @@ async fn interrupted_commit_is_retried_without_duplicates() {
             );
             expected += 20;
             assert_eq!(
-                stage.count("hub").await,
+                event_count(&relay, "hub").await,
                 expected,
                 "{cut:?}, window {window}"
             );
@@ -69,11 +73,11 @@ async fn interrupted_commit_is_retried_without_duplicates() {
 #[tokio::test]
 async fn unconfirmed_commit_is_not_acknowledged_and_its_retry_is_a_duplicate() {
     for cut in CUTS {
-        let (stage, proxy) = behind_a_proxy("ingest: {commit_deadline: 1s}").await;
+        let (relay, proxy) = behind_a_proxy("ingest: {commit_deadline: 1s}").await;
         let trip = proxy.cut_when(At::commit().always(), cut);
         until(TIMEOUT, "a commit to be cut", async || {
             assert!(
-                send_twenty(&stage, "d")
+                send_twenty(&relay, "d")
                     .await
                     .iter()
                     .all(|response| response.status == 503),
@@ -85,36 +89,36 @@ async fn unconfirmed_commit_is_not_acknowledged_and_its_retry_is_a_duplicate() {
         proxy.clear_trips();
         // On a busy machine, a retry can exceed the short deadline, too.
         until(TIMEOUT, "all retries to be accepted", async || {
-            send_twenty(&stage, "d")
+            send_twenty(&relay, "d")
                 .await
                 .iter()
                 .all(|response| response.status == 200)
         })
         .await;
-        assert_eq!(stage.count("hub").await, 20, "{cut:?}");
+        assert_eq!(event_count(&relay, "hub").await, 20, "{cut:?}");
     }
 }
 
 /// The rows that append returns are not an acknowledgement: the commit can still fail.
 #[tokio::test]
 async fn connection_lost_between_append_and_commit_acknowledges_only_stored_events() {
-    let (stage, proxy) = behind_a_proxy("").await;
+    let (relay, proxy) = behind_a_proxy("").await;
     let trip = proxy.hold_when(At::sql(|sql| sql == "commit"), Gate::closed());
-    let responses = send_twenty(&stage, "d");
+    let responses = send_twenty(&relay, "d");
     let cut = async {
         trip.wait(TIMEOUT).await;
         let waits = "select 1 from pg_stat_activity where datname = current_database()
             and application_name = 'hooks-ingest lane' and state = 'idle in transaction'";
         until(TIMEOUT, "append to be answered", async || {
-            stage.db.query(waits, &[]).await.len() == 1
+            relay.db.query(waits, &[]).await.len() == 1
         })
         .await;
         proxy.cut().await;
     };
     let (responses, ()) = futures_util::join!(responses, cut);
     assert!(responses.iter().all(|response| response.status == 200));
-    let acknowledged: BTreeSet<_> = responses.iter().map(sequence).collect();
-    let stored = stage.db.query("select sequence from events", &[]).await;
+    let acknowledged: BTreeSet<_> = responses.iter().map(RawResponse::sequence).collect();
+    let stored = relay.db.query("select sequence from events", &[]).await;
     assert_eq!(acknowledged, stored.iter().map(|row| row.get(0)).collect());
     assert_eq!(acknowledged.len(), 20);
 }
@@ -122,26 +126,26 @@ async fn connection_lost_between_append_and_commit_acknowledges_only_stored_even
 /// The connection is cut at each statement before the commit.
 #[tokio::test]
 async fn burst_interrupted_before_commit_is_retried() {
-    let (stage, proxy) = behind_a_proxy("").await;
+    let (relay, proxy) = behind_a_proxy("").await;
     for (number, statement) in ["begin", "where false", "find_duplicates("]
         .into_iter()
         .enumerate()
     {
         for (at, cut) in CUTS.into_iter().enumerate() {
             // Without its day, the source's next batch takes a burst.
-            stage
+            relay
                 .db
                 .execute("delete from event_days where source = 'hub'", &[])
                 .await;
             let trip = proxy.cut_when(At::sql_with(statement), cut);
-            let responses = send_twenty(&stage, &format!("{statement}-{cut:?}")).await;
+            let responses = send_twenty(&relay, &format!("{statement}-{cut:?}")).await;
             assert!(
                 responses.iter().all(|response| response.status == 200),
                 "{statement}, {cut:?}"
             );
             assert_eq!(trip.fired(), 1, "{statement}, {cut:?}");
             assert_eq!(
-                stage.count("hub").await,
+                event_count(&relay, "hub").await,
                 20 * (3 * number + at + 1) as i64,
                 "{statement}, {cut:?}"
             );
@@ -151,34 +155,34 @@ async fn burst_interrupted_before_commit_is_retried() {
 
 #[tokio::test]
 async fn acknowledged_events_are_stored_when_commits_fail_under_load() {
-    let (stage, proxy) = behind_a_proxy("ingest: {lanes: 2}").await;
+    let (relay, proxy) = behind_a_proxy("ingest: {lanes: 2}").await;
     let trips = CUTS.map(|cut| {
         let sometimes = move |sql: &str| is_commit(sql) && rand::random_ratio(1, 30);
         proxy.cut_when(At::sql(sometimes).always(), cut)
     });
-    let load = Load::start(&[stage.address], 16, &FEEDS);
+    let load = Load::start(&[relay.address(Program::Ingest)], 16, &FEEDS);
     load.wait_accepted(1000).await;
     for trip in &trips {
         trip.wait(TIMEOUT).await;
     }
     proxy.clear_trips();
-    assert!(stage.finish_load(load).await >= 1000);
+    assert!(finish_load(&relay, load).await >= 1000);
 }
 
 /// It is also the whole transaction.
 #[tokio::test]
 async fn one_statement_stores_an_ordinary_batch() {
-    let (stage, proxy) = behind_a_proxy("").await;
+    let (relay, proxy) = behind_a_proxy("").await;
     let open = Gate::closed();
     open.open();
     let once = proxy.hold_when(At::sql_with("the whole transaction").always(), open.clone());
     let burst = proxy.hold_when(At::sql_with("begin").always(), open);
     let store = async |id: &str, status: u16, number: i64, counts: (usize, usize)| {
-        let response = stage
-            .post("hub", &hub(id, id.as_bytes()), id.as_bytes())
+        let response = relay
+            .post_signed("hub", &hub(id, id.as_bytes()), id.as_bytes())
             .await;
         assert_eq!(
-            (response.status, sequence(&response)),
+            (response.status, response.sequence()),
             (status, number),
             "{id}"
         );
@@ -191,7 +195,7 @@ async fn one_statement_stores_an_ordinary_batch() {
     // The first event of a day needs a burst.
     store("a", 200, 1, (1, 1)).await;
     store("b", 200, 2, (1, 2)).await;
-    stage
+    relay
         .db
         .execute(
             "update source_heads set last_sequence = 9 where source = 'hub'",
@@ -206,78 +210,76 @@ async fn one_statement_stores_an_ordinary_batch() {
 
 #[tokio::test]
 async fn event_is_numbered_after_a_head_that_moves_while_its_statement_waits() {
-    let stage = Stage::start().await;
-    assert_eq!(stage.store("a").await, 1);
-    let mut other = stage.db.client().await;
+    let relay = start_ingest().await;
+    assert_eq!(store_plain(&relay, "a").await, 1);
+    let mut other = relay.db.client().await;
     let moving = other.transaction().await.expect("begin");
     let sql = "update source_heads set last_sequence = 9 where source = 'plain'";
     moving.batch_execute(sql).await.expect("move the head");
     let commit = async {
         until(TIMEOUT, "the statement to wait", async || {
-            stage.db.query(LANE_WAITS, &[]).await.len() == 1
+            relay.db.query(LANE_WAITS, &[]).await.len() == 1
         })
         .await;
         moving.commit().await.expect("commit");
     };
-    assert_eq!(futures_util::join!(stage.store("b"), commit).0, 10);
-    assert_eq!(stage.store("c").await, 11);
+    assert_eq!(futures_util::join!(store_plain(&relay, "b"), commit).0, 10);
+    assert_eq!(store_plain(&relay, "c").await, 11);
 }
 
 #[tokio::test]
 async fn events_are_stored_if_their_partition_cannot_be_read_by_its_name() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let day = "select 'events_' || to_char(now() at time zone 'UTC', 'YYYYMMDD')";
-    let day: String = stage.db.query_one(day, &[]).await.get(0);
-    assert_eq!(stage.store("a").await, 1);
-    stage
+    let day: String = relay.db.query_one(day, &[]).await.get(0);
+    assert_eq!(store_plain(&relay, "a").await, 1);
+    relay
         .db
         .execute(&format!("revoke select on {day} from hooks_ingest"), &[])
         .await;
-    assert_eq!(stage.store("b").await, 2);
+    assert_eq!(store_plain(&relay, "b").await, 2);
 }
 
 /// Statements that change the table lock it and then its partitions. Ingest must do so in the same order.
 #[tokio::test]
 async fn table_can_be_changed_while_events_are_stored() {
-    let stage = Stage::start().await;
-    let load = Load::start(&[stage.address], 16, &FEEDS);
+    let relay = start_ingest().await;
+    let load = Load::start(&[relay.address(Program::Ingest)], 16, &FEEDS);
     load.wait_accepted(100).await;
     for round in 1..=10 {
-        stage
+        relay
             .db
             .execute("alter table events add column extra int", &[])
             .await;
-        stage
+        relay
             .db
             .execute("alter table events drop column extra", &[])
             .await;
         load.wait_accepted(100 + 50 * round).await;
     }
-    assert!(stage.finish_load(load).await >= 600);
-    stage
-        .wait_for_metric("hooks_ingest_batches_retried_total", 0.0)
-        .await;
+    assert!(finish_load(&relay, load).await >= 600);
+    wait_for_metric(&relay, "hooks_ingest_batches_retried_total", 0.0).await;
 }
 
 /// Another transaction, which does not hold the head's lock, opens the source's day at the same time.
 #[tokio::test]
 async fn event_is_stored_if_another_transaction_opens_its_day() {
-    let stage = Stage::start().await;
-    let mut other = stage.db.client().await;
+    let relay = start_ingest().await;
+    let mut other = relay.db.client().await;
     let open = other.transaction().await.expect("begin");
     let sql = "insert into event_days (source, day, first_sequence) values ('hub', (now() at time zone 'UTC')::date, 1)";
     open.batch_execute(sql).await.expect("open the day");
     let commit = async {
         until(TIMEOUT, "append to wait", async || {
-            stage.db.query(LANE_WAITS, &[]).await.len() == 1
+            relay.db.query(LANE_WAITS, &[]).await.len() == 1
         })
         .await;
         open.commit().await.expect("commit");
     };
     let headers = hub("d", b"1");
-    let (response, ()) = futures_util::join!(stage.post("hub", &headers, b"1"), commit);
+    let (response, ()) = futures_util::join!(relay.post_signed("hub", &headers, b"1"), commit);
     assert_eq!(
-        (response.status, sequence(&response)),
+        (response.status, response.sequence()),
         (200, 1),
         "{}",
         response.text()

@@ -1,9 +1,12 @@
 //! Each request on a shared connection must be stored with its own head.
 
-use crate::stage::{SECRET, Stage, TIMEOUT, hub, plain, post, round_trip, sequence};
+use crate::support::{
+    SECRET, event_count, hub, plain, post, round_trip, start_ingest, wait_for_metric,
+};
 use hooks_testkit::http::{RawConnection, exchange, request};
+use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::sign::{self, Headers, now};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 
 fn marked(id: &str, body: &[u8]) -> Headers {
     [
@@ -17,8 +20,8 @@ fn marked(id: &str, body: &[u8]) -> Headers {
 }
 
 /// Checks that every event of `hub` is stored with its own raw head.
-async fn all_exact(stage: &Stage, count: i64) {
-    let row = stage
+async fn all_exact(relay: &Relay, count: i64) {
+    let row = relay
         .db
         .query_one(
             "select count(*), count(*) filter (where exact and convert_from(headers, 'UTF8')
@@ -32,7 +35,7 @@ async fn all_exact(stage: &Stage, count: i64) {
 
 #[tokio::test]
 async fn heads_stay_exact_on_a_connection_with_mixed_requests() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let challenge = br#"{"challenge":"x","type":"url_verification"}"#;
     let others: Vec<(Vec<u8>, u16)> = vec![
         (request("GET", "/healthz", &[], b""), 200),
@@ -47,7 +50,7 @@ async fn heads_stay_exact_on_a_connection_with_mixed_requests() {
         (post("plain", &plain("m", b"{}"), b"{}"), 202),
         (request("HEAD", "/healthz", &[], b""), 404),
     ];
-    let mut connection = RawConnection::connect(stage.address).await;
+    let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
     let mut stored = 0;
     for (bytes, status) in others {
         let is_head = bytes.starts_with(b"HEAD");
@@ -70,21 +73,19 @@ async fn heads_stay_exact_on_a_connection_with_mixed_requests() {
         stored += 1;
         let id = format!("d-{stored}");
         let response = round_trip(&mut connection, &post("hub", &marked(&id, b"1"), b"1")).await;
-        assert_eq!((response.status, sequence(&response)), (200, stored));
+        assert_eq!((response.status, response.sequence()), (200, stored));
     }
-    all_exact(&stage, stored).await;
-    stage
-        .wait_for_metric("hooks_ingest_inexact_heads_total", 0.0)
-        .await;
+    all_exact(&relay, stored).await;
+    wait_for_metric(&relay, "hooks_ingest_inexact_heads_total", 0.0).await;
 }
 
 /// The service does not read the body of a request to an unknown source. It must not parse that body as a new request.
 #[tokio::test]
 async fn unread_body_closes_the_connection() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let hidden = post("hub", &marked("hidden", b"1"), b"1");
     for path in ["/ingest/nobody", "/nowhere"] {
-        let mut connection = RawConnection::connect(stage.address).await;
+        let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
         let response = round_trip(&mut connection, &request("POST", path, &[], &hidden)).await;
         assert_eq!(
             (response.status, response.header("connection")),
@@ -93,46 +94,46 @@ async fn unread_body_closes_the_connection() {
         );
         assert!(connection.closed_within(TIMEOUT).await, "{path}");
     }
-    assert_eq!(stage.count("hub").await, 0);
+    assert_eq!(event_count(&relay, "hub").await, 0);
 }
 
 #[tokio::test]
 async fn pipelined_requests_are_answered_in_order_and_keep_their_heads() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let mut bytes = Vec::new();
     for number in 1..=40 {
         let id = format!("d-{number}");
         bytes.extend(request("GET", "/healthz", &[], b""));
         bytes.extend(post("hub", &marked(&id, id.as_bytes()), id.as_bytes()));
     }
-    let mut connection = RawConnection::connect(stage.address).await;
+    let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
     connection.send(&bytes).await.expect("send");
     for number in 1..=40 {
         assert_eq!(connection.recv().await.expect("a response").text(), "ok\n");
         let response = connection.recv().await.expect("a response");
-        assert_eq!((response.status, sequence(&response)), (200, number));
+        assert_eq!((response.status, response.sequence()), (200, number));
     }
-    all_exact(&stage, 40).await;
+    all_exact(&relay, 40).await;
     let mixed = "select count(*) from events where body <> convert_to(provider_id, 'UTF8')";
-    assert_eq!(stage.db.query_one(mixed, &[]).await.get::<_, i64>(0), 0);
+    assert_eq!(relay.db.query_one(mixed, &[]).await.get::<_, i64>(0), 0);
 }
 
 #[tokio::test]
 async fn request_sent_byte_by_byte_is_stored() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let bytes = post("hub", &marked("d-1", b"a body"), b"a body");
-    let mut connection = RawConnection::connect(stage.address).await;
+    let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
     for piece in bytes.chunks(1) {
         connection.send(piece).await.expect("send");
         tokio::task::yield_now().await;
     }
     assert_eq!(connection.recv().await.expect("a response").status, 200);
-    all_exact(&stage, 1).await;
+    all_exact(&relay, 1).await;
 }
 
 #[tokio::test]
 async fn ambiguous_request_gets_400_and_closes_the_connection() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let hidden = post("hub", &marked("hidden", b"1"), b"1");
     let two_lengths =
         b"POST /ingest/hub HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\nContent-Length: 5\r\n\r\n"
@@ -146,7 +147,7 @@ async fn ambiguous_request_gets_400_and_closes_the_connection() {
             .to_vec();
     for ambiguous in [two_lengths, both, folded, bad_chunk] {
         let shown = String::from_utf8_lossy(&ambiguous).into_owned();
-        let mut connection = RawConnection::connect(stage.address).await;
+        let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
         connection
             .send(&[&ambiguous[..], &hidden].concat())
             .await
@@ -159,7 +160,7 @@ async fn ambiguous_request_gets_400_and_closes_the_connection() {
         assert!(connection.closed_within(TIMEOUT).await, "{shown}");
     }
     assert_eq!(
-        stage.count("hub").await,
+        event_count(&relay, "hub").await,
         0,
         "the hidden request must not be handled"
     );
@@ -167,22 +168,25 @@ async fn ambiguous_request_gets_400_and_closes_the_connection() {
 
 #[tokio::test]
 async fn disconnected_client_leaves_a_complete_event_or_none() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let body = vec![b'x'; 100_000];
     let bytes = post("hub", &hub("whole", &body), &body);
-    let mut cut = RawConnection::connect(stage.address).await;
+    let mut cut = RawConnection::connect(relay.address(Program::Ingest)).await;
     cut.send(&bytes[..bytes.len() - 1]).await.expect("send");
     cut.reset();
-    let mut half = RawConnection::connect(stage.address).await;
+    let mut half = RawConnection::connect(relay.address(Program::Ingest)).await;
     half.send(&bytes[..bytes.len() - 1]).await.expect("send");
     half.finish().await.expect("finish");
     drop(half);
-    let mut whole = RawConnection::connect(stage.address).await;
+    let mut whole = RawConnection::connect(relay.address(Program::Ingest)).await;
     whole.send(&bytes).await.expect("send");
     whole.finish().await.expect("finish");
-    until(TIMEOUT, "the event", async || stage.count("hub").await == 1).await;
+    until(TIMEOUT, "the event", async || {
+        event_count(&relay, "hub").await == 1
+    })
+    .await;
     drop(whole);
-    let row = stage
+    let row = relay
         .db
         .query_one(
             "select length(body), body_sha256 = sha256(body) from events",
@@ -193,6 +197,6 @@ async fn disconnected_client_leaves_a_complete_event_or_none() {
         (row.get::<_, i32>(0), row.get::<_, bool>(1)),
         (100_000, true)
     );
-    let again = exchange(stage.address, &bytes).await;
-    assert_eq!((again.status, sequence(&again)), (200, 1));
+    let again = exchange(relay.address(Program::Ingest), &bytes).await;
+    assert_eq!((again.status, again.sequence()), (200, 1));
 }

@@ -1,14 +1,14 @@
 //! Acknowledged events survive when ingest or the database is killed.
 
-use crate::stage::{FEEDS, SOURCES, Stage, TIMEOUT, plain};
+use crate::support::{FEEDS, SOURCES, ingest_on, plain, store_plain};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::load::{Load, assert_accounts_agree, assert_gapless};
 use hooks_testkit::pg::{Cluster, Options, StopMode};
-use hooks_testkit::port;
 use hooks_testkit::process::{Launch, Signal};
 use hooks_testkit::proxy::{At, Cut, Proxy, is_commit};
 use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, port};
 use std::net::SocketAddr;
 
 /// Prepares a service on a fixed port, so that it can restart there.
@@ -153,18 +153,24 @@ async fn duplicate_is_not_acknowledged_without_the_synchronous_standby() {
     let primary = Cluster::start(Options::default()).await;
     let db = TestDb::on(&primary).await;
     let url = db.url_for("ingest");
-    let stage = Stage::on(db, &url, SOURCES).await;
-    stage.store("a").await;
-    stage
+    let relay = ingest_on(db, &url, SOURCES).await;
+    store_plain(&relay, "a").await;
+    relay
         .db
         .execute("alter system set synchronous_standby_names = '*'", &[])
         .await;
-    stage.db.execute("select pg_reload_conf()", &[]).await;
+    relay.db.execute("select pg_reload_conf()", &[]).await;
     let waits = "select from pg_stat_activity where application_name = 'hooks-ingest lane' and wait_event = 'SyncRep'";
     // The setting takes effect a little later.
-    let is_rejected = async || stage.post("plain", &plain("a", b"{}"), b"{}").await.status != 200;
+    let is_rejected = async || {
+        relay
+            .post_signed("plain", &plain("a", b"{}"), b"{}")
+            .await
+            .status
+            != 200
+    };
     tokio::select! {
-        () = until(TIMEOUT, "the lane to wait", async || !stage.db.query(waits, &[]).await.is_empty()) => {}
+        () = until(TIMEOUT, "the lane to wait", async || !relay.db.query(waits, &[]).await.is_empty()) => {}
         () = until(TIMEOUT, "no more acknowledgements", is_rejected) => panic!("the lane did not wait"),
     }
 }

@@ -1,13 +1,17 @@
 //! Which requests count as duplicates. The tests simulate time by changing timestamps in the database.
 
-use crate::stage::{SECRET, SOURCES, Stage, TIMEOUT, bare, hub, launch, plain, post, sequence};
-use hooks_testkit::http::exchange;
+use crate::support::{
+    SECRET, SOURCES, bare, create_past_days, event_count, hub, ingest_with, launch, plain, post,
+    start_ingest,
+};
+use hooks_testkit::http::{RawResponse, exchange};
+use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::sign::{self, now};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 
 /// Makes all events of a source, and its head, older.
-async fn age(stage: &Stage, source: &str, by: &str) {
-    let client = stage.db.client().await;
+async fn age(relay: &Relay, source: &str, by: &str) {
+    let client = relay.db.client().await;
     let sql = format!(
         "select create_events_partition(day::date)
             from generate_series(now() - interval '4 days', now(), interval '1 day') day;
@@ -29,15 +33,18 @@ sources:
   unique: {verifier: {preset: generic_api_key, unique_bodies: true}, secret: the-key-of-the-tests}
 ";
 
-async fn send(stage: &Stage, source: &str, key: Option<&str>, body: &str) -> i64 {
+async fn send(relay: &Relay, source: &str, key: Option<&str>, body: &str) -> i64 {
     let mut headers = vec![("X-Api-Key".to_owned(), "the-key-of-the-tests".to_owned())];
     headers.extend(key.map(|key| ("Idempotency-Key".to_owned(), key.to_owned())));
-    sequence(&stage.post(source, &headers, body.as_bytes()).await)
+    relay
+        .post_signed(source, &headers, body.as_bytes())
+        .await
+        .sequence()
 }
 
 #[tokio::test]
 async fn without_id_and_time_only_the_same_key_and_body_are_a_duplicate() {
-    let stage = Stage::with(WITHOUT_ID).await;
+    let relay = ingest_with(WITHOUT_ID).await;
     let (a, b) = (Some("a"), Some("b"));
     let requests = [
         (None, "open"),
@@ -54,31 +61,31 @@ async fn without_id_and_time_only_the_same_key_and_body_are_a_duplicate() {
     for source in ["key", "lab", "off"] {
         let mut numbers = Vec::new();
         for (key, body) in &requests {
-            numbers.push(send(&stage, source, *key, body).await);
+            numbers.push(send(&relay, source, *key, body).await);
         }
         assert_eq!(numbers, [1, 2, 3, 4, 5, 6, 7, 8, 6], "{source}");
     }
     for (hours, expected) in [("23 hours", 6), ("2 hours", 9)] {
-        age(&stage, "off", hours).await;
-        assert_eq!(send(&stage, "off", a, "open").await, expected);
+        age(&relay, "off", hours).await;
+        assert_eq!(send(&relay, "off", a, "open").await, expected);
     }
 }
 
 #[tokio::test]
 async fn equal_bodies_are_duplicates_only_with_unique_bodies() {
-    let stage = Stage::with(WITHOUT_ID).await;
+    let relay = ingest_with(WITHOUT_ID).await;
     for (body, expected) in [("1", 1), ("2", 2), ("1", 1)] {
-        assert_eq!(send(&stage, "unique", None, body).await, expected);
+        assert_eq!(send(&relay, "unique", None, body).await, expected);
     }
 }
 
 #[tokio::test]
 async fn concurrent_duplicates_are_stored_once() {
     // Use two processes, because within one process a lane already serializes the requests.
-    let stage = Stage::start().await;
-    let url = stage.db.url_for("ingest");
-    let second = launch(&stage.config, &url).start_ready(TIMEOUT).await;
-    let addresses = [stage.address, second.address().await];
+    let relay = start_ingest().await;
+    let url = relay.db.url_for("ingest");
+    let second = launch(&relay.config, &url).start_ready(TIMEOUT).await;
+    let addresses = [relay.address(Program::Ingest), second.address().await];
     for round in 0..20 {
         let id = format!("msg_{round}");
         let bytes = post("plain", &plain(&id, b"{}"), b"{}");
@@ -94,45 +101,45 @@ async fn concurrent_duplicates_are_stored_once() {
         assert!(
             responses
                 .iter()
-                .all(|response| sequence(response) == round + 1)
+                .all(|response| response.sequence() == round + 1)
         );
     }
-    assert_eq!(stage.count("plain").await, 20);
+    assert_eq!(event_count(&relay, "plain").await, 20);
 }
 
 #[tokio::test]
 async fn new_body_with_a_used_delivery_id_is_stored() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     for (body, expected) in [(b"1", 1), (b"2", 2), (b"1", 1), (b"2", 2)] {
-        let response = stage.post("hub", &hub("d", body), body).await;
-        assert_eq!((response.status, sequence(&response)), (200, expected));
+        let response = relay.post_signed("hub", &hub("d", body), body).await;
+        assert_eq!((response.status, response.sequence()), (200, expected));
     }
     // Delivery ids are scoped to a source.
-    let elsewhere = stage.post("plain", &plain("d", b"1"), b"1").await;
-    assert_eq!((elsewhere.status, sequence(&elsewhere)), (202, 1));
+    let elsewhere = relay.post_signed("plain", &plain("d", b"1"), b"1").await;
+    assert_eq!((elsewhere.status, elsewhere.sequence()), (202, 1));
 }
 
 #[tokio::test]
 async fn retry_with_a_changed_body_is_a_duplicate_for_stripe() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     for pending in [2, 1] {
         let body = format!("{{\"id\":\"evt_1\",\"pending_webhooks\":{pending}}}");
-        let response = stage
-            .post(
+        let response = relay
+            .post_signed(
                 "pay",
                 &sign::stripe(SECRET, now(), body.as_bytes()),
                 body.as_bytes(),
             )
             .await;
-        assert_eq!((response.status, sequence(&response)), (200, 1));
+        assert_eq!((response.status, response.sequence()), (200, 1));
     }
 }
 
 /// One change that triggers several webhooks gives all of them the same `X-Gitlab-Event-UUID`.
 #[tokio::test]
 async fn recursive_webhooks_of_gitlab_are_separate_events() {
-    let stage =
-        Stage::with("sources: {lab: {verifier: gitlab, secret: s3cret-of-the-tests}}").await;
+    let relay =
+        ingest_with("sources: {lab: {verifier: gitlab, secret: s3cret-of-the-tests}}").await;
     let header = |name: &str, value: &str| (name.to_owned(), value.to_owned());
     for (key, body, expected) in [
         ("a", b"1", 1),
@@ -145,9 +152,9 @@ async fn recursive_webhooks_of_gitlab_are_separate_events() {
             header("X-Gitlab-Event-UUID", "shared"),
             header("Idempotency-Key", key),
         ];
-        let response = stage.post("lab", &headers, body).await;
+        let response = relay.post_signed("lab", &headers, body).await;
         assert_eq!(
-            (response.status, sequence(&response)),
+            (response.status, response.sequence()),
             (200, expected),
             "{key}"
         );
@@ -156,14 +163,14 @@ async fn recursive_webhooks_of_gitlab_are_separate_events() {
 
 #[tokio::test]
 async fn signed_time_distinguishes_events_without_an_id() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let body = b"{\"type\":\"no id\"}";
     let at = now();
     for (at, expected) in [(at - 1, 1), (at, 2), (at - 1, 1)] {
-        let response = stage
-            .post("pay", &sign::stripe(SECRET, at, body), body)
+        let response = relay
+            .post_signed("pay", &sign::stripe(SECRET, at, body), body)
             .await;
-        assert_eq!((response.status, sequence(&response)), (200, expected));
+        assert_eq!((response.status, response.sequence()), (200, expected));
     }
 }
 
@@ -180,7 +187,7 @@ async fn burst_has_the_same_dedupe_windows() {
 }
 
 async fn assert_windows(with_bursts: bool) {
-    let stage = Stage::with(&format!(
+    let relay = ingest_with(&format!(
         "dedupe_window: 2h{SOURCES}
   short: {{verifier: github, secret: s3cret-of-the-tests, dedupe_window: 90s}}
   long: {{verifier: github, secret: s3cret-of-the-tests, dedupe_window: 72h}}
@@ -202,14 +209,14 @@ async fn assert_windows(with_bursts: bool) {
         ]
         .concat();
         for (older, expected) in [("0", 1), (just_inside, 1), (to_just_outside, 2), ("0", 2)] {
-            age(&stage, source, older).await;
+            age(&relay, source, older).await;
             // Without its day, the source's next batch takes a burst.
-            stage
+            relay
                 .db
                 .execute("delete from event_days where $1", &[&with_bursts])
                 .await;
             assert_eq!(
-                sequence(&stage.post(source, &headers, b"x").await),
+                relay.post_signed(source, &headers, b"x").await.sequence(),
                 expected,
                 "{source}, {older} later"
             );
@@ -219,58 +226,75 @@ async fn assert_windows(with_bursts: bool) {
 
 #[tokio::test]
 async fn default_dedupe_window_is_one_day() {
-    let stage = Stage::start().await;
-    stage.post("hub", &hub("d", b"x"), b"x").await;
-    age(&stage, "hub", "23 hours 59 minutes 30 seconds").await;
-    assert_eq!(sequence(&stage.post("hub", &hub("d", b"x"), b"x").await), 1);
-    age(&stage, "hub", "35 seconds").await;
-    assert_eq!(sequence(&stage.post("hub", &hub("d", b"x"), b"x").await), 2);
+    let relay = start_ingest().await;
+    relay.post_signed("hub", &hub("d", b"x"), b"x").await;
+    age(&relay, "hub", "23 hours 59 minutes 30 seconds").await;
+    assert_eq!(
+        relay
+            .post_signed("hub", &hub("d", b"x"), b"x")
+            .await
+            .sequence(),
+        1
+    );
+    age(&relay, "hub", "35 seconds").await;
+    assert_eq!(
+        relay
+            .post_signed("hub", &hub("d", b"x"), b"x")
+            .await
+            .sequence(),
+        2
+    );
 }
 
 #[tokio::test]
 async fn dedupe_window_off_stores_every_request() {
-    let stage = Stage::with(
+    let relay = ingest_with(
         "sources:
           all: {verifier: github, secret: s3cret-of-the-tests, dedupe_window: off}",
     )
     .await;
     let bytes = post("all", &hub("d", b"x"), b"x");
-    let responses =
-        futures_util::future::join_all((0..20).map(|_| exchange(stage.address, &bytes))).await;
-    let mut numbers: Vec<_> = responses.iter().map(sequence).collect();
+    let responses = futures_util::future::join_all(
+        (0..20).map(|_| exchange(relay.address(Program::Ingest), &bytes)),
+    )
+    .await;
+    let mut numbers: Vec<_> = responses.iter().map(RawResponse::sequence).collect();
     numbers.sort_unstable();
     assert_eq!(numbers, (1..=20).collect::<Vec<_>>());
 }
 
 /// Like `age`, but also moves the source's day. The source must have only one event.
-async fn age_with_its_day(stage: &Stage, source: &str, by: &str) {
-    age(stage, source, by).await;
+async fn age_with_its_day(relay: &Relay, source: &str, by: &str) {
+    age(relay, source, by).await;
     let sql =
         "update event_days set day = (select (received_at at time zone 'UTC')::date from events
         where source = $1 and sequence = 1) where source = $1";
-    stage.db.query(sql, &[&source]).await;
+    relay.db.query(sql, &[&source]).await;
 }
 
 #[tokio::test]
 async fn duplicate_is_recorded_and_acknowledged_with_the_original_number() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let body = br#"{"event_id":"Ev1","type":"event_callback"}"#;
     for expected in ["", "already stored as 1\n", "already stored as 1\n"] {
         assert_eq!(
-            stage.post("plain", &plain("m", b"{}"), b"{}").await.text(),
+            relay
+                .post_signed("plain", &plain("m", b"{}"), b"{}")
+                .await
+                .text(),
             expected
         );
         // Slack shows the body of a response to its users.
         assert_eq!(
-            stage
-                .post("chat", &sign::slack(SECRET, now(), body), body)
+            relay
+                .post_signed("chat", &sign::slack(SECRET, now(), body), body)
                 .await
                 .text(),
             ""
         );
     }
     until(TIMEOUT, "the duplicates to be recorded", async || {
-        let rows = stage
+        let rows = relay
             .db
             .query("select source, count from duplicates order by source", &[])
             .await;
@@ -283,7 +307,7 @@ async fn duplicate_is_recorded_and_acknowledged_with_the_original_number() {
     })
     .await;
     assert_eq!(
-        stage
+        relay
             .db
             .query("select from replay_requests", &[])
             .await
@@ -294,8 +318,8 @@ async fn duplicate_is_recorded_and_acknowledged_with_the_original_number() {
 
 #[tokio::test]
 async fn github_redelivery_redelivers_the_event() {
-    let stage = Stage::start().await;
-    let client = stage.db.client().await;
+    let relay = start_ingest().await;
+    let client = relay.db.client().await;
     client
         .batch_execute(
             "insert into push_subscriptions (id, name, source, url, secret, created_by)
@@ -306,12 +330,12 @@ async fn github_redelivery_redelivers_the_event() {
         )
         .await
         .expect("subscriptions");
-    let post = async || stage.post("hub", &hub("d", b"1"), b"1").await.text();
+    let post = async || relay.post_signed("hub", &hub("d", b"1"), b"1").await.text();
     let rejected = "already stored as 1, not delivered again: too early (10 s after the event, once a minute) \
                    or too often (10 times a day)\n";
     assert_eq!(post().await, "");
     assert_eq!(post().await, rejected, "too early");
-    age_with_its_day(&stage, "hub", "11 seconds").await;
+    age_with_its_day(&relay, "hub", "11 seconds").await;
     let mut responses = futures_util::future::join_all((0..8).map(|_| post())).await;
     responses.sort_unstable();
     assert_eq!(responses[0], "already stored as 1, delivered again\n");
@@ -323,7 +347,7 @@ async fn github_redelivery_redelivers_the_event() {
         let sql = "select (select count(*) from replay_requests where source = 'hub' and sequence = 1),
             (select count(*) from deliveries where source = 'hub' and sequence = 1 and state = 'pending' and replayed),
             (select count(*) from audit where actor = 'provider github' and subject = 'hub/1')";
-        let row = stage.db.query_one(sql, &[]).await;
+        let row = relay.db.query_one(sql, &[]).await;
         (
             row.get::<_, i64>(0),
             row.get::<_, i64>(1),
@@ -377,8 +401,8 @@ fn mail(time: i64, token: &str, event: &str) -> String {
 
 #[tokio::test]
 async fn mailgun_token_is_stored_once_whatever_the_window() {
-    let stage = Stage::with(WITHOUT_BODY).await;
-    stage.create_past_days().await;
+    let relay = ingest_with(WITHOUT_BODY).await;
+    create_past_days(&relay).await;
     let (time, none) = (now(), Vec::new());
     let form = vec![(
         "Content-Type".to_owned(),
@@ -386,15 +410,14 @@ async fn mailgun_token_is_stored_once_whatever_the_window() {
     )];
     for source in ["mail", "brief"] {
         assert_eq!(
-            sequence(
-                &stage
-                    .post(source, &none, mail(time, "7ab", "opened").as_bytes())
-                    .await
-            ),
+            relay
+                .post_signed(source, &none, mail(time, "7ab", "opened").as_bytes())
+                .await
+                .sequence(),
             1
         );
         // A signature can be valid for two days, because its time may be a day ahead.
-        age(&stage, source, "47 hours").await;
+        age(&relay, source, "47 hours").await;
         let forged = mail(time, "7ab", "failed");
         let fields = format!(
             "timestamp={time}&token=%37ab&signature={}",
@@ -406,9 +429,9 @@ async fn mailgun_token_is_stored_once_whatever_the_window() {
             (&none, mail(time - 1, "7ab", "failed")),
             (&form, fields),
         ] {
-            let response = stage.post(source, headers, body.as_bytes()).await;
+            let response = relay.post_signed(source, headers, body.as_bytes()).await;
             assert_eq!(
-                (response.status, sequence(&response)),
+                (response.status, response.sequence()),
                 (200, 1),
                 "{source}: {body}"
             );
@@ -419,15 +442,14 @@ async fn mailgun_token_is_stored_once_whatever_the_window() {
             forged.replace(r#""token":"7ab""#, r#""token":"new","token":"7ab""#),
             forged.replace(r#""token":"7ab""#, r#""token":"7ab","token":"new""#),
         ] {
-            stage.post(source, &none, body.as_bytes()).await;
+            relay.post_signed(source, &none, body.as_bytes()).await;
         }
-        assert_eq!(stage.count(source).await, 1, "{source}");
+        assert_eq!(event_count(&relay, source).await, 1, "{source}");
         assert_eq!(
-            sequence(
-                &stage
-                    .post(source, &none, mail(time, "8ab", "opened").as_bytes())
-                    .await
-            ),
+            relay
+                .post_signed(source, &none, mail(time, "8ab", "opened").as_bytes())
+                .await
+                .sequence(),
             2
         );
     }
@@ -435,7 +457,7 @@ async fn mailgun_token_is_stored_once_whatever_the_window() {
 
 #[tokio::test]
 async fn custom_scheme_drops_events_only_by_a_signed_id() {
-    let stage = Stage::with(WITHOUT_BODY).await;
+    let relay = ingest_with(WITHOUT_BODY).await;
     let time = now().to_string();
     let send = async |source: &str, signed: &str, time: &str, id: &str, body: &str| {
         let headers = [
@@ -446,7 +468,10 @@ async fn custom_scheme_drops_events_only_by_a_signed_id() {
         let headers = headers
             .map(|(name, value)| (name.to_owned(), value))
             .to_vec();
-        sequence(&stage.post(source, &headers, body.as_bytes()).await)
+        relay
+            .post_signed(source, &headers, body.as_bytes())
+            .await
+            .sequence()
     };
     // A digit that moves between time and id leaves the signed text as it is.
     let signed = format!("{time}7a");
@@ -468,8 +493,8 @@ async fn custom_scheme_drops_events_only_by_a_signed_id() {
 
 #[tokio::test]
 async fn structured_cloud_event_is_identified_by_its_source_and_id() {
-    let stage =
-        Stage::with("sources: {cloud: {verifier: cloudevents, secret: the-key-of-the-tests}}")
+    let relay =
+        ingest_with("sources: {cloud: {verifier: cloudevents, secret: the-key-of-the-tests}}")
             .await;
     let headers = [
         ("Authorization", "Bearer the-key-of-the-tests"),
@@ -485,9 +510,12 @@ async fn structured_cloud_event_is_identified_by_its_source_and_id() {
     );
     let mut numbers = Vec::new();
     for body in [first, other, first, plain, plain] {
-        numbers.push(sequence(
-            &stage.post("cloud", &headers, body.as_bytes()).await,
-        ));
+        numbers.push(
+            relay
+                .post_signed("cloud", &headers, body.as_bytes())
+                .await
+                .sequence(),
+        );
     }
     assert_eq!(numbers, [1, 2, 1, 3, 4]);
 }

@@ -1,7 +1,6 @@
 //! Fetches keys over HTTPS from a test server that has the providers' host names and a certificate that only these
 //! tests trust. Also tests an Amazon SNS subscription from its confirmation to its first event.
 
-use crate::stage::TIMEOUT;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use hooks_core::config::{Service, parse};
@@ -13,7 +12,7 @@ use hooks_ingest::fetch::HttpFetch;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::receiver::{Certificate, Receiver, Script};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use hooks_verify::{Fetch, FetchRequest, KeyRequest, KeyStore, OwnedRequest, Settings, Verifier};
 use rcgen::{CertificateParams, KeyPair};
 use ring::rand::SystemRandom;

@@ -1,14 +1,18 @@
 //! After its 503, a webhook stays in memory and is stored when the database returns.
 
-use crate::stage::{SECRET, SOURCES, Stage, TIMEOUT, bare, hub, launch, post};
+use crate::support::{
+    SECRET, SOURCES, age_events, bare, create_past_days, event_count, hub, ingest_on, launch, post,
+    resend_until_accepted, wait_for_body_bytes, wait_for_metric,
+};
 use futures_util::future::join_all;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawConnection, exchange};
 use hooks_testkit::pg::{Cluster, Options, StopMode};
 use hooks_testkit::process::Signal;
 use hooks_testkit::proxy::Proxy;
+use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::sign::{self, Headers, STANDARD_WEBHOOKS_SECRET};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 
 const MORE_SOURCES: &str = "
@@ -23,7 +27,7 @@ const MORE_SOURCES: &str = "
 
 /// Ingest behind a proxy that can take the database away.
 struct Outage {
-    stage: Stage,
+    relay: Relay,
     proxy: Proxy,
 }
 
@@ -41,7 +45,7 @@ impl Outage {
             SOURCES.trim_end()
         );
         Self {
-            stage: Stage::on(db, &proxy.url(&url), &yaml).await,
+            relay: ingest_on(db, &proxy.url(&url), &yaml).await,
             proxy,
         }
     }
@@ -54,12 +58,12 @@ impl Outage {
     /// Ends the outage, and returns the body of its system event.
     async fn end(&self) -> Value {
         self.proxy.pass().await;
-        report(&self.stage.db).await
+        report(&self.relay.db).await
     }
 
     async fn reject(&self, source: &str, headers: &Headers, body: &[u8]) {
         assert_eq!(
-            self.stage.post(source, headers, body).await.status,
+            self.relay.post_signed(source, headers, body).await.status,
             503,
             "{source}"
         );
@@ -72,20 +76,20 @@ impl Outage {
     }
 
     async fn accept_github(&self, id: &str) -> i64 {
-        self.stage
-            .resend_until_accepted(&post("hub", &hub(id, id.as_bytes()), id.as_bytes()))
-            .await
+        resend_until_accepted(
+            &self.relay,
+            &post("hub", &hub(id, id.as_bytes()), id.as_bytes()),
+        )
+        .await
     }
 
     async fn wait_for_held(&self, events: u32) {
-        self.stage
-            .wait_for_metric("hooks_ingest_held_events", events.into())
-            .await;
+        wait_for_metric(&self.relay, "hooks_ingest_held_events", events.into()).await;
     }
 
     async fn wait_for_outcome(&self, outcome: &str, webhooks: u32) {
         let name = format!("hooks_ingest_outage_webhooks_total{{outcome=\"{outcome}\"}}");
-        self.stage.wait_for_metric(&name, webhooks.into()).await;
+        wait_for_metric(&self.relay, &name, webhooks.into()).await;
     }
 }
 
@@ -119,19 +123,19 @@ async fn ids(db: &TestDb, source: &str) -> Vec<String> {
 #[tokio::test]
 async fn held_webhooks_are_stored_once_and_before_newer_ones() {
     let outage = Outage::prepare("").await;
-    let stage = &outage.stage;
+    let relay = &outage.relay;
     outage.begin().await;
     for id in ["first", "second", "first"] {
         outage.reject_github("hub", id).await;
     }
-    let mut impatient = RawConnection::connect(stage.address).await;
+    let mut impatient = RawConnection::connect(relay.address(Program::Ingest)).await;
     impatient
         .send(&post("hub", &hub("hung-up", b"x"), b"x"))
         .await
         .expect("send");
     drop(impatient);
     outage.wait_for_held(3).await;
-    let returned: time::OffsetDateTime = stage.db.query_one("select now()", &[]).await.get(0);
+    let returned: time::OffsetDateTime = relay.db.query_one("select now()", &[]).await.get(0);
     outage.proxy.pass().await;
     assert_eq!(outage.accept_github("newer").await, 4);
     assert_eq!(
@@ -140,18 +144,18 @@ async fn held_webhooks_are_stored_once_and_before_newer_ones() {
         "a retry is a duplicate"
     );
     assert_eq!(
-        ids(&stage.db, "hub").await,
+        ids(&relay.db, "hub").await,
         ["first", "second", "hung-up", "newer"]
     );
     assert!(
-        stage
+        relay
             .db
             .query("select from events where received_at < $1", &[&returned])
             .await
             .is_empty()
     );
 
-    let report = report(&stage.db).await;
+    let report = report(&relay.db).await;
     assert!(
         matches!(counts(&report), [Some(3..), Some(0), Some(0)]),
         "{report}"
@@ -162,10 +166,8 @@ async fn held_webhooks_are_stored_once_and_before_newer_ones() {
         "{text}"
     );
     outage.wait_for_held(0).await;
-    stage
-        .wait_for_metric("hooks_ingest_outage_seconds", 0.0)
-        .await;
-    stage.wait_for_body_bytes(0).await;
+    wait_for_metric(&relay, "hooks_ingest_outage_seconds", 0.0).await;
+    wait_for_body_bytes(&relay, 0).await;
 }
 
 #[tokio::test]
@@ -201,7 +203,7 @@ async fn only_webhooks_whose_retry_would_be_recognised_are_held() {
     let report = outage.end().await;
     assert_eq!(counts(&report), [3, 0, 4].map(Some));
     let stored = outage
-        .stage
+        .relay
         .db
         .query(
             "select body from events where source <> 'hooks.system' order by body",
@@ -235,8 +237,8 @@ async fn nothing_is_held_if_holding_is_off_and_ingest_recovers_without_traffic()
     );
     assert_eq!(
         (
-            outage.stage.count("hub").await,
-            outage.stage.count("hooks.system").await
+            event_count(&outage.relay, "hub").await,
+            event_count(&outage.relay, "hooks.system").await
         ),
         (0, 1)
     );
@@ -248,9 +250,9 @@ async fn webhook_is_dropped_after_hold_for() {
     outage.begin().await;
     outage.reject_github("hub", "expired").await;
     outage.wait_for_outcome("expired", 1).await;
-    outage.stage.wait_for_body_bytes(0).await;
+    wait_for_body_bytes(&outage.relay, 0).await;
     assert_eq!(counts(&outage.end().await), [0, 1, 0].map(Some));
-    assert_eq!(outage.stage.count("hub").await, 0);
+    assert_eq!(event_count(&outage.relay, "hub").await, 0);
 }
 
 #[tokio::test]
@@ -270,11 +272,11 @@ async fn webhook_is_dropped_before_its_retry_would_be_missed_or_its_signed_time_
     outage.wait_for_outcome("expired", 2).await;
     assert_eq!(counts(&outage.end().await), [1, 2, 0].map(Some));
     assert_eq!(
-        ids(&outage.stage.db, "plain").await,
+        ids(&outage.relay.db, "plain").await,
         ["retried"],
         "the fresher copy has replaced the first"
     );
-    assert_eq!(outage.stage.count("brief").await, 0);
+    assert_eq!(event_count(&outage.relay, "brief").await, 0);
 }
 
 #[tokio::test]
@@ -304,8 +306,8 @@ async fn full_budget_drops_the_newest_of_the_source_that_holds_most() {
         (counts(&report), &report["data"]["lost"]),
         ([5, 3, 0].map(Some), &json!([{"source": "hub", "count": 3}]))
     );
-    assert_eq!(ids(&outage.stage.db, "hub").await, ["1", "2", "3"]);
-    assert_eq!(ids(&outage.stage.db, "other").await, ["a", "b"]);
+    assert_eq!(ids(&outage.relay.db, "hub").await, ["1", "2", "3"]);
+    assert_eq!(ids(&outage.relay.db, "other").await, ["a", "b"]);
 }
 
 #[tokio::test]
@@ -314,7 +316,7 @@ async fn webhook_for_which_no_memory_is_left_counts_as_lost() {
     outage.begin().await;
     for body in [vec![b'a'; 400_000], vec![b'b'; 800_000]] {
         // Ingest may close the connection before the body is sent.
-        let mut connection = RawConnection::connect(outage.stage.address).await;
+        let mut connection = RawConnection::connect(outage.relay.address(Program::Ingest)).await;
         let _ = connection
             .send(&post("hub", &hub("large", &body), &body))
             .await;
@@ -328,7 +330,7 @@ async fn webhook_for_which_no_memory_is_left_counts_as_lost() {
 #[tokio::test]
 async fn retry_that_another_process_has_stored_is_recognised_and_not_redelivered() {
     let outage = Outage::prepare("").await;
-    let Stage { db, config, .. } = &outage.stage;
+    let Relay { db, config, .. } = &outage.relay;
     let other = launch(config, &db.url_for("ingest"))
         .start_ready(TIMEOUT)
         .await;
@@ -339,11 +341,11 @@ async fn retry_that_another_process_has_stored_is_recognised_and_not_redelivered
         exchange(other.address().await, &retry).await.status == 200
     })
     .await;
-    outage.stage.create_past_days().await;
-    outage.stage.age_events("1 minute").await;
+    create_past_days(&outage.relay).await;
+    age_events(&outage.relay, "1 minute").await;
     outage.end().await;
     outage.wait_for_outcome("duplicate", 1).await;
-    assert_eq!(outage.stage.count("hub").await, 1);
+    assert_eq!(event_count(&outage.relay, "hub").await, 1);
     assert!(
         db.query("select from replay_requests", &[])
             .await
@@ -354,7 +356,7 @@ async fn retry_that_another_process_has_stored_is_recognised_and_not_redelivered
 #[tokio::test]
 async fn held_duplicate_stays_one_although_its_window_ends_during_the_outage() {
     let outage = Outage::prepare("").await;
-    outage.stage.create_past_days().await;
+    create_past_days(&outage.relay).await;
     outage.accept_github("old").await;
     outage.begin().await;
     outage.reject_github("hub", "old").await;
@@ -363,7 +365,7 @@ async fn held_duplicate_stays_one_although_its_window_ends_during_the_outage() {
         outage.reject_github("other", id).await;
     }
     outage
-        .stage
+        .relay
         .db
         .execute(
             "update events set received_at = now() - interval '24 hours'",
@@ -371,14 +373,14 @@ async fn held_duplicate_stays_one_although_its_window_ends_during_the_outage() {
         )
         .await;
     outage.end().await;
-    assert_eq!(outage.stage.count("hub").await, 1);
+    assert_eq!(event_count(&outage.relay, "hub").await, 1);
 }
 
 #[tokio::test]
 async fn webhooks_held_over_midnight_open_the_new_day() {
     let outage = Outage::prepare("").await;
-    let db = &outage.stage.db;
-    outage.stage.create_past_days().await;
+    let db = &outage.relay.db;
+    create_past_days(&outage.relay).await;
     outage.accept_github("yesterday").await;
     outage.begin().await;
     outage.reject_github("hub", "held").await;
@@ -419,7 +421,7 @@ async fn webhooks_held_over_a_promotion_get_raised_numbers() {
     }
     standby.promote().await;
     outage.proxy.retarget(standby.address());
-    let db = outage.stage.db.after_failover_to(&standby);
+    let db = outage.relay.db.after_failover_to(&standby);
     assert_eq!(counts(&report(&db).await), [2, 0, 0].map(Some));
     assert_eq!(ids(&db, "hub").await, ["before", "first", "second"]);
     assert_eq!(
@@ -436,12 +438,13 @@ async fn webhooks_held_over_a_promotion_get_raised_numbers() {
 #[tokio::test]
 async fn held_webhooks_are_stored_if_the_database_returns_after_sigterm() {
     let outage = Outage::prepare("").await;
-    let Stage { db, service, .. } = &outage.stage;
+    let db = &outage.relay.db;
+    let service = outage.relay.ingest();
     outage.begin().await;
     outage.reject_github("hub", "held").await;
     service.signal(Signal::Term);
     until(TIMEOUT, "the port to close", async || {
-        tokio::net::TcpStream::connect(outage.stage.address)
+        tokio::net::TcpStream::connect(outage.relay.address(Program::Ingest))
             .await
             .is_err()
     })
@@ -454,7 +457,7 @@ async fn held_webhooks_are_stored_if_the_database_returns_after_sigterm() {
 #[tokio::test]
 async fn log_names_what_was_dropped_at_the_drain_deadline() {
     let outage = Outage::prepare("").await;
-    let service = &outage.stage.service;
+    let service = outage.relay.ingest();
     outage.proxy.blackhole().await;
     tokio::join!(
         outage.reject_github("hub", "1"),

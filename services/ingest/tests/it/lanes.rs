@@ -1,35 +1,42 @@
 //! Sources share a transaction, but one source cannot hold up the others.
 
-use crate::stage::{SOURCES, Stage, TIMEOUT, hub, plain, sequence};
+use crate::support::{
+    SOURCES, event_count, hub, ingest_on, plain, start_ingest, store_plain, wait_for_body_bytes,
+};
 use futures_util::future::{join, join_all};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::RawResponse;
 use hooks_testkit::proxy::{At, Cut, Proxy};
+use hooks_testkit::relay::Relay;
 
 /// Both sources have one event. The deadline is so long that a test fails before an event expires.
-async fn behind_a_proxy(lanes: usize) -> (Stage, Proxy) {
+async fn behind_a_proxy(lanes: usize) -> (Relay, Proxy) {
     let db = TestDb::create().await;
     let url = db.url_for("ingest");
     let proxy = Proxy::to_database(&url).await;
     let yaml = format!("ingest: {{lanes: {lanes}, commit_deadline: 60s}}{SOURCES}");
-    let stage = Stage::on(db, &proxy.url(&url), &yaml).await;
+    let relay = ingest_on(db, &proxy.url(&url), &yaml).await;
     assert_eq!(
-        (stage.store("0").await, sequence(&to_hub(&stage, "0").await)),
+        (
+            store_plain(&relay, "0").await,
+            to_hub(&relay, "0").await.sequence()
+        ),
         (1, 1)
     );
-    (stage, proxy)
+    (relay, proxy)
 }
 
-async fn to_hub(stage: &Stage, id: &str) -> RawResponse {
-    stage
-        .post("hub", &hub(id, id.as_bytes()), id.as_bytes())
+async fn to_hub(relay: &Relay, id: &str) -> RawResponse {
+    relay
+        .post_signed("hub", &hub(id, id.as_bytes()), id.as_bytes())
         .await
 }
 
 /// Keeps the only lane busy with the second event of `plain`, until `requests` has sent bodies of this total size.
 async fn in_one_batch<T>(
-    stage: &Stage,
+    relay: &Relay,
     proxy: &Proxy,
     bytes: usize,
     requests: impl Future<Output = T>,
@@ -39,31 +46,31 @@ async fn in_one_batch<T>(
     let others = async {
         trip.wait(TIMEOUT).await;
         let release = async {
-            stage.wait_for_body_bytes(bytes + 2).await;
+            wait_for_body_bytes(&relay, bytes + 2).await;
             gate.open();
         };
         join(requests, release).await.0
     };
-    join(others, stage.store("busy")).await.0
+    join(others, store_plain(&relay, "busy")).await.0
 }
 
 #[tokio::test]
 async fn shared_batch_acknowledges_each_event_with_its_own_number() {
-    let (stage, proxy) = behind_a_proxy(1).await;
+    let (relay, proxy) = behind_a_proxy(1).await;
     let ids: Vec<String> = (100..400).map(|id| id.to_string()).collect();
     let requests = join_all(ids.iter().enumerate().map(async |(position, id)| {
         match position % 3 {
-            0 => to_hub(&stage, id).await,
+            0 => to_hub(&relay, id).await,
             _ => {
-                stage
-                    .post("plain", &plain(id, id.as_bytes()), id.as_bytes())
+                relay
+                    .post_signed("plain", &plain(id, id.as_bytes()), id.as_bytes())
                     .await
             }
         }
     }));
-    let responses = in_one_batch(&stage, &proxy, 900, requests).await;
+    let responses = in_one_batch(&relay, &proxy, 900, requests).await;
     for (id, response) in ids.iter().zip(&responses) {
-        let row = stage
+        let row = relay
             .db
             .query_one(
                 "select sequence, body from events where provider_id = $1",
@@ -72,12 +79,12 @@ async fn shared_batch_acknowledges_each_event_with_its_own_number() {
             .await;
         assert_eq!(
             (row.get("sequence"), row.get("body")),
-            (sequence(response), id.as_bytes())
+            (response.sequence(), id.as_bytes())
         );
     }
     let shared = "select count(*) from events group by xmin::text having count(distinct source) = 2 order by 1 desc";
     assert_eq!(
-        stage.db.query(shared, &[]).await[0].get::<_, i64>(0),
+        relay.db.query(shared, &[]).await[0].get::<_, i64>(0),
         256,
         "a full batch"
     );
@@ -86,14 +93,14 @@ async fn shared_batch_acknowledges_each_event_with_its_own_number() {
 #[tokio::test]
 async fn one_statement_stores_the_new_events_of_a_batch_with_duplicates() {
     for cut in [None, Some(Cut::Before), Some(Cut::AfterResponse)] {
-        let (stage, proxy) = behind_a_proxy(1).await;
-        let to_plain = async |id| stage.post("plain", &plain(id, b"{}"), b"{}").await;
+        let (relay, proxy) = behind_a_proxy(1).await;
+        let to_plain = async |id| relay.post_signed("plain", &plain(id, b"{}"), b"{}").await;
         let requests = async {
             let bursts = proxy.count(At::sql_with("find_duplicates("));
             let trip = cut.map(|cut| proxy.cut_when(At::commit(), cut));
             let responses = join(
                 join_all(["a", "0", "b", "busy"].map(to_plain)),
-                to_hub(&stage, "0"),
+                to_hub(&relay, "0"),
             )
             .await;
             assert_eq!(
@@ -102,9 +109,9 @@ async fn one_statement_stores_the_new_events_of_a_batch_with_duplicates() {
             );
             responses
         };
-        let (from_plain, from_hub) = in_one_batch(&stage, &proxy, 9, requests).await;
+        let (from_plain, from_hub) = in_one_batch(&relay, &proxy, 9, requests).await;
         let [a, first, b, second] =
-            [0, 1, 2, 3].map(|n| (from_plain[n].status, sequence(&from_plain[n])));
+            [0, 1, 2, 3].map(|n| (from_plain[n].status, from_plain[n].sequence()));
         assert_eq!(
             [first, second, a.min(b), a.max(b)],
             [(200, 1), (200, 2), (202, 3), (202, 4)],
@@ -112,16 +119,16 @@ async fn one_statement_stores_the_new_events_of_a_batch_with_duplicates() {
         );
         assert_eq!(
             (
-                sequence(&from_hub),
-                stage.count("hub").await,
-                stage.count("plain").await
+                from_hub.sequence(),
+                event_count(&relay, "hub").await,
+                event_count(&relay, "plain").await
             ),
             (1, 1, 4)
         );
         let matching = "select from source_heads h join events e using (source)
             where e.sequence = h.last_sequence and e.received_at = h.last_received_at";
         assert_eq!(
-            stage.db.query(matching, &[]).await.len(),
+            relay.db.query(matching, &[]).await.len(),
             2,
             "duplicates do not move a head"
         );
@@ -130,63 +137,68 @@ async fn one_statement_stores_the_new_events_of_a_batch_with_duplicates() {
 
 #[tokio::test]
 async fn slow_batch_does_not_hold_up_other_sources() {
-    let (stage, proxy) = behind_a_proxy(2).await;
+    let (relay, proxy) = behind_a_proxy(2).await;
     let gate = Gate::closed();
     let trip = proxy.hold_when(At::commit(), gate.clone());
     let others = async {
         trip.wait(TIMEOUT).await;
         let other_source = async {
-            stage.wait_for_body_bytes(2).await;
-            assert_eq!(stage.store("1").await, 2);
+            wait_for_body_bytes(&relay, 2).await;
+            assert_eq!(store_plain(&relay, "1").await, 2);
             assert_eq!(
-                stage.count("hub").await,
+                event_count(&relay, "hub").await,
                 1,
                 "the free lane must not overtake the slow one"
             );
             gate.open();
         };
-        join(to_hub(&stage, "2"), other_source).await.0
+        join(to_hub(&relay, "2"), other_source).await.0
     };
-    let (slow, later) = join(to_hub(&stage, "1"), others).await;
-    assert_eq!((sequence(&slow), sequence(&later)), (2, 3));
+    let (slow, later) = join(to_hub(&relay, "1"), others).await;
+    assert_eq!((slow.sequence(), later.sequence()), (2, 3));
 }
 
 #[tokio::test]
 async fn locked_head_does_not_hold_up_the_other_sources_of_its_batch() {
-    let (stage, proxy) = behind_a_proxy(1).await;
-    let other = stage.db.client().await;
+    let (relay, proxy) = behind_a_proxy(1).await;
+    let other = relay.db.client().await;
     other
         .batch_execute("begin; select from source_heads where source = 'hub' for update")
         .await
         .expect("lock");
     let free = async {
-        assert_eq!(stage.store("1").await, 3);
+        assert_eq!(store_plain(&relay, "1").await, 3);
         other.batch_execute("commit").await.expect("unlock");
     };
-    let (locked, ()) = in_one_batch(&stage, &proxy, 3, join(to_hub(&stage, "1"), free)).await;
-    assert_eq!(sequence(&locked), 2);
+    let (locked, ()) = in_one_batch(&relay, &proxy, 3, join(to_hub(&relay, "1"), free)).await;
+    assert_eq!(locked.sequence(), 2);
 }
 
 #[tokio::test]
 async fn rejected_value_does_not_fail_the_other_sources_of_its_batch() {
-    let (stage, proxy) = behind_a_proxy(1).await;
-    stage
+    let (relay, proxy) = behind_a_proxy(1).await;
+    relay
         .db
         .execute(
             "alter table events add check (source <> 'hub' or provider_id::int >= 0)",
             &[],
         )
         .await;
-    let requests =
-        async { futures_util::join!(to_hub(&stage, "x"), to_hub(&stage, "1"), stage.store("1")) };
-    let (bad, good, other) = in_one_batch(&stage, &proxy, 4, requests).await;
-    assert_eq!((bad.status, sequence(&good), other), (500, 2, 3));
+    let requests = async {
+        futures_util::join!(
+            to_hub(&relay, "x"),
+            to_hub(&relay, "1"),
+            store_plain(&relay, "1")
+        )
+    };
+    let (bad, good, other) = in_one_batch(&relay, &proxy, 4, requests).await;
+    assert_eq!((bad.status, good.sequence(), other), (500, 2, 3));
 }
 
 #[tokio::test]
 async fn burst_and_single_statement_wait_only_briefly_for_locks() {
-    let stage = Stage::start().await;
-    stage
+    let relay = start_ingest().await;
+    relay
         .db
         .execute(
             "alter table events add check (current_setting('lock_timeout') = '100ms')",
@@ -194,7 +206,10 @@ async fn burst_and_single_statement_wait_only_briefly_for_locks() {
         )
         .await;
     assert_eq!(
-        (stage.store("burst").await, stage.store("single").await),
+        (
+            store_plain(&relay, "burst").await,
+            store_plain(&relay, "single").await
+        ),
         (1, 2)
     );
 }
@@ -202,22 +217,25 @@ async fn burst_and_single_statement_wait_only_briefly_for_locks() {
 #[tokio::test]
 async fn shared_batch_whose_commit_is_cut_is_stored_once() {
     for cut in [Cut::Before, Cut::AfterForwarding, Cut::AfterResponse] {
-        let (stage, proxy) = behind_a_proxy(1).await;
+        let (relay, proxy) = behind_a_proxy(1).await;
         let requests = async {
             let trip = proxy.cut_when(At::commit(), cut);
             (
-                join(to_hub(&stage, "1"), stage.store("1")).await,
+                join(to_hub(&relay, "1"), store_plain(&relay, "1")).await,
                 trip.fired(),
             )
         };
-        let ((from_hub, from_plain), cuts) = in_one_batch(&stage, &proxy, 3, requests).await;
+        let ((from_hub, from_plain), cuts) = in_one_batch(&relay, &proxy, 3, requests).await;
         assert_eq!(
-            (sequence(&from_hub), from_plain, cuts),
+            (from_hub.sequence(), from_plain, cuts),
             (2, 3, 1),
             "{cut:?}"
         );
         assert_eq!(
-            (stage.count("hub").await, stage.count("plain").await),
+            (
+                event_count(&relay, "hub").await,
+                event_count(&relay, "plain").await
+            ),
             (2, 3),
             "{cut:?}"
         );
@@ -226,26 +244,30 @@ async fn shared_batch_whose_commit_is_cut_is_stored_once() {
 
 #[tokio::test]
 async fn connected_lane_takes_over_from_one_that_cannot_reconnect() {
-    let (stage, proxy) = behind_a_proxy(2).await;
+    let (relay, proxy) = behind_a_proxy(2).await;
     // Use both lanes, so that both are connected.
     let gate = Gate::closed();
     let held = proxy.hold_when(At::commit(), gate.clone());
-    join(to_hub(&stage, "1"), async {
+    join(to_hub(&relay, "1"), async {
         held.wait(TIMEOUT).await;
-        stage.store("beside").await;
+        store_plain(&relay, "beside").await;
         gate.open();
     })
     .await;
-    stage
+    relay
         .db
         .execute(
-            &format!("alter database {} connection limit 0", stage.db.name()),
+            &format!("alter database {} connection limit 0", relay.db.name()),
             &[],
         )
         .await;
     let trip = proxy.cut_when(At::commit(), Cut::AfterResponse);
     assert_eq!(
-        (stage.store("1").await, stage.store("2").await, trip.fired()),
+        (
+            store_plain(&relay, "1").await,
+            store_plain(&relay, "2").await,
+            trip.fired()
+        ),
         (3, 4, 1)
     );
 }
@@ -271,24 +293,36 @@ async fn lane_prepares_its_statement_again_on_the_next_day() {
         .expect("a clock");
     let url = db.url_for("ingest");
     let proxy = Proxy::to_database(&url).await;
-    let stage = Stage::on(
+    let relay = ingest_on(
         db,
         &proxy.url(&url),
         &format!("dedupe_window: 36h{SOURCES}"),
     )
     .await;
-    assert_eq!((stage.store("a").await, stage.store("b").await), (1, 2));
-    stage
+    assert_eq!(
+        (
+            store_plain(&relay, "a").await,
+            store_plain(&relay, "b").await
+        ),
+        (1, 2)
+    );
+    relay
         .db
         .execute("update shift set amount = '1 day'", &[])
         .await;
     let open = Gate::closed();
     open.open();
     let bursts = proxy.hold_when(At::sql_with("find_duplicates(").always(), open);
-    assert_eq!((stage.store("c").await, stage.store("d").await), (3, 4));
+    assert_eq!(
+        (
+            store_plain(&relay, "c").await,
+            store_plain(&relay, "d").await
+        ),
+        (3, 4)
+    );
     assert_eq!(bursts.fired(), 1, "only for the first event of the day");
     for (id, number) in [("b", 2), ("d", 4)] {
-        let duplicate = stage.post("plain", &plain(id, b"{}"), b"{}").await;
-        assert_eq!((duplicate.status, sequence(&duplicate)), (200, number));
+        let duplicate = relay.post_signed("plain", &plain(id, b"{}"), b"{}").await;
+        assert_eq!((duplicate.status, duplicate.sequence()), (200, number));
     }
 }

@@ -1,7 +1,9 @@
 //! Limits for one body, for all bodies together, and for the number of headers.
 
-use crate::stage::{Stage, TIMEOUT, hub, post, sequence};
+use crate::support::{event_count, hub, ingest_with, post, wait_for_body_bytes};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{RawConnection, exchange, request};
+use hooks_testkit::relay::Program;
 use hooks_testkit::sign::borrowed;
 
 const SMALL: &str = "
@@ -32,8 +34,8 @@ fn chunked(source: &str, id: &str, body: &[u8], size: usize) -> Vec<u8> {
 
 #[tokio::test]
 async fn content_length_over_the_limit_gets_413_before_the_body_is_sent() {
-    let stage = Stage::with(SMALL).await;
-    let mut connection = RawConnection::connect(stage.address).await;
+    let relay = ingest_with(SMALL).await;
+    let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
     connection
         .send(b"DELETE /ingest/small HTTP/1.1\r\nHost: x\r\nContent-Length: 1025\r\n\r\n")
         .await
@@ -54,19 +56,23 @@ async fn content_length_over_the_limit_gets_413_before_the_body_is_sent() {
 
 #[tokio::test]
 async fn chunked_body_over_the_limit_gets_413() {
-    let stage = Stage::with(SMALL).await;
+    let relay = ingest_with(SMALL).await;
     let body = vec![b'x'; 1025];
     for size in [1025, 400, 1] {
-        let response = exchange(stage.address, &chunked("small", "over", &body, size)).await;
+        let response = exchange(
+            relay.address(Program::Ingest),
+            &chunked("small", "over", &body, size),
+        )
+        .await;
         assert_eq!(response.status, 413, "in chunks of {size}");
         let exact = exchange(
-            stage.address,
+            relay.address(Program::Ingest),
             &chunked("small", &format!("d-{size}"), &body[..1024], size),
         )
         .await;
         assert_eq!(exact.status, 200, "in chunks of {size}");
     }
-    let mut endless = RawConnection::connect(stage.address).await;
+    let mut endless = RawConnection::connect(relay.address(Program::Ingest)).await;
     endless
         .send(
             b"POST /ingest/small HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n401\r\n",
@@ -79,18 +85,18 @@ async fn chunked_body_over_the_limit_gets_413() {
         .await
         .expect("a response though the body goes on");
     assert_eq!(response.status, 413);
-    assert_eq!(stage.count("small").await, 3);
+    assert_eq!(event_count(&relay, "small").await, 3);
 }
 
 #[tokio::test]
 async fn preset_and_source_set_the_body_limit() {
-    let stage = Stage::with(SMALL).await;
+    let relay = ingest_with(SMALL).await;
     let body = vec![b'x'; (1 << 20) + 1];
     for (source, status) in [("usual", 413), ("hub", 200), ("large", 200)] {
-        let response = stage.post(source, &hub("d", &body), &body).await;
+        let response = relay.post_signed(source, &hub("d", &body), &body).await;
         assert_eq!(response.status, status, "{source}");
     }
-    let length = stage
+    let length = relay
         .db
         .query_one("select length(body) from events where source = 'hub'", &[])
         .await;
@@ -99,13 +105,15 @@ async fn preset_and_source_set_the_body_limit() {
 
 #[tokio::test]
 async fn unfinished_body_is_cut_for_a_newer_one_and_can_be_resent() {
-    let stage = Stage::with(SMALL).await;
+    let relay = ingest_with(SMALL).await;
     let body = vec![b'x'; 1_500_000];
     let whole = post("large", &hub("first", &body), &body);
-    let mut first = RawConnection::connect(stage.address).await;
+    let mut first = RawConnection::connect(relay.address(Program::Ingest)).await;
     first.send(&whole[..whole.len() - 1]).await.expect("send");
-    stage.wait_for_body_bytes(body.len() - 1).await;
-    let second = stage.post("large", &hub("second", &body), &body).await;
+    wait_for_body_bytes(&relay, body.len() - 1).await;
+    let second = relay
+        .post_signed("large", &hub("second", &body), &body)
+        .await;
     assert_eq!(second.status, 200, "{}", second.text());
     let cut = first.recv().await.expect("a response");
     assert_eq!(
@@ -120,37 +128,45 @@ async fn unfinished_body_is_cut_for_a_newer_one_and_can_be_resent() {
             .is_some_and(|wait| wait.parse::<u32>().is_ok())
     );
     assert!(first.closed_within(TIMEOUT).await);
-    assert_eq!(exchange(stage.address, &whole).await.status, 200);
-    assert_eq!(stage.count("large").await, 2);
-    stage.wait_for_body_bytes(0).await;
+    assert_eq!(
+        exchange(relay.address(Program::Ingest), &whole)
+            .await
+            .status,
+        200
+    );
+    assert_eq!(event_count(&relay, "large").await, 2);
+    wait_for_body_bytes(&relay, 0).await;
 }
 
 #[tokio::test]
 async fn body_over_the_memory_budget_releases_its_memory() {
-    let stage = Stage::with(SMALL).await;
+    let relay = ingest_with(SMALL).await;
     let body = vec![b'x'; 2_500_000];
     for _ in 0..3 {
         assert_eq!(
-            stage.post("large", &hub("big", &body), &body).await.status,
+            relay
+                .post_signed("large", &hub("big", &body), &body)
+                .await
+                .status,
             503
         );
     }
     let fits = vec![b'x'; 2_000_000];
-    let response = stage.post("large", &hub("fits", &fits), &fits).await;
-    assert_eq!((response.status, sequence(&response)), (200, 1));
+    let response = relay.post_signed("large", &hub("fits", &fits), &fits).await;
+    assert_eq!((response.status, response.sequence()), (200, 1));
 }
 
 #[tokio::test]
 async fn more_than_96_headers_get_431() {
-    let stage = Stage::with(SMALL).await;
+    let relay = ingest_with(SMALL).await;
     // Plus Host, Content-Length and the provider's three headers.
     for (count, status) in [(91, 200), (92, 431)] {
         let mut headers = hub(&format!("d-{count}"), b"1");
         headers.extend((0..count).map(|number| (format!("X-{number}"), "v".to_owned())));
-        let response = stage.post("hub", &headers, b"1").await;
+        let response = relay.post_signed("hub", &headers, b"1").await;
         assert_eq!(response.status, status, "{} headers", count + 5);
     }
-    let row = stage.db.query_one("select exact, array_length(string_to_array(convert_from(headers, 'UTF8'), E'\\n'), 1) from events", &[]).await;
+    let row = relay.db.query_one("select exact, array_length(string_to_array(convert_from(headers, 'UTF8'), E'\\n'), 1) from events", &[]).await;
     assert_eq!(
         (row.get::<_, bool>(0), row.get::<_, i32>(1)),
         (true, 97),

@@ -23,12 +23,12 @@ mod promotion;
 #[path = "../provider/mod.rs"]
 mod provider;
 mod publish;
-mod record;
 mod recovery;
+mod rejected_requests;
 mod responses;
 mod signals;
-mod stage;
 mod startup;
 mod statements;
-mod traffic;
+mod support;
+mod uncommon_requests;
 mod vectors;

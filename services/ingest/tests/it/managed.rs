@@ -1,6 +1,6 @@
 //! Managed sources. The tests write their rows as the inspector does, and wait for the reported revision.
 
-use crate::stage::{SECRET, SOURCES, Stage, TIMEOUT, hub, launch, post, sequence};
+use crate::support::{SECRET, SOURCES, event_count, hub, launch, post};
 use hooks_core::sealed::{Keyring, Location};
 use hooks_core::sources::{Binding, SecretField, fingerprint};
 use hooks_core::{ExposeSecret as _, Secret};
@@ -9,11 +9,11 @@ use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawResponse, exchange, get, request};
 use hooks_testkit::process::Signal;
 use hooks_testkit::proxy::Proxy;
-use hooks_testkit::{sign, until};
+use hooks_testkit::relay::{KEYS, Program, Relay};
+use hooks_testkit::{TIMEOUT, sign, until};
 use hooks_verify::{Settings, Verifier, presets};
 use serde_json::{Value, json};
 
-const KEYS: &str = "k1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 const OWN: &str = "secret-of-a-managed-source";
 const NEXT: &str = "the-next-managed-secret";
 
@@ -24,27 +24,20 @@ fn keys() -> Keyring {
 }
 
 /// Starts ingest without waiting for the database at `url`.
-async fn start_on(db: TestDb, url: &str) -> Stage {
-    let config = ConfigFile::write(SOURCES);
-    let service = launch(&config, url)
-        .env("HOOKS_SECRET_KEYS", KEYS)
+async fn start_on(db: TestDb, url: &str) -> Relay {
+    Relay::builder(SOURCES)
+        .database_via(db, |_| url.to_owned())
         .env("HOME", "/home/of-ingest")
-        .start();
-    let address = service.address().await;
-    Stage {
-        db,
-        config,
-        service,
-        address,
-    }
+        .spawn(&[Program::Ingest])
+        .await
 }
 
-async fn start() -> Stage {
+async fn start() -> Relay {
     let db = TestDb::create().await;
     let url = db.url_for("ingest");
-    let stage = start_on(db, &url).await;
-    stage.service.wait_ready(TIMEOUT).await;
-    stage
+    let relay = start_on(db, &url).await;
+    relay.ingest().wait_ready(TIMEOUT).await;
+    relay
 }
 
 async fn create(db: &TestDb, name: &str, verifier: Value, settings: Value) {
@@ -88,10 +81,10 @@ async fn applied(db: &TestDb) {
 }
 
 /// Sends a new event with a GitHub signature.
-async fn send(stage: &Stage, source: &str, secret: &str) -> RawResponse {
+async fn send(relay: &Relay, source: &str, secret: &str) -> RawResponse {
     let id = rand::random::<u64>().to_string();
-    stage
-        .post(
+    relay
+        .post_signed(
             source,
             &sign::github(secret, &id, "push", id.as_bytes()),
             id.as_bytes(),
@@ -113,9 +106,9 @@ async fn problem(db: &TestDb, name: &str) -> Option<String> {
 
 #[tokio::test]
 async fn source_is_created_gets_a_secret_rotates_it_and_is_deleted() {
-    let stage = start().await;
-    let db = &stage.db;
-    assert_eq!(send(&stage, "repo", OWN).await.status, 404);
+    let relay = start().await;
+    let db = &relay.db;
+    assert_eq!(send(&relay, "repo", OWN).await.status, 404);
     create(
         db,
         "repo",
@@ -131,9 +124,9 @@ async fn source_is_created_gets_a_secret_rotates_it_and_is_deleted() {
         1,
         "the head and the rules come before the revision"
     );
-    assert_retry_later(&send(&stage, "repo", OWN).await, "no secret");
-    assert_retry_later(&send(&stage, "repo", "").await, "no secret");
-    assert_eq!(stage.count("repo").await, 0);
+    assert_retry_later(&send(&relay, "repo", OWN).await, "no secret");
+    assert_retry_later(&send(&relay, "repo", "").await, "no secret");
+    assert_eq!(event_count(&relay, "repo").await, 0);
     wait_for(
         db,
         "select from source_rejections where source = 'repo' and last_reason = 'needs_secret'",
@@ -142,25 +135,25 @@ async fn source_is_created_gets_a_secret_rotates_it_and_is_deleted() {
 
     set_secret(db, "repo", OWN, 0.0).await;
     applied(db).await;
-    assert_eq!(send(&stage, "repo", OWN).await.status, 200);
+    assert_eq!(send(&relay, "repo", OWN).await.status, 200);
     set_secret(db, "repo", NEXT, 3600.0).await;
     applied(db).await;
-    assert_eq!(send(&stage, "repo", OWN).await.status, 200);
-    assert_eq!(send(&stage, "repo", NEXT).await.status, 200);
+    assert_eq!(send(&relay, "repo", OWN).await.status, 200);
+    assert_eq!(send(&relay, "repo", NEXT).await.status, 200);
     // The end of an overlap is no change in the database.
     set_secret(db, "repo", SECRET, 2.0).await;
     until(TIMEOUT, "the overlap to end", async || {
-        send(&stage, "repo", NEXT).await.status == 401
+        send(&relay, "repo", NEXT).await.status == 401
     })
     .await;
-    assert_eq!(send(&stage, "repo", SECRET).await.status, 200);
+    assert_eq!(send(&relay, "repo", SECRET).await.status, 200);
 
-    stage.service.signal(Signal::Hup);
-    stage
-        .service
+    relay.ingest().signal(Signal::Hup);
+    relay
+        .ingest()
         .wait_log("configuration read again", TIMEOUT)
         .await;
-    assert_eq!(send(&stage, "repo", SECRET).await.status, 200);
+    assert_eq!(send(&relay, "repo", SECRET).await.status, 200);
     assert_eq!(db.query(row, &[]).await.len(), 1, "SIGHUP keeps the rules");
 
     db.execute(
@@ -169,13 +162,13 @@ async fn source_is_created_gets_a_secret_rotates_it_and_is_deleted() {
     )
     .await;
     applied(db).await;
-    assert_eq!(send(&stage, "repo", SECRET).await.status, 404);
+    assert_eq!(send(&relay, "repo", SECRET).await.status, 404);
 }
 
 #[tokio::test]
 async fn copied_secret_changed_verifier_and_invalid_settings_disable_only_their_source() {
-    let stage = start().await;
-    let db = &stage.db;
+    let relay = start().await;
+    let db = &relay.db;
     for name in ["good", "copy", "edited", "broken"] {
         create_github(db, name, json!({"retention": "7d"})).await;
     }
@@ -196,8 +189,8 @@ async fn copied_secret_changed_verifier_and_invalid_settings_disable_only_their_
         ("broken", "retention"),
         ("unknown", "nonsense"),
     ] {
-        assert_retry_later(&send(&stage, name, OWN).await, "misconfigured");
-        assert_eq!(stage.count(name).await, 0);
+        assert_retry_later(&send(&relay, name, OWN).await, "misconfigured");
+        assert_eq!(event_count(&relay, name).await, 0);
         let problem = problem(db, name).await.expect("a reason");
         assert!(
             problem.contains(reason) && !problem.contains(OWN),
@@ -212,18 +205,18 @@ async fn copied_secret_changed_verifier_and_invalid_settings_disable_only_their_
     );
     assert_eq!(
         (
-            send(&stage, "good", OWN).await.status,
+            send(&relay, "good", OWN).await.status,
             problem(db, "good").await
         ),
         (200, None)
     );
-    assert_eq!(send(&stage, "hub", SECRET).await.status, 200);
+    assert_eq!(send(&relay, "hub", SECRET).await.status, 200);
 
     set_secret(db, "copy", NEXT, 0.0).await;
     applied(db).await;
     assert_eq!(
         (
-            send(&stage, "copy", NEXT).await.status,
+            send(&relay, "copy", NEXT).await.status,
             problem(db, "copy").await
         ),
         (200, None)
@@ -237,58 +230,58 @@ async fn unknown_names_get_503_until_the_first_load_and_an_outage_keeps_the_snap
     let proxy = Proxy::to_database(&db.url_for("ingest")).await;
     proxy.refuse().await;
     let url = proxy.url(&db.url_for("ingest"));
-    let stage = start_on(db, &url).await;
+    let relay = start_on(db, &url).await;
     for name in ["repo", "nobody"] {
-        assert_retry_later(&send(&stage, name, OWN).await, "not loaded");
+        assert_retry_later(&send(&relay, name, OWN).await, "not loaded");
     }
     assert_eq!(
-        send(&stage, "hub", "wrong").await.status,
+        send(&relay, "hub", "wrong").await.status,
         401,
         "sources of the file need no load"
     );
 
-    stage
-        .service
+    relay
+        .ingest()
         .wait_log("cannot read the managed sources", TIMEOUT)
         .await;
     proxy.pass().await;
-    stage.service.wait_ready(TIMEOUT).await;
-    assert_eq!(send(&stage, "repo", OWN).await.status, 200);
+    relay.ingest().wait_ready(TIMEOUT).await;
+    assert_eq!(send(&relay, "repo", OWN).await.status, 200);
 
     proxy.refuse().await;
     proxy.cut().await;
     let failures = || {
-        stage
-            .service
+        relay
+            .ingest()
             .logs()
             .matches("cannot read the managed sources")
             .count()
     };
     until(TIMEOUT, "a second failed poll", async || failures() >= 2).await;
-    stage.service.signal(Signal::Hup);
-    stage
-        .service
+    relay.ingest().signal(Signal::Hup);
+    relay
+        .ingest()
         .wait_log("configuration read again", TIMEOUT)
         .await;
-    assert_eq!(send(&stage, "repo", "wrong").await.status, 401);
-    assert_eq!(send(&stage, "nobody", OWN).await.status, 404);
+    assert_eq!(send(&relay, "repo", "wrong").await.status, 401);
+    assert_eq!(send(&relay, "nobody", OWN).await.status, 404);
     proxy.pass().await;
     until(TIMEOUT, "an event to be stored", async || {
-        send(&stage, "repo", OWN).await.status == 200
+        send(&relay, "repo", OWN).await.status == 200
     })
     .await;
 }
 
 #[tokio::test]
 async fn change_does_not_hide_the_problem_of_an_ingest_with_other_keys() {
-    let stage = start().await;
-    let db = &stage.db;
+    let relay = start().await;
+    let db = &relay.db;
     applied(db).await;
     let reported = r#"insert into sources (name, verifier, problem) values ('repo', '"github"', 'other keys')"#;
     db.execute(reported, &[]).await;
     applied(db).await;
     assert_eq!(problem(db, "repo").await.as_deref(), Some("other keys"));
-    stage.service.signal(Signal::Hup);
+    relay.ingest().signal(Signal::Hup);
     wait_for(
         db,
         "select from sources where name = 'repo' and problem is null",
@@ -298,25 +291,25 @@ async fn change_does_not_hide_the_problem_of_an_ingest_with_other_keys() {
 
 #[tokio::test]
 async fn secret_without_an_overlap_revokes_the_one_from_a_handshake() {
-    let stage = start().await;
-    create(&stage.db, "task", json!("asana"), json!({})).await;
-    applied(&stage.db).await;
+    let relay = start().await;
+    create(&relay.db, "task", json!("asana"), json!({})).await;
+    applied(&relay.db).await;
     let handshake = async || {
-        stage
-            .post("task", &vec![("X-Hook-Secret".into(), OWN.into())], b"")
+        relay
+            .post_signed("task", &vec![("X-Hook-Secret".into(), OWN.into())], b"")
             .await
             .status
     };
     let signed_with = async |secret: &str| {
         let signature = hex::encode(sign::hmac_sha256(secret.as_bytes(), b"{}"));
-        stage
-            .post("task", &vec![("X-Hook-Signature".into(), signature)], b"{}")
+        relay
+            .post_signed("task", &vec![("X-Hook-Signature".into(), signature)], b"{}")
             .await
             .status
     };
     assert_eq!(handshake().await, 204);
-    set_secret(&stage.db, "task", NEXT, 0.0).await;
-    applied(&stage.db).await;
+    set_secret(&relay.db, "task", NEXT, 0.0).await;
+    applied(&relay.db).await;
     until(TIMEOUT, "the captured secret to be rejected", async || {
         signed_with(OWN).await == 401
     })
@@ -326,18 +319,18 @@ async fn secret_without_an_overlap_revokes_the_one_from_a_handshake() {
 
 #[tokio::test]
 async fn variables_in_settings_are_not_expanded() {
-    let stage = start().await;
+    let relay = start().await;
     let ack = json!({"ack": {"status": 200, "content_type": "text/plain", "body": "${HOME}"}});
-    create_github(&stage.db, "repo", ack).await;
-    applied(&stage.db).await;
-    let response = send(&stage, "repo", OWN).await;
+    create_github(&relay.db, "repo", ack).await;
+    applied(&relay.db).await;
+    let response = send(&relay, "repo", OWN).await;
     assert_eq!((response.status, response.text()), (200, "${HOME}".into()));
 }
 
 #[tokio::test]
 async fn handshakes_work_without_a_secret() {
-    let stage = start().await;
-    let db = &stage.db;
+    let relay = start().await;
+    let db = &relay.db;
     create(db, "meta", json!("meta"), json!({})).await;
     let token = seal(db, "meta", SecretField::VerifyToken, "the-token").await;
     db.execute("select set_verify_token('meta', $1)", &[&token])
@@ -347,29 +340,37 @@ async fn handshakes_work_without_a_secret() {
 
     let target = "/ingest/meta?hub.mode=subscribe&hub.challenge=11582&hub.verify_token=";
     assert_eq!(
-        get(stage.address, &format!("{target}the-token"), &[])
-            .await
-            .text(),
+        get(
+            relay.address(Program::Ingest),
+            &format!("{target}the-token"),
+            &[]
+        )
+        .await
+        .text(),
         "11582"
     );
     assert_eq!(
-        get(stage.address, &format!("{target}guess"), &[])
-            .await
-            .status,
+        get(
+            relay.address(Program::Ingest),
+            &format!("{target}guess"),
+            &[]
+        )
+        .await
+        .status,
         401
     );
-    assert_retry_later(&send(&stage, "meta", OWN).await, "no secret");
+    assert_retry_later(&send(&relay, "meta", OWN).await, "no secret");
 
     let signed = vec![(
         "X-Hook-Signature".into(),
         hex::encode(sign::hmac_sha256(OWN.as_bytes(), b"{}")),
     )];
-    assert_eq!(stage.post("task", &signed, b"{}").await.status, 503);
-    let handshake = stage
-        .post("task", &vec![("X-Hook-Secret".into(), OWN.into())], b"")
+    assert_eq!(relay.post_signed("task", &signed, b"{}").await.status, 503);
+    let handshake = relay
+        .post_signed("task", &vec![("X-Hook-Secret".into(), OWN.into())], b"")
         .await;
     assert_eq!(handshake.header("x-hook-secret"), Some(OWN));
-    assert_eq!(stage.post("task", &signed, b"{}").await.status, 200);
+    assert_eq!(relay.post_signed("task", &signed, b"{}").await.status, 200);
 
     db.execute(
         r#"update sources set verifier = '"github"' where name = 'task'"#,
@@ -377,13 +378,13 @@ async fn handshakes_work_without_a_secret() {
     )
     .await;
     applied(db).await;
-    assert_retry_later(&send(&stage, "task", OWN).await, "no secret");
+    assert_retry_later(&send(&relay, "task", OWN).await, "no secret");
 }
 
 #[tokio::test]
 async fn explanations_do_not_mix_managed_secrets_with_others() {
-    let stage = start().await;
-    let db = &stage.db;
+    let relay = start().await;
+    let db = &relay.db;
     create_github(db, "first", json!({})).await;
     create(db, "second", json!("github"), json!({})).await;
     set_secret(db, "second", NEXT, 0.0).await;
@@ -394,7 +395,7 @@ async fn explanations_do_not_mix_managed_secrets_with_others() {
         ("hub", OWN, "first"),
     ];
     for (source, secret, owner) in cases {
-        assert_eq!(send(&stage, source, secret).await.status, 401);
+        assert_eq!(send(&relay, source, secret).await.status, 401);
         let (certain, reasons) = until(TIMEOUT, "the explanation", async || {
             let sql =
                 "select certain, array_to_string(reasons, ' ') from rejected_requests where source = $1";
@@ -418,8 +419,8 @@ async fn explanations_do_not_mix_managed_secrets_with_others() {
 
 #[tokio::test]
 async fn secrets_for_renewal_follow_a_rotation_and_end_with_the_source() {
-    let stage = start().await;
-    let db = &stage.db;
+    let relay = start().await;
+    let db = &relay.db;
     create(db, "billing", json!("stripe"), json!({})).await;
     set_secret(db, "billing", OWN, 0.0).await;
     applied(db).await;
@@ -458,8 +459,8 @@ async fn secrets_for_renewal_follow_a_rotation_and_end_with_the_source() {
 
 #[tokio::test]
 async fn events_are_published_and_credential_locations_are_recorded() {
-    let stage = start().await;
-    let db = &stage.db;
+    let relay = start().await;
+    let db = &relay.db;
     create(db, "app", json!("publish"), json!({})).await;
     create(
         db,
@@ -469,9 +470,7 @@ async fn events_are_published_and_credential_locations_are_recorded() {
     )
     .await;
     let token = "hk_publisher_of_the_tests_0000000000000000000";
-    let insert = "insert into tokens (id, name, kind, scopes, secret_hash)
-        values (gen_random_uuid(), 'test', 'publish', '{app}', sha256(convert_to($1, 'UTF8')))";
-    db.execute(insert, &[&token]).await;
+    db.add_token(token, "publish", &["app"]).await;
     applied(db).await;
     let bearer = format!("Bearer {token}");
     let event = request(
@@ -480,15 +479,23 @@ async fn events_are_published_and_credential_locations_are_recorded() {
         &[("Authorization", &bearer)],
         br#"{"type": "a", "data": 1}"#,
     );
-    assert_eq!(exchange(stage.address, &event).await.status, 200);
-    assert_ne!(
-        exchange(stage.address, &post("app", &hub("d", b"1"), b"1"))
+    assert_eq!(
+        exchange(relay.address(Program::Ingest), &event)
             .await
-            .status
+            .status,
+        200
+    );
+    assert_ne!(
+        exchange(
+            relay.address(Program::Ingest),
+            &post("app", &hub("d", b"1"), b"1")
+        )
+        .await
+        .status
             / 100,
         2
     );
-    assert_eq!(stage.count("app").await, 1);
+    assert_eq!(event_count(&relay, "app").await, 1);
     assert_eq!(
         db.query(
             "select from sources where credentials = '{header:X-Pass}'",
@@ -502,19 +509,19 @@ async fn events_are_published_and_credential_locations_are_recorded() {
 
 #[tokio::test]
 async fn change_compiles_only_its_source() {
-    let stage = start().await;
+    let relay = start().await;
     // Each compilation logs the source's warnings.
     let weak = json!({"type": "token", "from": "header:X-Pass"});
     for name in ["first", "second", "third"] {
-        create(&stage.db, name, weak.clone(), json!({})).await;
-        stage
-            .service
+        create(&relay.db, name, weak.clone(), json!({})).await;
+        relay
+            .ingest()
             .wait_log(&format!("sources.{name}:"), TIMEOUT)
             .await;
     }
     let count = |name: &str| {
-        stage
-            .service
+        relay
+            .ingest()
             .logs()
             .matches(&format!("sources.{name}:"))
             .count()
@@ -560,32 +567,32 @@ async fn held_webhooks_are_dropped_if_their_source_is_deleted_or_their_secret_wi
         create_github(&db, name, json!({})).await;
     }
     let proxy = Proxy::to_database(&url).await;
-    let stage = start_on(db, &proxy.url(&url)).await;
-    stage.service.wait_ready(TIMEOUT).await;
+    let relay = start_on(db, &proxy.url(&url)).await;
+    relay.ingest().wait_ready(TIMEOUT).await;
     proxy.refuse().await;
     proxy.cut().await;
     let responses =
-        futures_util::future::join_all(sources.map(|source| send(&stage, source, OWN))).await;
+        futures_util::future::join_all(sources.map(|source| send(&relay, source, OWN))).await;
     responses
         .iter()
         .for_each(|response| assert_retry_later(response, "not known to be stored"));
-    stage
+    relay
         .db
         .execute(
             "update sources set deleted_at = now() where name = 'deleted'",
             &[],
         )
         .await;
-    set_secret(&stage.db, "withdrawn", NEXT, 0.0).await;
-    set_secret(&stage.db, "rotated", NEXT, 3600.0).await;
+    set_secret(&relay.db, "withdrawn", NEXT, 0.0).await;
+    set_secret(&relay.db, "rotated", NEXT, 3600.0).await;
     proxy.pass().await;
-    let report = crate::holding::report(&stage.db).await;
+    let report = crate::holding::report(&relay.db).await;
     assert_eq!(
         (&report["data"]["stored"], &report["data"]["dropped"]),
         (&json!(1), &json!(2))
     );
     assert_eq!(
-        futures_util::future::join_all(sources.map(|source| stage.count(source))).await,
+        futures_util::future::join_all(sources.map(|source| event_count(&relay, source))).await,
         [0, 0, 1]
     );
 }
@@ -593,11 +600,11 @@ async fn held_webhooks_are_dropped_if_their_source_is_deleted_or_their_secret_wi
 /// The inspector has the encryption key, so it can store any key for a source's settings.
 #[tokio::test]
 async fn swapped_key_stops_recovery_but_not_webhooks() {
-    let stage = start().await;
+    let relay = start().await;
     let recover = json!({"with": "github", "organization": "a", "hook": 1, "token": fingerprint(&"own".into())});
     let binding = Binding::new("repo", r#""github""#).with_recover(Some(&recover));
     create(
-        &stage.db,
+        &relay.db,
         "repo",
         json!("github"),
         json!({"recover": recover}),
@@ -615,15 +622,15 @@ async fn swapped_key_stops_recovery_but_not_webhooks() {
             OWN,
         ),
     ] {
-        stage
+        relay
             .db
             .execute(sql, &[&binding.seal(&keys(), field, &value.into())])
             .await;
     }
     wait_for(
-        &stage.db,
+        &relay.db,
         "select from recoveries where problem like '%set `recover` again'",
     )
     .await;
-    assert_eq!(sequence(&send(&stage, "repo", OWN).await), 1);
+    assert_eq!(send(&relay, "repo", OWN).await.sequence(), 1);
 }

@@ -1,11 +1,14 @@
 //! Requests without a valid signature cannot take more memory than the budget. Each test measures the peak of the process.
 
-use crate::stage::{SECRET, Stage, TIMEOUT, hub, post};
+use crate::support::{
+    SECRET, hub, ingest_with, post, start_ingest, wait_for_body_bytes, wait_for_metric,
+};
 use crate::vectors::{Sample, vectors};
 use futures_util::future::join_all;
 use hooks_core::config::DEFAULT_BODY_LIMIT;
 use hooks_testkit::http::{RawConnection, exchange, request};
-use hooks_testkit::until;
+use hooks_testkit::relay::{Program, Relay};
+use hooks_testkit::{TIMEOUT, until};
 use hooks_verify::{Verifier, presets};
 use serde_json::{Map, Value, json};
 
@@ -60,18 +63,17 @@ fn body((_, start, repeated, end): &Shape, length: usize) -> Vec<u8> {
 }
 
 fn scaled(size: usize) -> usize {
-    let percent = std::env::var("HOOKS_TEST_HOSTILE_PERCENT")
-        .map_or(10, |text| text.parse().expect("a number"));
+    let percent = hooks_testkit::size("HOOKS_TEST_HOSTILE_PERCENT", 10);
     size * percent / 100
 }
 
 /// Fails if the process has ever used `allowed` bytes more than `before_kib`.
-fn assert_grew_less(stage: &Stage, before_kib: u64, allowed: usize, what: &str) {
-    let grown = (stage.service.peak_kib().saturating_sub(before_kib) << 10) as usize;
+fn assert_grew_less(relay: &Relay, before_kib: u64, allowed: usize, what: &str) {
+    let grown = (relay.ingest().peak_kib().saturating_sub(before_kib) << 10) as usize;
     println!(
         "{what}: from {} MiB to {} MiB",
         before_kib >> 10,
-        stage.service.peak_kib() >> 10
+        relay.ingest().peak_kib() >> 10
     );
     assert!(
         grown < allowed,
@@ -103,8 +105,8 @@ async fn hostile_bodies_of_every_shape_stay_within_the_budget_for_every_preset()
         .iter()
         .map(|it| (it.source.clone(), it.config()))
         .collect();
-    let stage = Stage::with(&json!({"sources": sources}).to_string()).await;
-    let before = stage.service.rss_kib();
+    let relay = ingest_with(&json!({"sources": sources}).to_string()).await;
+    let before = relay.ingest().rss_kib();
     for sample in &samples {
         let verifier = Verifier::compile(&sample.record.settings())
             .expect("it compiles")
@@ -126,7 +128,7 @@ async fn hostile_bodies_of_every_shape_stay_within_the_budget_for_every_preset()
                 .collect();
             let path = format!("/ingest/{}", sample.source);
             let response = exchange(
-                stage.address,
+                relay.address(Program::Ingest),
                 &request("POST", &path, &headers, &body(&shape, length)),
             )
             .await;
@@ -138,7 +140,7 @@ async fn hostile_bodies_of_every_shape_stay_within_the_budget_for_every_preset()
         }
         // One request at a time has its body in the budget.
         assert_grew_less(
-            &stage,
+            &relay,
             before,
             scaled(50 * MIB) + BESIDE_THE_BUDGET,
             verifier.preset().unwrap_or_default(),
@@ -154,13 +156,13 @@ async fn explaining_a_hostile_request_takes_little_memory() {
     let sources: Map<String, Value> = (0..=shapes.len())
         .map(|at| (format!("s{at}"), source.clone()))
         .collect();
-    let stage = Stage::with(&json!({"sources": sources}).to_string()).await;
-    let before = stage.service.rss_kib();
+    let relay = ingest_with(&json!({"sources": sources}).to_string()).await;
+    let before = relay.ingest().rss_kib();
     let wrong = hub("d", b"another body");
     for (at, shape) in shapes.iter().enumerate() {
         assert_eq!(
-            stage
-                .post(
+            relay
+                .post_signed(
                     &format!("s{at}"),
                     &wrong,
                     &body(shape, if at == 0 { 998_241 } else { scaled(998_241) })
@@ -175,14 +177,14 @@ async fn explaining_a_hostile_request_takes_little_memory() {
         .map(|name| (name.into(), "/a".repeat(15_000)));
     let last = format!("s{}", shapes.len());
     assert_eq!(
-        stage
-            .post(&last, &[wrong, urls.into()].concat(), &[b'x'; 100_000])
+        relay
+            .post_signed(&last, &[wrong, urls.into()].concat(), &[b'x'; 100_000])
             .await
             .status,
         401
     );
     until(TIMEOUT, "all requests to be explained", async || {
-        let explained: i64 = stage
+        let explained: i64 = relay
             .db
             .query_one("select count(*) from rejected_requests", &[])
             .await
@@ -194,7 +196,7 @@ async fn explaining_a_hostile_request_takes_little_memory() {
         }
     })
     .await;
-    assert_grew_less(&stage, before, BESIDE_THE_BUDGET, "explaining");
+    assert_grew_less(&relay, before, BESIDE_THE_BUDGET, "explaining");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -207,37 +209,38 @@ async fn unsigned_uploads_take_no_more_memory_than_the_budget() {
     let yaml = format!(
         "ingest: {{byte_budget: {budget}}}\nsources: {{hub: {{verifier: github, secret: {SECRET}}}}}"
     );
-    let stage = Stage::with(&yaml).await;
-    let before = stage.service.rss_kib();
+    let relay = ingest_with(&yaml).await;
+    let before = relay.ingest().rss_kib();
     let upload = post("hub", &Vec::new(), &vec![b'x'; length]);
     let stalled = join_all((0..40).map(async |_| {
-        let mut connection = RawConnection::connect(stage.address).await;
+        let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
         // The service cuts most of them.
         let _ = connection.send(&upload[..upload.len() - 1]).await;
         connection
     }));
     let _stalled = stalled.await;
-    assert_eq!(stage.post("hub", &hub("d", b"1"), b"1").await.status, 200);
+    assert_eq!(
+        relay.post_signed("hub", &hub("d", b"1"), b"1").await.status,
+        200
+    );
     // A connection that uploads has half a megabyte of buffers.
-    assert_grew_less(&stage, before, budget + 40 * MIB, "uploads");
+    assert_grew_less(&relay, before, budget + 40 * MIB, "uploads");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn many_genuine_uploads_do_not_displace_each_other() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let body = vec![b'x'; 140_000];
     let mut uploads = Vec::new();
     for number in 0..400 {
         let upload = post("hub", &hub(&format!("d-{number}"), &body), &body);
-        let mut connection = RawConnection::connect(stage.address).await;
+        let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
         connection
             .send(&upload[..upload.len() - 1])
             .await
             .expect("send");
         uploads.push(connection);
     }
-    stage.wait_for_body_bytes(400 * (body.len() - 1)).await;
-    stage
-        .wait_for_metric("hooks_http_connections_dropped_total", 0.0)
-        .await;
+    wait_for_body_bytes(&relay, 400 * (body.len() - 1)).await;
+    wait_for_metric(&relay, "hooks_http_connections_dropped_total", 0.0).await;
 }

@@ -1,6 +1,6 @@
 //! If the database hangs, is down or is read-only, ingest responds with 503 in time and recovers without a restart.
 
-use crate::stage::{SOURCES, Stage, TIMEOUT, hub, plain, post, sequence};
+use crate::support::{SOURCES, event_count, hub, ingest_on, plain, post, store_plain};
 use hooks_core::db::{ConnectionOptions, Target, connect};
 use hooks_core::service::{Addresses, Running as _};
 use hooks_ingest::dependencies::Dependencies;
@@ -10,7 +10,8 @@ use hooks_testkit::gate::Gate;
 use hooks_testkit::http::{RawResponse, exchange, get};
 use hooks_testkit::pg::{Cluster, Options, StopMode};
 use hooks_testkit::proxy::{At, Direction, Proxy};
-use hooks_testkit::until;
+use hooks_testkit::relay::{Program, Relay};
+use hooks_testkit::{TIMEOUT, until};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
@@ -18,8 +19,8 @@ const DEADLINE: Duration = Duration::from_secs(2);
 /// Tolerance for a busy machine.
 const SLACK: Duration = Duration::from_millis(4500);
 
-async fn stage_on(db: TestDb, url: &str) -> Stage {
-    Stage::on(
+async fn impatient_ingest_on(db: TestDb, url: &str) -> Relay {
+    ingest_on(
         db,
         url,
         &format!(
@@ -30,22 +31,26 @@ async fn stage_on(db: TestDb, url: &str) -> Stage {
     .await
 }
 
-async fn behind_a_proxy() -> (Stage, Proxy) {
+async fn behind_a_proxy() -> (Relay, Proxy) {
     let db = TestDb::create().await;
     let url = db.url_for("ingest");
     let proxy = Proxy::to_database(&url).await;
     let through = proxy.url(&url);
-    (stage_on(db, &through).await, proxy)
+    (impatient_ingest_on(db, &through).await, proxy)
 }
 
-async fn send(stage: &Stage, id: &str) -> RawResponse {
-    exchange(stage.address, &post("plain", &plain(id, b"{}"), b"{}")).await
+async fn send(relay: &Relay, id: &str) -> RawResponse {
+    exchange(
+        relay.address(Program::Ingest),
+        &post("plain", &plain(id, b"{}"), b"{}"),
+    )
+    .await
 }
 
 /// Sends an event and expects a 503 soon after the deadline.
-async fn assert_unavailable(stage: &Stage, id: &str) {
+async fn assert_unavailable(relay: &Relay, id: &str) {
     let start = Instant::now();
-    let response = send(stage, id).await;
+    let response = send(relay, id).await;
     assert_eq!(
         (response.status, response.text()),
         (503, "not known to be stored, send it again\n".into())
@@ -59,11 +64,11 @@ async fn assert_unavailable(stage: &Stage, id: &str) {
 }
 
 /// Resends an event until it is accepted, as its provider would. Returns its sequence number.
-async fn resend(stage: &Stage, id: &str) -> i64 {
+async fn resend(relay: &Relay, id: &str) -> i64 {
     until(TIMEOUT, "the event to be accepted", async || {
-        let response = send(stage, id).await;
+        let response = send(relay, id).await;
         if response.status < 300 {
-            Ok(sequence(&response))
+            Ok(response.sequence())
         } else {
             Err(response.status)
         }
@@ -88,10 +93,12 @@ async fn wait_for_readyz(admin: SocketAddr, status: u16, expected: &str) {
 }
 
 /// Ingest stays ready, but says what is wrong.
-async fn wait_for_outage(stage: &Stage, expected: &str) {
-    wait_for_readyz(stage.service.admin().await, 200, expected).await;
+async fn wait_for_outage(relay: &Relay, expected: &str) {
+    wait_for_readyz(relay.ingest().admin().await, 200, expected).await;
     assert_eq!(
-        get(stage.address, "/healthz", &[]).await.status,
+        get(relay.address(Program::Ingest), "/healthz", &[])
+            .await
+            .status,
         200,
         "the process is still healthy"
     );
@@ -102,34 +109,34 @@ async fn frozen_database_causes_503_and_no_duplicates_after_recovery() {
     let cluster = Cluster::start(Options::default()).await;
     let db = TestDb::on(&cluster).await;
     let url = db.url_for("ingest");
-    let stage = stage_on(db, &url).await;
-    assert_eq!(stage.store("before").await, 1);
+    let relay = impatient_ingest_on(db, &url).await;
+    assert_eq!(store_plain(&relay, "before").await, 1);
     cluster.freeze();
-    assert_unavailable(&stage, "during").await;
-    assert_unavailable(&stage, "during, later").await;
-    wait_for_outage(&stage, "database: ").await;
+    assert_unavailable(&relay, "during").await;
+    assert_unavailable(&relay, "during, later").await;
+    wait_for_outage(&relay, "database: ").await;
     cluster.thaw();
-    resend(&stage, "during").await;
-    resend(&stage, "during, later").await;
-    stage.service.wait_ready(TIMEOUT).await;
-    assert_eq!(stage.count("plain").await, 3);
+    resend(&relay, "during").await;
+    resend(&relay, "during, later").await;
+    relay.ingest().wait_ready(TIMEOUT).await;
+    assert_eq!(event_count(&relay, "plain").await, 3);
 }
 
 #[tokio::test]
 async fn blackholed_connection_causes_503_and_is_replaced() {
-    let (stage, proxy) = behind_a_proxy().await;
-    stage.store("before").await;
+    let (relay, proxy) = behind_a_proxy().await;
+    store_plain(&relay, "before").await;
     proxy.blackhole().await;
-    assert_unavailable(&stage, "during").await;
-    assert_unavailable(&stage, "during, later").await;
-    wait_for_outage(&stage, "database: ").await;
+    assert_unavailable(&relay, "during").await;
+    assert_unavailable(&relay, "during, later").await;
+    wait_for_outage(&relay, "database: ").await;
     // The old connections stay dead, as after a failover to another server.
     proxy.cut().await;
     proxy.pass().await;
-    resend(&stage, "during").await;
-    resend(&stage, "during, later").await;
-    stage.service.wait_ready(TIMEOUT).await;
-    assert_eq!(stage.count("plain").await, 3);
+    resend(&relay, "during").await;
+    resend(&relay, "during, later").await;
+    relay.ingest().wait_ready(TIMEOUT).await;
+    assert_eq!(event_count(&relay, "plain").await, 3);
 }
 
 /// The connection hangs at each statement that a lane sends.
@@ -143,14 +150,14 @@ async fn lane_recovers_from_a_hang_in_any_statement() {
         ("as timeline_changed", false),
         ("raise_heads()", false),
     ] {
-        let (stage, proxy) = behind_a_proxy().await;
+        let (relay, proxy) = behind_a_proxy().await;
         // Makes append return no rows, so that the lane looks for the cause and repairs it.
-        stage
+        relay
             .db
             .execute("update log_state set timeline = 'another'", &[])
             .await;
         let trip = proxy.hold_when(At::sql_with(statement), Gate::closed());
-        let response = send(&stage, "d").await;
+        let response = send(&relay, "d").await;
         assert!(
             matches!(response.status, 202 | 503),
             "{statement}: {}",
@@ -161,8 +168,8 @@ async fn lane_recovers_from_a_hang_in_any_statement() {
             // The server holds the locks until it notices the dead connection. Cut it to speed that up.
             proxy.cut().await;
         }
-        resend(&stage, "d").await;
-        assert_eq!(stage.count("plain").await, 1, "{statement}");
+        resend(&relay, "d").await;
+        assert_eq!(event_count(&relay, "plain").await, 1, "{statement}");
     }
 }
 
@@ -171,13 +178,13 @@ async fn stopped_database_causes_503_until_it_is_back() {
     let cluster = Cluster::start(Options::default()).await;
     let db = TestDb::on(&cluster).await;
     let url = db.url_for("ingest");
-    let stage = stage_on(db, &url).await;
+    let relay = impatient_ingest_on(db, &url).await;
     cluster.stop(StopMode::Fast).await;
-    assert_unavailable(&stage, "during").await;
-    wait_for_outage(&stage, "database: ").await;
+    assert_unavailable(&relay, "during").await;
+    wait_for_outage(&relay, "database: ").await;
     cluster.start_again().await;
-    assert_eq!(resend(&stage, "during").await, 1);
-    stage.service.wait_ready(TIMEOUT).await;
+    assert_eq!(resend(&relay, "during").await, 1);
+    relay.ingest().wait_ready(TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -187,8 +194,8 @@ async fn read_only_database_causes_503_without_a_connection_storm() {
     let url = db.url_for("ingest");
     let proxy = Proxy::to_database(&url).await;
     let through = proxy.url(&url);
-    let stage = stage_on(db, &through).await;
-    stage.store("before").await;
+    let relay = impatient_ingest_on(db, &through).await;
+    store_plain(&relay, "before").await;
     let admin = cluster.superuser_client("postgres").await;
     let set = async |value: &str| {
         let alter = format!("alter system set default_transaction_read_only = {value}");
@@ -199,10 +206,10 @@ async fn read_only_database_causes_503_without_a_connection_storm() {
             .expect("reload");
     };
     set("on").await;
-    wait_for_outage(&stage, "read-only").await;
+    wait_for_outage(&relay, "read-only").await;
     let connections = proxy.accepted();
-    assert_unavailable(&stage, "during").await;
-    assert_unavailable(&stage, "during, later").await;
+    assert_unavailable(&relay, "during").await;
+    assert_unavailable(&relay, "during, later").await;
     let opened = proxy.accepted() - connections;
     assert!(opened < 60, "{opened} connections in {:?}", DEADLINE * 2);
     admin
@@ -210,20 +217,24 @@ async fn read_only_database_causes_503_without_a_connection_storm() {
         .await
         .expect("set");
     set("off").await;
-    resend(&stage, "during, later").await;
-    stage.service.wait_ready(TIMEOUT).await;
-    assert_eq!(stage.count("plain").await, 3, "the held event came first");
+    resend(&relay, "during, later").await;
+    relay.ingest().wait_ready(TIMEOUT).await;
+    assert_eq!(
+        event_count(&relay, "plain").await,
+        3,
+        "the held event came first"
+    );
 }
 
 /// Opening a connection takes far longer than the oldest waiting request has left.
 #[tokio::test]
 async fn ingest_recovers_under_steady_traffic_although_connecting_is_slow() {
-    let (stage, proxy) = behind_a_proxy().await;
+    let (relay, proxy) = behind_a_proxy().await;
     proxy.refuse().await;
     proxy.cut().await;
     proxy.delay_by(Duration::from_millis(40));
     let (responses, mut statuses) = tokio::sync::mpsc::unbounded_channel();
-    let (address, mut sent) = (stage.address, 0);
+    let (address, mut sent) = (relay.address(Program::Ingest), 0);
     let sending = async {
         loop {
             let (request, responses) = (
@@ -253,7 +264,7 @@ async fn ingest_recovers_under_steady_traffic_although_connecting_is_slow() {
         "{opened} connections, more than max_connections"
     );
     until(TIMEOUT, "every webhook to be stored", async || {
-        stage.count("hub").await == sent
+        event_count(&relay, "hub").await == sent
     })
     .await;
 }
@@ -291,9 +302,9 @@ async fn ingest_is_ready_for_the_first_part_of_an_outage_and_again_after_it() {
 
 #[tokio::test]
 async fn rejected_login_and_wrong_schema_end_readiness_at_once() {
-    let (stage, proxy) = behind_a_proxy().await;
-    let (admin, name) = (stage.service.admin().await, stage.db.name());
-    stage
+    let (relay, proxy) = behind_a_proxy().await;
+    let (admin, name) = (relay.ingest().admin().await, relay.db.name());
+    relay
         .db
         .execute(
             &format!("revoke connect on database {name} from public, hooks_ingest"),
@@ -302,7 +313,7 @@ async fn rejected_login_and_wrong_schema_end_readiness_at_once() {
         .await;
     proxy.cut().await;
     wait_for_readyz(admin, 503, "store: the database rejects the login").await;
-    stage
+    relay
         .db
         .execute(
             &format!("grant connect on database {name} to hooks_ingest"),
@@ -310,7 +321,7 @@ async fn rejected_login_and_wrong_schema_end_readiness_at_once() {
         )
         .await;
     wait_for_readyz(admin, 200, "ready\n").await;
-    stage
+    relay
         .db
         .execute(
             "insert into schema_versions (version, oldest_build) values (1000, 1000)",
@@ -326,24 +337,24 @@ async fn commit_without_its_standby_is_neither_acknowledged_nor_sent_again_and_a
     let cluster = Cluster::start(Options::default()).await;
     let db = TestDb::on(&cluster).await;
     let url = db.url_for("ingest");
-    let stage = Stage::on(db, &url, SOURCES).await;
+    let relay = ingest_on(db, &url, SOURCES).await;
     let set = async |value: &str| {
-        stage
+        relay
             .db
             .execute(
                 &format!("alter system set synchronous_standby_names = '{value}'"),
                 &[],
             )
             .await;
-        stage.db.execute("select pg_reload_conf()", &[]).await;
+        relay.db.execute("select pg_reload_conf()", &[]).await;
     };
-    stage.store("before").await;
+    store_plain(&relay, "before").await;
     set("*").await;
     // The heartbeat waits, then a trial does. So the setting is in effect.
-    wait_for_outage(&stage, "store: commits wait for a synchronous standby").await;
+    wait_for_outage(&relay, "store: commits wait for a synchronous standby").await;
     let waiting = "from pg_stat_activity where application_name = 'hooks-ingest lane' and wait_event = 'SyncRep'";
     let lanes = async || -> Vec<i32> {
-        stage
+        relay
             .db
             .query(&format!("select pid {waiting} order by pid"), &[])
             .await
@@ -354,7 +365,7 @@ async fn commit_without_its_standby_is_neither_acknowledged_nor_sent_again_and_a
     let cancel = async {
         let both = async || Some(lanes().await).filter(|lanes| lanes.len() == 2);
         let before = until(TIMEOUT, "the event's commit to wait", both).await;
-        stage
+        relay
             .db
             .execute(&format!("select pg_cancel_backend(pid) {waiting}"), &[])
             .await;
@@ -364,7 +375,7 @@ async fn commit_without_its_standby_is_neither_acknowledged_nor_sent_again_and_a
         };
         until(TIMEOUT, "the commit to wait again", again).await
     };
-    let (response, repeated) = tokio::join!(send(&stage, "during"), cancel);
+    let (response, repeated) = tokio::join!(send(&relay, "during"), cancel);
     assert_eq!(response.status, 503);
     let now = lanes().await;
     assert!(
@@ -372,7 +383,7 @@ async fn commit_without_its_standby_is_neither_acknowledged_nor_sent_again_and_a
         "{repeated:?}, then {now:?}"
     );
     set("").await;
-    assert_eq!(resend(&stage, "during").await, 2);
+    assert_eq!(resend(&relay, "during").await, 2);
 }
 
 #[tokio::test]
@@ -410,15 +421,18 @@ async fn frozen_server_ends_a_short_statement_and_a_long_one_has_no_limit() {
 /// Sending it takes longer than a response may, and longer than a transaction may be idle.
 #[tokio::test]
 async fn large_body_passes_a_slow_network() {
-    let (stage, proxy) = behind_a_proxy().await;
+    let (relay, proxy) = behind_a_proxy().await;
     proxy.throttle(Direction::ToServer);
     let body = vec![b'x'; 24 << 20];
     assert_eq!(
-        stage.post("hub", &hub("large", &body), &body).await.status,
+        relay
+            .post_signed("hub", &hub("large", &body), &body)
+            .await
+            .status,
         503
     );
     until(TIMEOUT, "the held event", async || {
-        stage.count("hub").await == 1
+        event_count(&relay, "hub").await == 1
     })
     .await;
 }
@@ -435,19 +449,19 @@ async fn large_body_passes_a_slow_server() {
         .await
         .expect("a trigger");
     let url = db.url_for("ingest");
-    let (stage, body) = (stage_on(db, &url).await, vec![b'x'; 8 << 20]);
+    let (relay, body) = (impatient_ingest_on(db, &url).await, vec![b'x'; 8 << 20]);
     // The first event of a day has another statement than the second.
     for count in 1..=2 {
         let body = [&body[..], count.to_string().as_bytes()].concat();
         assert_eq!(
-            stage
-                .post("hub", &hub(&format!("large-{count}"), &body), &body)
+            relay
+                .post_signed("hub", &hub(&format!("large-{count}"), &body), &body)
                 .await
                 .status,
             503
         );
         until(TIMEOUT, "the held event", async || {
-            stage.count("hub").await == count
+            event_count(&relay, "hub").await == count
         })
         .await;
     }

@@ -1,11 +1,12 @@
 //! Publishing in a transaction of the application: `migrations/outbox.sql`, and the mover in ingest.
 
-use crate::stage::{Stage, TIMEOUT};
+use crate::support::{age_events, create_past_days, event_count, ingest_on, ingest_with};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::ROLE_PASSWORD;
-use hooks_testkit::port;
 use hooks_testkit::process::{Signal, run};
+use hooks_testkit::relay::Relay;
 use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, port};
 use tokio_postgres::Client;
 
 const SOURCES: &str = "
@@ -16,8 +17,8 @@ sources:
 ";
 
 /// An application's database with an installed outbox.
-pub async fn application(relay: &TestDb) -> TestDb {
-    let db = TestDb::empty_on(relay.cluster()).await;
+pub async fn application(relay_db: &TestDb) -> TestDb {
+    let db = TestDb::empty_on(relay_db.cluster()).await;
     db.execute(
         "alter default privileges revoke execute on functions from public",
         &[],
@@ -70,17 +71,17 @@ pub fn yaml(app: &TestDb) -> String {
 }
 
 /// Ingest, which moves the events of an application.
-pub async fn start() -> (Stage, TestDb) {
+pub async fn start() -> (Relay, TestDb) {
     start_with(yaml).await
 }
 
-async fn start_with(yaml: impl Fn(&TestDb) -> String) -> (Stage, TestDb) {
-    let relay = TestDb::create().await;
-    let app = application(&relay).await;
-    let url = relay.url_for("ingest");
-    let stage = Stage::on(relay, &url, &yaml(&app)).await;
+async fn start_with(yaml: impl Fn(&TestDb) -> String) -> (Relay, TestDb) {
+    let relay_db = TestDb::create().await;
+    let app = application(&relay_db).await;
+    let url = relay_db.url_for("ingest");
+    let relay = ingest_on(relay_db, &url, &yaml(&app)).await;
     may_publish(&app, 1).await;
-    (stage, app)
+    (relay, app)
 }
 
 /// Waits until ingest has written the rights.
@@ -103,9 +104,9 @@ pub async fn publish(client: &Client, data: &str) -> String {
         .get(0)
 }
 
-pub async fn wait_stored(stage: &Stage, count: i64) {
+pub async fn wait_stored(relay: &Relay, count: i64) {
     until(TIMEOUT, &format!("{count} events"), async || {
-        let now = stage.count("shop").await;
+        let now = event_count(&relay, "shop").await;
         if now == count { Ok(()) } else { Err(now) }
     })
     .await;
@@ -122,9 +123,9 @@ pub async fn wait_empty(app: &TestDb) {
     .await;
 }
 
-pub async fn wait_reported(stage: &Stage, problem: &str) {
+pub async fn wait_reported(relay: &Relay, problem: &str) {
     until(TIMEOUT, problem, async || {
-        let all: String = stage
+        let all: String = relay
             .db
             .query_one("select concat(array_agg(problem)) from outboxes", &[])
             .await
@@ -148,10 +149,10 @@ pub async fn publish_changed(app: &TestDb, change: &str) {
 }
 
 /// The bodies of the stored events in their order.
-pub async fn bodies(stage: &Stage) -> Vec<String> {
+pub async fn bodies(relay: &Relay) -> Vec<String> {
     let sql =
         "select convert_from(body, 'UTF8') from events where source = 'shop' order by sequence";
-    stage
+    relay
         .db
         .query(sql, &[])
         .await
@@ -162,7 +163,7 @@ pub async fn bodies(stage: &Stage) -> Vec<String> {
 
 #[tokio::test]
 async fn committed_event_is_moved_and_one_of_a_rolled_back_transaction_is_not() {
-    let (stage, app) = start().await;
+    let (relay, app) = start().await;
     let client = app.client().await;
     client.batch_execute("begin").await.expect("begin");
     publish(&client, "0").await;
@@ -171,10 +172,10 @@ async fn committed_event_is_moved_and_one_of_a_rolled_back_transaction_is_not() 
         "select hooks.publish('shop', 'order.placed', '\\x00ff'::bytea, 'image/png', key => 'k-1',
         headers => '{\"X-Region\": \"eu\"}')";
     let id: String = client.query_one(sql, &[]).await.expect("published").get(0);
-    wait_stored(&stage, 1).await;
+    wait_stored(&relay, 1).await;
     let sql = "select event_id, event_type, provider_id, convert_from(headers, 'UTF8'), body,
         body_sha256 = sha256(body) from events where source = 'shop'";
-    let row = stage.db.query_one(sql, &[]).await;
+    let row = relay.db.query_one(sql, &[]).await;
     assert_eq!(
         (
             row.get::<_, &str>(0),
@@ -196,7 +197,7 @@ async fn committed_event_is_moved_and_one_of_a_rolled_back_transaction_is_not() 
         client.query_one(&sql, &[]).await.expect("published");
     }
     wait_empty(&app).await;
-    assert_eq!(stage.count("shop").await, 3);
+    assert_eq!(event_count(&relay, "shop").await, 3);
     let turn = "select last_value from hooks.outbox_turn";
     assert_eq!(
         app.query_one(turn, &[]).await.get::<_, i64>(0),
@@ -297,20 +298,20 @@ async fn event_that_cannot_be_published_is_rejected_in_the_transaction() {
 
 #[tokio::test]
 async fn event_of_a_late_commit_is_not_missed() {
-    let (stage, app) = start().await;
+    let (relay, app) = start().await;
     let (slow, quick) = (app.client().await, app.client().await);
     slow.batch_execute("begin").await.expect("begin");
     publish(&slow, "1").await;
     publish(&quick, "2").await;
-    wait_stored(&stage, 1).await;
+    wait_stored(&relay, 1).await;
     slow.batch_execute("commit").await.expect("commit");
-    wait_stored(&stage, 2).await;
-    assert_eq!(bodies(&stage).await, ["2", "1"]);
+    wait_stored(&relay, 2).await;
+    assert_eq!(bodies(&relay).await, ["2", "1"]);
 }
 
 #[tokio::test]
 async fn outbox_can_be_installed_again_even_after_it_was_dropped() {
-    let (stage, app) = start().await;
+    let (relay, app) = start().await;
     let client = app.client().await;
     client.batch_execute("begin").await.expect("begin");
     publish(&client, "1").await;
@@ -324,18 +325,18 @@ async fn outbox_can_be_installed_again_even_after_it_was_dropped() {
         .batch_execute("drop schema hooks cascade")
         .await
         .expect("dropped");
-    wait_reported(&stage, "run `hooksctl admin install-outbox").await;
+    wait_reported(&relay, "run `hooksctl admin install-outbox").await;
     install(&app).await;
     may_publish(&app, 1).await;
     publish(&client, "3").await;
-    wait_stored(&stage, 3).await;
-    assert_eq!(bodies(&stage).await, ["1", "2", "3"]);
+    wait_stored(&relay, 3).await;
+    assert_eq!(bodies(&relay).await, ["1", "2", "3"]);
 }
 
 /// The owner of the database can write any row. It stays where it is and blocks no others.
 #[tokio::test]
 async fn forged_event_is_held_and_reported() {
-    let (stage, app) = start().await;
+    let (relay, app) = start().await;
     for (source, headers) in [
         ("plain", "{}"),
         ("other", "{}"),
@@ -347,7 +348,7 @@ async fn forged_event_is_held_and_reported() {
         app.execute(insert, &[&source, &headers]).await;
     }
     publish(&app.client().await, "1").await;
-    wait_stored(&stage, 1).await;
+    wait_stored(&relay, 1).await;
     let problems = "select string_agg(problem, '; ' order by position) from hooks.outbox having count(problem) = 3";
     let found = until(TIMEOUT, "three problems", async || {
         app.query(problems, &[])
@@ -364,17 +365,17 @@ async fn forged_event_is_held_and_reported() {
         assert!(found.contains(problem), "{found}");
     }
     // A change of the configuration tries again.
-    stage
+    relay
         .config
         .rewrite(&yaml(&app).replace("shop: [public]", "shop: [public], other: [public]"));
-    stage.service.signal(Signal::Hup);
+    relay.ingest().signal(Signal::Hup);
     may_publish(&app, 2).await;
     until(TIMEOUT, "the event of the other source", async || {
-        stage.count("other").await == 1
+        event_count(&relay, "other").await == 1
     })
     .await;
-    wait_reported(&stage, "cannot be moved: 2").await;
-    let stored: i64 = stage
+    wait_reported(&relay, "cannot be moved: 2").await;
+    let stored: i64 = relay
         .db
         .query_one("select count(*) from events", &[])
         .await
@@ -384,36 +385,36 @@ async fn forged_event_is_held_and_reported() {
 
 #[tokio::test]
 async fn sighup_keeps_an_unchanged_mover_and_retries_held_events() {
-    let (stage, app) = start().await;
+    let (relay, app) = start().await;
     publish_changed(&app, "body = repeat('x', 2000)::bytea").await;
-    wait_reported(&stage, "cannot be moved: 1").await;
+    wait_reported(&relay, "cannot be moved: 1").await;
     // The mover holds this lock for as long as its session lasts.
     let holder = "select pid from pg_locks where locktype = 'advisory'
         and database = (select oid from pg_database where datname = current_database())";
     let before: i32 = app.query_one(holder, &[]).await.get(0);
-    stage.config.rewrite(&yaml(&app).replace("1KiB", "4KiB"));
-    stage.service.signal(Signal::Hup);
-    wait_stored(&stage, 1).await;
+    relay.config.rewrite(&yaml(&app).replace("1KiB", "4KiB"));
+    relay.ingest().signal(Signal::Hup);
+    wait_stored(&relay, 1).await;
     assert_eq!(app.query_one(holder, &[]).await.get::<_, i32>(0), before);
 }
 
 #[tokio::test]
 async fn event_with_an_absurd_time_blocks_no_others() {
-    let (stage, app) = start().await;
+    let (relay, app) = start().await;
     for (count, time) in (1..).zip(["4000-01-01 BC", "-infinity", "infinity"]) {
         publish_changed(&app, &format!("published_at = '{time}'")).await;
-        wait_stored(&stage, count).await;
+        wait_stored(&relay, count).await;
     }
 }
 
 #[tokio::test]
 async fn event_above_the_memory_budget_blocks_no_others() {
-    let (stage, app) =
+    let (relay, app) =
         start_with(|app| yaml(app).replace("1KiB", "4MiB") + "ingest: {byte_budget: 1MiB}").await;
     publish_changed(&app, "body = repeat('x', 2000000)::bytea").await;
     publish(&app.client().await, "1").await;
-    wait_stored(&stage, 1).await;
-    wait_reported(&stage, "ingest.byte_budget").await;
+    wait_stored(&relay, 1).await;
+    wait_reported(&relay, "ingest.byte_budget").await;
     let limit: i64 = app
         .query_one("select max_bytes from hooks.publish_sources", &[])
         .await
@@ -423,12 +424,12 @@ async fn event_above_the_memory_budget_blocks_no_others() {
 
 #[tokio::test]
 async fn text_that_ingest_cannot_read_is_rejected_in_the_transaction() {
-    let relay = TestDb::create().await;
-    let app = TestDb::empty_on(relay.cluster()).await;
-    relay
+    let relay_db = TestDb::create().await;
+    let app = TestDb::empty_on(relay_db.cluster()).await;
+    relay_db
         .execute(&format!("drop database {}", app.name()), &[])
         .await;
-    relay
+    relay_db
         .execute(
             &format!(
                 "create database {} template template0 encoding 'SQL_ASCII'",
@@ -457,13 +458,13 @@ async fn text_that_ingest_cannot_read_is_rejected_in_the_transaction() {
 /// Logical replication, for example, copies the rows but not the sequence.
 #[tokio::test]
 async fn event_is_not_deleted_with_another_one_of_the_same_position() {
-    let (stage, app) = start().await;
+    let (relay, app) = start().await;
     publish_changed(&app, "position = 100, turn = 1, problem = 'held'").await;
     publish_changed(&app, "position = 100, turn = 2").await;
-    wait_stored(&stage, 1).await;
+    wait_stored(&relay, 1).await;
     // The next batch begins after the deletion.
     publish(&app.client().await, "1").await;
-    wait_stored(&stage, 2).await;
+    wait_stored(&relay, 2).await;
     assert_eq!(
         app.query("select from hooks.outbox where position = 100", &[])
             .await
@@ -475,27 +476,27 @@ async fn event_is_not_deleted_with_another_one_of_the_same_position() {
 /// Ingest was killed an hour ago between storing and deleting. Now the event waits ten seconds for its lane.
 #[tokio::test]
 async fn old_event_that_waits_for_its_lane_is_not_stored_twice() {
-    let (stage, app) = start().await;
-    stage.create_past_days().await;
+    let (relay, app) = start().await;
+    create_past_days(&relay).await;
     let same_row = "event_id = 'evt_' || repeat('0', 26), seed = 'seed'";
     publish_changed(&app, same_row).await;
     wait_empty(&app).await;
-    stage.age_events("1 hour 10 seconds").await;
+    age_events(&relay, "1 hour 10 seconds").await;
     publish_changed(
         &app,
         &format!("{same_row}, published_at = now() - interval '1 hour'"),
     )
     .await;
     wait_empty(&app).await;
-    assert_eq!(stage.count("shop").await, 1);
+    assert_eq!(event_count(&relay, "shop").await, 1);
 }
 
 #[tokio::test]
 async fn event_does_not_overtake_an_earlier_one_that_missed_its_deadline() {
-    let (stage, app) =
+    let (relay, app) =
         start_with(|app| format!("ingest: {{commit_deadline: 1s}}\n{}", yaml(app))).await;
-    let (relay, client) = (stage.db.client().await, app.client().await);
-    relay
+    let (locker, client) = (relay.db.client().await, app.client().await);
+    locker
         .batch_execute("begin; select from source_heads for update")
         .await
         .expect("lock");
@@ -506,28 +507,27 @@ async fn event_does_not_overtake_an_earlier_one_that_missed_its_deadline() {
     let sql = "select hooks.publish('shop', 'a', to_jsonb(n)) from unnest(array[1, 0, 2]) n;
         update hooks.outbox set source = 'plain' where body = '0'";
     client.batch_execute(sql).await.expect("three events");
-    stage
-        .service
+    relay
+        .ingest()
         .wait_log("cannot move an event", TIMEOUT)
         .await;
-    // The first event releases its memory when it expires.
-    stage.wait_for_body_bytes(0).await;
-    relay.batch_execute("commit").await.expect("unlock");
+    // The first event releases its memory when it wait_for_body_bytes(&expires.relay, 0).await;
+    locker.batch_execute("commit").await.expect("unlock");
     drop(client);
-    wait_stored(&stage, 2).await;
-    assert_eq!(bodies(&stage).await, ["1", "2"]);
+    wait_stored(&relay, 2).await;
+    assert_eq!(bodies(&relay).await, ["1", "2"]);
 }
 
 #[tokio::test]
 async fn second_batch_does_not_overtake_one_that_append_did_not_store() {
-    let (stage, app) = start().await;
+    let (relay, app) = start().await;
     let sabotage = "update log_state set timeline = 'another';
         create sequence calls;
         grant usage on calls to public;
         alter function raise_heads rename to raise_heads_now;
         create function hooks_relay.raise_heads(force bool default false) returns bool security definer
             return case when nextval('calls') > 5 then raise_heads_now() else false end";
-    stage
+    relay
         .db
         .client()
         .await
@@ -539,9 +539,9 @@ async fn second_batch_does_not_overtake_one_that_append_did_not_store() {
         &[],
     )
     .await;
-    wait_stored(&stage, 300).await;
+    wait_stored(&relay, 300).await;
     assert_eq!(
-        bodies(&stage).await,
+        bodies(&relay).await,
         (1..=300).map(|n| n.to_string()).collect::<Vec<_>>()
     );
 }
@@ -550,7 +550,7 @@ async fn second_batch_does_not_overtake_one_that_append_did_not_store() {
 async fn second_outbox_in_the_same_database_is_reported() {
     let both = "outboxes: {one: {publish: {shop: [public]}}, two: {publish: {other: [public]}}}";
     wait_reported(
-        &Stage::with(&format!("{both}{SOURCES}")).await,
+        &ingest_with(&format!("{both}{SOURCES}")).await,
         "holds the outbox's lock",
     )
     .await;
@@ -564,12 +564,12 @@ async fn unreachable_outbox_is_reported_and_blocks_nothing() {
   away: {{database: 'postgres://127.0.0.1:{}/app', publish: {{shop: [public]}}}}{SOURCES}",
         port::free()
     );
-    let stage = Stage::with(&yaml).await;
-    may_publish(&stage.db, 1).await;
-    publish(&stage.db.client().await, "1").await;
-    wait_stored(&stage, 1).await;
+    let relay = ingest_with(&yaml).await;
+    may_publish(&relay.db, 1).await;
+    publish(&relay.db.client().await, "1").await;
+    wait_stored(&relay, 1).await;
     until(TIMEOUT, "both reports", async || {
-        let rows = stage
+        let rows = relay
             .db
             .query("select name, problem from outboxes order by name", &[])
             .await;

@@ -4,16 +4,17 @@ use crate::outbox::{
     application, bodies, mover, mover_url, publish, publish_changed, start, wait_reported,
     wait_stored, yaml,
 };
-use crate::stage::{Stage, TIMEOUT};
+use crate::support::{ingest_on, store_plain};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::get;
 use hooks_testkit::pg::{Cluster, Options};
 use hooks_testkit::process::{Signal, run};
 use hooks_testkit::proxy::Proxy;
-use hooks_testkit::until;
+use hooks_testkit::relay::Relay;
+use hooks_testkit::{TIMEOUT, until};
 
-async fn doctor(stage: &Stage) -> String {
-    let (url, config) = (stage.db.url(), stage.config.path().display().to_string());
+async fn doctor(relay: &Relay) -> String {
+    let (url, config) = (relay.db.url(), relay.config.path().display().to_string());
     run(
         "hooksctl",
         &["doctor", "--config", &config],
@@ -26,14 +27,14 @@ async fn doctor(stage: &Stage) -> String {
 
 #[tokio::test]
 async fn hanging_database_is_reported_and_the_mover_recovers() {
-    let relay = TestDb::create().await;
-    let app = application(&relay).await;
+    let relay_db = TestDb::create().await;
+    let app = application(&relay_db).await;
     let proxy = Proxy::to_database(&app.url()).await;
     let (url, yaml) = (
-        relay.url_for("ingest"),
+        relay_db.url_for("ingest"),
         yaml(&app).replace(&mover_url(&app), &proxy.url(&mover_url(&app))),
     );
-    let stage = Stage::on(relay, &url, &yaml).await;
+    let relay = ingest_on(relay_db, &url, &yaml).await;
     until(TIMEOUT, "the lease", async || {
         app.query("select from hooks.publish_sources", &[])
             .await
@@ -43,8 +44,8 @@ async fn hanging_database_is_reported_and_the_mover_recovers() {
     .await;
     proxy.blackhole().await;
     publish(&app.client().await, "1").await;
-    wait_reported(&stage, "no response within 5 s").await;
-    let admin = stage.service.admin().await;
+    wait_reported(&relay, "no response within 5 s").await;
+    let admin = relay.ingest().admin().await;
     until(TIMEOUT, "the age to rise", async || {
         let metrics = get(admin, "/metrics", &[]).await.text();
         let age = metrics.lines().find_map(|line| {
@@ -54,23 +55,23 @@ async fn hanging_database_is_reported_and_the_mover_recovers() {
     })
     .await;
     proxy.pass().await;
-    wait_stored(&stage, 1).await;
+    wait_stored(&relay, 1).await;
 
-    stage.service.signal(Signal::Kill);
-    stage.service.wait_exit(TIMEOUT).await;
+    relay.ingest().signal(Signal::Kill);
+    relay.ingest().wait_exit(TIMEOUT).await;
     for silence in [
         "update outboxes set problem = null, seen_at = now() - interval '2 minutes'",
         "delete from outboxes",
     ] {
-        stage.db.execute(silence, &[]).await;
-        let found = doctor(&stage).await;
+        relay.db.execute(silence, &[]).await;
+        let found = doctor(&relay).await;
         assert!(found.contains("app: ingest does not report"), "{found}");
     }
 }
 
 #[tokio::test]
 async fn stranger_cannot_keep_the_mover_away() {
-    let (stage, app) = start().await;
+    let (relay, app) = start().await;
     let stranger = app.client().await;
     let key: i64 = stranger
         .query_one("select lock_key from hooks.outbox_mover", &[])
@@ -86,19 +87,19 @@ async fn stranger_cannot_keep_the_mover_away() {
     let (locked, _) = tokio::join!(stranger.batch_execute(&taken), app.execute(&kill, &[]));
     locked.expect("locked");
     publish(&stranger, "1").await;
-    wait_stored(&stage, 1).await;
+    wait_stored(&relay, 1).await;
 }
 
 #[tokio::test]
 async fn huge_columns_stay_in_the_database_and_no_row_takes_another_id() {
-    let (stage, app) = start().await;
-    stage.store("genuine").await;
-    let taken: String = stage
+    let (relay, app) = start().await;
+    store_plain(&relay, "genuine").await;
+    let taken: String = relay
         .db
         .query_one("select event_id from events", &[])
         .await
         .get(0);
-    let before = stage.service.rss_kib();
+    let before = relay.ingest().rss_kib();
     let huge = "repeat(E'\\x1b[2J', 5000000)";
     for column in [
         "source",
@@ -117,10 +118,10 @@ async fn huge_columns_stay_in_the_database_and_no_row_takes_another_id() {
     )
     .await;
     publish_changed(&app, &format!("event_id = '{taken}', seed = null")).await;
-    wait_reported(&stage, "cannot be moved: 8").await;
-    wait_stored(&stage, 1).await;
+    wait_reported(&relay, "cannot be moved: 8").await;
+    wait_stored(&relay, 1).await;
     assert_eq!(
-        stage
+        relay
             .db
             .query("select from events where event_id = $1", &[&taken])
             .await
@@ -128,11 +129,11 @@ async fn huge_columns_stay_in_the_database_and_no_row_takes_another_id() {
         1
     );
     assert!(
-        stage.service.rss_kib() < before + 15_000,
+        relay.ingest().rss_kib() < before + 15_000,
         "{} KiB after {before}",
-        stage.service.rss_kib()
+        relay.ingest().rss_kib()
     );
-    for text in [stage.service.logs(), doctor(&stage).await] {
+    for text in [relay.ingest().logs(), doctor(&relay).await] {
         assert!(
             text.len() < 20_000 && !text.contains('\x1b'),
             "{} bytes",
@@ -143,8 +144,8 @@ async fn huge_columns_stay_in_the_database_and_no_row_takes_another_id() {
 
 #[tokio::test]
 async fn roles_with_rights_elsewhere_are_no_movers_and_the_search_path_is_fixed() {
-    let relay = TestDb::create().await;
-    let app = application(&relay).await;
+    let relay_db = TestDb::create().await;
+    let app = application(&relay_db).await;
     let trap = format!(
         "create sequence public.trapped; grant all on public.trapped to public;
          create function public.current_setting(text) returns text language sql as $$ select nextval('public.trapped')::text $$;
@@ -157,26 +158,26 @@ async fn roles_with_rights_elsewhere_are_no_movers_and_the_search_path_is_fixed(
         .batch_execute(&trap)
         .await
         .expect("a trap");
-    let url = relay.url_for("ingest");
-    let stage = Stage::on(
-        relay,
+    let url = relay_db.url_for("ingest");
+    let relay = ingest_on(
+        relay_db,
         &url,
         &yaml(&app).replace(&mover_url(&app), &app.url_for("ingest")),
     )
     .await;
-    wait_reported(&stage, "the role hooks_ingest must not move events").await;
-    stage
+    wait_reported(&relay, "the role hooks_ingest must not move events").await;
+    relay
         .config
         .rewrite(&yaml(&app).replace(&mover_url(&app), &app.url()));
-    stage.service.signal(Signal::Hup);
-    wait_reported(&stage, "the role postgres must not move events").await;
+    relay.ingest().signal(Signal::Hup);
+    wait_reported(&relay, "the role postgres must not move events").await;
     let untouched = "select not is_called and not exists (select from hooks.publish_sources) from public.trapped";
     assert!(app.query_one(untouched, &[]).await.get::<_, bool>(0));
 }
 
 #[tokio::test]
 async fn every_type_of_json_is_published() {
-    let (stage, app) = start().await;
+    let (relay, app) = start().await;
     let client = app.client().await;
     for data in [
         "json_build_object('a', 1)",
@@ -190,7 +191,7 @@ async fn every_type_of_json_is_published() {
             .expect(data)
             .get(0);
         until(TIMEOUT, data, async || {
-            stage
+            relay
                 .db
                 .query("select from events where event_id = $1", &[&id])
                 .await
@@ -200,7 +201,7 @@ async fn every_type_of_json_is_published() {
         .await;
     }
     assert_eq!(
-        bodies(&stage).await,
+        bodies(&relay).await,
         [r#"{"a" : 1}"#, r#"{"b": 2}"#, r#"{"c": 3}"#, r#"{"d":4}"#]
     );
 }
@@ -230,7 +231,7 @@ async fn applications_publish_in_their_tests_and_in_prepared_transactions() {
 
 #[tokio::test]
 async fn outbox_that_keeps_moved_events_is_reported() {
-    let (stage, app) = start().await;
+    let (relay, app) = start().await;
     let keep =
         "create function keep() returns trigger language plpgsql as 'begin return null; end';
         create trigger keep before delete on hooks.outbox for each row execute function keep();
@@ -240,5 +241,5 @@ async fn outbox_that_keeps_moved_events_is_reported() {
         .batch_execute(keep)
         .await
         .expect("published");
-    wait_reported(&stage, "cannot be deleted").await;
+    wait_reported(&relay, "cannot be deleted").await;
 }

@@ -1,12 +1,12 @@
 //! The outbox loses and repeats nothing while ingest or the application is killed, or while its partitions take turns.
 
 use crate::outbox::{application, may_publish, start, wait_empty, yaml};
-use crate::stage::{TIMEOUT, launch};
+use crate::support::launch;
 use futures_util::future::join_all;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::process::{Launch, Signal};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use rand::Rng;
 
 /// How often the application is killed. `HOOKS_TEST_KILLS` overrides it.
@@ -16,15 +16,15 @@ const KILLS: usize = 200;
 /// turns.
 #[tokio::test]
 async fn events_are_moved_once_and_in_order_while_ingest_is_killed() {
-    let relay = TestDb::create().await;
-    let app = application(&relay).await;
+    let relay_db = TestDb::create().await;
+    let app = application(&relay_db).await;
     let config = ConfigFile::write(&yaml(&app));
-    let url = relay.url_for("ingest");
+    let url = relay_db.url_for("ingest");
     let mut moving = launch(&config, &url).start_ready(TIMEOUT).await;
     may_publish(&app, 1).await;
     let client = app.client().await;
     let count = async || {
-        relay
+        relay_db
             .query_one("select count(*) from events", &[])
             .await
             .get::<_, i64>(0)
@@ -49,17 +49,17 @@ async fn events_are_moved_once_and_in_order_while_ingest_is_killed() {
     wait_empty(&app).await;
     assert_eq!(count().await, published);
     let in_order = "select bool_and(convert_from(body, 'UTF8')::bigint = sequence - 1) from events";
-    assert!(relay.query_one(in_order, &[]).await.get::<_, bool>(0));
+    assert!(relay_db.query_one(in_order, &[]).await.get::<_, bool>(0));
 }
 
 /// An old snapshot keeps deleted rows alive, but not their partition.
 #[tokio::test]
 async fn partitions_take_turns_without_losing_events() {
-    let (relay, sizes) = (
+    let (relay_db, sizes) = (
         TestDb::create().await,
         "select pg_table_size('hooks.outbox_1'), pg_table_size('hooks.outbox_2')",
     );
-    let app = application(&relay).await;
+    let app = application(&relay_db).await;
     app.execute(
         "insert into hooks.publish_sources values ('shop', 'public', 1000)",
         &[],
@@ -114,9 +114,8 @@ async fn partitions_take_turns_without_losing_events() {
 /// `examples/shop.rs` is killed at any point of its transactions, mostly between two statements.
 #[tokio::test]
 async fn killed_application_leaves_an_event_for_each_order_and_no_other() {
-    let (stage, app) = start().await;
-    let kills =
-        std::env::var("HOOKS_TEST_KILLS").map_or(KILLS, |text| text.parse().expect("a number"));
+    let (relay, app) = start().await;
+    let kills = hooks_testkit::size("HOOKS_TEST_KILLS", KILLS);
     let shop = Launch::binary("shop")
         .arg("1000000")
         .env("DATABASE_URL", app.url());
@@ -148,7 +147,7 @@ async fn killed_application_leaves_an_event_for_each_order_and_no_other() {
         .map(|row| row.get(0))
         .collect();
     let sql = "select (convert_from(body, 'UTF8')::jsonb ->> 'id')::bigint from events where source = 'shop' order by 1";
-    let events: Vec<i64> = stage
+    let events: Vec<i64> = relay
         .db
         .query(sql, &[])
         .await

@@ -1,10 +1,15 @@
 //! One bad event must not fail its batch, and failed events must not be acknowledged.
 
-use crate::stage::{SECRET, SOURCES, Stage, TIMEOUT, hub, post, sequence};
+use crate::support::{
+    SECRET, SOURCES, event_count, hub, ingest_on, ingest_with, post, resend_until_accepted,
+    wait_for_body_bytes,
+};
 use futures_util::future::join_all;
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::{RawConnection, RawResponse, exchange, request};
 use hooks_testkit::proxy::{At, Proxy};
+use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::sign::{self, Headers, borrowed};
 use std::collections::BTreeSet;
 
@@ -52,8 +57,8 @@ fn harmless(number: usize) -> (Vec<u8>, String) {
     (post("hub", &hub(&id, id.as_bytes()), id.as_bytes()), id)
 }
 
-async fn ids(stage: &Stage) -> BTreeSet<String> {
-    stage
+async fn ids(relay: &Relay) -> BTreeSet<String> {
+    relay
         .db
         .query("select provider_id from events", &[])
         .await
@@ -64,15 +69,18 @@ async fn ids(stage: &Stage) -> BTreeSet<String> {
 
 #[tokio::test]
 async fn unusual_events_do_not_fail_their_batch() {
-    let stage = Stage::with(&format!("ingest: {{lanes: 1}}{SOURCES}")).await;
+    let relay = ingest_with(&format!("ingest: {{lanes: 1}}{SOURCES}")).await;
     let poison = poison();
     let good: Vec<_> = (0..95).map(harmless).collect();
     let bad = join_all(
         poison
             .iter()
-            .map(|(bytes, _)| exchange(stage.address, bytes)),
+            .map(|(bytes, _)| exchange(relay.address(Program::Ingest), bytes)),
     );
-    let rest = join_all(good.iter().map(|(bytes, _)| exchange(stage.address, bytes)));
+    let rest = join_all(
+        good.iter()
+            .map(|(bytes, _)| exchange(relay.address(Program::Ingest), bytes)),
+    );
     let (bad, rest) = futures_util::join!(bad, rest);
     let mut expected: BTreeSet<String> = good.into_iter().map(|(_, id)| id).collect();
     for (response, (_, id)) in bad.iter().zip(poison) {
@@ -85,8 +93,8 @@ async fn unusual_events_do_not_fail_their_batch() {
             .count(),
         95
     );
-    assert_eq!(ids(&stage).await, expected);
-    let odd = stage
+    assert_eq!(ids(&relay).await, expected);
+    let odd = relay
         .db
         .query_one("select count(*) from events where event_type = ''", &[])
         .await;
@@ -98,23 +106,23 @@ async fn unusual_events_do_not_fail_their_batch() {
 }
 
 /// Blocks the first batch in the database until all of `requests` are waiting, so that they form the next batch.
-async fn as_one_batch(stage: &Stage, proxy: &Proxy, requests: &[Vec<u8>]) -> Vec<RawResponse> {
+async fn as_one_batch(relay: &Relay, proxy: &Proxy, requests: &[Vec<u8>]) -> Vec<RawResponse> {
     let gate = Gate::closed();
     // The end of lock_heads.sql.
     let trip = proxy.hold_when(At::sql_with("where false"), gate.clone());
     let first = post("hub", &hub("first", b"1"), b"1");
-    let mut waiting = RawConnection::connect(stage.address).await;
+    let mut waiting = RawConnection::connect(relay.address(Program::Ingest)).await;
     waiting.send(&first).await.expect("send");
     trip.wait(TIMEOUT).await;
     let mut connections = Vec::new();
     for bytes in requests {
-        let mut connection = RawConnection::connect(stage.address).await;
+        let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
         connection.send(bytes).await.expect("send");
         connections.push(connection);
     }
     // The memory budget shows when all requests have been read.
     let bytes: usize = requests.iter().map(|bytes| body_length(bytes)).sum();
-    stage.wait_for_body_bytes(bytes + 1).await;
+    wait_for_body_bytes(&relay, bytes + 1).await;
     gate.open();
     assert_eq!(waiting.recv().await.expect("a response").status, 200);
     join_all(
@@ -133,18 +141,18 @@ fn body_length(bytes: &[u8]) -> usize {
     bytes.len() - head - 4
 }
 
-async fn behind_a_proxy(deadline: &str) -> (Stage, Proxy) {
+async fn behind_a_proxy(deadline: &str) -> (Relay, Proxy) {
     let db = hooks_testkit::db::TestDb::create().await;
     let url = db.url_for("ingest");
     let proxy = Proxy::to_database(&url).await;
     let through = proxy.url(&url);
-    let stage = Stage::on(
+    let relay = ingest_on(
         db,
         &through,
         &format!("ingest: {{lanes: 1, commit_deadline: {deadline}}}{SOURCES}"),
     )
     .await;
-    (stage, proxy)
+    (relay, proxy)
 }
 
 /// A trigger that rejects the event `guilty`. `CODE` is replaced by the SQLSTATE of the error.
@@ -158,8 +166,8 @@ const REJECTING_TRIGGER: &str = "
 #[tokio::test]
 async fn rejected_value_fails_only_its_own_event() {
     for code in ["22000", "23505", "54000", "21000"] {
-        let (stage, proxy) = behind_a_proxy("30s").await;
-        stage
+        let (relay, proxy) = behind_a_proxy("30s").await;
+        relay
             .db
             .client()
             .await
@@ -168,7 +176,7 @@ async fn rejected_value_fails_only_its_own_event() {
             .expect("a trigger");
         let mut requests: Vec<_> = (0..30).map(|number| harmless(number).0).collect();
         requests.insert(15, post("hub", &hub("guilty", b"x"), b"x"));
-        let responses = as_one_batch(&stage, &proxy, &requests).await;
+        let responses = as_one_batch(&relay, &proxy, &requests).await;
         for (number, response) in responses.iter().enumerate() {
             let expected = if number == 15 { 500 } else { 200 };
             assert_eq!(
@@ -185,19 +193,18 @@ async fn rejected_value_fails_only_its_own_event() {
         let numbers: BTreeSet<_> = responses
             .iter()
             .filter(|response| response.status == 200)
-            .map(sequence)
+            .map(RawResponse::sequence)
             .collect();
         assert_eq!(numbers, (2..=31).collect(), "without a gap");
-        assert!(!ids(&stage).await.contains("guilty"));
-        // The lane still works after the error.
-        stage.store("later").await;
+        assert!(!ids(&relay).await.contains("guilty"));
+        // The lane still works after the store_plain(&error.relay, "later").await;
     }
 }
 
 #[tokio::test]
 async fn failed_statement_in_a_burst_yields_no_acknowledgement() {
     // Held events would be stored between two failures.
-    let stage = Stage::with(&format!(
+    let relay = ingest_with(&format!(
         "ingest: {{commit_deadline: 1s, hold_for: off}}{SOURCES}"
     ))
     .await;
@@ -224,7 +231,7 @@ async fn failed_statement_in_a_burst_yields_no_acknowledgement() {
             "grant update on source_heads to hooks_ingest",
         ),
     ];
-    let client = stage.db.client().await;
+    let client = relay.db.client().await;
     client
         .batch_execute(
             "create function fail() returns trigger language plpgsql as $$ begin
@@ -236,7 +243,12 @@ async fn failed_statement_in_a_burst_yields_no_acknowledgement() {
     for (number, (begin, end)) in sabotage.iter().enumerate() {
         client.batch_execute(begin).await.expect("sabotage");
         let requests: Vec<_> = (0..5).map(|at| harmless(1000 * number + at).0).collect();
-        let responses = join_all(requests.iter().map(|bytes| exchange(stage.address, bytes))).await;
+        let responses = join_all(
+            requests
+                .iter()
+                .map(|bytes| exchange(relay.address(Program::Ingest), bytes)),
+        )
+        .await;
         for response in &responses {
             assert_eq!(
                 (response.status, response.header("x-hooks-sequence")),
@@ -244,19 +256,19 @@ async fn failed_statement_in_a_burst_yields_no_acknowledgement() {
                 "{begin}"
             );
         }
-        assert_eq!(stage.count("hub").await, 0, "{begin}");
+        assert_eq!(event_count(&relay, "hub").await, 0, "{begin}");
         client.batch_execute(end).await.expect("the end of it");
     }
     for at in 0..5 {
-        stage.resend_until_accepted(&harmless(at).0).await;
+        resend_until_accepted(&relay, &harmless(at).0).await;
     }
 }
 
 #[tokio::test]
 async fn event_without_a_row_from_append_is_not_acknowledged() {
-    let (stage, _proxy) = behind_a_proxy("1s").await;
+    let (relay, _proxy) = behind_a_proxy("1s").await;
     // With another timeline and heads that cannot be raised, append writes nothing and returns no rows.
-    stage
+    relay
         .db
         .client()
         .await
@@ -266,25 +278,23 @@ async fn event_without_a_row_from_append_is_not_acknowledged() {
         )
         .await
         .expect("sabotage");
-    let response = stage.post("hub", &hub("d", b"1"), b"1").await;
+    let response = relay.post_signed("hub", &hub("d", b"1"), b"1").await;
     assert_eq!(
         (response.status, response.header("x-hooks-sequence")),
         (503, None)
     );
-    assert_eq!(stage.count("hub").await, 0);
-    stage
+    assert_eq!(event_count(&relay, "hub").await, 0);
+    relay
         .db
         .execute("update log_state set timeline = current_timeline()", &[])
         .await;
-    stage
-        .resend_until_accepted(&post("hub", &hub("d", b"1"), b"1"))
-        .await;
+    resend_until_accepted(&relay, &post("hub", &hub("d", b"1"), b"1")).await;
 }
 
 #[tokio::test]
 async fn missing_partition_gets_503_instead_of_500() {
-    let stage = Stage::with(&format!("ingest: {{commit_deadline: 1s}}{SOURCES}")).await;
-    let today: String = stage
+    let relay = ingest_with(&format!("ingest: {{commit_deadline: 1s}}{SOURCES}")).await;
+    let today: String = relay
         .db
         .query_one(
             "select 'events_' || to_char(now() at time zone 'UTC', 'YYYYMMDD')",
@@ -292,14 +302,14 @@ async fn missing_partition_gets_503_instead_of_500() {
         )
         .await
         .get(0);
-    let client = stage.db.client().await;
+    let client = relay.db.client().await;
     client
         .batch_execute(&format!("alter table events detach partition {today}"))
         .await
         .expect("detach");
     let headers: Headers = hub("d", b"1");
     let bytes = request("POST", "/ingest/hub", &borrowed(&headers), b"1");
-    let response = exchange(stage.address, &bytes).await;
+    let response = exchange(relay.address(Program::Ingest), &bytes).await;
     assert_eq!(
         response.status,
         503,
@@ -312,5 +322,5 @@ async fn missing_partition_gets_503_instead_of_500() {
         &today["events_".len()..]
     );
     client.batch_execute(&attach).await.expect("attach");
-    stage.resend_until_accepted(&bytes).await;
+    resend_until_accepted(&relay, &bytes).await;
 }

@@ -1,12 +1,13 @@
 //! Promotion of a standby that had not received the last commits.
 
-use crate::stage::{SOURCES, Stage, TIMEOUT, launch, plain, post, sequence};
+use crate::support::{SOURCES, ingest_on, launch, plain, post, store_plain};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::exchange;
 use hooks_testkit::load::assert_gapless;
 use hooks_testkit::pg::{Cluster, Options, StopMode};
 use hooks_testkit::proxy::Proxy;
-use hooks_testkit::until;
+use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, until};
 use std::net::SocketAddr;
 
 #[tokio::test]
@@ -19,18 +20,18 @@ async fn sequence_numbers_are_not_reused_after_a_promotion_that_lost_commits() {
     let url = db.url_for("ingest");
     let proxy = Proxy::to_database(&url).await;
     let through = proxy.url(&url);
-    let stage = Stage::on(db, &through, SOURCES).await;
-    let second = launch(&stage.config, &through).start_ready(TIMEOUT).await;
+    let relay = ingest_on(db, &through, SOURCES).await;
+    let second = launch(&relay.config, &through).start_ready(TIMEOUT).await;
     for n in 1..=5 {
-        assert_eq!(stage.store(&format!("kept-{n}")).await, n);
+        assert_eq!(store_plain(&relay, &format!("kept-{n}")).await, n);
     }
     standby.caught_up_with(&primary, TIMEOUT).await;
     replication.refuse().await;
     replication.cut().await;
     for n in 6..=10 {
-        assert_eq!(stage.store(&format!("lost-{n}")).await, n);
+        assert_eq!(store_plain(&relay, &format!("lost-{n}")).await, n);
     }
-    assert_gapless(&stage.db).await;
+    assert_gapless(&relay.db).await;
 
     primary.stop(StopMode::Immediate).await;
     standby.promote().await;
@@ -42,7 +43,7 @@ async fn sequence_numbers_are_not_reused_after_a_promotion_that_lost_commits() {
         until(TIMEOUT, &format!("{id} to be accepted"), async || {
             let response = exchange(service, &bytes).await;
             if response.status < 300 {
-                Ok((response.status, sequence(&response)))
+                Ok((response.status, response.sequence()))
             } else {
                 Err(response.status)
             }
@@ -51,7 +52,7 @@ async fn sequence_numbers_are_not_reused_after_a_promotion_that_lost_commits() {
     };
     let second = second.address().await;
     // The standby does not know this event, so it is stored as new, with a number that was never used before.
-    let (status, raised) = send(stage.address, "lost-6").await;
+    let (status, raised) = send(relay.address(Program::Ingest), "lost-6").await;
     assert!(
         status == 202 && raised > hooks_testkit::sign::now() * 1_000_000 - 600_000_000,
         "{status} {raised}"
@@ -61,7 +62,10 @@ async fn sequence_numbers_are_not_reused_after_a_promotion_that_lost_commits() {
         (202, raised + 1),
         "the numbers are raised only once"
     );
-    assert_eq!(send(stage.address, "kept-5").await, (200, 5));
+    assert_eq!(
+        send(relay.address(Program::Ingest), "kept-5").await,
+        (200, 5)
+    );
     let client = standby.superuser_client(&name).await;
     let idle: i64 = client
         .query_one(
@@ -72,9 +76,9 @@ async fn sequence_numbers_are_not_reused_after_a_promotion_that_lost_commits() {
         .expect("query")
         .get(0);
     assert_eq!(idle, raised - 1, "idle sources are raised, too");
-    stage.service.wait_ready(TIMEOUT).await;
-    let line = stage
-        .service
+    relay.ingest().wait_ready(TIMEOUT).await;
+    let line = relay
+        .ingest()
         .wait_log("sequence numbers above all that were used", TIMEOUT)
         .await;
     assert!(line.contains("WARN"), "{line}");

@@ -1,8 +1,9 @@
 //! Publishing over HTTP.
 
-use crate::stage::{Stage, TIMEOUT, plain, post};
+use crate::support::{event_count, ingest_with, plain, post};
 use hooks_testkit::http::{RawResponse, exchange, request};
-use hooks_testkit::until;
+use hooks_testkit::relay::{Program, Relay};
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 
 const TOKEN: &str = "hk_publisher_of_the_tests_0000000000000000000";
@@ -14,29 +15,20 @@ sources:
   plain: {verifier: standard_webhooks, secret: whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw}
 ";
 
-async fn token(stage: &Stage, text: &str, kind: &str, scopes: &[&str]) {
-    let insert = "insert into tokens (id, name, kind, scopes, secret_hash)
-        values (gen_random_uuid(), 'test', $2, $3, sha256(convert_to($1, 'UTF8')))";
-    stage.db.execute(insert, &[&text, &kind, &scopes]).await;
+async fn start() -> Relay {
+    let relay = ingest_with(YAML).await;
+    relay
+        .db
+        .add_token(TOKEN, "publish", &["billing", "plain", "gone", "wrapped"])
+        .await;
+    relay
 }
 
-async fn stage() -> Stage {
-    let stage = Stage::with(YAML).await;
-    token(
-        &stage,
-        TOKEN,
-        "publish",
-        &["billing", "plain", "gone", "wrapped"],
-    )
-    .await;
-    stage
-}
-
-async fn publish(stage: &Stage, source: &str, more: &[(&str, &str)], body: &str) -> RawResponse {
+async fn publish(relay: &Relay, source: &str, more: &[(&str, &str)], body: &str) -> RawResponse {
     let authorization = format!("Bearer {TOKEN}");
     let headers = [&[("Authorization", authorization.as_str())], more].concat();
     exchange(
-        stage.address,
+        relay.address(Program::Ingest),
         &request(
             "POST",
             &format!("/publish/{source}"),
@@ -59,10 +51,10 @@ fn lines(response: &RawResponse) -> Vec<Value> {
 
 #[tokio::test]
 async fn published_event_is_stored_as_written() {
-    let stage = stage().await;
+    let relay = start().await;
     let body = r#"{"type": "invoice.paid", "key": "inv-42", "headers": {"X-Region": "eu"}, "data": {"id":  4.20}}"#;
-    let stored = lines(&publish(&stage, "billing", &[], body).await);
-    let row = stage
+    let stored = lines(&publish(&relay, "billing", &[], body).await);
+    let row = relay
         .db
         .query_one(
             "select event_id, event_type, provider_id, convert_from(headers, 'UTF8'), convert_from(body, 'UTF8'),
@@ -91,11 +83,11 @@ async fn published_event_is_stored_as_written() {
 
 #[tokio::test]
 async fn duplicate_request_with_an_idempotency_key_stores_nothing_new() {
-    let stage = stage().await;
+    let relay = start().await;
     let event = |number: i32| format!("{{\"type\":\"a\",\"data\":{number}}}\n");
     let batch: String = (1..=40).map(event).collect();
     let key = [("Idempotency-Key", "request-1")];
-    let first = lines(&publish(&stage, "billing", &key, &batch).await);
+    let first = lines(&publish(&relay, "billing", &key, &batch).await);
     let sequences = |lines: &[Value]| {
         lines
             .iter()
@@ -106,7 +98,7 @@ async fn duplicate_request_with_an_idempotency_key_stores_nothing_new() {
         sequences(&first),
         (1..=40).map(Value::from).collect::<Vec<_>>()
     );
-    let again = lines(&publish(&stage, "billing", &key, &batch).await);
+    let again = lines(&publish(&relay, "billing", &key, &batch).await);
     assert_eq!(sequences(&again), sequences(&first));
     assert!(
         again.iter().all(|line| line["duplicate"] == true),
@@ -114,18 +106,18 @@ async fn duplicate_request_with_an_idempotency_key_stores_nothing_new() {
     );
     // Another body or type under the same key is another event.
     for other in [r#"{"type":"a","data":0}"#, r#"{"type":"b","data":1}"#] {
-        assert!(lines(&publish(&stage, "billing", &key, other).await)[0]["id"].is_string());
+        assert!(lines(&publish(&relay, "billing", &key, other).await)[0]["id"].is_string());
     }
     // Without a key, equal events are different events.
     for _ in 0..2 {
-        publish(&stage, "billing", &[], &event(1)).await;
+        publish(&relay, "billing", &[], &event(1)).await;
     }
-    assert_eq!(stage.count("billing").await, 44);
+    assert_eq!(event_count(&relay, "billing").await, 44);
 }
 
 #[tokio::test]
 async fn invalid_event_is_rejected_and_nothing_of_its_request_is_stored() {
-    let stage = stage().await;
+    let relay = start().await;
     let good = r#"{"type":"a","data":1}"#;
     let too_many = good.repeat(40);
     let long_type = format!(r#"{{"type":"{}","data":1}}"#, "x".repeat(256));
@@ -182,7 +174,7 @@ async fn invalid_event_is_rejected_and_nothing_of_its_request_is_stored() {
         ),
     ] {
         let before = if body.is_empty() { "" } else { good };
-        let response = publish(&stage, "billing", &[], &format!("{before}\n{body}")).await;
+        let response = publish(&relay, "billing", &[], &format!("{before}\n{body}")).await;
         assert_eq!(response.status, status, "{body}: {}", response.text());
         assert!(
             response.text().contains(says),
@@ -190,25 +182,34 @@ async fn invalid_event_is_rejected_and_nothing_of_its_request_is_stored() {
             response.text()
         );
     }
-    assert_eq!(stage.count("billing").await, 0);
+    assert_eq!(event_count(&relay, "billing").await, 0);
 }
 
 #[tokio::test]
 async fn only_a_publish_token_with_the_source_in_its_scopes_publishes() {
-    let stage = stage().await;
+    let relay = start().await;
     for kind in ["listener", "pat"] {
-        token(&stage, &format!("hk_{kind}"), kind, &["billing", "admin"]).await;
+        relay
+            .db
+            .add_token(&format!("hk_{kind}"), kind, &["billing", "admin"])
+            .await;
     }
-    token(&stage, "hk_revoked", "publish", &["billing"]).await;
-    stage
+    relay
+        .db
+        .add_token("hk_revoked", "publish", &["billing"])
+        .await;
+    relay
         .db
         .execute(
             "update tokens set revoked_at = now() where secret_hash = sha256('hk_revoked')",
             &[],
         )
         .await;
-    token(&stage, "hk_expired", "publish", &["billing"]).await;
-    stage
+    relay
+        .db
+        .add_token("hk_expired", "publish", &["billing"])
+        .await;
+    relay
         .db
         .execute(
             "update tokens set expires_at = now() where secret_hash = sha256('hk_expired')",
@@ -227,7 +228,7 @@ async fn only_a_publish_token_with_the_source_in_its_scopes_publishes() {
         let authorization = format!("Bearer {token}");
         let headers = [("Authorization", authorization.as_str())];
         let response = exchange(
-            stage.address,
+            relay.address(Program::Ingest),
             &request("POST", "/publish/billing", &headers, event),
         )
         .await;
@@ -243,17 +244,21 @@ async fn only_a_publish_token_with_the_source_in_its_scopes_publishes() {
         ("gone", 404, "unknown source"),
         ("plain", 400, "verifier: publish"),
     ] {
-        let response = publish(&stage, source, &[], event).await;
+        let response = publish(&relay, source, &[], event).await;
         assert_eq!(response.status, status, "{source}");
         assert!(response.text().contains(says), "{}", response.text());
     }
     // A webhook cannot reach the source, whatever its signature.
-    let webhook = exchange(stage.address, &post("billing", &plain("m", b"{}"), b"{}")).await;
+    let webhook = exchange(
+        relay.address(Program::Ingest),
+        &post("billing", &plain("m", b"{}"), b"{}"),
+    )
+    .await;
     assert_eq!(
         (webhook.status, webhook.text()),
         (401, "missing_header\n".into())
     );
-    let stored: i64 = stage
+    let stored: i64 = relay
         .db
         .query_one("select count(*) from events", &[])
         .await
@@ -263,10 +268,10 @@ async fn only_a_publish_token_with_the_source_in_its_scopes_publishes() {
 
 #[tokio::test]
 async fn body_of_an_invalid_event_is_not_logged() {
-    let stage = stage().await;
+    let relay = start().await;
     assert_eq!(
         publish(
-            &stage,
+            &relay,
             "billing",
             &[],
             r#""encoded twice, with a password""#
@@ -276,24 +281,27 @@ async fn body_of_an_invalid_event_is_not_logged() {
         400
     );
     until(TIMEOUT, "the log line", async || {
-        stage.service.logs().contains("bad_event")
+        relay.ingest().logs().contains("bad_event")
     })
     .await;
     assert!(
-        !stage.service.logs().contains("with a password"),
+        !relay.ingest().logs().contains("with a password"),
         "{}",
-        stage.service.logs()
+        relay.ingest().logs()
     );
 }
 
 #[tokio::test]
 async fn known_token_does_not_wait_for_unknown_ones_and_can_be_revoked() {
-    let stage = stage().await;
+    let relay = start().await;
     let event = r#"{"type":"a","data":1}"#;
-    lines(&publish(&stage, "billing", &[], event).await);
+    lines(&publish(&relay, "billing", &[], event).await);
     // The first use of a token updates its row, so this lock blocks every connection that checks it.
-    token(&stage, "hk_unknown", "publish", &["billing"]).await;
-    let locker = stage.db.client_for("inspector").await;
+    relay
+        .db
+        .add_token("hk_unknown", "publish", &["billing"])
+        .await;
+    let locker = relay.db.client_for("inspector").await;
     let lock = "begin; select from tokens where secret_hash = sha256('hk_unknown') for update";
     locker.batch_execute(lock).await.expect("the lock");
     let unknown = request(
@@ -302,37 +310,39 @@ async fn known_token_does_not_wait_for_unknown_ones_and_can_be_revoked() {
         &[("Authorization", "Bearer hk_unknown")],
         b"",
     );
-    let flood = futures_util::future::join_all((0..8).map(|_| exchange(stage.address, &unknown)));
+    let flood = futures_util::future::join_all(
+        (0..8).map(|_| exchange(relay.address(Program::Ingest), &unknown)),
+    );
     let known = async {
         let blocked = "select from pg_stat_activity where datname = current_database() and pg_blocking_pids(pid) <> '{}'";
         until(TIMEOUT, "a blocked check", async || {
-            !stage.db.query(blocked, &[]).await.is_empty()
+            !relay.db.query(blocked, &[]).await.is_empty()
         })
         .await;
-        lines(&publish(&stage, "billing", &[], event).await);
+        lines(&publish(&relay, "billing", &[], event).await);
         locker
             .batch_execute("rollback")
             .await
             .expect("the rollback");
     };
     tokio::join!(flood, known);
-    stage
+    relay
         .db
         .execute("update tokens set revoked_at = now()", &[])
         .await;
-    assert_eq!(publish(&stage, "billing", &[], event).await.status, 401);
+    assert_eq!(publish(&relay, "billing", &[], event).await.status, 401);
 }
 
 #[tokio::test]
 async fn envelope_has_the_type_and_duplicates_are_compared_on_the_data() {
-    let stage = stage().await;
+    let relay = start().await;
     let body = r#"{"type": "order.\"placed", "key": "42", "data": {"id":  4.20}}"#;
-    lines(&publish(&stage, "wrapped", &[], body).await);
+    lines(&publish(&relay, "wrapped", &[], body).await);
     assert_eq!(
-        lines(&publish(&stage, "wrapped", &[], body).await)[0]["duplicate"],
+        lines(&publish(&relay, "wrapped", &[], body).await)[0]["duplicate"],
         true
     );
-    let row = stage
+    let row = relay
         .db
         .query_one(
             "select convert_from(body, 'UTF8'), body_sha256 = sha256(body) from events",

@@ -2,25 +2,29 @@
 
 use crate::provider::github::{GitHub, HOOK, TOKEN};
 use crate::provider::stripe::{KEY, Stripe};
-use crate::stage::{Stage, TIMEOUT, hub, launch};
+use crate::support::{
+    age_events, create_past_days, event_count, hub, ingest_on, ingest_with, launch, start_ingest,
+    wait_for_metric,
+};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::process::{Output, Signal, run};
 use hooks_testkit::receiver::Script;
-use hooks_testkit::until;
+use hooks_testkit::relay::{Program, Relay};
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 use time::{Duration, OffsetDateTime};
 
 /// Starts ingest with the source `hub`, and waits until it has checked the provider's list.
-async fn start(provider: &GitHub, more: &str) -> Stage {
-    let stage = start_with(&(provider.source() + more)).await;
-    provider.deliver_to(Some(stage.address));
-    stage
+async fn start(provider: &GitHub, more: &str) -> Relay {
+    let relay = start_with(&(provider.source() + more)).await;
+    provider.deliver_to(Some(relay.address(Program::Ingest)));
+    relay
 }
 
-async fn start_with(source: &str) -> Stage {
-    let stage = Stage::with(&format!("sources:\n{source}")).await;
-    wait_for_run(&stage.db).await;
-    stage
+async fn start_with(source: &str) -> Relay {
+    let relay = ingest_with(&format!("sources:\n{source}")).await;
+    wait_for_run(&relay.db).await;
+    relay
 }
 
 /// Waits for a periodic run, as if five minutes had passed.
@@ -53,24 +57,24 @@ async fn wait_for_run(db: &TestDb) {
     .await;
 }
 
-async fn recover(stage: &Stage, args: &[&str]) -> Output {
-    recover_from(stage, "hub", args).await
+async fn recover(relay: &Relay, args: &[&str]) -> Output {
+    recover_from(relay, "hub", args).await
 }
 
-async fn recover_from(stage: &Stage, source: &str, args: &[&str]) -> Output {
+async fn recover_from(relay: &Relay, source: &str, args: &[&str]) -> Output {
     let args = [&["sources", "recover", source], args].concat();
     run(
         "hooksctl",
         &args,
-        &[("HOOKS_DATABASE_URL", &stage.db.url())],
+        &[("HOOKS_DATABASE_URL", &relay.db.url())],
         b"",
     )
     .await
 }
 
 /// Asserts what the command prints.
-async fn assert_recovers(stage: &Stage, args: &[&str], expected: &str) {
-    let output = recover(stage, args).await;
+async fn assert_recovers(relay: &Relay, args: &[&str], expected: &str) {
+    let output = recover(relay, args).await;
     assert_eq!(
         (output.code(), output.stdout.trim()),
         (0, expected),
@@ -78,9 +82,9 @@ async fn assert_recovers(stage: &Stage, args: &[&str], expected: &str) {
     );
 }
 
-async fn wait_for_events(stage: &Stage, count: i64) {
+async fn wait_for_events(relay: &Relay, count: i64) {
     until(TIMEOUT, &format!("{count} events"), async || {
-        let found = stage.count("hub").await;
+        let found = event_count(&relay, "hub").await;
         if found == count { Ok(()) } else { Err(found) }
     })
     .await;
@@ -93,14 +97,14 @@ fn minutes_ago(minutes: i64) -> OffsetDateTime {
 #[tokio::test]
 async fn thousand_events_of_an_outage_arrive_once() {
     let provider = GitHub::start().await;
-    let mut stage = start(&provider, "").await;
+    let mut relay = start(&provider, "").await;
     for n in 0..20 {
         provider.send(&format!("before-{n}")).await;
     }
     let ran_before = "update recoveries set checked_until = now() - interval '10 minutes'";
-    stage.db.execute(ran_before, &[]).await;
-    stage.service.signal(Signal::Term);
-    stage.service.wait_exit(TIMEOUT).await;
+    relay.db.execute(ran_before, &[]).await;
+    relay.ingest().signal(Signal::Term);
+    relay.ingest().wait_exit(TIMEOUT).await;
     provider.deliver_to(None);
     for n in 0..1000 {
         provider.list(
@@ -111,13 +115,18 @@ async fn thousand_events_of_an_outage_arrive_once() {
     }
     // Somebody else requests the same deliveries at the same time.
     provider.send_copies(2);
-    stage.service = launch(&stage.config, &stage.db.url_for("ingest"))
-        .start_ready(TIMEOUT)
+    relay
+        .adopt(
+            Program::Ingest,
+            launch(&relay.config, &relay.db.url_for("ingest"))
+                .start_ready(TIMEOUT)
+                .await,
+        )
         .await;
-    stage.address = stage.service.address().await;
-    provider.deliver_to(Some(stage.address));
+    relay.address(Program::Ingest) = relay.address(Program::Ingest);
+    provider.deliver_to(Some(relay.address(Program::Ingest)));
     // A second process takes turns with the first.
-    let _second = launch(&stage.config, &stage.db.url_for("ingest"))
+    let _second = launch(&relay.config, &relay.db.url_for("ingest"))
         .start_ready(TIMEOUT)
         .await;
     // Ingest asks at once, but sends only a thousand requests per run, some of them for the list.
@@ -130,9 +139,9 @@ async fn thousand_events_of_an_outage_arrive_once() {
         }
     })
     .await;
-    assert_eq!(recover(&stage, &["--since", "1h"]).await.code(), 0);
-    wait_for_events(&stage, 1020).await;
-    let row = stage
+    assert_eq!(recover(&relay, &["--since", "1h"]).await.code(), 0);
+    wait_for_events(&relay, 1020).await;
+    let row = relay
         .db
         .query_one(
             "select count(distinct provider_id), (select count(*) from replay_requests) from events",
@@ -158,7 +167,7 @@ async fn thousand_events_of_an_outage_arrive_once() {
 #[tokio::test]
 async fn command_counts_and_requests_only_what_is_missing() {
     let provider = GitHub::start().await;
-    let stage = start(&provider, "").await;
+    let relay = start(&provider, "").await;
     for n in 0..3 {
         provider.send(&format!("stored-{n}")).await;
     }
@@ -167,13 +176,13 @@ async fn command_counts_and_requests_only_what_is_missing() {
     provider.list("refused", minutes_ago(50), 401);
     provider.list("lost-by-the-database", minutes_ago(40), 200);
     let counted = "6 sent, 3 in the log, 3 missing";
-    assert_recovers(&stage, &["--since", "2d", "--dry-run"], counted).await;
+    assert_recovers(&relay, &["--since", "2d", "--dry-run"], counted).await;
     assert!(provider.requested().is_empty());
     let requested = "6 sent, 3 in the log, 3 requested again";
-    assert_recovers(&stage, &["--since", "2d"], requested).await;
-    wait_for_events(&stage, 6).await;
+    assert_recovers(&relay, &["--since", "2d"], requested).await;
+    wait_for_events(&relay, 6).await;
     assert_recovers(
-        &stage,
+        &relay,
         &["--since", "2d"],
         "6 sent, 6 in the log, 0 requested again",
     )
@@ -183,20 +192,20 @@ async fn command_counts_and_requests_only_what_is_missing() {
 #[tokio::test]
 async fn erased_event_is_neither_recovered_nor_stored_again_nor_redelivered() {
     let provider = GitHub::start().await;
-    let stage = start(&provider, "").await;
+    let relay = start(&provider, "").await;
     provider.send("erased").await;
-    stage
+    relay
         .db
         .execute("select erase_events('{hub}', '{1}')", &[])
         .await;
     assert_recovers(
-        &stage,
+        &relay,
         &["--since", "2d"],
         "1 sent, 1 in the log, 0 requested again",
     )
     .await;
     // Only a duplicate after ten seconds requests a redelivery.
-    stage
+    relay
         .db
         .execute(
             "update events set received_at = received_at - interval '11 seconds'",
@@ -207,18 +216,18 @@ async fn erased_event_is_neither_recovered_nor_stored_again_nor_redelivered() {
     let counts =
         "select (select count(*) from events where source = 'hub'), (select count(*) from duplicates),
         (select count(*) from replay_requests)";
-    let row = stage.db.query_one(counts, &[]).await;
+    let row = relay.db.query_one(counts, &[]).await;
     assert_eq!([0, 1, 2].map(|at| row.get::<_, i64>(at)), [1, 1, 0]);
 }
 
 #[tokio::test]
 async fn unsigned_request_with_its_id_does_not_suppress_a_delivery() {
     let provider = GitHub::start().await;
-    let stage = start(&provider, "").await;
+    let relay = start(&provider, "").await;
     let forged = vec![("X-GitHub-Delivery".to_owned(), "missing".to_owned())];
-    assert_eq!(stage.post("hub", &forged, b"{}").await.status, 401);
+    assert_eq!(relay.post_signed("hub", &forged, b"{}").await.status, 401);
     until(TIMEOUT, "the rejection", async || {
-        stage
+        relay
             .db
             .query("select from rejected_requests", &[])
             .await
@@ -227,26 +236,26 @@ async fn unsigned_request_with_its_id_does_not_suppress_a_delivery() {
     })
     .await;
     provider.list("missing", minutes_ago(0), 502);
-    next_run(&stage.db).await;
-    wait_for_events(&stage, 1).await;
+    next_run(&relay.db).await;
+    wait_for_events(&relay, 1).await;
 }
 
 #[tokio::test]
 async fn command_fetches_delivered_stripe_events_that_the_log_has_lost_oldest_first() {
     let stripe = Stripe::start().await;
-    let stage = start_with(&stripe.source()).await;
+    let relay = start_with(&stripe.source()).await;
     let ids: Vec<String> = (0..250).map(|n| format!("evt_{n}")).collect();
     for (n, id) in (0..).zip(&ids) {
         stripe.fail(id, "invoice.paid", minutes_ago(60) + Duration::seconds(n));
     }
     stripe.mark_delivered();
-    let fetched = recover_from(&stage, "pay", &["--since", "2h"]).await;
+    let fetched = recover_from(&relay, "pay", &["--since", "2h"]).await;
     assert_eq!(
         fetched.stdout.trim(),
         "250 sent, 0 in the log, 250 fetched",
         "{fetched:?}"
     );
-    let stored = stage
+    let stored = relay
         .db
         .query_one(
             "select array_agg(provider_id order by sequence) from events",
@@ -259,29 +268,29 @@ async fn command_fetches_delivered_stripe_events_that_the_log_has_lost_oldest_fi
 #[tokio::test]
 async fn event_is_requested_three_times_at_most_and_not_after_its_retention() {
     let provider = GitHub::start().await;
-    let stage = start(&provider, "    retention: 2h\n").await;
+    let relay = start(&provider, "    retention: 2h\n").await;
     provider.list("expired", minutes_ago(121), 502);
     provider.list("hopeless", minutes_ago(60), 502);
     // GitHub accepts the request, but the event never arrives.
     provider.send_copies(0);
     let requested = "2 sent, 0 in the log, 1 requested again, 1 older than the retention";
-    assert_recovers(&stage, &["--since", "3h"], requested).await;
+    assert_recovers(&relay, &["--since", "3h"], requested).await;
     // The last request waits until webhooks arrive again.
     let arriving =
         "update redelivery_requests set requested_at = requested_at - interval '1 minute';
         update source_heads set last_received_at = now()";
     for expected in [2, 3, 3] {
-        stage
+        relay
             .db
             .client()
             .await
             .batch_execute(arriving)
             .await
             .expect("updated");
-        next_run(&stage.db).await;
+        next_run(&relay.db).await;
         assert_eq!(provider.requested()["hopeless"], expected);
     }
-    recover(&stage, &["--since", "3h"]).await.expect_success();
+    recover(&relay, &["--since", "3h"]).await.expect_success();
     assert_eq!(
         provider.requested(),
         [("hopeless".to_owned(), 4)].into(),
@@ -292,20 +301,20 @@ async fn event_is_requested_three_times_at_most_and_not_after_its_retention() {
 #[tokio::test]
 async fn rate_limit_postpones_a_run_and_counts_no_attempt() {
     let provider = GitHub::start().await;
-    let stage = start(&provider, "").await;
+    let relay = start(&provider, "").await;
     provider.list("missing", minutes_ago(60), 502);
     let attempts = format!("{HOOK}/deliveries/1/attempts");
     provider
         .api
         .respond(&attempts, Script::status(403).header("Retry-After", "3600"));
-    let limited = recover(&stage, &["--since", "2h"]).await;
+    let limited = recover(&relay, &["--since", "2h"]).await;
     assert_eq!(limited.code(), 0, "{limited:?}");
     assert!(
         limited.stderr.contains("no more requests for 3600 s"),
         "{limited:?}"
     );
     let requests = provider.api.requests().len();
-    let limited = recover(&stage, &["--since", "2h"]).await;
+    let limited = recover(&relay, &["--since", "2h"]).await;
     assert!(
         limited.stderr.contains("allows no more requests"),
         "{limited:?}"
@@ -315,7 +324,7 @@ async fn rate_limit_postpones_a_run_and_counts_no_attempt() {
         requests,
         "the provider was not asked"
     );
-    let row = stage
+    let row = relay
         .db
         .query_one(
             "select request_count, not arrived from redelivery_requests",
@@ -324,7 +333,7 @@ async fn rate_limit_postpones_a_run_and_counts_no_attempt() {
         .await;
     assert_eq!((row.get::<_, i32>(0), row.get::<_, bool>(1)), (0, true));
     // The run continues when the limit ends, without waiting for `every`.
-    stage
+    relay
         .db
         .execute("update recoveries set not_before = now()", &[])
         .await;
@@ -334,17 +343,17 @@ async fn rate_limit_postpones_a_run_and_counts_no_attempt() {
 #[tokio::test]
 async fn missing_permission_is_named_without_the_token() {
     let provider = GitHub::start().await;
-    let stage = start(&provider, "").await;
+    let relay = start(&provider, "").await;
     let deliveries = format!("{HOOK}/deliveries");
     provider.api.respond(
         &deliveries,
         Script::status(403).body("Resource not accessible by token"),
     );
-    let denied = recover(&stage, &[]).await;
+    let denied = recover(&relay, &[]).await;
     assert_eq!(denied.code(), 1, "{denied:?}");
     let problem = "403 Forbidden: the token needs the repository permission";
     assert!(denied.stderr.contains(problem), "{denied:?}");
-    let event = stage
+    let event = relay
         .db
         .query_one(
             "select event_type, convert_from(body, 'UTF8') from events",
@@ -356,7 +365,7 @@ async fn missing_permission_is_named_without_the_token() {
     let doctor = run(
         "hooksctl",
         &["doctor", "--json"],
-        &[("HOOKS_DATABASE_URL", &stage.db.url())],
+        &[("HOOKS_DATABASE_URL", &relay.db.url())],
         b"",
     )
     .await;
@@ -369,7 +378,7 @@ async fn missing_permission_is_named_without_the_token() {
         line.contains("\"bad\"") && line.contains("hub: ") && line.contains(problem),
         "{line}"
     );
-    for text in [&denied.stderr, &doctor.stdout, &stage.service.logs()] {
+    for text in [&denied.stderr, &doctor.stdout, &relay.ingest().logs()] {
         assert!(!text.contains(TOKEN), "{text}");
     }
 }
@@ -377,10 +386,15 @@ async fn missing_permission_is_named_without_the_token() {
 /// Otherwise, an event that came another way meanwhile would go to all receivers again.
 #[tokio::test]
 async fn requested_delivery_of_a_stored_event_is_an_ordinary_duplicate() {
-    let stage = Stage::start().await;
-    let send = async || stage.post("hub", &hub("d-1", b"{}"), b"{}").await.text();
+    let relay = start_ingest().await;
+    let send = async || {
+        relay
+            .post_signed("hub", &hub("d-1", b"{}"), b"{}")
+            .await
+            .text()
+    };
     send().await;
-    stage
+    relay
         .db
         .execute(
             "update events set received_at = received_at - interval '11 seconds'",
@@ -388,9 +402,9 @@ async fn requested_delivery_of_a_stored_event_is_an_ordinary_duplicate() {
         )
         .await;
     let insert = "insert into redelivery_requests values ('hub', 'd-1', '1', now(), 1, now())";
-    stage.db.execute(insert, &[]).await;
+    relay.db.execute(insert, &[]).await;
     assert_eq!(send().await, "already stored as 1\n");
-    stage
+    relay
         .db
         .execute(
             "update redelivery_requests set requested_at = now() - interval '31 minutes'",
@@ -403,8 +417,8 @@ async fn requested_delivery_of_a_stored_event_is_an_ordinary_duplicate() {
 #[tokio::test]
 async fn stripe_events_are_fetched_signed_and_marked() {
     let stripe = Stripe::start().await;
-    let stage = start_with(&stripe.source()).await;
-    stage.create_past_days().await;
+    let relay = start_with(&stripe.source()).await;
+    create_past_days(&relay).await;
     for n in 0..250 {
         stripe.fail(
             &format!("evt_{n}"),
@@ -414,13 +428,13 @@ async fn stripe_events_are_fetched_signed_and_marked() {
     }
     stripe.fail("evt_other", "customer.created", minutes_ago(30));
     stripe.fail("evt_on_its_way", "invoice.paid", OffsetDateTime::now_utc());
-    let counted = recover_from(&stage, "pay", &["--since", "2h", "--dry-run"]).await;
+    let counted = recover_from(&relay, "pay", &["--since", "2h", "--dry-run"]).await;
     assert_eq!(
         counted.stdout.trim(),
         "250 sent, 0 in the log, 250 missing",
         "{counted:?}"
     );
-    let fetched = recover_from(&stage, "pay", &["--since", "2h"]).await;
+    let fetched = recover_from(&relay, "pay", &["--since", "2h"]).await;
     assert_eq!(
         fetched.stdout.trim(),
         "250 sent, 0 in the log, 250 fetched",
@@ -428,7 +442,7 @@ async fn stripe_events_are_fetched_signed_and_marked() {
     );
     let sql =
         "select provider_id, event_type, headers, body from events order by sequence desc limit 1";
-    let event = stage.db.query_one(sql, &[]).await;
+    let event = relay.db.query_one(sql, &[]).await;
     assert_eq!(
         (event.get::<_, &str>(0), event.get::<_, &str>(1)),
         ("evt_249", "invoice.paid")
@@ -446,15 +460,17 @@ async fn stripe_events_are_fetched_signed_and_marked() {
     let expected =
         &hooks_testkit::sign::stripe(crate::provider::SECRET, at, event.get("body"))[0].1;
     assert!(headers.contains(expected.as_str()), "{headers}");
-    stage
-        .wait_for_metric("hooks_ingest_recovered_total{source=\"pay\"}", 250.0)
-        .await;
-    // Stripe's own retries are duplicates, although their bodies differ and they come days later.
-    stage.age_events("2 days").await;
-    let statuses = stripe.retry(stage.address).await;
+    wait_for_metric(
+        &relay,
+        "hooks_ingest_recovered_total{source=\"pay\"}",
+        250.0,
+    )
+    .await;
+    // Stripe's own retries are duplicates, although their bodies differ and they come days age_events(&later.relay, "2 days").await;
+    let statuses = stripe.retry(relay.address(Program::Ingest)).await;
     assert!(statuses.iter().all(|status| *status == 200), "{statuses:?}");
-    assert_eq!(stage.count("pay").await, 252);
-    assert!(!stage.service.logs().contains(KEY));
+    assert_eq!(event_count(&relay, "pay").await, 252);
+    assert!(!relay.ingest().logs().contains(KEY));
 }
 
 #[tokio::test]
@@ -463,13 +479,13 @@ async fn hanging_api_delays_neither_events_nor_the_shutdown() {
     provider
         .api
         .respond(&format!("{HOOK}/deliveries"), Script::hang());
-    let stage = Stage::with(&format!("sources:\n{}", provider.source())).await;
-    provider.deliver_to(Some(stage.address));
+    let relay = ingest_with(&format!("sources:\n{}", provider.source())).await;
+    provider.deliver_to(Some(relay.address(Program::Ingest)));
     provider.api.wait_for(1, TIMEOUT).await;
     provider.send("d-1").await;
-    assert_eq!(stage.count("hub").await, 1);
-    stage.service.signal(Signal::Term);
-    assert!(stage.service.wait_exit(TIMEOUT).await.success());
+    assert_eq!(event_count(&relay, "hub").await, 1);
+    relay.ingest().signal(Signal::Term);
+    assert!(relay.ingest().wait_exit(TIMEOUT).await.success());
 }
 
 #[tokio::test]
@@ -481,11 +497,11 @@ async fn webhooks_of_organizations_and_apps_are_recovered() {
     ] {
         let provider = GitHub::start().await;
         let repository = format!("repository: acme/shop, hook: 7, token: {TOKEN}");
-        let stage = start_with(&provider.source().replace(&repository, &owner)).await;
-        provider.deliver_to(Some(stage.address));
+        let relay = start_with(&provider.source().replace(&repository, &owner)).await;
+        provider.deliver_to(Some(relay.address(Program::Ingest)));
         provider.list("missing", minutes_ago(60), 502);
-        assert_recovers(&stage, &[], "1 sent, 0 in the log, 1 requested again").await;
-        wait_for_events(&stage, 1).await;
+        assert_recovers(&relay, &[], "1 sent, 0 in the log, 1 requested again").await;
+        wait_for_events(&relay, 1).await;
         let request = provider.api.requests().pop().expect("a request");
         assert!(!request.path().starts_with(HOOK));
         assert_eq!(request.header("content-length"), Some("0"));
@@ -496,50 +512,50 @@ async fn webhooks_of_organizations_and_apps_are_recovered() {
 #[tokio::test]
 async fn last_request_waits_until_webhooks_arrive_again() {
     let provider = GitHub::start().await;
-    let stage = start(&provider, "").await;
+    let relay = start(&provider, "").await;
     provider.send_copies(0);
     provider.list("missing", minutes_ago(1), 502);
     for requested in [1, 2, 2, 2] {
-        next_run(&stage.db).await;
+        next_run(&relay.db).await;
         assert_eq!(provider.requested()["missing"], requested);
     }
     provider.send_copies(1);
     provider.send("after-the-outage").await;
-    next_run(&stage.db).await;
-    wait_for_events(&stage, 2).await;
+    next_run(&relay.db).await;
+    wait_for_events(&relay, 2).await;
 }
 
 #[tokio::test]
 async fn delivery_whose_request_always_fails_blocks_no_others() {
     let provider = GitHub::start().await;
-    let stage = start(&provider, "").await;
+    let relay = start(&provider, "").await;
     provider.list("broken", minutes_ago(2), 502);
     provider.list("missing", minutes_ago(1), 502);
     provider.api.respond(
         &format!("{HOOK}/deliveries/1/attempts"),
         Script::status(500),
     );
-    next_run(&stage.db).await;
-    next_run(&stage.db).await;
+    next_run(&relay.db).await;
+    next_run(&relay.db).await;
     assert_eq!(provider.requested().get("missing"), Some(&1));
     // The pause after a failure is not a rate limit.
-    let counted = recover(&stage, &["--dry-run"]).await;
+    let counted = recover(&relay, &["--dry-run"]).await;
     assert!(counted.stdout.starts_with("2 sent"), "{counted:?}");
 }
 
 #[tokio::test]
 async fn token_that_can_only_read_is_reported_and_uses_up_no_request() {
     let provider = GitHub::start().await;
-    let stage = start(&provider, "").await;
+    let relay = start(&provider, "").await;
     provider.list("missing", minutes_ago(1), 502);
     provider.api.respond(
         &format!("{HOOK}/deliveries/1/attempts"),
         Script::status(404),
     );
-    let denied = recover(&stage, &[]).await;
+    let denied = recover(&relay, &[]).await;
     assert!(denied.stderr.contains("(read and write)"), "{denied:?}");
     assert_eq!(
-        stage
+        relay
             .db
             .query_one("select request_count from redelivery_requests", &[])
             .await
@@ -551,7 +567,7 @@ async fn token_that_can_only_read_is_reported_and_uses_up_no_request() {
 #[tokio::test]
 async fn list_continues_at_the_page_that_failed() {
     let provider = GitHub::start().await;
-    let stage = start(&provider, "").await;
+    let relay = start(&provider, "").await;
     let first = Script::status(200)
         .header("Link", "<http://localhost/?cursor=two>; rel=\"next\"")
         .body("[]");
@@ -559,8 +575,8 @@ async fn list_continues_at_the_page_that_failed() {
         &format!("{HOOK}/deliveries"),
         [first, Script::status(502), Script::status(502)],
     );
-    next_run(&stage.db).await;
-    next_run(&stage.db).await;
+    next_run(&relay.db).await;
+    next_run(&relay.db).await;
     assert!(
         provider
             .api
@@ -575,22 +591,22 @@ async fn list_continues_at_the_page_that_failed() {
 #[tokio::test]
 async fn redelivery_of_an_older_event_is_not_missing() {
     let provider = GitHub::start().await;
-    let stage = start(&provider, "").await;
-    stage.create_past_days().await;
+    let relay = start(&provider, "").await;
+    create_past_days(&relay).await;
     provider.send("d-1").await;
-    stage.age_events("5 hours").await;
-    assert_recovers(&stage, &[], "1 sent, 1 in the log, 0 requested again").await;
+    age_events(&relay, "5 hours").await;
+    assert_recovers(&relay, &[], "1 sent, 1 in the log, 0 requested again").await;
 }
 
 #[tokio::test]
 async fn periodic_run_reports_what_it_does_not_request() {
     let provider = GitHub::start().await;
-    let stage = start(&provider, "").await;
+    let relay = start(&provider, "").await;
     provider.list("rejected", minutes_ago(1), 401);
-    next_run(&stage.db).await;
+    next_run(&relay.db).await;
     let sql = "select convert_from(body, 'UTF8') from events where event_type = 'recovery.skipped'";
     let event = until(TIMEOUT, "the report", async || {
-        stage.db.query(sql, &[]).await.pop()
+        relay.db.query(sql, &[]).await.pop()
     })
     .await;
     assert!(event.get::<_, &str>(0).contains("\"rejected\": 1"));
@@ -606,21 +622,21 @@ async fn recovery_uses_the_direct_connection() {
         provider.source()
     );
     let url = db.url_for("ingest");
-    let stage = Stage::on(db, &url, &yaml).await;
-    wait_for_run(&stage.db).await;
+    let relay = ingest_on(db, &url, &yaml).await;
+    wait_for_run(&relay.db).await;
     let sql = "select usename = session_user from pg_stat_activity
         where datname = current_database() and application_name = 'hooks-ingest recover'";
-    assert!(stage.db.query_one(sql, &[]).await.get::<_, bool>(0));
+    assert!(relay.db.query_one(sql, &[]).await.get::<_, bool>(0));
 }
 
 #[tokio::test]
 async fn thousand_stripe_events_arrive_once_while_stripe_retries() {
     let stripe = Stripe::start().await;
-    let stage = start_with(&stripe.source()).await;
+    let relay = start_with(&stripe.source()).await;
     for n in 0..1000 {
         stripe.fail(&format!("evt_{n}"), "invoice.paid", minutes_ago(2));
     }
-    stage
+    relay
         .db
         .execute(
             "update recoveries set ran_at = null, checked_until = now() - interval '1 hour'",
@@ -628,12 +644,12 @@ async fn thousand_stripe_events_arrive_once_while_stripe_retries() {
         )
         .await;
     until(TIMEOUT, "the first fetched event", async || {
-        stage.count("pay").await > 0
+        event_count(&relay, "pay").await > 0
     })
     .await;
-    stripe.retry(stage.address).await;
-    wait_for_run(&stage.db).await;
-    let row = stage
+    stripe.retry(relay.address(Program::Ingest)).await;
+    wait_for_run(&relay.db).await;
+    let row = relay
         .db
         .query_one(
             "select count(*), count(distinct provider_id) from events",

@@ -1,8 +1,12 @@
 //! Every response in the README's table, and the order of the checks.
 
-use crate::stage::{SECRET, SOURCES, Stage, TIMEOUT, bare, hub, launch, plain, post, sequence};
+use crate::support::{
+    SECRET, SOURCES, bare, event_count, hub, ingest_with, launch, plain, post, start_ingest,
+};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::http::{exchange, get, request};
+use hooks_testkit::relay::Program;
 use hooks_testkit::sign::{self, Headers, STANDARD_WEBHOOKS_SECRET, borrowed, now};
 
 /// In seconds; later than the last timestamp that PostgreSQL supports.
@@ -27,15 +31,15 @@ fn one_of_each() -> Vec<(&'static str, Headers, &'static [u8], u16)> {
 
 #[tokio::test]
 async fn events_and_duplicates_get_the_response_of_their_scheme() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     for (source, headers, body, status) in one_of_each() {
-        let first = stage.post(source, &headers, body).await;
+        let first = relay.post_signed(source, &headers, body).await;
         assert_eq!(
-            (first.status, sequence(&first), first.text()),
+            (first.status, first.sequence(), first.text()),
             (status, 1, String::new()),
             "{source}"
         );
-        let again = stage.post(source, &headers, body).await;
+        let again = relay.post_signed(source, &headers, body).await;
         let expected = if status == 202 { 200 } else { status };
         // Slack shows the body of a response to its users.
         let text = if source == "chat" {
@@ -43,28 +47,28 @@ async fn events_and_duplicates_get_the_response_of_their_scheme() {
         } else {
             "already stored as 1"
         };
-        assert_eq!((again.status, sequence(&again)), (expected, 1), "{source}");
+        assert_eq!((again.status, again.sequence()), (expected, 1), "{source}");
         assert!(
             again.text().starts_with(text) && again.text().is_empty() == text.is_empty(),
             "{source}"
         );
-        assert_eq!(stage.count(source).await, 1, "{source}");
+        assert_eq!(event_count(&relay, source).await, 1, "{source}");
     }
 }
 
 #[tokio::test]
 async fn metadata_of_a_verified_request_is_stored() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let body = br#"{"type":"deploy_ended"}"#;
     let at = now() - 60;
     let headers = sign::standard_webhooks(STANDARD_WEBHOOKS_SECRET, "msg_9", at, body);
-    stage.post("plain", &headers, body).await;
-    stage.post("bare", &bare(body), body).await;
+    relay.post_signed("plain", &headers, body).await;
+    relay.post_signed("bare", &bare(body), body).await;
     let sql = "select provider_id, event_type, extract(epoch from provider_timestamp)::bigint, method,
             convert_from(target, 'UTF8'), host(remote_addr), body, body_sha256 = sha256(body), event_id,
             abs(extract(epoch from now() - received_at)) < 60
         from events where source = $1";
-    let plain = stage.db.query_one(sql, &[&"plain"]).await;
+    let plain = relay.db.query_one(sql, &[&"plain"]).await;
     assert_eq!(plain.get::<_, Option<&str>>(0), Some("msg_9"));
     assert_eq!(plain.get::<_, Option<&str>>(1), Some("deploy_ended"));
     assert_eq!(plain.get::<_, Option<i64>>(2), Some(at));
@@ -83,7 +87,7 @@ async fn metadata_of_a_verified_request_is_stored() {
         event_id.starts_with("evt_") && event_id.len() == 30,
         "{event_id}"
     );
-    let bare = stage.db.query_one(sql, &[&"bare"]).await;
+    let bare = relay.db.query_one(sql, &[&"bare"]).await;
     for column in 0..=1 {
         assert_eq!(bare.get::<_, Option<&str>>(column), None);
     }
@@ -92,7 +96,7 @@ async fn metadata_of_a_verified_request_is_stored() {
 
 #[tokio::test]
 async fn source_can_override_the_acknowledgement() {
-    let stage = Stage::with(
+    let relay = ingest_with(
         "sources:
           own:
             verifier: github
@@ -102,7 +106,7 @@ async fn source_can_override_the_acknowledgement() {
     )
     .await;
     for _ in 0..2 {
-        let response = stage.post("own", &hub("d", b"1"), b"1").await;
+        let response = relay.post_signed("own", &hub("d", b"1"), b"1").await;
         assert_eq!(
             (
                 response.status,
@@ -111,9 +115,9 @@ async fn source_can_override_the_acknowledgement() {
             ),
             (201, Some("application/json"), r#"{"ok":true}"#.into())
         );
-        assert_eq!(sequence(&response), 1);
+        assert_eq!(response.sequence(), 1);
     }
-    let rejected = stage.post("own", &hub("d", b"1"), b"2").await;
+    let rejected = relay.post_signed("own", &hub("d", b"1"), b"2").await;
     assert_eq!(
         (rejected.status, rejected.text()),
         (400, "bad_signature\n".into())
@@ -122,7 +126,7 @@ async fn source_can_override_the_acknowledgement() {
 
 #[tokio::test]
 async fn unconfigured_source_gets_404() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let name_of_63 = "x".repeat(63);
     for source in [
         "nobody",
@@ -137,7 +141,7 @@ async fn unconfigured_source_gets_404() {
         let body = vec![b'x'; 2 << 20];
         for (method, body) in [("POST", &body[..]), ("GET", b""), ("DELETE", b"")] {
             let response = exchange(
-                stage.address,
+                relay.address(Program::Ingest),
                 &request(method, &format!("/ingest/{source}"), &[], body),
             )
             .await;
@@ -149,14 +153,18 @@ async fn unconfigured_source_gets_404() {
         }
     }
     for path in ["/ingest", "/ingest/", "/plain", "/subscribe/plain"] {
-        let response = exchange(stage.address, &request("POST", path, &[], b"{}")).await;
+        let response = exchange(
+            relay.address(Program::Ingest),
+            &request("POST", path, &[], b"{}"),
+        )
+        .await;
         assert_eq!(response.status, 404, "{path}");
     }
 }
 
 #[tokio::test]
 async fn path_after_the_source_name_is_accepted() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     for (number, path) in ["/", "/a", "/a/b?c=d", "//", "?x"].into_iter().enumerate() {
         let id = format!("d-{number}");
         let bytes = request(
@@ -165,14 +173,20 @@ async fn path_after_the_source_name_is_accepted() {
             &borrowed(&hub(&id, b"1")),
             b"1",
         );
-        assert_eq!(exchange(stage.address, &bytes).await.status, 200, "{path}");
+        assert_eq!(
+            exchange(relay.address(Program::Ingest), &bytes)
+                .await
+                .status,
+            200,
+            "{path}"
+        );
     }
-    assert_eq!(stage.count("hub").await, 5);
+    assert_eq!(event_count(&relay, "hub").await, 5);
 }
 
 #[tokio::test]
 async fn disallowed_method_gets_405_before_the_signature_is_checked() {
-    let stage = Stage::with(&format!(
+    let relay = ingest_with(&format!(
         "{SOURCES}
   patched: {{verifier: github, secret: s3cret-of-the-tests, methods: [PATCH, GET]}}"
     ))
@@ -186,7 +200,7 @@ async fn disallowed_method_gets_405_before_the_signature_is_checked() {
         ("patched", "POST", "PATCH, GET"),
     ] {
         let response = exchange(
-            stage.address,
+            relay.address(Program::Ingest),
             &request(method, &format!("/ingest/{source}"), &[], b""),
         )
         .await;
@@ -197,8 +211,17 @@ async fn disallowed_method_gets_405_before_the_signature_is_checked() {
         );
     }
     let signed = request("PATCH", "/ingest/patched", &borrowed(&hub("d", b"1")), b"1");
-    assert_eq!(exchange(stage.address, &signed).await.status, 200);
-    let unsigned = exchange(stage.address, &request("GET", "/ingest/patched", &[], b"")).await;
+    assert_eq!(
+        exchange(relay.address(Program::Ingest), &signed)
+            .await
+            .status,
+        200
+    );
+    let unsigned = exchange(
+        relay.address(Program::Ingest),
+        &request("GET", "/ingest/patched", &[], b""),
+    )
+    .await;
     assert_eq!(
         (unsigned.status, unsigned.text()),
         (401, "missing_header\n".into())
@@ -207,7 +230,7 @@ async fn disallowed_method_gets_405_before_the_signature_is_checked() {
 
 #[tokio::test]
 async fn rejection_is_one_word_without_the_expected_signature() {
-    let stage = Stage::with(&format!(
+    let relay = ingest_with(&format!(
         "{SOURCES}
   wide: {{verifier: standard_webhooks, secret: whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw, skew_window: 2h}}
   near: {{verifier: {{type: ip, allow: [10.0.0.0/8]}}}}"
@@ -263,7 +286,7 @@ async fn rejection_is_one_word_without_the_expected_signature() {
         ("wide", at(now() - 7300), 401, "stale"),
         ("near", vec![], 403, "ip_denied"),
     ] {
-        let response = stage.post(source, &headers, body).await;
+        let response = relay.post_signed(source, &headers, body).await;
         assert_eq!(
             (response.status, response.text()),
             (status, format!("{expected}\n")),
@@ -277,21 +300,24 @@ async fn rejection_is_one_word_without_the_expected_signature() {
         );
     }
     assert_eq!(
-        stage.post("wide", &at(now() - 7000), body).await.status,
+        relay
+            .post_signed("wide", &at(now() - 7000), body)
+            .await
+            .status,
         202
     );
-    assert_eq!(stage.count("plain").await, 0);
+    assert_eq!(event_count(&relay, "plain").await, 0);
 }
 
 /// The signature is valid, but PostgreSQL cannot store the time.
 #[tokio::test]
 async fn event_with_unrepresentable_time_is_stored_without_it() {
-    let stage = Stage::start().await;
-    let response = stage
-        .post("pay", &sign::stripe(SECRET, YEAR_300_000, b"{}"), b"{}")
+    let relay = start_ingest().await;
+    let response = relay
+        .post_signed("pay", &sign::stripe(SECRET, YEAR_300_000, b"{}"), b"{}")
         .await;
     assert_eq!(response.status, 200, "{}", response.text());
-    let row = stage
+    let row = relay
         .db
         .query_one(
             "select provider_timestamp is null from events where source = 'pay'",
@@ -333,7 +359,7 @@ async fn both_rotated_secrets_and_secret_files_are_accepted() {
 
 #[tokio::test]
 async fn request_id_is_echoed_or_generated_and_logged() {
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let bad = plain("other", b"1");
     for (source, headers, status) in [
         ("plain", plain("m", b"{}"), 202),
@@ -342,7 +368,7 @@ async fn request_id_is_echoed_or_generated_and_logged() {
     ] {
         let mut headers = headers;
         headers.push(("X-Request-Id".into(), format!("mine-{status}")));
-        let response = stage.post(source, &headers, b"{}").await;
+        let response = relay.post_signed(source, &headers, b"{}").await;
         let expected = format!("mine-{status}");
         assert_eq!(
             (response.status, response.header("x-request-id")),
@@ -350,8 +376,8 @@ async fn request_id_is_echoed_or_generated_and_logged() {
         );
     }
     for unusable in ["", "two words", &"x".repeat(129), "\u{e9}"] {
-        let response = stage
-            .post(
+        let response = relay
+            .post_signed(
                 "plain",
                 &vec![("X-Request-Id".into(), unusable.into())],
                 b"{}",
@@ -362,12 +388,15 @@ async fn request_id_is_echoed_or_generated_and_logged() {
             generated.starts_with("req_") && generated.len() == 30,
             "{generated}"
         );
-        stage
-            .service
+        relay
+            .ingest()
             .wait_log(&format!("request_id={generated}"), TIMEOUT)
             .await;
     }
-    let line = stage.service.wait_log("request_id=mine-401", TIMEOUT).await;
+    let line = relay
+        .ingest()
+        .wait_log("request_id=mine-401", TIMEOUT)
+        .await;
     assert!(
         line.contains("source=plain") && line.contains("reason=bad_signature"),
         "{line}"
@@ -407,15 +436,15 @@ async fn secrets_are_not_logged_at_trace_level() {
 
 #[tokio::test]
 async fn sender_is_the_first_hop_that_is_not_a_trusted_proxy() {
-    let stage = Stage::with(&format!(
+    let relay = ingest_with(&format!(
         "trusted_proxies: [127.0.0.1, 10.0.0.0/8]{SOURCES}"
     ))
     .await;
     let mut headers = hub("d", b"1");
     headers.push(("X-Forwarded-For".into(), "6.6.6.6, 203.0.113.9".into()));
     headers.push(("X-Forwarded-For".into(), "10.1.1.1".into()));
-    stage.post("hub", &headers, b"1").await;
-    let row = stage
+    relay.post_signed("hub", &headers, b"1").await;
+    let row = relay
         .db
         .query_one("select host(remote_addr) from events", &[])
         .await;
@@ -424,12 +453,12 @@ async fn sender_is_the_first_hop_that_is_not_a_trusted_proxy() {
 
 #[tokio::test]
 async fn healthz_responds_on_both_ports() {
-    let stage = Stage::start().await;
-    for address in [stage.address, stage.service.admin().await] {
+    let relay = start_ingest().await;
+    for address in [relay.address(Program::Ingest), relay.ingest().admin().await] {
         let response = get(address, "/healthz", &[]).await;
         assert_eq!((response.status, response.text()), (200, "ok\n".into()));
     }
-    let outside = get(stage.address, "/metrics", &[]).await;
+    let outside = get(relay.address(Program::Ingest), "/metrics", &[]).await;
     assert_eq!(
         outside.status, 404,
         "the public port must not serve metrics"

@@ -1,12 +1,13 @@
 //! Startup problems: the service either exits immediately with a clear error, or waits and reports the reason.
 
-use crate::stage::{SOURCES, Stage, TIMEOUT, launch, plain, post};
+use crate::support::{SOURCES, launch, plain, post, start_ingest, store_plain};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{exchange, get};
 use hooks_testkit::pg::{Cluster, Options, StopMode};
 use hooks_testkit::process::{Output, Service, run};
-use hooks_testkit::until;
+use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, until};
 use std::net::TcpListener;
 
 /// Runs the service and expects exit code 1.
@@ -241,18 +242,18 @@ async fn wrong_schema_version_is_reported_with_a_fix() {
     let service = launch(&config, &empty.url()).start();
     wait_not_ready(&service, "run `hooksctl migrate`").await;
 
-    let stage = Stage::start().await;
+    let relay = start_ingest().await;
     let versions = async |sql: &str| {
-        stage.db.execute(sql, &[]).await;
+        relay.db.execute(sql, &[]).await;
     };
     versions("insert into schema_versions (version, oldest_build) values (9001, 9000)").await;
-    wait_not_ready(&stage.service, "start a newer build").await;
+    wait_not_ready(relay.ingest(), "start a newer build").await;
     versions("delete from schema_versions where version > 9000").await;
-    stage.service.wait_ready(TIMEOUT).await;
+    relay.ingest().wait_ready(TIMEOUT).await;
     versions("insert into schema_versions (version, oldest_build) values (9001, 1)").await;
-    stage.service.wait_ready(TIMEOUT).await;
+    relay.ingest().wait_ready(TIMEOUT).await;
     versions("delete from schema_versions where version > 1").await;
-    wait_not_ready(&stage.service, "run `hooksctl migrate`").await;
+    wait_not_ready(relay.ingest(), "run `hooksctl migrate`").await;
 }
 
 /// Drops the partitions of the log from today on. They must be empty.
@@ -330,8 +331,8 @@ async fn not_ready_if_tomorrows_partition_cannot_be_created() {
 
 #[tokio::test]
 async fn startup_creates_heads_of_configured_sources() {
-    let stage = Stage::start().await;
-    let rows = stage
+    let relay = start_ingest().await;
+    let rows = relay
         .db
         .query(
             "select source, last_sequence from source_heads order by source",
@@ -343,16 +344,16 @@ async fn startup_creates_heads_of_configured_sources() {
         ["bare", "chat", "hooks.system", "hub", "pay", "plain"].map(|name| (name.to_owned(), 0));
     assert_eq!(heads, expected);
     // If a head is deleted, the next event creates it again.
-    stage
+    relay
         .db
         .execute("delete from source_heads where source = 'plain'", &[])
         .await;
-    assert_eq!(stage.store("m").await, 1);
+    assert_eq!(store_plain(&relay, "m").await, 1);
 }
 
 #[tokio::test]
 async fn port_0_selects_free_ports() {
-    let stage = Stage::start().await;
-    assert_ne!(stage.address.port(), 0);
-    assert_ne!(stage.address, stage.service.admin().await);
+    let relay = start_ingest().await;
+    assert_ne!(relay.address(Program::Ingest).port(), 0);
+    assert_ne!(relay.address(Program::Ingest), relay.ingest().admin().await);
 }

@@ -1,7 +1,6 @@
 //! Sends recorded requests of every provider over real HTTP, with the clock set to the time of the recording. The
 //! service must reach the verdicts in `tests/vectors/`, like the verifier alone.
 
-use crate::stage::TIMEOUT;
 use hooks_core::ExposeSecret as _;
 use hooks_core::clock::Clock;
 use hooks_core::config::{Config, Service, parse};
@@ -11,7 +10,7 @@ use hooks_ingest::app;
 use hooks_ingest::dependencies::Dependencies;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawResponse, exchange, request};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use hooks_verify::{Reason, Recorded, Verdict, Verifier};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;

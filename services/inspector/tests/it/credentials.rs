@@ -4,10 +4,12 @@ use crate::test_app::{As, Stored, TestApp};
 use base64::Engine as _;
 use hooks_core::ExposeSecret as _;
 use hooks_core::sealed::Keyring;
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::RawResponse;
 use hooks_testkit::process::{Launch, Service, run};
+use hooks_testkit::relay::{KEYS, Program};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -16,15 +18,14 @@ const ALL: &str = "/api/push-subscriptions";
 const SCRIPT: &str = "function handler(webhook) { /* script-marker */ return webhook; }";
 
 /// The inspector as a process, so that it runs scripts and has a log, and an administrator's token.
-struct Relay {
+struct InspectorProcess {
     app: TestApp,
     inspector: Service,
-    key: String,
     token: String,
     _config: ConfigFile,
 }
 
-impl Relay {
+impl InspectorProcess {
     async fn start() -> Self {
         let mut app = TestApp::open().await;
         app.store("alpha", "1 hour", &[Stored::default()]).await;
@@ -32,19 +33,15 @@ impl Relay {
             "database_url: {}\npush: {{allow_destinations: [loopback]}}\nsources:\n  alpha: {{verifier: github}}\n",
             app.db.url_for("inspector")
         ));
-        let key = Keyring::mint("k1").expose_secret().to_owned();
-        let launch = Launch::service("hooks-inspector")
-            .config(config.path())
-            .env("HOOKS_SECRET_KEYS", &key);
+        let launch = Program::Inspector.launch(&config);
         // At this level, the driver logs the parameters of every statement.
         let launch = launch.env("HOOKS_LOG_LEVEL", "trace,tokio_postgres::query=debug");
-        let inspector = launch.start_ready(Duration::from_secs(60)).await;
+        let inspector = launch.start_ready(TIMEOUT).await;
         app.running.skeleton.address = inspector.address().await;
         let token = app.admin_token().await;
         Self {
             app,
             inspector,
-            key,
             token,
             _config: config,
         }
@@ -141,8 +138,8 @@ fn reveals(text: &str, value: &str) -> bool {
 
 #[tokio::test]
 async fn secrets_appear_in_no_response_page_log_or_table() {
-    let relay = Relay::start().await;
-    let (app, (cert, key)) = (&relay.app, identity());
+    let process = InspectorProcess::start().await;
+    let (app, (cert, key)) = (&process.app, identity());
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
     app.store(
@@ -164,7 +161,7 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
     ];
     let create = async || {
         app.send(
-            As::Token(&relay.token),
+            As::Token(&process.token),
             "POST",
             ALL,
             &headers,
@@ -192,9 +189,9 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
     let mut client = oauth2("https://127.0.0.1:8/token", "hunter2-client");
     client["params"] = json!({"assertion": "hunter2-parameter"});
     let change = json!({"basic_auth": null, "oauth2": client, "tls": {"cert": cert, "key": key}});
-    let changed = relay.call("PATCH", &path, change).await;
+    let changed = process.call("PATCH", &path, change).await;
     assert_eq!(changed.json()["oauth2"]["client_secret"], "***");
-    let rotated = relay
+    let rotated = process
         .call("POST", &format!("{path}/rotate-secret"), json!({}))
         .await;
     assert_eq!(rotated.json()["headers"], shown["headers"]);
@@ -254,7 +251,7 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
     );
 
     tables += &dump(&app.db).await;
-    let logs = relay.inspector.logs();
+    let logs = process.inspector.logs();
     // The search finds values that are not encrypted, also in hex.
     assert!(reveals(&tables, "plain-body") && !tables.contains("plain-body"));
     assert!(
@@ -282,14 +279,14 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
 
 #[tokio::test]
 async fn mask_keeps_a_secret_unless_it_would_go_to_a_new_origin() {
-    let relay = Relay::start().await;
+    let process = InspectorProcess::start().await;
     let token_url = "https://127.0.0.1:8/token";
-    let path = relay
+    let path = process
         .create(json!({"headers": {"X-Key": "hunter2"}, "oauth2": oauth2(token_url, "hunter2")}))
         .await;
     let kept = json!({"url": format!("{URL}/2"), "headers": {"x-key": "***", "B": "b"}, "oauth2": oauth2(token_url, "***")});
-    assert_eq!(relay.patch(&path, kept).await, json!(["headers", "url"]));
-    let stored = relay.stored(&relay.key).await;
+    assert_eq!(process.patch(&path, kept).await, json!(["headers", "url"]));
+    let stored = process.stored(KEYS).await;
     assert_eq!(stored["headers"], json!({"B": "b", "x-key": "hunter2"}));
     assert_eq!(stored["oauth2"]["client_secret"], "hunter2");
     let moved = "https://127.0.0.1:7/in";
@@ -311,10 +308,10 @@ async fn mask_keeps_a_secret_unless_it_would_go_to_a_new_origin() {
             ["headers.C", "***", "none is stored"],
         ),
     ] {
-        assert_rejected(&relay.call("PATCH", &path, changes).await, 400, &parts);
+        assert_rejected(&process.call("PATCH", &path, changes).await, 400, &parts);
     }
     // The database also rejects a new URL with the same credentials.
-    let client = relay.app.db.client_for("inspector").await;
+    let client = process.app.db.client_for("inspector").await;
     let error = client
         .execute(
             "update hooks_relay.push_subscriptions set url = $1",
@@ -325,24 +322,24 @@ async fn mask_keeps_a_secret_unless_it_would_go_to_a_new_origin() {
         format!("{error:?}").contains("has encrypted settings"),
         "{error:?}"
     );
-    assert_eq!(relay.stored(&relay.key).await, stored);
-    relay
+    assert_eq!(process.stored(KEYS).await, stored);
+    process
         .patch(
             &path,
             json!({"url": moved, "headers": {"X-Key": "new"}, "oauth2": null}),
         )
         .await;
     assert_eq!(
-        relay.stored(&relay.key).await["headers"],
+        process.stored(KEYS).await["headers"],
         json!({"X-Key": "new"})
     );
 }
 
 #[tokio::test]
 async fn new_token_url_gets_no_stored_key_or_parameter() {
-    let (relay, (cert, key)) = (Relay::start().await, identity());
+    let (process, (cert, key)) = (InspectorProcess::start().await, identity());
     let tls = json!({"cert": cert, "key": key});
-    let path = relay.create(json!({"tls": tls})).await;
+    let path = process.create(json!({"tls": tls})).await;
     let client = |port: u16, params: Value| {
         let mut client = oauth2(&format!("https://127.0.0.1:{port}/token"), "chosen");
         client["params"] = params;
@@ -352,47 +349,49 @@ async fn new_token_url_gets_no_stored_key_or_parameter() {
         json!({"A": "hunter2-upper", "a": "hunter2-lower"}),
         json!({"A": "***", "a": "***"}),
     );
-    let first = relay
+    let first = process
         .call("PATCH", &path, json!({"oauth2": client(8, json!({}))}))
         .await;
     assert_rejected(&first, 400, &["tls.key", "`token_url`", "new origin"]);
-    relay
+    process
         .patch(
             &path,
             json!({"oauth2": client(8, params.clone()), "tls": tls}),
         )
         .await;
     assert_eq!(
-        relay
+        process
             .patch(&path, json!({"oauth2": client(8, masks.clone())}))
             .await,
         json!([])
     );
-    let moved = relay
+    let moved = process
         .call("PATCH", &path, json!({"oauth2": client(7, masks)}))
         .await;
     assert_rejected(&moved, 400, &["tls.key", "oauth2.params.a", "`token_url`"]);
-    assert_eq!(relay.stored(&relay.key).await["oauth2"]["params"], params);
+    assert_eq!(process.stored(KEYS).await["oauth2"]["params"], params);
 }
 
 #[tokio::test]
 async fn edit_cannot_send_the_signing_secret_to_a_new_recipient() {
-    let relay = Relay::start().await;
-    let path = relay.create(json!({"signing": "gitlab"})).await;
+    let process = InspectorProcess::start().await;
+    let path = process.create(json!({"signing": "gitlab"})).await;
     let moved = "https://127.0.0.1:7/in";
     assert_eq!(
-        relay.patch(&path, json!({"url": format!("{URL}/2")})).await,
+        process
+            .patch(&path, json!({"url": format!("{URL}/2")}))
+            .await,
         json!(["url"])
     );
     assert_rejected(
-        &relay.call("PATCH", &path, json!({"url": moved})).await,
+        &process.call("PATCH", &path, json!({"url": moved})).await,
         400,
         &["signing secret itself"],
     );
-    relay
+    process
         .patch(&path, json!({"url": moved, "signing": "hooks"}))
         .await;
-    let back = relay
+    let back = process
         .call("PATCH", &path, json!({"signing": "gitlab"}))
         .await;
     assert_rejected(&back, 400, &["signing secret itself"]);
@@ -400,32 +399,42 @@ async fn edit_cannot_send_the_signing_secret_to_a_new_recipient() {
 
 #[tokio::test]
 async fn dry_run_compares_secrets_and_saves_nothing() {
-    let relay = Relay::start().await;
-    let path = relay.create(json!({"headers": {"X-Key": "hunter2"}})).await + "?dry_run=1";
+    let process = InspectorProcess::start().await;
+    let path = process
+        .create(json!({"headers": {"X-Key": "hunter2"}}))
+        .await
+        + "?dry_run=1";
     let state = "select concat(s, (select count(*) from audit)) from push_subscriptions s";
-    let before: String = relay.app.db.query_one(state, &[]).await.get(0);
+    let before: String = process.app.db.query_one(state, &[]).await.get(0);
     let same = json!({"url": URL, "headers": {"X-Key": "hunter2"}, "tls": {}, "transform": null});
-    assert_eq!(relay.patch(&path, same).await, json!([]));
+    assert_eq!(process.patch(&path, same).await, json!([]));
     let other = json!({"headers": {"X-Key": "other"}, "where": "type=a", "preserve_path": true});
     assert_eq!(
-        relay.patch(&path, other).await,
+        process.patch(&path, other).await,
         json!(["headers", "preserve_path", "where"])
     );
     assert_rejected(
-        &relay.call("PATCH", &path, json!({"transform": "("})).await,
+        &process
+            .call("PATCH", &path, json!({"transform": "("}))
+            .await,
         400,
         &["transform"],
     );
     assert_eq!(
-        relay.app.db.query_one(state, &[]).await.get::<_, String>(0),
+        process
+            .app
+            .db
+            .query_one(state, &[])
+            .await
+            .get::<_, String>(0),
         before
     );
 }
 
 #[tokio::test]
 async fn invalid_settings_are_rejected_when_created_and_when_edited() {
-    let relay = Relay::start().await;
-    let path = relay.create(json!({})).await;
+    let process = InspectorProcess::start().await;
+    let path = process.create(json!({})).await;
     let ((cert, _), (_, other_key)) = (identity(), identity());
     for (settings, part) in [
         (
@@ -456,20 +465,22 @@ async fn invalid_settings_are_rejected_when_created_and_when_edited() {
         (json!({"transform": " ".repeat(65_537)}), "64 KiB"),
     ] {
         assert_rejected(
-            &relay.call("POST", ALL, new(settings.clone())).await,
+            &process.call("POST", ALL, new(settings.clone())).await,
             400,
             &[part],
         );
-        assert_rejected(&relay.call("PATCH", &path, settings).await, 400, &[part]);
+        assert_rejected(&process.call("PATCH", &path, settings).await, 400, &[part]);
     }
 }
 
 #[tokio::test]
 async fn deleted_subscription_keeps_no_credentials() {
-    let relay = Relay::start().await;
-    let path = relay.create(json!({"headers": {"X-Key": "hunter2"}})).await;
-    assert_eq!(relay.call("DELETE", &path, Value::Null).await.status, 204);
-    let left = relay
+    let process = InspectorProcess::start().await;
+    let path = process
+        .create(json!({"headers": {"X-Key": "hunter2"}}))
+        .await;
+    assert_eq!(process.call("DELETE", &path, Value::Null).await.status, 204);
+    let left = process
         .app
         .db
         .query(
@@ -482,17 +493,17 @@ async fn deleted_subscription_keeps_no_credentials() {
 
 #[tokio::test]
 async fn settings_that_cannot_be_decrypted_hide_nothing_and_can_be_replaced() {
-    let relay = Relay::start().await;
-    let broken = relay
+    let process = InspectorProcess::start().await;
+    let broken = process
         .create(json!({"name": "a", "headers": {"A": "a"}, "transform": SCRIPT}))
         .await;
-    relay
+    process
         .create(json!({"name": "b", "headers": {"B": "b"}}))
         .await;
     let copy = "update push_subscriptions
         set encrypted_settings = (select encrypted_settings from push_subscriptions where name = 'b')";
-    relay.app.db.execute(copy, &[]).await;
-    let listed = relay.call("GET", ALL, Value::Null).await.json();
+    process.app.db.execute(copy, &[]).await;
+    let listed = process.call("GET", ALL, Value::Null).await.json();
     let headers: Vec<_> = listed["items"]
         .as_array()
         .expect("a list")
@@ -501,33 +512,37 @@ async fn settings_that_cannot_be_decrypted_hide_nothing_and_can_be_replaced() {
         .collect();
     assert_eq!(headers, [&Value::Null, &json!({"B": "***"})]);
     assert!(
-        relay
+        process
             .call("GET", &broken, Value::Null)
             .await
             .text()
             .contains("cannot decrypt")
     );
     assert_rejected(
-        &relay.call("PATCH", &broken, json!({"headers": null})).await,
+        &process
+            .call("PATCH", &broken, json!({"headers": null}))
+            .await,
         409,
         &["headers, transform"],
     );
-    let replaced = relay
+    let replaced = process
         .patch(&broken, json!({"headers": {"A": "new"}, "transform": null}))
         .await;
     assert_eq!(replaced, json!(["headers", "transform"]));
     assert_eq!(
-        relay.call("GET", &broken, Value::Null).await.json()["headers"],
+        process.call("GET", &broken, Value::Null).await.json()["headers"],
         json!({"A": "***"})
     );
 }
 
 #[tokio::test]
 async fn reencrypt_covers_the_settings() {
-    let relay = Relay::start().await;
-    relay.create(json!({"headers": {"X-Key": "hunter2"}})).await;
+    let process = InspectorProcess::start().await;
+    process
+        .create(json!({"headers": {"X-Key": "hunter2"}}))
+        .await;
     let new_key = Keyring::mint("k2").expose_secret().to_owned();
-    let (url, both) = (relay.app.db.url(), format!("{new_key},{}", relay.key));
+    let (url, both) = (process.app.db.url(), format!("{new_key},{}", KEYS));
     let env = [
         ("HOOKS_DATABASE_URL", url.as_str()),
         ("HOOKS_SECRET_KEYS", &both),
@@ -536,7 +551,7 @@ async fn reencrypt_covers_the_settings() {
         .await
         .expect_success();
     assert_eq!(
-        relay.stored(&new_key).await["headers"],
+        process.stored(&new_key).await["headers"],
         json!({"X-Key": "hunter2"})
     );
 }

@@ -326,8 +326,7 @@ async fn page_stays_short_and_counts_every_problem_with_many_sources() {
     app.store("alpha", "10 minutes", &[EVENT]).await;
     run(&app, "push-worker", "1 hour", "0 s").await;
     let sql = "insert into source_heads (source, last_sequence) select 'many' || n, 0 from generate_series(1, $1) n";
-    let sources: i32 =
-        std::env::var("HOOKS_TEST_SOURCES").map_or(100, |text| text.parse().expect("a number"));
+    let sources: i32 = hooks_testkit::size("HOOKS_TEST_SOURCES", 100);
     app.db.execute(sql, &[&sources]).await;
     subscribe_all(
         &app,

@@ -2,6 +2,7 @@
 
 use crate::events::all;
 use crate::test_app::{As, Stored, TestApp};
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::until;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
@@ -279,17 +280,13 @@ async fn credentials_are_neither_found_nor_completed() {
 async fn right_guess_of_a_credential_gets_the_same_response_as_a_wrong_one() {
     let app = TestApp::open_with(SOURCES).await;
     let admin = app.admin_token().await;
-    let event = Stored {
-        headers: &[("X-Passphrase", "right")],
-        body: br#"{"password": "right"}"#,
-        ..Stored::default()
+    let event = NewEvent {
+        path_and_query: "?token=s3cret",
+        headers: b"X-Passphrase:right\n".to_vec(),
+        body: br#"{"password": "right"}"#.to_vec(),
+        ..NewEvent::of("alpha")
     };
-    app.store("alpha", "1 hour", &[event]).await;
-    let copies = "with head as (update source_heads set last_sequence = 2501 where source = 'alpha')
-        insert into events (source, sequence, received_at, event_id, dedupe_key, method, target, headers, exact, body, body_sha256)
-        select source, sequence + n, received_at, event_id || n, dedupe_key, method, target, headers, exact, body, body_sha256
-        from events, generate_series(1, 2500) n";
-    app.db.execute(copies, &[]).await;
+    app.db.append_copies(&event, 2_501).await;
     app.indexed().await;
     for guess in [
         "wrong",

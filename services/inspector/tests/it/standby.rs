@@ -1,12 +1,11 @@
 //! Searches, lists and bodies of events come from a standby (`read_database_url`), and never lack an event.
 
 use crate::test_app::{As, Stored, TestApp};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, Options};
 use hooks_testkit::proxy::{At, Cut, Proxy};
 use std::time::Duration;
-
-const TIMEOUT: Duration = Duration::from_secs(20);
 
 #[tokio::test]
 async fn events_are_searched_on_the_standby_unless_it_lags() {

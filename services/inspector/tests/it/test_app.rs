@@ -8,8 +8,10 @@ use hooks_core::sealed::Keyring;
 use hooks_core::service::Addresses;
 use hooks_inspector::app::{self, Dependencies, Running};
 use hooks_testkit::db::TestDb;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::http::{RawConnection, RawResponse, exchange, request};
-use hooks_testkit::until;
+use hooks_testkit::tokens::NewToken;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 use std::net::SocketAddr;
 use std::path::Path;
@@ -161,9 +163,8 @@ impl TestApp {
             .send(&request("HEAD", path, &own, b""))
             .await
             .expect("sent");
-        let patience = std::time::Duration::from_secs(20);
         connection
-            .recv_within(patience, hooks_testkit::http::Body::None)
+            .recv_within(TIMEOUT, hooks_testkit::http::Body::None)
             .await
             .expect("a head")
     }
@@ -213,25 +214,17 @@ impl TestApp {
 
     /// Stores a token and returns its text.
     pub async fn token(&self, kind: &str, scopes: &[&str], owner: Option<Uuid>) -> String {
-        let text = hooks_core::token::mint();
-        self.store_token(&text, kind, scopes, owner).await;
-        text.expose_secret().to_owned()
-    }
-
-    async fn store_token(&self, text: &Secret, kind: &str, scopes: &[&str], owner: Option<Uuid>) {
-        self.db
-            .execute(
-                "insert into tokens (id, name, kind, scopes, secret_hash, owner_id) values ($1, $2, $3, $4, $5, $6)",
-                &[
-                    &Uuid::new_v4(),
-                    &format!("{kind} {}", scopes.join(" ")),
-                    &kind,
-                    &scopes,
-                    &hooks_core::token::hash(text.expose_secret()),
-                    &owner,
-                ],
-            )
-            .await;
+        let text = hooks_core::token::mint().expose_secret().to_owned();
+        let name = format!("{kind} {}", scopes.join(" "));
+        let token = NewToken {
+            text: &text,
+            name: &name,
+            kind,
+            scopes,
+            owner,
+        };
+        self.db.insert_token(&token).await;
+        text
     }
 
     pub async fn admin_token(&self) -> String {
@@ -270,62 +263,38 @@ impl TestApp {
 
     /// Stores events of this age as ingest does. Each is a millisecond newer than the one before.
     pub async fn store(&self, source: &str, age: &str, events: &[Stored<'_>]) {
-        let client = self.db.client().await;
-        let began = Timestamp(self.began);
-        let prepare = format!(
-            "set role hooks_owner;
-             select create_events_partition(((timestamptz '{began}' - interval '{age}') at time zone 'UTC')::date);
-             insert into source_heads (source) values ('{source}') on conflict do nothing; reset role"
-        );
-        client.batch_execute(&prepare).await.expect("a partition");
-        for (n, event) in events.iter().enumerate() {
-            let sql = "with head as (
-                     update source_heads set last_sequence = last_sequence + 1,
-                         last_received_at = $9::timestamptz - $8::text::interval + make_interval(secs => $1::float8 / 1000)
-                     where source = $2 returning last_sequence, last_received_at
-                 ), day as (
-                     insert into event_days (source, day, first_sequence)
-                     select $2, (last_received_at at time zone 'UTC')::date, last_sequence from head
-                     on conflict do nothing
-                 ), closed as (
-                     update event_days d set last_sequence = head.last_sequence - 1 from head
-                     where d.source = $2 and d.day < (last_received_at at time zone 'UTC')::date
-                         and d.last_sequence is null
-                 )
-                 insert into events (source, sequence, received_at, event_id, dedupe_key, provider_id, event_type, method,
-                     target, headers, exact, remote_addr, body, body_sha256)
-                 select $2, last_sequence, last_received_at, 'evt_' || substr(md5(random()::text), 1, 26), '\\x00', $3, $4, 'POST',
-                     $5, $6, true, '203.0.113.9', $7, sha256($7) from head";
-            let headers = hooks_core::event::encode_headers(event.headers);
-            let target = format!("/ingest/{source}?token=s3cret&n={n}").into_bytes();
-            let millis = n as f64;
-            client
-                .execute(
-                    sql,
-                    &[
-                        &millis,
-                        &source,
-                        &event.id,
-                        &event.kind,
-                        &target,
-                        &headers,
-                        &event.body,
-                        &age,
-                        &self.began,
-                    ],
-                )
-                .await
-                .unwrap_or_else(|error| panic!("store an event: {error:?}"));
-        }
-        client
-            .batch_execute(&format!("select pg_notify('hooks', '{source}')"))
+        let subtract = "select $1::timestamptz - $2::text::interval";
+        let first: OffsetDateTime = self
+            .db
+            .query_one(subtract, &[&self.began, &age])
             .await
-            .expect("a hint");
+            .get(0);
+        // The source exists afterwards, also without events.
+        let head = "insert into source_heads (source) values ($1) on conflict do nothing";
+        self.db.execute(head, &[&source]).await;
+
+        for (n, event) in (0..).zip(events) {
+            let event = NewEvent {
+                received_at: Some(first + time::Duration::milliseconds(n)),
+                delivery_id: event.id,
+                event_type: event.kind,
+                path_and_query: &format!("?token=s3cret&n={n}"),
+                headers: hooks_core::event::encode_headers(event.headers),
+                remote_addr: Some([203, 0, 113, 9].into()),
+                body: event.body.to_vec(),
+                ..NewEvent::of(source)
+            };
+            self.db.append(&event).await;
+        }
+
+        self.db
+            .execute("select pg_notify('hooks', $1)", &[&source])
+            .await;
     }
 
     /// Waits until all events are in the search index.
     pub async fn indexed(&self) {
-        until(std::time::Duration::from_secs(20), "the search index", async || {
+        until(TIMEOUT, "the search index", async || {
             let behind: i64 = self
                 .db
                 .query_one(

@@ -8,7 +8,7 @@ use hooks_core::db::PROTOCOL_VERSION;
 use hooks_push_worker::store::STATEMENTS;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use std::collections::BTreeSet;
 
 #[tokio::test]

@@ -9,7 +9,8 @@ use hooks_testkit::config::ConfigFile;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::process::Launch;
 use hooks_testkit::receiver::{Certificate, Receiver, Request, Script};
-use hooks_testkit::until;
+use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -540,9 +541,7 @@ async fn ca_replaces_the_machines_authorities_except_for_token_requests() {
         Receiver::start_tls(private).await,
     );
     let file = ConfigFile::write(&rig.yaml(""));
-    let launch = Launch::service("hooks-push-worker")
-        .config(file.path())
-        .env("HOOKS_SECRET_KEYS", KEYS);
+    let launch = Program::PushWorker.launch(&file);
     let _worker = launch
         .env("SSL_CERT_FILE", roots.path().display().to_string())
         .start_ready(TIMEOUT)

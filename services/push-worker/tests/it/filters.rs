@@ -14,7 +14,8 @@ use hooks_testkit::http::get;
 use hooks_testkit::process::{Launch, Signal};
 use hooks_testkit::proxy::{Direction, Proxy};
 use hooks_testkit::receiver::Receiver;
-use hooks_testkit::until;
+use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -128,11 +129,7 @@ async fn changed_filter_decides_all_events_after_the_cursor() {
         .await
         .expect("a trigger");
     let file = ConfigFile::write(&rig.yaml(""));
-    let launch = || {
-        Launch::service("hooks-push-worker")
-            .config(file.path())
-            .env("HOOKS_SECRET_KEYS", KEYS)
-    };
+    let launch = || Program::PushWorker.launch(&file);
     let (first, second) = (
         launch().start_ready(TIMEOUT).await,
         launch().start_ready(TIMEOUT).await,

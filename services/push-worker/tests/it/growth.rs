@@ -10,7 +10,7 @@ use hooks_testkit::db::TestDb;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::receiver::Receiver;
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use std::time::Duration;
 
 /// The partitions in the plan of a statement with these arguments.

@@ -154,8 +154,7 @@ impl Meter {
 
 #[tokio::test]
 async fn stuck_key_raises_the_buffers_of_other_keys_by_at_most_a_quarter() {
-    let stuck =
-        std::env::var("HOOKS_TEST_STUCK_EVENTS").map_or(10_000, |n| n.parse().expect("a number"));
+    let stuck = hooks_testkit::size("HOOKS_TEST_STUCK_EVENTS", 10_000);
     let meter =
         Meter::start(|new| new.settings.ordering_key = Some(vec!["n".to_owned()].into())).await;
     let others = |sequence| Some(Uuid::from_u128(2 * (sequence % KEYS_IN_PAGE) as u128));

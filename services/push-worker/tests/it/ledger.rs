@@ -6,16 +6,11 @@ use hooks_testkit::config::ConfigFile;
 use hooks_testkit::process::{Launch, Service, Signal};
 use hooks_testkit::proxy::{At, Cut, Proxy};
 use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::until;
+use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, until};
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
-
-fn launch(file: &ConfigFile) -> Launch {
-    Launch::service("hooks-push-worker")
-        .config(file.path())
-        .env("HOOKS_SECRET_KEYS", KEYS)
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn wk12_every_request_is_accounted_for_when_workers_are_killed() {
@@ -31,8 +26,11 @@ async fn wk12_every_request_is_accounted_for_when_workers_are_killed() {
     rig.many_events(EVENTS).await;
     let push = "lease: 6s, attempt_timeout: 1s, connect_timeout: 1s, margin: 2s, drain: 3s, concurrency: 64";
     let file = ConfigFile::write(&rig.yaml(push));
-    let workers: RefCell<Vec<Service>> =
-        RefCell::new((0..4).map(|_| launch(&file).start()).collect());
+    let workers: RefCell<Vec<Service>> = RefCell::new(
+        (0..4)
+            .map(|_| Program::PushWorker.launch(&file).start())
+            .collect(),
+    );
     let (kills, held_at_kills) = (Cell::new(0), Cell::new(0));
     let (next_kill, victim) = (
         Cell::new(Instant::now() + Duration::from_secs(2)),
@@ -47,8 +45,10 @@ async fn wk12_every_request_is_accounted_for_when_workers_are_killed() {
                 next_kill.set(Instant::now() + Duration::from_secs(2));
                 let index = victim.get();
                 victim.set((index + 1) % 4);
-                let killed =
-                    std::mem::replace(&mut workers.borrow_mut()[index], launch(&file).start());
+                let killed = std::mem::replace(
+                    &mut workers.borrow_mut()[index],
+                    Program::PushWorker.launch(&file).start(),
+                );
                 held_at_kills.set(held_at_kills.get() + kill(&rig, killed).await);
                 kills.set(kills.get() + 1);
             }
@@ -219,7 +219,7 @@ async fn memory_and_connections_are_limited_with_a_large_backlog() {
     rig.subscribe_with(new).await;
     rig.many_events(200_000).await;
     let file = ConfigFile::write(&rig.yaml("concurrency: 100"));
-    let worker = launch(&file).start_ready(TIMEOUT).await;
+    let worker = Program::PushWorker.launch(&file).start_ready(TIMEOUT).await;
     let before = worker.rss_kib();
     let most_connections = Cell::new(0);
     until(TIMEOUT * 2, "3,000 delivered", async || {

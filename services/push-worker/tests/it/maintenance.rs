@@ -1,6 +1,5 @@
 //! Tests of database maintenance: partitions and retention.
 
-use crate::rig::{KEYS, TIMEOUT};
 use hooks_core::Secret;
 use hooks_core::config::{Config, Retention, Service, parse};
 use hooks_core::db::{Connection, Target};
@@ -12,8 +11,10 @@ use hooks_push_worker::dependencies::Dependencies;
 use hooks_push_worker::maintenance::{self, Error, Report, RunResult, STATEMENTS, Settings};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::process::{Launch, Signal};
-use hooks_testkit::{process, until};
+use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, process, until};
 use std::path::Path;
 use std::time::Duration;
 use time::OffsetDateTime;
@@ -67,24 +68,14 @@ pub async fn run(connection: &Connection) -> Report {
 
 /// Stores `count` events of this age, and creates their partition.
 pub async fn store(db: &TestDb, source: &str, age: &str, count: i32) {
-    let client = db.client().await;
-    let script = format!(
-        "set role hooks_owner;
-         select create_events_partition(((now() - interval '{age}') at time zone 'UTC')::date);
-         insert into source_heads (source) values ('{source}') on conflict do nothing;
-         with head as (select last_sequence from source_heads where source = '{source}')
-         insert into events (source, sequence, received_at, event_id, dedupe_key, method, target, headers, exact, body,
-             body_sha256)
-         select '{source}', head.last_sequence + n, now() - interval '{age}', 'evt_' || gen_random_uuid(), '', 'POST',
-             '/', '', true, 'x', sha256('x')
-         from head, generate_series(1, {count}) n;
-         insert into event_days (source, day, first_sequence, last_sequence)
-         select '{source}', ((now() - interval '{age}') at time zone 'UTC')::date, last_sequence + 1, last_sequence + {count}
-         from source_heads where source = '{source}' on conflict do nothing;
-         update source_heads set last_sequence = last_sequence + {count}, last_received_at = now() - interval '{age}'
-         where source = '{source}';"
-    );
-    client.batch_execute(&script).await.expect("store events");
+    let time = db
+        .query_one("select now() - $1::text::interval", &[&age])
+        .await;
+    let event = NewEvent {
+        received_at: time.get(0),
+        ..NewEvent::of(source)
+    };
+    db.append_copies(&event, count.into()).await;
 }
 
 pub async fn count(db: &TestDb, source: &str) -> i64 {
@@ -232,9 +223,7 @@ async fn sighup_runs_maintenance_with_the_changed_retention() {
         &db.url_for("push_worker"),
     );
     let file = ConfigFile::write(&yaml);
-    let launch = Launch::service("hooks-push-worker")
-        .config(file.path())
-        .env("HOOKS_SECRET_KEYS", KEYS);
+    let launch = Program::PushWorker.launch(&file);
     let launch = launch.env("HOOKS_MAINTENANCE_DATABASE_URL", db.url_for("maintenance"));
     let worker = launch.start_ready(TIMEOUT).await;
     until(TIMEOUT, "the first run", async || {

@@ -11,7 +11,7 @@ use hooks_core::db::{ConnectionOptions, connect};
 use hooks_inspector::push::{deliveries, event_replay, subscriptions};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use std::time::Duration;
 
 #[tokio::test]
@@ -211,7 +211,7 @@ async fn attempt_that_is_recorded_during_a_delete_leaves_no_orphan() {
     record(&connection, success(&claimed)).await;
     let commit = async {
         let waiting = "select from pg_stat_activity where wait_event_type = 'Lock' and datname = current_database()";
-        until(crate::rig::TIMEOUT, "the delete to wait", async || {
+        until(TIMEOUT, "the delete to wait", async || {
             !rig.db.query(waiting, &[]).await.is_empty()
         })
         .await;
@@ -322,7 +322,7 @@ async fn event_that_is_replayed_just_before_its_batch_is_deleted_stays() {
         .await
         .expect("a session");
     let replay = async {
-        until(crate::rig::TIMEOUT, "the batch to be chosen", async || {
+        until(TIMEOUT, "the batch to be chosen", async || {
             gate.waiting() == 1
         })
         .await;

@@ -9,7 +9,7 @@ use hooks_inspector::push::subscriptions;
 use hooks_push_worker::attempt::sender::{Outgoing, Response, SendError, Sender};
 use hooks_push_worker::dependencies::Dependencies;
 use hooks_testkit::receiver::{Certificate, Receiver, Script};
-use hooks_testkit::{port, until};
+use hooks_testkit::{TIMEOUT, port, until};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;

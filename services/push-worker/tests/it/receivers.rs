@@ -8,7 +8,7 @@ use hooks_inspector::push::{deliveries, subscriptions};
 use hooks_push_worker::store::{self, Health};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 use std::time::Duration;
 

@@ -6,7 +6,8 @@ use hooks_testkit::config::ConfigFile;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::process::{Launch, Service, Signal, run};
 use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::until;
+use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, until};
 
 /// No attempt times out during a test, and a restart would wait longer than the test does.
 const PATIENT: &str = "lease: 20m, attempt_timeout: 10m, drain: 10m";
@@ -19,9 +20,7 @@ struct Process {
 impl Process {
     async fn start(yaml: &str) -> Self {
         let file = ConfigFile::write(yaml);
-        let launch = Launch::service("hooks-push-worker")
-            .config(file.path())
-            .env("HOOKS_SECRET_KEYS", KEYS);
+        let launch = Program::PushWorker.launch(&file);
         Self {
             service: launch.start_ready(TIMEOUT).await,
             file,
@@ -29,16 +28,8 @@ impl Process {
     }
 
     async fn reload(&self, yaml: &str) {
-        let reloads = || {
-            self.service
-                .logs()
-                .matches("configuration read again")
-                .count()
-        };
-        let before = reloads();
         self.file.rewrite(yaml);
-        self.service.signal(Signal::Hup);
-        until(TIMEOUT, "the reload", async || reloads() > before).await;
+        self.service.reload().await;
     }
 }
 

@@ -20,17 +20,16 @@ use hooks_push_worker::limits::window::Windows;
 use hooks_push_worker::store::{self, Claimed, Lease, Recorded, Row};
 use hooks_push_worker::work::verdict::Verdict;
 use hooks_testkit::db::TestDb;
-use hooks_testkit::until;
+use hooks_testkit::events::NewEvent;
+use hooks_testkit::relay::KEYS;
+use hooks_testkit::{TIMEOUT, until};
 use std::collections::HashMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use time::OffsetDateTime;
 
-pub const TIMEOUT: Duration = Duration::from_secs(60);
 pub const SOURCE: &str = "render";
-/// The encryption key of all tests. Worker processes get it in `HOOKS_SECRET_KEYS`.
-pub const KEYS: &str = "k1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 /// The lease in the conformance table of the README.
 pub const LEASE: Duration = Duration::from_secs(60);
 /// The first wait of the default schedule, in seconds.
@@ -144,41 +143,22 @@ impl Rig {
 
     /// Stores `count` events in one statement.
     pub async fn many_events(&self, count: i32) {
-        let made = "with head as (
-                 update source_heads set last_sequence = last_sequence + $2, last_received_at = now()
-                 where source = $1 returning last_sequence - $2 as before),
-             day as (
-                 insert into event_days (source, day, first_sequence)
-                 select $1, (now() at time zone 'UTC')::date, before + 1 from head on conflict do nothing)
-             insert into events (source, sequence, received_at, event_id, dedupe_key, method, target, headers, exact,
-                 body, body_sha256)
-             select $1, before + n, now(), 'evt_' || lpad((before + n)::text, 26, '0'), '', 'POST', '/', '', true,
-                 convert_to('{\"n\":' || n || '}', 'UTF8'), ''
-             from head, generate_series(1, $2) n";
-        self.db.execute(made, &[&SOURCE, &i64::from(count)]).await;
+        let event = NewEvent {
+            headers: Vec::new(),
+            ..NewEvent::of(SOURCE)
+        };
+        let bodies: Vec<String> = (1..=count).map(|n| format!("{{\"n\":{n}}}")).collect();
+        self.db.append_bodies(&event, &bodies).await;
     }
 
     /// Stores one event and returns its sequence.
     pub async fn event(&self, body: &[u8], headers: &[(&str, &str)]) -> i64 {
-        let headers = encode_headers(headers);
-        let row = self
-            .db
-            .query_one(
-                "with head as (
-                     update source_heads set last_sequence = last_sequence + 1, last_received_at = clock_timestamp()
-                     where source = $1 returning last_sequence as sequence, last_received_at as at),
-                 day as (
-                     insert into event_days (source, day, first_sequence)
-                     select $1, (at at time zone 'UTC')::date, sequence from head on conflict do nothing)
-                 insert into events (source, sequence, received_at, event_id, dedupe_key, method, target, headers,
-                     exact, body, body_sha256)
-                 select $1, sequence, at, 'evt_' || lpad(sequence::text, 26, '0'), '', 'POST', '/ingest/render', $2,
-                     true, $3, sha256($3)
-                 from head returning sequence",
-                &[&SOURCE, &headers, &body],
-            )
-            .await;
-        row.get(0)
+        let event = NewEvent {
+            headers: encode_headers(headers),
+            body: body.to_vec(),
+            ..NewEvent::of(SOURCE)
+        };
+        self.db.append(&event).await
     }
 
     /// Creates `count` subscriptions with one due delivery each.

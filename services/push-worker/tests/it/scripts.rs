@@ -10,7 +10,8 @@ use hooks_push_worker::store;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::process::{Launch, Service, binary};
 use hooks_testkit::receiver::Receiver;
-use hooks_testkit::until;
+use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 use std::process::Command;
 
@@ -31,9 +32,7 @@ pub fn with_script(receiver: &Receiver, name: &str, statements: &str) -> NewSubs
 
 pub async fn start(rig: &Rig, push: &str) -> (Service, ConfigFile) {
     let file = ConfigFile::write(&rig.yaml(push));
-    let launch = Launch::service("hooks-push-worker")
-        .config(file.path())
-        .env("HOOKS_SECRET_KEYS", KEYS);
+    let launch = Program::PushWorker.launch(&file);
     (launch.start_ready(TIMEOUT).await, file)
 }
 

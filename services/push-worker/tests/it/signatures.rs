@@ -8,6 +8,7 @@ use hooks_api::push::settings::NewSubscription;
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
 use hooks_inspector::push::{secrets, subscriptions};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::receiver::Receiver;
 use sha2::Sha256;
 use std::time::Duration;

@@ -1,12 +1,12 @@
 //! A subscription is disabled together with the failure that demands it, and never stops others.
 
-use crate::rig::{Rig, TIMEOUT, claim_up_to, final_failure, record, result};
+use crate::rig::{Rig, claim_up_to, final_failure, record, result};
 use hooks_api::push::settings::NewSubscription;
 use hooks_api::{FailureReason, OnFailure, Outcome};
 use hooks_push_worker::store;
 use hooks_push_worker::work::verdict::Verdict;
 use hooks_testkit::receiver::Receiver;
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 
 /// An ordered subscription that stops on failure, with three events. No worker runs, so no side task does either.
 async fn stopping() -> Rig {

@@ -6,7 +6,7 @@ use hooks_inspector::push::subscriptions;
 use hooks_push_worker::store::Claimed;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 use std::time::Duration;
 

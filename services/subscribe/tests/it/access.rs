@@ -1,9 +1,10 @@
 //! Access control: accepted tokens, and the status and text of each rejection.
 
-use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, listen_with, mint, sequences};
+use crate::support::{Setup, TestApp, fresh_event, listen_with, mint, sequences};
 use hooks_core::service::Running as _;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::http::{Body, RawConnection, exchange, request};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_tokens_that_may_read_the_source_are_accepted() {
@@ -41,7 +42,7 @@ async fn only_tokens_that_may_read_the_source_are_accepted() {
         (Some(&pat), None),
         (Some(&publish), Some((403, "forbidden\n"))),
     ];
-    relay.writer.append_quietly(&NewEvent::fresh()).await;
+    relay.writer.append_quietly(&fresh_event()).await;
     for (token, rejected) in cases {
         for path in [
             "/subscribe/render/events",
@@ -91,7 +92,7 @@ async fn only_tokens_that_may_read_the_source_are_accepted() {
 async fn larger_cursor_wins_and_invalid_ones_are_rejected_after_the_token_check() {
     let relay = TestApp::start().await;
     for _ in 0..5 {
-        relay.writer.append_quietly(&NewEvent::fresh()).await;
+        relay.writer.append_quietly(&fresh_event()).await;
     }
     let good = [
         ("/subscribe/render", "", 1),
@@ -139,13 +140,13 @@ async fn larger_cursor_wins_and_invalid_ones_are_rejected_after_the_token_check(
 async fn a_reconnect_with_since_latest_misses_nothing() {
     let relay = TestApp::start().await;
     let path = "/subscribe/render?since=latest";
-    relay.writer.append_quietly(&NewEvent::fresh()).await;
+    relay.writer.append_quietly(&fresh_event()).await;
     let mut stream = relay.listen(path).await;
-    relay.writer.append(&NewEvent::fresh()).await;
+    relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut stream, 1).await, [2]);
     drop(stream);
     for _ in 0..3 {
-        relay.writer.append(&NewEvent::fresh()).await;
+        relay.writer.append(&fresh_event()).await;
     }
     let mut stream = listen_with(&relay, path, &[("Last-Event-ID", "2")])
         .await
@@ -249,7 +250,7 @@ async fn system_source_can_be_streamed() {
     let mut stream = stream.expect("a stream");
     let event = NewEvent {
         source: "hooks.system",
-        ..NewEvent::fresh()
+        ..fresh_event()
     };
     relay.writer.append(&event).await;
     assert_eq!(sequences(&mut stream, 1).await, [1]);
@@ -258,7 +259,7 @@ async fn system_source_can_be_streamed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn listeners_and_token_use_are_written_to_the_database() {
     let relay = TestApp::start().await;
-    relay.writer.append_quietly(&NewEvent::fresh()).await;
+    relay.writer.append_quietly(&fresh_event()).await;
     let mut stream = relay.listen("/subscribe/render").await;
     sequences(&mut stream, 1).await;
     until(TIMEOUT, "the listener's row", async || {

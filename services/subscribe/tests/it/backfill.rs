@@ -1,8 +1,10 @@
 //! The ten cases of the catch-up policy (stream.md, "Catch-up"), with the clock fixed at noon.
 
-use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, lines_about, sequences, sequences_until};
+use crate::support::{Setup, TestApp, lines_about, sequences, sequences_until, signed_event};
 use hooks_core::Clock;
 use hooks_subscribe::app::Dependencies;
+use hooks_testkit::TIMEOUT;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::sse::Item;
 use time::macros::datetime;
 use time::{Duration, OffsetDateTime};
@@ -27,8 +29,8 @@ async fn relay_at_noon(sources: &'static [&'static str]) -> TestApp {
 }
 
 /// An event signed this many seconds before noon.
-fn signed(seconds_ago: i64) -> NewEvent {
-    NewEvent::signed(Some(NOON - Duration::seconds(seconds_ago)))
+fn signed(seconds_ago: i64) -> NewEvent<'static> {
+    signed_event(Some(NOON - Duration::seconds(seconds_ago)))
 }
 
 /// The number of completed first drains.
@@ -122,7 +124,7 @@ async fn backfill_case_07_an_event_from_the_future_is_sent() {
 #[tokio::test(flavor = "multi_thread")]
 async fn backfill_case_08_an_event_without_a_timestamp_is_sent() {
     let relay = relay_at_noon(&["render"]).await;
-    relay.writer.append_quietly(&NewEvent::signed(None)).await;
+    relay.writer.append_quietly(&signed_event(None)).await;
     assert_eq!(backfilled(&relay).await, [1]);
 }
 
@@ -181,10 +183,7 @@ async fn backfill_case_10_an_unknown_source_gets_404() {
 async fn event_one_microsecond_over_the_window_is_skipped() {
     let relay = relay_at_noon(&["render"]).await;
     let over = NOON - Duration::minutes(5) - Duration::microseconds(1);
-    relay
-        .writer
-        .append_quietly(&NewEvent::signed(Some(over)))
-        .await;
+    relay.writer.append_quietly(&signed_event(Some(over))).await;
     assert_eq!(backfilled(&relay).await, Vec::<i64>::new());
 }
 

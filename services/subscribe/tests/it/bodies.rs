@@ -1,6 +1,8 @@
 //! Event bodies: inline, by reference, and from their own route.
 
-use crate::support::{NewEvent, TIMEOUT, TestApp};
+use crate::support::{TestApp, fresh_event, signed_event};
+use hooks_testkit::TIMEOUT;
+use hooks_testkit::events::NewEvent;
 
 /// All byte values, so that any text conversion would change the body.
 fn noise(length: usize) -> Vec<u8> {
@@ -12,7 +14,7 @@ async fn large_body_is_sent_by_reference_live_and_from_the_log() {
     let relay = TestApp::start().await;
     let big = NewEvent {
         body: noise(3_000_000),
-        ..NewEvent::fresh()
+        ..fresh_event()
     };
     relay.writer.append_quietly(&big).await;
     let mut stream = relay.listen("/subscribe/render?since=0").await;
@@ -49,7 +51,7 @@ async fn no_message_exceeds_the_limit_of_older_clients() {
             .writer
             .append_quietly(&NewEvent {
                 body: noise(length),
-                ..NewEvent::fresh()
+                ..fresh_event()
             })
             .await;
     }
@@ -75,7 +77,7 @@ async fn empty_body_is_served_and_missing_events_get_404() {
         .writer
         .append_quietly(&NewEvent {
             body: Vec::new(),
-            ..NewEvent::fresh()
+            ..fresh_event()
         })
         .await;
     let response = relay.get("/subscribe/render/events/1/body").await;
@@ -106,7 +108,7 @@ async fn fetched_event_includes_push_deliveries_and_duplicates() {
     let relay = TestApp::start().await;
     let event = NewEvent {
         delivery_id: Some("msg_1"),
-        ..NewEvent::signed(Some(crate::support::now() - time::Duration::days(3)))
+        ..signed_event(Some(crate::support::now() - time::Duration::days(3)))
     };
     relay.writer.append_quietly(&event).await;
     relay
@@ -156,7 +158,7 @@ async fn fetched_event_includes_push_deliveries_and_duplicates() {
         "{duplicates}"
     );
     // The first drain skips the event as stale, so compare with the message of a fresh one.
-    relay.writer.append_quietly(&NewEvent::fresh()).await;
+    relay.writer.append_quietly(&fresh_event()).await;
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     let streamed = stream.next_message(TIMEOUT).await.json();
     let keys = |json: &serde_json::Value| {

@@ -1,6 +1,7 @@
 //! CORS: which web pages may read the service from a browser.
 
-use crate::support::{Setup, TIMEOUT, TestApp, listen_with};
+use crate::support::{Setup, TestApp, listen_with};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::sse::Item;
 

@@ -1,13 +1,14 @@
 //! Reasons for which the service cuts streams, and how the other streams continue.
 
 use crate::support::{
-    NewEvent, Setup, TIMEOUT, TestApp, lines_about, listen_with, mint, sequences,
+    Setup, TestApp, fresh_event, lines_about, listen_with, mint, sequences, signed_event,
 };
 use hooks_core::service::Running as _;
 use hooks_core::token;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::http::RawConnection;
 use hooks_testkit::sse::{End, Stream};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use std::time::{Duration, Instant};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -22,7 +23,7 @@ async fn shutdown_cuts_every_stream_without_waiting_for_it() {
         .writer
         .append_quietly(&NewEvent {
             source: "stopping",
-            ..NewEvent::fresh()
+            ..fresh_event()
         })
         .await;
     let mut streams = Vec::new();
@@ -86,7 +87,7 @@ async fn revoked_or_expired_token_cuts_its_streams() {
             .await,
         2.0
     );
-    relay.writer.append(&NewEvent::fresh()).await;
+    relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut other, 1).await, [1]);
 }
 
@@ -97,7 +98,7 @@ async fn stalled_reader_is_cut_and_does_not_slow_others() {
     let mut quick = relay.listen("/subscribe/render").await;
     let event = NewEvent {
         body: vec![b'x'; 200_000],
-        ..NewEvent::fresh()
+        ..fresh_event()
     };
     let began = Instant::now();
     let mut slowest = Duration::ZERO;
@@ -133,7 +134,7 @@ async fn slow_reader_gets_every_event() {
     let mut slow = relay.listen("/subscribe/render").await;
     let event = NewEvent {
         body: vec![b'x'; 100_000],
-        ..NewEvent::fresh()
+        ..fresh_event()
     };
     for _ in 0..100 {
         relay.writer.append(&event).await;
@@ -163,7 +164,7 @@ async fn slow_live_reader_gets_stale_events() {
     let old = crate::support::now() - time::Duration::hours(2);
     let stale = NewEvent {
         body: vec![b'x'; 100_000],
-        ..NewEvent::signed(Some(old))
+        ..signed_event(Some(old))
     };
     for _ in 0..40 {
         relay.writer.append(&stale).await;
@@ -203,7 +204,7 @@ async fn idle_reader_is_never_cut() {
 async fn reconnect_resumes_after_the_last_event() {
     let relay = TestApp::start().await;
     for _ in 0..10 {
-        relay.writer.append_quietly(&NewEvent::fresh()).await;
+        relay.writer.append_quietly(&fresh_event()).await;
     }
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     let seen = sequences(&mut stream, 4).await;

@@ -1,7 +1,9 @@
 //! Streams and lists of the events that match a filter.
 
 use crate::replays::request_replay;
-use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, listen_with, now, sequences};
+use crate::support::{Setup, TestApp, fresh_event, listen_with, now, sequences, signed_event};
+use hooks_testkit::TIMEOUT;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::sse::{Message, Stream};
 use serde_json::json;
 
@@ -9,17 +11,17 @@ const PAID: &str = "/subscribe/render?where=type=paid";
 const CHECKS: &str = "hooks_subscribe_filter_checks_total{source=\"render\"}";
 const FILTERED: &str = "hooks_subscribe_filtered_total{source=\"render\"}";
 
-fn with_type(event_type: &'static str) -> NewEvent {
+fn with_type(event_type: &'static str) -> NewEvent<'static> {
     NewEvent {
         event_type: Some(event_type),
-        ..NewEvent::fresh()
+        ..fresh_event()
     }
 }
 
-fn with_body(body: impl Into<Vec<u8>>) -> NewEvent {
+fn with_body(body: impl Into<Vec<u8>>) -> NewEvent<'static> {
     NewEvent {
         body: body.into(),
-        ..NewEvent::fresh()
+        ..fresh_event()
     }
 }
 
@@ -246,7 +248,7 @@ async fn stale_events_are_skipped_whatever_the_filter() {
             .writer
             .append_quietly(&NewEvent {
                 event_type: Some(kind),
-                ..NewEvent::signed(old)
+                ..signed_event(old)
             })
             .await;
     }

@@ -1,6 +1,7 @@
 //! The list of stored events.
 
-use crate::support::{NewEvent, TestApp, now};
+use crate::support::{TestApp, fresh_event, now, signed_event};
+use hooks_testkit::events::NewEvent;
 
 async fn page(relay: &TestApp, path: &str) -> (Vec<i64>, Option<String>) {
     let response = relay.get(path).await;
@@ -27,7 +28,7 @@ async fn all(relay: &TestApp, path: &str) -> (Vec<i64>, usize) {
     (sequences, pages)
 }
 
-async fn append_on_day(relay: &TestApp, days_ago: i64, event: &NewEvent) {
+async fn append_on_day(relay: &TestApp, days_ago: i64, event: &NewEvent<'_>) {
     let at = now() - time::Duration::days(days_ago);
     relay
         .db
@@ -36,7 +37,7 @@ async fn append_on_day(relay: &TestApp, days_ago: i64, event: &NewEvent) {
     relay
         .writer
         .append_quietly(&NewEvent {
-            arrived: Some(at),
+            received_at: Some(at),
             ..event.clone()
         })
         .await;
@@ -46,7 +47,7 @@ async fn append_on_day(relay: &TestApp, days_ago: i64, event: &NewEvent) {
 async fn next_links_cover_every_event_in_both_orders() {
     let relay = TestApp::start().await;
     for day in [5, 5, 5, 3, 2, 2, 0] {
-        append_on_day(&relay, day, &NewEvent::signed(None)).await;
+        append_on_day(&relay, day, &signed_event(None)).await;
     }
     let newest: Vec<i64> = (1..=7).rev().collect();
     assert_eq!(
@@ -80,7 +81,7 @@ async fn page_searches_thirty_days_and_links_to_the_rest() {
             day,
             &NewEvent {
                 event_type,
-                ..NewEvent::signed(None)
+                ..signed_event(None)
             },
         )
         .await;
@@ -106,7 +107,7 @@ async fn filters_select_matching_events() {
         2,
         &NewEvent {
             delivery_id: Some("msg_a"),
-            ..NewEvent::signed(None)
+            ..signed_event(None)
         },
     )
     .await;
@@ -115,7 +116,7 @@ async fn filters_select_matching_events() {
         1,
         &NewEvent {
             event_type: Some("push"),
-            ..NewEvent::signed(None)
+            ..signed_event(None)
         },
     )
     .await;
@@ -125,7 +126,7 @@ async fn filters_select_matching_events() {
         &NewEvent {
             delivery_id: Some("msg_a"),
             event_type: Some("push"),
-            ..NewEvent::signed(None)
+            ..signed_event(None)
         },
     )
     .await;
@@ -166,7 +167,7 @@ async fn list_item_omits_headers_and_body() {
         delivery_id: Some("msg_1"),
         event_type: Some("ping"),
         body: vec![0; 5],
-        ..NewEvent::fresh()
+        ..fresh_event()
     };
     relay.writer.append_quietly(&event).await;
     let json = relay.get("/subscribe/render/events").await.json();
@@ -236,12 +237,12 @@ async fn count_leaves_out_events_that_retention_has_deleted() {
         .db
         .execute("select create_events_partition($1)", &[&yesterday.date()])
         .await;
-    for arrived in [Some(yesterday), Some(yesterday), None, None, None] {
+    for received_at in [Some(yesterday), Some(yesterday), None, None, None] {
         relay
             .writer
             .append_quietly(&NewEvent {
-                arrived,
-                ..NewEvent::signed(None)
+                received_at,
+                ..signed_event(None)
             })
             .await;
     }

@@ -1,13 +1,14 @@
 //! Managed sources, and variables in the verifiers of the file, with the real process.
 
-use crate::support::{NewEvent, TIMEOUT, Writer, mint, now, sequences};
+use crate::support::{Writer, fresh_event, mint, now, sequences, signed_event};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
-use hooks_testkit::http;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::process::{Launch, Signal};
 use hooks_testkit::proxy::Proxy;
 use hooks_testkit::sse::Stream;
 use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, http};
 
 const YAML: &str = "sources:\n  render: {verifier: render}\n";
 const CREATE: &str = r#"insert into sources (name, verifier, credentials)
@@ -29,11 +30,11 @@ async fn apply(db: &TestDb, change: &str) {
     .await;
 }
 
-fn event() -> NewEvent {
+fn event() -> NewEvent<'static> {
     NewEvent {
         source: "key",
         headers: b"X-Pass:the-password\nX-Copy:copy of the-password\n".to_vec(),
-        ..NewEvent::fresh()
+        ..fresh_event()
     }
 }
 
@@ -72,7 +73,7 @@ async fn source_is_streamed_at_once_and_stays_readable_after_its_deletion() {
     )
     .await;
     writer.append(&event()).await;
-    writer.append(&NewEvent::fresh()).await;
+    writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut stream, 1).await, [2]);
     assert_eq!(sequences(&mut unrelated, 1).await, [1]);
 
@@ -124,13 +125,13 @@ async fn variable_in_a_verifier_selects_the_same_time_limit_as_in_ingest() {
         writer
             .append(&NewEvent {
                 source,
-                ..NewEvent::signed(Some(now() - time::Duration::hours(1)))
+                ..signed_event(Some(now() - time::Duration::hours(1)))
             })
             .await;
         writer
             .append(&NewEvent {
                 source,
-                ..NewEvent::fresh()
+                ..fresh_event()
             })
             .await;
         let mut stream = Stream::open(

@@ -1,12 +1,13 @@
 //! The memory per idle listener, measured on the real process.
 
-use crate::support::{NewEvent, TIMEOUT, Writer, mint};
+use crate::support::{Writer, fresh_event, mint};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
-use hooks_testkit::http;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::process::Launch;
 use hooks_testkit::sse::Stream;
 use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, http};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
@@ -60,7 +61,7 @@ async fn latencies(writer: &Writer, stream: &mut Stream) -> (Duration, Duration)
         writer
             .append(&NewEvent {
                 source: "busy",
-                ..NewEvent::fresh()
+                ..fresh_event()
             })
             .await;
         stream.next_message(TIMEOUT).await;
@@ -111,7 +112,7 @@ async fn two_thousand_idle_listeners_use_little_memory() {
     writer
         .append(&NewEvent {
             source: "idle",
-            ..NewEvent::fresh()
+            ..fresh_event()
         })
         .await;
     for mut stream in streams {

@@ -1,8 +1,9 @@
 //! Information about the stream itself: comments for all clients, and messages for clients that request notices.
 
-use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, listen_with, now, sequences};
+use crate::support::{Setup, TestApp, fresh_event, listen_with, now, sequences, signed_event};
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::sse::{Item, Stream};
-use hooks_testkit::{process, until};
+use hooks_testkit::{TIMEOUT, process, until};
 
 const NOTICES: &str = "/subscribe/render?notices=1";
 
@@ -16,8 +17,8 @@ async fn start() -> TestApp {
     .await
 }
 
-fn stale() -> NewEvent {
-    NewEvent::signed(Some(now() - time::Duration::hours(1)))
+fn stale() -> NewEvent<'static> {
+    signed_event(Some(now() - time::Duration::hours(1)))
 }
 
 /// A notice as sent, a comment as its text, an event as its sequence.
@@ -53,7 +54,7 @@ fn notice(cursor: i64, reason: &str, count: u64, stretch: Option<(i64, i64)>) ->
 #[tokio::test(flavor = "multi_thread")]
 async fn notices_report_the_start_and_skipped_events() {
     let relay = start().await;
-    for event in [&stale(), &NewEvent::fresh(), &stale(), &NewEvent::fresh()] {
+    for event in [&stale(), &fresh_event(), &stale(), &fresh_event()] {
         relay.writer.append_quietly(event).await;
     }
     let mut stream = relay.listen(NOTICES).await;
@@ -100,7 +101,7 @@ async fn client_cut_before_its_first_event_misses_nothing() {
         assert_eq!(start.sequence(), newest);
         drop(stream);
         for _ in missed {
-            relay.writer.append(&NewEvent::fresh()).await;
+            relay.writer.append(&fresh_event()).await;
         }
         let id = start.id.expect("an id");
         let mut stream = listen_with(&relay, path, &[("Last-Event-ID", &id)])
@@ -128,13 +129,13 @@ async fn pruned(old: i64, new: i64) -> TestApp {
         .expect("a partition");
     for _ in 0..old {
         let event = NewEvent {
-            arrived: Some(at),
-            ..NewEvent::signed(None)
+            received_at: Some(at),
+            ..signed_event(None)
         };
         relay.writer.append_quietly(&event).await;
     }
     for _ in 0..new {
-        relay.writer.append_quietly(&NewEvent::fresh()).await;
+        relay.writer.append_quietly(&fresh_event()).await;
     }
     prune(&relay).await;
     relay
@@ -200,7 +201,7 @@ async fn removed_events_are_reported_when_the_log_is_empty() {
         next(&mut stream, 2).await,
         ["gone 3 events 3..5", "keepalive"]
     );
-    relay.writer.append(&NewEvent::fresh()).await;
+    relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut stream, 1).await, [6]);
 }
 
@@ -208,7 +209,7 @@ async fn removed_events_are_reported_when_the_log_is_empty() {
 async fn event_retained_for_push_does_not_hide_removed_ones() {
     let relay = start().await;
     for _ in 0..6 {
-        relay.writer.append_quietly(&NewEvent::fresh()).await;
+        relay.writer.append_quietly(&fresh_event()).await;
     }
     relay
         .db
@@ -223,12 +224,12 @@ async fn event_retained_for_push_does_not_hide_removed_ones() {
 async fn failover_gap_is_not_reported_as_removed_events() {
     let relay = start().await;
     for _ in 0..3 {
-        relay.writer.append_quietly(&NewEvent::fresh()).await;
+        relay.writer.append_quietly(&fresh_event()).await;
     }
     relay.db.execute("select raise_heads(true)", &[]).await;
     let raised = relay
         .writer
-        .append_quietly(&NewEvent::fresh())
+        .append_quietly(&fresh_event())
         .await
         .to_string();
     // The second client has seen two events that the promoted standby never received.

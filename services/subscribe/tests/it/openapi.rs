@@ -1,6 +1,6 @@
 //! The OpenAPI document.
 
-use crate::support::{NewEvent, TestApp};
+use crate::support::{TestApp, signed_event};
 use hooks_subscribe::openapi::{DEFAULT_SERVER, text};
 use hooks_testkit::generated;
 use serde_json::Value;
@@ -27,7 +27,7 @@ async fn openapi_document_is_served_without_a_token() {
 #[tokio::test(flavor = "multi_thread")]
 async fn responses_have_the_documented_members() {
     let relay = TestApp::start().await;
-    relay.writer.append(&NewEvent::signed(None)).await;
+    relay.writer.append(&signed_event(None)).await;
     let document: Value = serde_json::from_str(&text(DEFAULT_SERVER)).expect("JSON");
     let list = relay.get("/subscribe/render/events").await.json();
     let mut event = relay.get("/subscribe/render/events/1").await.json();

@@ -1,18 +1,17 @@
 //! Outages of the database or the network while clients read. Every client must still get each event of the table
 //! exactly once and in order.
 
-use crate::support::{
-    NewEvent, QUICK, Setup, TIMEOUT, TestApp, Writer, configured, mint, sequences,
-};
+use crate::support::{QUICK, Setup, TestApp, Writer, configured, fresh_event, mint, sequences};
 use hooks_core::service::Addresses;
 use hooks_core::service::Running as _;
 use hooks_subscribe::app::{Dependencies, build};
 use hooks_testkit::db::TestDb;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::http::{self, RawResponse};
 use hooks_testkit::pg::{Cluster, Options, StopMode};
 use hooks_testkit::proxy::{Direction, Proxy};
 use hooks_testkit::sse::{End, Item, Next, Stream};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -61,7 +60,7 @@ async fn keep_writing(db: &TestDb, source: &'static str, stop: &AtomicBool) {
         match writer
             .try_append(&NewEvent {
                 source,
-                ..NewEvent::fresh()
+                ..fresh_event()
             })
             .await
         {
@@ -236,7 +235,7 @@ async fn service_starts_without_database_and_recovers() {
     proxy.refuse().await;
     let token = mint(&db, "listener", &["render"]).await;
     let writer = Writer::new(&db).await;
-    writer.append_quietly(&NewEvent::fresh()).await;
+    writer.append_quietly(&fresh_event()).await;
     let config = configured(&["render"], QUICK, &proxy.url(&url));
     let running = build(config, &Addresses::free(), Dependencies::default())
         .await
@@ -306,7 +305,7 @@ async fn stream_requested_during_an_outage_starts_afterwards() {
     }
     .start_via(db, &proxy.url(&url))
     .await;
-    relay.writer.append_quietly(&NewEvent::fresh()).await;
+    relay.writer.append_quietly(&fresh_event()).await;
     proxy.refuse().await;
     proxy.cut().await;
     let (address, token) = (relay.running.skeleton.address, relay.token.clone());
@@ -373,11 +372,11 @@ async fn open_stream_gets_keepalives_during_an_outage_and_continues() {
     let proxy = Proxy::to_database(&url).await;
     let relay = Setup::default().start_via(db, &proxy.url(&url)).await;
     let mut stream = relay.listen("/subscribe/render").await;
-    relay.writer.append(&NewEvent::fresh()).await;
+    relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut stream, 1).await, [1]);
     proxy.refuse().await;
     proxy.cut().await;
-    relay.writer.append(&NewEvent::fresh()).await;
+    relay.writer.append(&fresh_event()).await;
     for _ in 0..4 {
         assert_eq!(
             stream.next(TIMEOUT).await,
@@ -386,7 +385,7 @@ async fn open_stream_gets_keepalives_during_an_outage_and_continues() {
     }
     proxy.pass().await;
     assert_eq!(sequences(&mut stream, 1).await, [2]);
-    relay.writer.append(&NewEvent::fresh()).await;
+    relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut stream, 1).await, [3]);
 }
 
@@ -397,10 +396,10 @@ async fn hanging_database_connections_are_replaced() {
     let silent = Proxy::to_database(&url).await;
     let relay = Setup::default().start_via(db, &silent.url(&url)).await;
     let mut stream = relay.listen("/subscribe/render").await;
-    relay.writer.append(&NewEvent::fresh()).await;
+    relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut stream, 1).await, [1]);
     silent.blackhole().await;
-    relay.writer.append(&NewEvent::fresh()).await;
+    relay.writer.append(&fresh_event()).await;
     until(TIMEOUT, "readiness to go", async || {
         let (status, text) = readyz(relay.running.skeleton.admin_address).await;
         if status == 503 { Ok(()) } else { Err(text) }
@@ -437,7 +436,7 @@ async fn readyz_reports_a_missing_schema() {
 async fn event_without_a_notification_arrives_while_another_source_is_busy() {
     let relay = TestApp::start().await;
     let mut stream = relay.listen("/subscribe/render").await;
-    relay.writer.append(&NewEvent::fresh()).await;
+    relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut stream, 1).await, [1]);
     relay
         .wait_metric("hooks_subscribe_listen_healthy", |value| value == 1.0)
@@ -452,7 +451,7 @@ async fn event_without_a_notification_arrives_while_another_source_is_busy() {
     };
     let quiet = async {
         for expected in [2, 3] {
-            relay.writer.append_quietly(&NewEvent::fresh()).await;
+            relay.writer.append_quietly(&fresh_event()).await;
             assert_eq!(sequences(&mut stream, 1).await, [expected]);
         }
     };
@@ -471,7 +470,7 @@ async fn large_body_passes_a_slow_network() {
     let relay = Setup::default().start_via(db, &url).await;
     let event = NewEvent {
         body: vec![b'x'; 14 << 20],
-        ..NewEvent::fresh()
+        ..fresh_event()
     };
     relay.writer.append_quietly(&event).await;
     proxy.throttle(Direction::ToClient);

@@ -1,8 +1,11 @@
 //! Paused sources, and configuration changes while streams are open.
 
-use crate::support::{NewEvent, QUICK, Setup, TIMEOUT, TestApp, configured, now, sequences};
+use crate::support::{
+    QUICK, Setup, TestApp, configured, fresh_event, now, sequences, signed_event,
+};
 use hooks_core::Config;
 use hooks_core::service::Running as _;
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::sse::{End, Item};
 
 fn paused(relay: &TestApp, paused: bool) -> Config {
@@ -21,7 +24,7 @@ fn paused(relay: &TestApp, paused: bool) -> Config {
 async fn paused_source_sends_nothing_until_resumed() {
     let relay = TestApp::start().await;
     let mut live = relay.listen("/subscribe/render").await;
-    relay.writer.append(&NewEvent::fresh()).await;
+    relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut live, 1).await, [1]);
     relay
         .running
@@ -29,7 +32,7 @@ async fn paused_source_sends_nothing_until_resumed() {
         .await
         .expect("reload");
     let mut fresh = relay.listen("/subscribe/render?since=0").await;
-    let stale = NewEvent::signed(Some(now() - time::Duration::hours(1)));
+    let stale = signed_event(Some(now() - time::Duration::hours(1)));
     relay.writer.append(&stale).await;
     // Only keepalives arrive while the source is paused.
     for stream in [&mut live, &mut fresh] {
@@ -64,6 +67,6 @@ async fn reload_cuts_streams_of_removed_sources_and_adds_new_ones() {
     assert_eq!(github.to_end(TIMEOUT).await.1, End::Cut);
     assert_eq!(relay.get("/subscribe/github").await.status, 404);
     assert_eq!(relay.get("/subscribe/stripe").await.status, 403);
-    relay.writer.append(&NewEvent::fresh()).await;
+    relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut render, 1).await, [1]);
 }

@@ -5,6 +5,7 @@ use hooks_core::Secret;
 use hooks_core::db::{ConnectionOptions, Target, connect};
 use hooks_subscribe::store::statements;
 use hooks_testkit::db::TestDb;
+use hooks_testkit::events::NewEvent;
 
 async fn connection(db: &TestDb) -> hooks_core::db::Connection {
     let target = Target::parse(&Secret::from(db.url_for("subscribe"))).expect("a URL");
@@ -125,14 +126,9 @@ async fn no_statement_plans_more_than_two_of_four_hundred_partitions() {
 #[tokio::test(flavor = "multi_thread")]
 async fn delivery_id_filter_uses_the_index() {
     let db = TestDb::create().await;
-    db.execute(
-        "insert into events (source, sequence, received_at, event_id, dedupe_key, provider_id, method, target,
-                headers, exact, body, body_sha256)
-            select 'render', n, now(), 'evt_' || n, '', 'msg_' || n, 'POST', '', '', true, '', ''
-                from generate_series(1, 5000) n",
-        &[],
-    )
-    .await;
+    db.append_copies(&NewEvent::of("render"), 5_000).await;
+    db.execute("update events set provider_id = 'msg_' || sequence", &[])
+        .await;
     db.execute("analyze events", &[]).await;
     let connection = connection(&db).await;
     let look = include_str!("../../src/store/list_newest.sql");

@@ -1,12 +1,12 @@
 //! The real process: command line, signals and exit codes.
 
-use crate::support::{NewEvent, TIMEOUT, Writer, mint, sequences};
+use crate::support::{Writer, fresh_event, mint, sequences};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
-use hooks_testkit::http;
 use hooks_testkit::process::{self, Launch, Service, Signal};
 use hooks_testkit::sse::{End, Stream};
 use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, http};
 
 const YAML: &str = "sources:\n  render: {verifier: render, secret: \"${NOT_SET_HERE}\"}\n";
 
@@ -26,7 +26,7 @@ async fn sigterm_cuts_streams_and_ends_the_process() {
     let db = TestDb::create().await;
     let token = mint(&db, "listener", &["render"]).await;
     let writer = Writer::new(&db).await;
-    writer.append_quietly(&NewEvent::fresh()).await;
+    writer.append_quietly(&fresh_event()).await;
     // This service does not need the provider's secret, so the variable may be unset.
     let config = ConfigFile::write(YAML);
     let service = launch(&db, &config)

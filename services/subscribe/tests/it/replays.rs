@@ -1,12 +1,13 @@
 //! Replays: events that are sent again to all current listeners.
 
-use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, sequences};
+use crate::support::{Setup, TestApp, fresh_event, sequences, signed_event};
 use hooks_core::service::Running as _;
 use hooks_testkit::db::TestDb;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::sse::Item;
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 
 async fn insert_request(relay: &TestApp, source: &str, sequence: i64) {
     relay
@@ -30,7 +31,7 @@ pub async fn request_replay(relay: &TestApp, source: &str, sequence: i64) {
 async fn replay_reaches_every_listener_and_moves_no_cursor() {
     let relay = TestApp::start().await;
     for _ in 0..3 {
-        relay.writer.append_quietly(&NewEvent::fresh()).await;
+        relay.writer.append_quietly(&fresh_event()).await;
     }
     let mut started = relay.listen("/subscribe/render?since=0").await;
     let mut latest = relay.listen("/subscribe/render?since=latest").await;
@@ -49,13 +50,13 @@ async fn replay_reaches_every_listener_and_moves_no_cursor() {
         );
         assert!(message.alone_in_chunk);
     }
-    relay.writer.append(&NewEvent::fresh()).await;
+    relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut started, 1).await, [4]);
     assert_eq!(sequences(&mut latest, 1).await, [4]);
     // Later listeners do not get the replay.
     let mut late = relay.listen("/subscribe/render?since=3").await;
     assert_eq!(sequences(&mut late, 1).await, [4]);
-    relay.writer.append(&NewEvent::fresh()).await;
+    relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut late, 1).await, [5]);
 }
 
@@ -63,7 +64,7 @@ async fn replay_reaches_every_listener_and_moves_no_cursor() {
 async fn replays_arrive_in_the_order_of_their_requests() {
     let relay = TestApp::start().await;
     for _ in 0..150 {
-        relay.writer.append_quietly(&NewEvent::fresh()).await;
+        relay.writer.append_quietly(&fresh_event()).await;
     }
     let mut stream = relay.listen("/subscribe/render?since=latest").await;
     // No notification: polling finds the requests.
@@ -85,7 +86,7 @@ async fn replays_arrive_in_the_order_of_their_requests() {
 #[tokio::test(flavor = "multi_thread")]
 async fn replays_requested_before_startup_are_ignored() {
     let relay = TestApp::start().await;
-    relay.writer.append_quietly(&NewEvent::fresh()).await;
+    relay.writer.append_quietly(&fresh_event()).await;
     let TestApp {
         db,
         running,
@@ -132,7 +133,7 @@ async fn replay_waits_for_the_end_of_a_first_drain() {
         let signed = crate::support::now() - time::Duration::hours(signed_hours_ago);
         let event = NewEvent {
             body: vec![b'x'; 2_000],
-            ..NewEvent::signed(Some(signed))
+            ..signed_event(Some(signed))
         };
         relay.writer.append_quietly(&event).await;
     }

@@ -1,11 +1,12 @@
 //! Listeners that catch up read from a standby (`read_database_url`). They get the same events as from the primary.
 
-use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, now, sequences, sequences_until};
+use crate::support::{Setup, TestApp, fresh_event, now, sequences, sequences_until, signed_event};
 use hooks_testkit::db::TestDb;
-use hooks_testkit::http;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::pg::{Cluster, Options, StopMode};
 use hooks_testkit::proxy::{At, Proxy, Trip};
 use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, http};
 use serde_json::Value;
 
 /// The ring holds only the newest event, so every other one is read from the database.
@@ -48,7 +49,7 @@ impl WithStandby {
 
     async fn append(&self, events: usize) {
         for _ in 0..events {
-            self.relay.writer.append(&NewEvent::fresh()).await;
+            self.relay.writer.append(&fresh_event()).await;
         }
     }
 
@@ -102,7 +103,7 @@ async fn first_drain_is_complete_while_the_standby_lags() {
         .await
         .expect("pause the replay");
     // If the first drain ended where the standby ends, the stale events would follow as live ones.
-    let stale = NewEvent::signed(Some(now() - time::Duration::HOUR));
+    let stale = signed_event(Some(now() - time::Duration::HOUR));
     for _ in 0..10 {
         stage.relay.writer.append(&stale).await;
     }
@@ -164,10 +165,13 @@ async fn promoted_standby_is_not_used() {
 
     stage.standby.promote().await;
     let promoted = stage.standby.superuser_client(stage.relay.db.name()).await;
-    let append = "select test_append('render', now(), 'foreign', null, '', '', null)";
+    let foreign = NewEvent {
+        delivery_id: Some("foreign"),
+        ..fresh_event()
+    };
     for _ in 0..3 {
-        promoted
-            .query_one(append, &[])
+        foreign
+            .append_on(&promoted)
             .await
             .expect("the promoted server accepts events of its own");
     }
@@ -214,7 +218,7 @@ async fn standby_of_another_cluster_is_not_used() {
     );
     let relay = setup.start_configured(db, config).await;
     for _ in 0..20 {
-        relay.writer.append(&NewEvent::fresh()).await;
+        relay.writer.append(&fresh_event()).await;
     }
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     assert_eq!(
@@ -234,7 +238,7 @@ async fn standby_that_lacks_an_erasure_is_not_read() {
         .batch_execute("select pg_wal_replay_pause()")
         .await
         .expect("pause the replay");
-    crate::erased::erase(&stage.relay, 2..=19).await;
+    crate::erasure::erase(&stage.relay, 2..=19).await;
     assert_eq!(
         stage
             .relay

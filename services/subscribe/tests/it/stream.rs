@@ -1,12 +1,13 @@
 //! The content of streams: exact bytes, order, comments, and the transition from log to ring.
 
 use crate::support::{
-    NewEvent, Setup, TIMEOUT, TestApp, lines_about, now, sequences, sequences_until,
+    Setup, TestApp, fresh_event, lines_about, now, sequences, sequences_until, signed_event,
 };
 use hooks_subscribe::app::Dependencies;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::http::{RawConnection, request};
 use hooks_testkit::sse::Item;
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use std::time::{Duration, Instant};
 use time::format_description::well_known::Rfc3339;
 
@@ -19,7 +20,7 @@ async fn message_has_the_exact_format_in_one_chunk() {
         event_type: Some("deploy_ended"),
         headers: b"webhook-id:evt-0001\nX-Tag:a\nx-tag:b\nX-Raw:\x80\n".to_vec(),
         body: br#"{"type":"deploy_ended"}"#.to_vec(),
-        ..NewEvent::signed(Some(signed))
+        ..signed_event(Some(signed))
     };
     relay.writer.append_quietly(&event).await;
     let mut stream = relay.listen("/subscribe/render?since=0").await;
@@ -37,7 +38,7 @@ async fn message_has_the_exact_format_in_one_chunk() {
             "\"received_at\":\"{}\",\"headers\":{{\"Webhook-Id\":\"evt-0001\",\"X-Tag\":\"a, b\",\"X-Raw\":\"\u{fffd}\"}},",
             "\"body\":\"eyJ0eXBlIjoiZGVwbG95X2VuZGVkIn0=\",",
             "\"body_sha256\":\"{}\",",
-            "\"event_id\":\"evt_render1\",\"sequence\":1,\"method\":\"POST\",\"path\":\"/ingest/render\",",
+            "\"event_id\":\"evt_9E5F0B00000000000000000001\",\"sequence\":1,\"method\":\"POST\",\"path\":\"/ingest/render\",",
             "\"header_list\":[[\"webhook-id\",\"evt-0001\"],[\"X-Tag\",\"a\"],[\"x-tag\",\"b\"],[\"X-Raw\",{{\"base64\":\"gA==\"}}]],",
             "\"event_type\":\"deploy_ended\",\"replay\":false}}\n\n"
         ),
@@ -49,7 +50,7 @@ async fn message_has_the_exact_format_in_one_chunk() {
     );
     assert_eq!(String::from_utf8_lossy(&message.raw), expected);
     assert!(message.alone_in_chunk);
-    let live = relay.writer.append(&NewEvent::fresh()).await;
+    let live = relay.writer.append(&fresh_event()).await;
     let message = stream.next_message(TIMEOUT).await;
     assert_eq!((message.sequence(), message.alone_in_chunk), (live, true));
 }
@@ -92,7 +93,7 @@ async fn busy_stream_gets_keepalives() {
             "no three keepalives after a message: {order:?}"
         );
         // Append before each read, so that the stream is never idle.
-        relay.writer.append(&NewEvent::fresh()).await;
+        relay.writer.append(&fresh_event()).await;
         order.push(stream.next(TIMEOUT).await);
     }
     assert!(started.elapsed() >= Duration::from_millis(900), "{order:?}");
@@ -108,14 +109,8 @@ async fn comments_come_after_the_messages_of_the_first_drain() {
     }
     .start()
     .await;
-    let stale = NewEvent::signed(Some(now() - time::Duration::hours(1)));
-    for event in [
-        &stale,
-        &NewEvent::fresh(),
-        &stale,
-        &NewEvent::fresh(),
-        &stale,
-    ] {
+    let stale = signed_event(Some(now() - time::Duration::hours(1)));
+    for event in [&stale, &fresh_event(), &stale, &fresh_event(), &stale] {
         relay.writer.append_quietly(event).await;
     }
     let mut stream = relay.listen("/subscribe/render?since=0").await;
@@ -156,14 +151,14 @@ async fn comment_is_not_followed_by_an_empty_line() {
 #[tokio::test(flavor = "multi_thread")]
 async fn listener_ahead_of_the_log_gets_a_comment_and_waits() {
     let relay = TestApp::start().await;
-    relay.writer.append_quietly(&NewEvent::fresh()).await;
+    relay.writer.append_quietly(&fresh_event()).await;
     let mut stream = relay.listen("/subscribe/render?since=3").await;
     assert_eq!(
         stream.next(TIMEOUT).await,
         Item::Comment("ahead of log".to_owned())
     );
     for _ in 0..3 {
-        relay.writer.append(&NewEvent::fresh()).await;
+        relay.writer.append(&fresh_event()).await;
     }
     assert_eq!(sequences(&mut stream, 1).await, [4]);
     // A cursor exactly at the newest event is not ahead.
@@ -183,9 +178,9 @@ async fn long_log(relay: &TestApp, days: i64) -> i64 {
             .execute("select create_events_partition($1)", &[&at.date()])
             .await;
         let old = NewEvent {
-            arrived: Some(at),
+            received_at: Some(at),
             body: vec![b'o'; 2_000],
-            ..NewEvent::signed(None)
+            ..signed_event(None)
         };
         relay.writer.append_quietly(&old).await;
     }
@@ -193,7 +188,7 @@ async fn long_log(relay: &TestApp, days: i64) -> i64 {
     for _ in 0..40 {
         let event = NewEvent {
             body: vec![b'n'; 2_000],
-            ..NewEvent::signed(None)
+            ..signed_event(None)
         };
         last = relay.writer.append_quietly(&event).await;
     }
@@ -222,14 +217,14 @@ async fn reader_from_the_start_crosses_days_and_gaps_into_the_ring() {
             &[],
         )
         .await;
-    let raised = relay.writer.append_quietly(&NewEvent::signed(None)).await;
+    let raised = relay.writer.append_quietly(&signed_event(None)).await;
     let expected: Vec<i64> = (1..=last)
         .filter(|n| ![4, 5].contains(n))
         .chain([raised])
         .collect();
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     assert_eq!(sequences(&mut stream, expected.len()).await, expected);
-    let live = relay.writer.append(&NewEvent::fresh()).await;
+    let live = relay.writer.append(&fresh_event()).await;
     assert_eq!(
         (live, sequences(&mut stream, 1).await),
         (raised + 1, vec![raised + 1])
@@ -273,7 +268,7 @@ async fn ring_is_dropped_after_the_last_listener_and_rebuilt() {
     }
     .start()
     .await;
-    relay.writer.append_quietly(&NewEvent::fresh()).await;
+    relay.writer.append_quietly(&fresh_event()).await;
     let ring = "hooks_subscribe_ring_bytes{source=\"render\"}";
     for expected in 1..=3 {
         let mut stream = relay.listen("/subscribe/render?since=0").await;
@@ -284,7 +279,7 @@ async fn ring_is_dropped_after_the_last_listener_and_rebuilt() {
         relay.wait_metric(ring, |bytes| bytes > 0.0).await;
         drop(stream);
         relay.wait_metric(ring, |bytes| bytes == 0.0).await;
-        relay.writer.append(&NewEvent::fresh()).await;
+        relay.writer.append(&fresh_event()).await;
     }
 }
 
@@ -314,7 +309,7 @@ async fn many_listeners_share_one_read() {
     let before = relay.metric("hooks_subscribe_head_reads_total").await;
     let started = Instant::now();
     for expected in 1..=20 {
-        relay.writer.append(&NewEvent::fresh()).await;
+        relay.writer.append(&fresh_event()).await;
         for stream in &mut streams {
             assert_eq!(sequences(stream, 1).await, [expected]);
         }
@@ -341,7 +336,7 @@ async fn polling_delivers_events_without_listen() {
     let relay = setup.start().await;
     let mut stream = relay.listen("/subscribe/render").await;
     for expected in 1..=5 {
-        relay.writer.append_quietly(&NewEvent::fresh()).await;
+        relay.writer.append_quietly(&fresh_event()).await;
         assert_eq!(sequences(&mut stream, 1).await, [expected]);
     }
 }
@@ -356,7 +351,7 @@ async fn listen_delivers_events_faster_than_polling() {
     let mut fastest = Duration::MAX;
     for _ in 0..10 {
         let started = Instant::now();
-        relay.writer.append(&NewEvent::fresh()).await;
+        relay.writer.append(&fresh_event()).await;
         stream.next_message(TIMEOUT).await;
         fastest = fastest.min(started.elapsed());
     }
@@ -368,12 +363,12 @@ async fn many_skipped_events_are_reported_in_one_comment() {
     let relay = TestApp::start().await;
     let stale = NewEvent {
         body: vec![b's'; 1_000],
-        ..NewEvent::signed(Some(now() - time::Duration::hours(1)))
+        ..signed_event(Some(now() - time::Duration::hours(1)))
     };
     for _ in 0..1_500 {
         relay.writer.append_quietly(&stale).await;
     }
-    relay.writer.append_quietly(&NewEvent::fresh()).await;
+    relay.writer.append_quietly(&fresh_event()).await;
     let mut stream = relay.listen("/subscribe/render?since=10").await;
     assert_eq!(
         sequences_until(&mut stream, "skipped 1490 stale events 11..1500").await,
@@ -398,7 +393,7 @@ async fn streams_continue_after_a_failover_loses_events() {
     .await;
     let event = || NewEvent {
         source: "failover",
-        ..NewEvent::fresh()
+        ..fresh_event()
     };
     let mut stream = relay.listen("/subscribe/failover").await;
     for expected in 1..=5 {

@@ -4,14 +4,12 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use crate::TIMEOUT;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::{Head, Wire, dechunk};
-
-/// The default timeout for a response.
-const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A response as received.
 #[derive(Debug, Clone)]
@@ -44,6 +42,18 @@ impl RawResponse {
     /// The first value of a header.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.head.header(name)
+    }
+
+    /// The sequence number that ingest has given the event. Panics if there is none.
+    pub fn sequence(&self) -> i64 {
+        let Some(text) = self.header("x-hooks-sequence") else {
+            panic!(
+                "no X-Hooks-Sequence: {} {}",
+                self.head.start_line,
+                self.text()
+            );
+        };
+        text.parse().expect("a sequence number")
     }
 
     /// The body as text. Invalid UTF-8 is replaced.

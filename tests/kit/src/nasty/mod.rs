@@ -7,12 +7,10 @@ mod list;
 use std::io;
 use std::time::Duration;
 
+use crate::TIMEOUT;
 use crate::http::{Body, RawConnection, RawResponse};
 use crate::sign::Headers;
 use draft::Draft;
-
-/// How long a response may take. Some requests are large.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A request as sent, and the parts that must arrive unchanged.
 #[derive(Debug, Clone)]

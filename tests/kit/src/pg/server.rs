@@ -12,10 +12,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::binaries::{self, Account};
 use super::watchdog::Watchdog;
 use super::{SUPERUSER, SUPERUSER_PASSWORD, connect, directory};
-use crate::{port, until};
-
-/// How long a start, crash recovery or shutdown may take on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::{TIMEOUT, port, until};
 
 /// The directory, the process, and the watchdog that cleans up both.
 #[derive(Debug)]

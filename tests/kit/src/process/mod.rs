@@ -22,11 +22,8 @@ pub use binary::{BIN_DIR_VARIABLE, Output, binary, run};
 pub use launch::Launch;
 
 use crate::http::{self, RawConnection};
-use crate::until;
+use crate::{TIMEOUT, until};
 use capture::Capture;
-
-/// How long a service may take to bind its ports on a busy machine.
-const BIND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A signal that tests send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -137,7 +134,7 @@ impl Service {
     }
 
     async fn bound(&self, key: &str) -> SocketAddr {
-        self.wait("the log line with its address", BIND_TIMEOUT, async || {
+        self.wait("the log line with its address", TIMEOUT, async || {
             let line = self
                 .capture
                 .find("listening address=")
@@ -184,6 +181,15 @@ impl Service {
         );
         kill_process(self.rustix_pid(), signal.into())
             .unwrap_or_else(|error| panic!("signal {}: {error}", self.name));
+    }
+
+    /// Sends SIGHUP, and waits until the service has read its configuration again.
+    pub async fn reload(&self) {
+        let reloads = || self.logs().matches("configuration read again").count();
+        let before = reloads();
+
+        self.signal(Signal::Hup);
+        until(TIMEOUT, "the reload", async || reloads() > before).await;
     }
 
     fn rustix_pid(&self) -> Pid {

@@ -21,11 +21,8 @@ pub use dead::DeadHost;
 pub use trip::{At, Cut, Trip, is_commit};
 
 use crate::gate::Gate;
-use crate::{port, until};
+use crate::{TIMEOUT, port, until};
 use trip::{Action, Tripwire};
-
-/// How long a change of mode or a cut may take.
-const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The direction of a piece of data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Generates `environment.md` from [`GROUPS`], and compares that list with the variables that the sources name.
 
 use super::variables::{GROUPS, Variable};
-use crate::edges::{root, sources};
+use crate::package_dependencies::{root, sources};
 use hooks_testkit::generated::{assert_section_current, table};
 use std::collections::BTreeSet;
 

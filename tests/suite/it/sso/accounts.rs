@@ -3,8 +3,9 @@
 use super::browser::{Browser, authorization};
 use super::provider::{Provider, document};
 use super::{Setup, until};
-use crate::relay::{ADMIN, TIMEOUT};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::receiver::Receiver;
+use hooks_testkit::relay::ADMIN;
 use serde_json::json;
 
 /// The password of `Relay::user`.

@@ -1,7 +1,7 @@
 //! A browser at `https://hooks.example.com` that keeps cookies and submits forms.
 
 use super::provider::Authorization;
-use crate::relay::TIMEOUT;
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{Body, RawConnection, RawResponse, request};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -5,12 +5,12 @@ mod browser;
 mod protocol;
 mod provider;
 
-use crate::full_relay::Relay;
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, whole_relay};
 use browser::Browser;
 use hooks_testkit::http::RawResponse;
 use hooks_testkit::process::Signal;
 use hooks_testkit::receiver::Receiver;
+use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::until;
 use provider::Provider;
 use serde_json::{Value, json};
@@ -43,31 +43,22 @@ inspector:
             server.url("")
         );
         Self {
-            relay: Relay::start(&settings).await,
+            relay: whole_relay(&settings).await,
             provider: Provider::on(server),
         }
     }
 
     /// Replaces a text in `hooks.yaml`, and reloads the inspector.
     async fn reload(&self, old: &str, new: &str) {
-        let Relay {
-            config, inspector, ..
-        } = &self.relay;
-        let reloads = || inspector.logs().matches("configuration read again").count();
-        let before = reloads();
-        config.rewrite(
-            &std::fs::read_to_string(config.path())
-                .expect("the file")
-                .replace(old, new),
-        );
-        inspector.signal(Signal::Hup);
-        until(TIMEOUT, "the reload", async || reloads() > before).await;
+        let yaml = std::fs::read_to_string(self.relay.config.path()).expect("the file");
+        self.relay.config.rewrite(&yaml.replace(old, new));
+        self.relay.inspector().reload().await;
     }
 
     /// Also resets the rate limits, which would otherwise reject what a check lets through.
     async fn browser(&self) -> Browser {
         self.relay.db.execute("delete from rate_limits", &[]).await;
-        Browser::new(self.relay.inspector.address().await)
+        Browser::new(self.relay.address(Program::Inspector))
     }
 
     /// Returns the path of a new invite.

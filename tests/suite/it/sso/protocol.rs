@@ -3,12 +3,13 @@
 use super::browser::{Browser, authorization};
 use super::provider::{CODE, DISCOVERY, encode, new_key, now, parameter, signed, tokens, unsigned};
 use super::{CLIENT_SECRET, Setup};
-use crate::relay::{ADMIN, KEYS, TIMEOUT};
+use crate::support::store_event;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hooks_testkit::http::get;
 use hooks_testkit::process::Launch;
 use hooks_testkit::receiver::{Certificate, Receiver, Script};
-use hooks_testkit::until;
+use hooks_testkit::relay::{ADMIN, KEYS, Program};
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
@@ -108,7 +109,7 @@ async fn callback_works_once_and_only_in_the_browser_that_started() {
             .query_one("select json_agg(audit)::text from audit", &[])
             .await
             .get(0);
-        let written = page + &audit + &setup.relay.inspector.logs();
+        let written = page + &audit + &setup.relay.inspector().logs();
         for hidden in [CODE, CLIENT_SECRET, &state, &token, "call-mallory"] {
             assert!(!written.contains(hidden), "{case}: {hidden}");
         }
@@ -266,11 +267,17 @@ async fn discovery_needs_a_trusted_certificate_the_same_issuer_and_https() {
         (json!({"jwks_uri": plain}), "HTTPS"),
     ] {
         setup.provider.describe(&changes);
-        setup.relay.inspector = trusting.start_ready(TIMEOUT).await;
+        setup
+            .relay
+            .adopt(Program::Inspector, trusting.start_ready(TIMEOUT).await)
+            .await;
         assert_stops(setup.browser().await, reason).await;
     }
     setup.provider.describe(&json!({}));
-    setup.relay.inspector = trusting.start_ready(TIMEOUT).await;
+    setup
+        .relay
+        .adopt(Program::Inspector, trusting.start_ready(TIMEOUT).await)
+        .await;
     setup.ada().await;
 }
 
@@ -283,7 +290,7 @@ async fn silent_provider_delays_only_those_who_sign_in() {
     server.respond("/token", Script::hang());
     server.respond(DISCOVERY, Script::hang());
     server.clear();
-    let second = relay.another("inspector", KEYS).await;
+    let second = relay.launch(Program::Inspector).start_ready(TIMEOUT).await;
     assert!(
         server.requests().is_empty(),
         "the start does not need the provider"
@@ -302,8 +309,8 @@ async fn silent_provider_delays_only_those_who_sign_in() {
     })
     .await;
     assert!(ada.is_signed_in().await);
-    relay.store("one", &[], b"{}").await;
-    for inspector in [&relay.inspector, &second] {
+    store_event(&relay, "one", &[], b"{}").await;
+    for inspector in [relay.inspector(), &second] {
         assert_eq!(
             get(inspector.admin().await, "/readyz", &[]).await.status,
             200

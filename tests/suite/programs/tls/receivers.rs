@@ -1,10 +1,10 @@
 //! Sends to nginx and OpenSSL with curl, the push-worker and hooksctl.
 
 use super::{Expected, Files, assert_outcome, search_path};
-use crate::full_relay::Relay;
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, store_event, whole_relay, with_sources};
 use hooks_testkit::process::{Launch, Output, Service};
-use hooks_testkit::{port, until};
+use hooks_testkit::relay::{ADMIN, Relay};
+use hooks_testkit::{TIMEOUT, port, until};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
-struct Stage {
+struct TlsSetup {
     relay: Relay,
     files: Files,
 }
@@ -22,11 +22,11 @@ fn url(port: u16) -> String {
     format!("https://localhost:{port}/")
 }
 
-impl Stage {
+impl TlsSetup {
     async fn start() -> Self {
         let source = "  demo: {verifier: generic_api_key, secret: KEY}\n";
-        let (relay, files) = tokio::join!(Relay::start(source), Files::create());
-        relay.store("demo", &[], b"{}").await;
+        let (relay, files) = tokio::join!(whole_relay(source), Files::create());
+        store_event(&relay, "demo", &[], b"{}").await;
         relay.push_add("hooks.system", "bank", &[]).await;
         Self { relay, files }
     }
@@ -135,7 +135,7 @@ async fn respond(
 
 #[tokio::test]
 async fn server_that_curl_accepts_works_or_the_cause_is_named() {
-    let stage = Stage::start().await;
+    let setup = TlsSetup::start().await;
     for (certificate, version, ca, expected) in [
         ("v1rsa", "1.2", "v1rsa.crt", Ok(())),
         ("v1rsa", "1.3", "v1rsa.crt", Ok(())),
@@ -150,23 +150,23 @@ async fn server_that_curl_accepts_works_or_the_cause_is_named() {
         ("p521", "1.3", "p521.crt", Ok(())),
         ("ca521", "1.3", "ca521.crt", Err("P-256, P-384 or Ed25519")),
     ] {
-        let (port, _nginx) = stage
+        let (port, _nginx) = setup
             .nginx(certificate, &format!("ssl_protocols TLSv{version};"))
             .await;
-        stage
+        setup
             .files
             .shell(&format!("curl -fsS --cacert {ca} {}", url(port)))
             .await
             .expect_success();
-        stage.expect(port, ca, expected).await;
+        setup.expect(port, ca, expected).await;
     }
-    let (port, _nginx) = stage.nginx("elsewhere", "").await;
-    stage
+    let (port, _nginx) = setup.nginx("elsewhere", "").await;
+    setup
         .expect(port, "ca.crt", Err("is not for localhost"))
         .await;
 
-    let (port, _server) = stage.openssl("-alpn h2").await;
-    stage.expect(port, "ca.crt", Err("only HTTP/2")).await;
+    let (port, _server) = setup.openssl("-alpn h2").await;
+    setup.expect(port, "ca.crt", Err("only HTTP/2")).await;
     let (port, listener) = listen().await;
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
@@ -174,29 +174,29 @@ async fn server_that_curl_accepts_works_or_the_cause_is_named() {
         }
     });
     assert_outcome(
-        &stage.replay(&port.to_string(), &[]).await,
+        &setup.replay(&port.to_string(), &[]).await,
         Err("only HTTP/2"),
         "without TLS",
     );
 
-    let (port, _server) = stage.openssl("-Verify 1").await;
-    stage
+    let (port, _server) = setup.openssl("-Verify 1").await;
+    setup
         .expect(port, "ca.crt", Err("requires a client certificate"))
         .await;
 
-    let (port, server) = stage.openssl("-tls1_2").await;
+    let (port, server) = setup.openssl("-tls1_2").await;
     let renegotiate = async {
         server.wait_log("POST /", TIMEOUT).await;
         server.write("R\n");
     };
-    let (output, ()) = tokio::join!(stage.push(port, "ca.crt"), renegotiate);
+    let (output, ()) = tokio::join!(setup.push(port, "ca.crt"), renegotiate);
     assert_outcome(&output, Err("asks for a TLS renegotiation"), "push");
 }
 
 /// OpenSSL does not start with a wrong key, so this server uses rustls.
 #[tokio::test]
 async fn listed_certificate_with_another_key_is_rejected() {
-    let stage = Stage::start().await;
+    let setup = TlsSetup::start().await;
     let forged = Err("fails a signature check");
     for &version in rustls::ALL_VERSIONS {
         for (certificate, key, expected) in [
@@ -205,9 +205,9 @@ async fn listed_certificate_with_another_key_is_rejected() {
             ("good.crt", "v1.key", forged),
         ] {
             let provider = rustls::crypto::ring::default_provider();
-            let key = PrivateKeyDer::from_pem_file(stage.files.path(key)).expect("a key");
+            let key = PrivateKeyDer::from_pem_file(setup.files.path(key)).expect("a key");
             let chain = vec![
-                CertificateDer::from_pem_file(stage.files.path(certificate))
+                CertificateDer::from_pem_file(setup.files.path(certificate))
                     .expect("a certificate"),
             ];
             let identity = CertifiedKey::new(
@@ -234,9 +234,9 @@ async fn listed_certificate_with_another_key_is_rejected() {
                     }
                 }
             });
-            stage.expect(port, certificate, expected).await;
+            setup.expect(port, certificate, expected).await;
             assert_outcome(
-                &stage.replay(&url(port), &["--insecure"]).await,
+                &setup.replay(&url(port), &["--insecure"]).await,
                 expected,
                 "--insecure",
             );
@@ -246,30 +246,30 @@ async fn listed_certificate_with_another_key_is_rejected() {
 
 #[tokio::test]
 async fn one_file_can_hold_certificate_and_key_and_other_formats_name_their_conversion() {
-    let stage = Stage::start().await;
-    let (port, _nginx) = stage
+    let setup = TlsSetup::start().await;
+    let (port, _nginx) = setup
         .nginx(
             "good",
             "ssl_client_certificate ca.crt; ssl_verify_client on;",
         )
         .await;
     assert_outcome(
-        &stage.push(port, "ca.pem").await,
+        &setup.push(port, "ca.pem").await,
         Err("400"),
         "no client certificate",
     );
-    stage.update("--cert", "v1.pem").await.expect_success();
-    stage.push(port, "ca.pem").await.expect_success();
+    setup.update("--cert", "v1.pem").await.expect_success();
+    setup.push(port, "ca.pem").await.expect_success();
 
-    let read = |name| std::fs::read_to_string(stage.files.path(name)).expect(name);
-    let id: String = stage
+    let read = |name| std::fs::read_to_string(setup.files.path(name)).expect(name);
+    let id: String = setup
         .relay
         .db
         .query_one("select id from push_subscriptions", &[])
         .await
         .get(0);
     let change = json!({"tls": {"ca": read("ca.pem"), "cert": read("v1rsa.pem"), "key": "***"}});
-    let saved = stage
+    let saved = setup
         .relay
         .call(
             ADMIN,
@@ -293,12 +293,12 @@ async fn one_file_can_hold_certificate_and_key_and_other_formats_name_their_conv
         ("--cacert", "crl2pkcs7 -nocrl -certfile ca.crt"),
         ("--cacert", "crl2pkcs7 -nocrl -outform der -certfile ca.crt"),
     ] {
-        stage
+        setup
             .files
             .shell(&format!("openssl {command} -out FILE"))
             .await
             .expect_success();
-        let error = stage.update(option, "FILE").await.stderr.replace('\n', " ");
+        let error = setup.update(option, "FILE").await.stderr.replace('\n', " ");
         let conversion = error
             .split('`')
             .find(|part| part.starts_with("openssl"))
@@ -308,20 +308,20 @@ async fn one_file_can_hold_certificate_and_key_and_other_formats_name_their_conv
         } else {
             ""
         };
-        stage
+        setup
             .files
             .shell(&format!("{conversion} {password}"))
             .await
             .expect_success();
-        stage.update(option, "new.pem").await.expect_success();
+        setup.update(option, "new.pem").await.expect_success();
     }
-    stage.push(port, "new.pem").await.expect_success();
+    setup.push(port, "new.pem").await.expect_success();
 }
 
 #[tokio::test]
 async fn failed_recovery_names_the_host_and_the_cause() {
-    let stage = Stage::start().await;
-    let (untrusted, _nginx) = stage.nginx("good", "").await;
+    let setup = TlsSetup::start().await;
+    let (untrusted, _nginx) = setup.nginx("good", "").await;
     let causes = [
         (untrusted, "the server's certificate is not signed"),
         (port::free(), "Connection refused"),
@@ -331,7 +331,7 @@ async fn failed_recovery_names_the_host_and_the_cause() {
             format!("{{with: stripe, key: rk_test_1, api_url: 'https://127.0.0.1:{port}'}}");
         format!("  pay{port}: {{verifier: stripe, secret: whsec_KEY, recover: {recover}}}\n")
     });
-    let relay = stage.relay.restart(&sources.concat()).await;
+    let relay = setup.relay.restart(&with_sources(&sources.concat())).await;
     for (port, cause) in causes {
         let output = relay
             .ctl_on_database(&["sources", "recover", &format!("pay{port}"), "--since", "1h"])

@@ -6,11 +6,11 @@
 
 mod costs;
 mod names;
-mod relay;
+mod workload;
 
 use costs::Comparison;
-use relay::Relay;
 use std::time::Instant;
+use workload::Workload;
 
 fn read(file: &str) -> String {
     std::fs::read_to_string(format!(
@@ -26,7 +26,7 @@ async fn statements_cost_at_most_twice_as_much_in_ten_times_the_database() {
         .map_or(40, |days| days.parse().expect("a number of days"));
     assert!(days >= 40, "HOOKS_TEST_AGED_DAYS must be at least 40");
     let began = Instant::now();
-    let (mut small, mut large) = tokio::join!(Relay::load(days / 10), Relay::load(days));
+    let (mut small, mut large) = tokio::join!(Workload::load(days / 10), Workload::load(days));
     println!(
         "created databases of {} and {days} days in {:.0?}",
         days / 10,

@@ -4,7 +4,7 @@ mod log;
 mod writer;
 
 pub use log::lines_about;
-pub use writer::{NewEvent, Writer};
+pub use writer::{Writer, fresh_event, signed_event};
 
 use hooks_core::ExposeSecret as _;
 use hooks_core::config::{self, Service};
@@ -14,14 +14,11 @@ use hooks_subscribe::app::{self, Dependencies, Running};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{self, RawResponse};
 use hooks_testkit::sse::Stream;
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use std::path::Path;
 use std::time::Duration;
 use time::OffsetDateTime;
 use uuid::Uuid;
-
-/// The timeout for all waits; long enough for a busy machine.
-pub const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Settings with short intervals, appended to the sources in `hooks.yaml`.
 pub const QUICK: &str = "subscribe: {keepalive: 300ms, stall_timeout: 2s}\n";
@@ -122,11 +119,7 @@ pub fn configured(
 /// Creates a token in the database and returns its text.
 pub async fn mint(db: &TestDb, kind: &str, scopes: &[&str]) -> String {
     let token = token::mint().expose_secret().to_owned();
-    db.execute(
-        "insert into tokens (id, name, kind, scopes, secret_hash) values ($1, 'test', $2, $3, $4)",
-        &[&Uuid::new_v4(), &kind, &scopes, &token::hash(&token)],
-    )
-    .await;
+    db.add_token(&token, kind, scopes).await;
     token
 }
 

@@ -1,10 +1,11 @@
 //! Pages and commands show the numbers and states that the rows have.
 
-use crate::full_relay::Relay;
-use crate::outage::system_events;
-use crate::relay::ADMIN;
+use crate::receiver_outage::system_events;
+use crate::support::{KEY, post_with_key, store_event, whole_relay};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::receiver::Script;
+use hooks_testkit::relay::{ADMIN, Program, Relay};
 use serde_json::Value;
 
 const DOOR: &str = "  door: {verifier: generic_api_key, secret: KEY}";
@@ -47,13 +48,13 @@ async fn output(relay: &Relay, command: &str) -> String {
 
 async fn store(relay: &Relay, events: usize) {
     for _ in 0..events {
-        relay
-            .store(
-                "door",
-                &[("Content-Type", "application/json")],
-                br#"{"kind": "paid"}"#,
-            )
-            .await;
+        store_event(
+            &relay,
+            "door",
+            &[("Content-Type", "application/json")],
+            br#"{"kind": "paid"}"#,
+        )
+        .await;
     }
 }
 
@@ -73,17 +74,26 @@ async fn all_rejected_requests_are_counted_and_their_source_is_rejecting() {
     let sources = "
   door: {verifier: generic_api_key, secret: KEY, body_size_limit: 1KiB, record_rejected: false}
   repo: {verifier: github, secret: KEY}";
-    let relay = Relay::start(sources).await;
+    let relay = whole_relay(sources).await;
     store(&relay, 1).await;
-    let too_large = async || assert_eq!(relay.post("door", &[], &[b'x'; 2000]).await.status, 413);
+    let too_large = async || {
+        assert_eq!(
+            post_with_key(&relay, "door", &[], &[b'x'; 2000])
+                .await
+                .status,
+            413
+        )
+    };
     too_large().await;
     for _ in 0..150 {
-        assert_eq!(relay.post("repo", &[], b"{}").await.status, 401);
+        assert_eq!(post_with_key(&relay, "repo", &[], b"{}").await.status, 401);
     }
     relay
+        .db
         .wait_for("select sum(total) from source_rejections", "151")
         .await;
     relay
+        .db
         .wait_for("select count(*) > 0 from rejected_requests", "true")
         .await;
     let one_sample =
@@ -137,6 +147,7 @@ async fn all_rejected_requests_are_counted_and_their_source_is_rejecting() {
     too_large().await;
     too_large().await;
     relay
+        .db
         .wait_for("select sum(total) from source_rejections", "153")
         .await;
     assert_has(
@@ -153,13 +164,14 @@ async fn all_rejected_requests_are_counted_and_their_source_is_rejecting() {
 
 #[tokio::test]
 async fn filter_without_matches_says_so_and_can_be_tried() {
-    let relay = Relay::start(DOOR).await;
+    let relay = whole_relay(DOOR).await;
     relay
         .push_add("door", "shop", &["--where", "kind=payed"])
         .await;
     for total in ["30", "60"] {
         store(&relay, 30).await;
         relay
+            .db
             .wait_for("select unmatched from subscription_cursors", total)
             .await;
     }
@@ -189,32 +201,37 @@ async fn filter_without_matches_says_so_and_can_be_tried() {
         &["0 of the last 60 events match."],
     );
 
-    relay
-        .store(
-            "door",
-            &[("Content-Type", "application/json")],
-            br#"{"kind": "payed"}"#,
-        )
-        .await;
+    store_event(
+        &relay,
+        "door",
+        &[("Content-Type", "application/json")],
+        br#"{"kind": "payed"}"#,
+    )
+    .await;
     store(&relay, 2).await;
     relay
+        .db
         .wait_for("select unmatched from subscription_cursors", "2")
         .await;
     relay
         .ctl(&["push", "update", "shop", "--where", "kind=paid"])
         .await;
     relay
+        .db
         .wait_for("select unmatched from subscription_cursors", "0")
         .await;
 }
 
 #[tokio::test]
 async fn outage_shows_the_longest_wait_and_then_that_all_was_delivered() {
-    let relay = Relay::start(DOOR).await;
+    let relay = whole_relay(DOOR).await;
     relay.receiver.respond("/shop", Script::status(400));
     relay.push_add("door", "shop", &["--retry", "1h"]).await;
     store(&relay, 3).await;
-    relay.wait_for("select count(*) from attempts", "3").await;
+    relay
+        .db
+        .wait_for("select count(*) from attempts", "3")
+        .await;
     relay
         .db
         .execute(
@@ -238,6 +255,7 @@ async fn outage_shows_the_longest_wait_and_then_that_all_was_delivered() {
     relay.receiver.respond("/shop", Script::status(200));
     make_due(&relay).await;
     relay
+        .db
         .wait_for(
             "select count(*) from deliveries where state = 'delivered'",
             "3",
@@ -254,7 +272,7 @@ async fn outage_shows_the_longest_wait_and_then_that_all_was_delivered() {
 
 #[tokio::test]
 async fn failed_deliveries_are_counted_and_announced_once_an_hour() {
-    let relay = Relay::start(DOOR).await;
+    let relay = whole_relay(DOOR).await;
     relay.receiver.respond("/shop", Script::status(400));
     relay.push_add("door", "shop", &["--retry", "none"]).await;
     store(&relay, 1).await;
@@ -263,6 +281,7 @@ async fn failed_deliveries_are_counted_and_announced_once_an_hour() {
     relay.db.execute(earlier, &[]).await;
     store(&relay, 2).await;
     relay
+        .db
         .wait_for("select suppressed from system_notices", "2")
         .await;
     for text in [
@@ -276,7 +295,7 @@ async fn failed_deliveries_are_counted_and_announced_once_an_hour() {
     }
     relay.db.execute(earlier, &[]).await;
     // A worker looks for unreported failures when it starts.
-    let _worker = relay.another("push-worker", crate::relay::KEYS).await;
+    let _worker = relay.launch(Program::PushWorker).start_ready(TIMEOUT).await;
     assert_eq!(
         system_events(&relay, "delivery.failed delivery.failed").await[1]["count"],
         2
@@ -300,7 +319,7 @@ async fn failed_deliveries_are_counted_and_announced_once_an_hour() {
 
 #[tokio::test]
 async fn every_try_of_a_failing_script_is_listed_until_the_event_is_erased() {
-    let relay = Relay::start(DOOR).await;
+    let relay = whole_relay(DOOR).await;
     relay.receiver.respond("/shop", Script::status(400));
     let script = ConfigFile::write("function handler(webhook) { throw new Error('no customer'); }");
     let script = script.path().display().to_string();
@@ -308,13 +327,17 @@ async fn every_try_of_a_failing_script_is_listed_until_the_event_is_erased() {
         .push_add("door", "shop", &["--retry", "1h,1h,1h"])
         .await;
     store(&relay, 1).await;
-    relay.wait_for("select attempts from deliveries", "1").await;
+    relay
+        .db
+        .wait_for("select attempts from deliveries", "1")
+        .await;
     relay
         .ctl(&["push", "update", "shop", "--transform", &script])
         .await;
     for total in ["1", "2"] {
         make_due(&relay).await;
         relay
+            .db
             .wait_for("select unsent_total from deliveries", total)
             .await;
     }
@@ -354,11 +377,13 @@ async fn every_try_of_a_failing_script_is_listed_until_the_event_is_erased() {
 
     make_due(&relay).await;
     relay
+        .db
         .wait_for("select state from deliveries", "failed")
         .await;
     assert_has(&page(&relay, &path).await, &["Failed after 4 attempts."]);
     relay.ctl(&["events", "erase", "door/1", "--yes"]).await;
     relay
+        .db
         .wait_for(
             "select d::text like '%no customer%' from deliveries d",
             "false",
@@ -368,8 +393,7 @@ async fn every_try_of_a_failing_script_is_listed_until_the_event_is_erased() {
 
 #[tokio::test]
 async fn subscription_of_a_paused_source_is_not_sending() {
-    let relay =
-        Relay::start("  door: {verifier: generic_api_key, secret: KEY, paused: true}").await;
+    let relay = whole_relay("  door: {verifier: generic_api_key, secret: KEY, paused: true}").await;
     relay.push_add("door", "shop", &[]).await;
     store(&relay, 2).await;
     let overview = page(&relay, "/").await;

@@ -1,7 +1,9 @@
 //! Streams, lists and fetches pass over erased events, also those that are in memory. No test here has LISTEN.
 
-use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, now, sequences, sequences_until};
+use crate::support::{Setup, TestApp, fresh_event, now, sequences, sequences_until, signed_event};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::db::TestDb;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::proxy::Proxy;
 use hooks_testkit::sse::{Item, Next, Stream};
 use std::ops::RangeInclusive;
@@ -29,7 +31,7 @@ async fn slow_listener(relay: &TestApp) -> Stream {
             .writer
             .append_quietly(&NewEvent {
                 body: vec![b'x'; 100_000],
-                ..NewEvent::signed(None)
+                ..signed_event(None)
             })
             .await;
     }
@@ -92,8 +94,8 @@ async fn erased_events_are_neither_gone_nor_skipped_nor_listed() {
     .start()
     .await;
     let (fresh, stale) = (
-        NewEvent::fresh(),
-        NewEvent::signed(Some(now() - time::Duration::HOUR)),
+        fresh_event(),
+        signed_event(Some(now() - time::Duration::HOUR)),
     );
     for event in [&fresh, &fresh, &stale, &fresh] {
         relay.writer.append_quietly(event).await;
@@ -155,7 +157,7 @@ async fn replay_of_an_erased_event_is_not_sent() {
     .start()
     .await;
     for _ in 0..2 {
-        relay.writer.append_quietly(&NewEvent::fresh()).await;
+        relay.writer.append_quietly(&fresh_event()).await;
     }
     erase(&relay, 1..=1).await;
     let mut stream = relay.listen("/subscribe/render?since=latest").await;

@@ -2,32 +2,33 @@
 
 use hooks_testkit::proxy::Proxy;
 use hooks_testkit::receiver::Receiver;
-use hooks_testkit::until;
+use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, until};
 
-use crate::support::{Relay, SECRET, TIMEOUT};
+use crate::support::{SECRET, as_listener, cursor_is, store_demo, stream_relay_from};
 
 #[tokio::test]
 async fn dead_connection_is_detected_and_skipped_events_are_reported() {
-    let relay = Relay::configured(&format!(
+    let relay = stream_relay_from(&format!(
         "subscribe:\n  keepalive: 2s\n  stall_timeout: 60s\nsources:\n  demo:\n    verifier: standard_webhooks\n    \
          secret: {SECRET}\n    skew_window: 8s\n"
     ))
     .await;
     let receiver = Receiver::start().await;
-    let proxy = Proxy::to(relay.subscribe.address().await).await;
+    let proxy = Proxy::to(relay.address(Program::Subscribe)).await;
     let server = format!("http://{}", proxy.addr());
-    relay.store("seen", b"seen").await;
+    store_demo(&relay, "seen", b"seen").await;
     let to = receiver.url("/hook");
-    let forward = relay
-        .ctl(&["forward", "demo", "--to", &to, "--after", "0"])
+    let forward = as_listener(&relay)
+        .launch(&["forward", "demo", "--to", &to, "--after", "0"])
         .env("HOOKS_SERVER", &server)
         .start();
     receiver.wait_for(1, TIMEOUT).await;
-    until(TIMEOUT, "the cursor to move", async || relay.cursor_is(1)).await;
+    until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 1)).await;
 
     proxy.blackhole().await;
-    relay.store("missed-1", b"missed 1").await;
-    relay.store("missed-2", b"missed 2").await;
+    store_demo(&relay, "missed-1", b"missed 1").await;
+    store_demo(&relay, "missed-2", b"missed 2").await;
     // Without the keepalive interval that the relay announces, this would take longer than TIMEOUT.
     forward.wait_log("nothing came for", TIMEOUT).await;
 
@@ -38,7 +39,7 @@ async fn dead_connection_is_detected_and_skipped_events_are_reported() {
         row.get::<_, i64>(0) == 3
     })
     .await;
-    let fresh = relay.store("fresh", b"fresh").await;
+    let fresh = store_demo(&relay, "fresh", b"fresh").await;
     proxy.pass().await;
     forward
         .wait_log("connected again, 3 events behind", TIMEOUT)
@@ -47,7 +48,7 @@ async fn dead_connection_is_detected_and_skipped_events_are_reported() {
     forward.wait_log(&hint, TIMEOUT).await;
     receiver.wait_for(2, TIMEOUT).await;
     until(TIMEOUT, "the cursor to arrive", async || {
-        relay.cursor_is(fresh)
+        cursor_is(&relay, fresh)
     })
     .await;
     let bodies: Vec<_> = receiver
@@ -58,7 +59,7 @@ async fn dead_connection_is_detected_and_skipped_events_are_reported() {
     assert_eq!(bodies, [&b"seen"[..], b"fresh"]);
 
     // The suggested command delivers the skipped events.
-    relay
+    as_listener(&relay)
         .run(&["replay", "-y", "demo/2..3", "--to", &to])
         .await
         .expect_success();
@@ -73,7 +74,7 @@ async fn dead_connection_is_detected_and_skipped_events_are_reported() {
 
 #[tokio::test]
 async fn events_that_wait_behind_a_breakpoint_are_not_skipped() {
-    let relay = Relay::configured(&format!(
+    let relay = stream_relay_from(&format!(
         "subscribe:\n  keepalive: 2s\n  stall_timeout: 5s\nsources:\n  demo:\n    verifier: standard_webhooks\n    \
          secret: {SECRET}\n    skew_window: 6s\n"
     ))
@@ -84,14 +85,12 @@ async fn events_that_wait_behind_a_breakpoint_are_not_skipped() {
         "/hook",
         hooks_testkit::receiver::Script::status(200).after(gate.clone()),
     );
-    let forward = relay
-        .ctl(&["forward", "demo", "--to", &receiver.url("/hook")])
+    let forward = as_listener(&relay)
+        .launch(&["forward", "demo", "--to", &receiver.url("/hook")])
         .start();
     forward.wait_log("waiting for events", TIMEOUT).await;
     for n in 1..=20 {
-        relay
-            .store(&format!("id-{n}"), n.to_string().as_bytes())
-            .await;
+        store_demo(&relay, &format!("id-{n}"), n.to_string().as_bytes()).await;
     }
     // Longer than the skew window, and longer than the server tolerates a client that reads nothing.
     until(TIMEOUT, "all to be stale", async || {
@@ -101,7 +100,10 @@ async fn events_that_wait_behind_a_breakpoint_are_not_skipped() {
     })
     .await;
     gate.open();
-    until(TIMEOUT, "all to be delivered", async || relay.cursor_is(20)).await;
+    until(TIMEOUT, "all to be delivered", async || {
+        cursor_is(&relay, 20)
+    })
+    .await;
     assert_eq!(receiver.requests().len(), 20);
     assert!(!forward.logs().contains("left out"), "{}", forward.logs());
 }

@@ -1,13 +1,13 @@
 //! Every program reaches the host that works, also if another one drops packets, says nothing or freezes.
 
-use crate::full_relay::Relay;
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, post_with_key, with_sources};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::get;
 use hooks_testkit::pg::{Cluster, Options};
 use hooks_testkit::process::{Launch, run};
 use hooks_testkit::proxy::{DeadHost, Proxy};
-use hooks_testkit::until;
+use hooks_testkit::relay::{ADMIN, Program, Relay};
+use hooks_testkit::{TIMEOUT, until};
 use std::cell::Cell;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -28,9 +28,13 @@ fn with_hosts(url: &str, hosts: &[SocketAddr]) -> String {
 /// Checks the way of one event through every program.
 async fn assert_works(relay: &Relay, body: &str) {
     let sequence = until(TIMEOUT, "ingest to accept", async || {
-        let response = relay
-            .post("shop", &[("Idempotency-Key", body)], body.as_bytes())
-            .await;
+        let response = post_with_key(
+            &relay,
+            "shop",
+            &[("Idempotency-Key", body)],
+            body.as_bytes(),
+        )
+        .await;
         response
             .header("x-hooks-sequence")
             .and_then(|text| text.parse::<i64>().ok())
@@ -39,13 +43,13 @@ async fn assert_works(relay: &Relay, body: &str) {
     let delivered = format!(
         "select count(*) from deliveries where state = 'delivered' and sequence = {sequence}"
     );
-    relay.wait_for(&delivered, "1").await;
+    relay.db.wait_for(&delivered, "1").await;
     let path = format!("/api/events/shop/{sequence}");
     until(TIMEOUT, "the inspector", async || {
         relay.get(ADMIN, &path).await.status == 200
     })
     .await;
-    let subscribe = relay.subscribe.address().await;
+    let subscribe = relay.address(Program::Subscribe);
     let token = [("Authorization", &*format!("Bearer {ADMIN}"))];
     let path = format!("/subscribe/shop/events/{sequence}");
     until(TIMEOUT, "subscribe", async || {
@@ -54,7 +58,7 @@ async fn assert_works(relay: &Relay, body: &str) {
     .await;
     let listening = "select count(distinct usename) from pg_stat_activity
         where datname = current_database() and application_name like '%listen'";
-    relay.wait_for(listening, "3").await;
+    relay.db.wait_for(listening, "3").await;
 }
 
 #[tokio::test]
@@ -65,7 +69,11 @@ async fn programs_start_although_the_first_hosts_drop_packets_or_say_nothing() {
     silent.blackhole().await;
     slow.delay_by(Duration::from_millis(20));
     let route = |url: &str| with_hosts(url, &[dead.addr(), silent.addr(), slow.addr()]);
-    let relay = Relay::start_on(db, SOURCES, &route).await;
+    let relay = Relay::builder(&with_sources(SOURCES))
+        .database_via(db, route)
+        .with_admin()
+        .start(&Program::ALL)
+        .await;
     relay.push_add("shop", "app", &[]).await;
     let url = route(&relay.db.url());
     let (doctor, ()) = tokio::join!(
@@ -87,7 +95,11 @@ async fn programs_leave_a_host_that_freezes_under_traffic() {
         Proxy::to(db.cluster().address()).await,
     );
     b.refuse().await;
-    let relay = Relay::start_on(db, SOURCES, &|url| with_hosts(url, &[a.addr(), b.addr()])).await;
+    let relay = Relay::builder(&with_sources(SOURCES))
+        .database_via(db, |url| with_hosts(url, &[a.addr(), b.addr()]))
+        .with_admin()
+        .start(&Program::ALL)
+        .await;
     relay.push_add("shop", "app", &[]).await;
     let mut stream = relay.listen(ADMIN, "shop?since=0").await;
     let (sent, is_done) = (Cell::new(0), Cell::new(false));
@@ -95,9 +107,13 @@ async fn programs_leave_a_host_that_freezes_under_traffic() {
         while !is_done.get() {
             sent.set(sent.get() + 1);
             let body = format!("traffic {}", sent.get());
-            relay
-                .post("shop", &[("Idempotency-Key", &body)], body.as_bytes())
-                .await;
+            post_with_key(
+                &relay,
+                "shop",
+                &[("Idempotency-Key", &body)],
+                body.as_bytes(),
+            )
+            .await;
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
@@ -106,9 +122,7 @@ async fn programs_leave_a_host_that_freezes_under_traffic() {
         a.blackhole().await;
         b.pass().await;
         let frozen_at = Instant::now();
-        relay
-            .post("shop", &[("Idempotency-Key", "after")], b"after")
-            .await;
+        post_with_key(&relay, "shop", &[("Idempotency-Key", "after")], b"after").await;
         println!(
             "ingest responded {:.1?} after its host froze",
             frozen_at.elapsed()
@@ -123,6 +137,7 @@ async fn programs_leave_a_host_that_freezes_under_traffic() {
     tokio::join!(traffic, failover);
     let all = sent.get() + 2;
     relay
+        .db
         .wait_for(
             "select count(*) from events where source = 'shop'",
             &all.to_string(),
@@ -130,7 +145,7 @@ async fn programs_leave_a_host_that_freezes_under_traffic() {
         .await;
     stream.collect_until(all, TIMEOUT).await;
     relay
-        .subscribe
+        .subscribe()
         .wait_log("lost the LISTEN connection", TIMEOUT)
         .await;
 }
@@ -148,9 +163,8 @@ async fn reads_move_to_another_standby_if_theirs_freezes() {
         hooks_testkit::config::ConfigFile::write("sources: {}"),
         db.url_for("subscribe"),
     );
-    let subscribe = Launch::service("hooks-subscribe")
-        .config(config.path())
-        .env("HOOKS_SUBSCRIBE_DATABASE_URL", &url)
+    let subscribe = Program::Subscribe
+        .launch_on(&config, &url)
         .env(
             "HOOKS_SUBSCRIBE_READ_DATABASE_URL",
             with_hosts(&url, &[primary.address(), a.addr(), b.addr()]),

@@ -1,14 +1,13 @@
 //! `--since` and `--until`.
 
-use crate::context::TestContext;
-use crate::support::assert_says;
+use crate::support::{add_subscription, as_admin, assert_says, store_demo, whole_relay};
 
 /// Berlin, in a form that needs no database of zones.
 const ZONE: [(&str, &str); 1] = [("TZ", "CET-1CEST,M3.5.0,M10.5.0/3")];
 
 #[tokio::test]
 async fn times_are_local_with_the_offset_of_their_date() {
-    let context = TestContext::start("").await;
+    let relay = whole_relay("").await;
     for (given, code, says) in [
         ("2025-01-09", 0, "2025-01-09 00:00:00 +01:00"),
         ("2025-07-09 14:03", 0, "2025-07-09 14:03:00 +02:00"),
@@ -27,17 +26,21 @@ async fn times_are_local_with_the_offset_of_their_date() {
         ("9999-12-31 23:59 -01:00", 2, "1970 to 9999"),
     ] {
         let args = ["deliveries", "retry", "--dry-run", "--since", given];
-        assert_says(&context.run_with(&args, &ZONE).await, code, &[says]);
+        assert_says(
+            &as_admin(&relay).run_with(&args, &ZONE).await,
+            code,
+            &[says],
+        );
     }
 }
 
 #[tokio::test]
 async fn plans_print_their_period_and_no_command_takes_an_empty_one() {
-    let context = TestContext::start("").await;
-    context.add("a", "http://127.0.0.1:9/", &[]).await;
-    context.relay.store("one", b"{}").await;
+    let relay = whole_relay("").await;
+    add_subscription(&relay, "a", "http://127.0.0.1:9/", &[]).await;
+    store_demo(&relay, "one", b"{}").await;
     let run = async |command: String| {
-        context
+        as_admin(&relay)
             .run_with(&command.split(' ').collect::<Vec<_>>(), &ZONE)
             .await
     };

@@ -1,13 +1,15 @@
 //! What the daily commands print in a terminal of 80 columns.
 
-use hooks_testkit::port;
 use hooks_testkit::process::{Launch, Signal};
 use hooks_testkit::receiver::{Receiver, Script};
+use hooks_testkit::relay::{ADMIN, Program};
 use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, port};
 
-use crate::context::TestContext;
 use crate::screen::{self, shown};
-use crate::support::{Relay, TIMEOUT};
+use crate::support::{
+    as_admin, as_listener, cursor_is, store_demo, stream_relay, wait_for_deliveries, whole_relay,
+};
 
 /// Asserts the exit code and the whole screen. A line break at the beginning of `expected` is ignored.
 async fn assert_shows(launch: Launch, code: i32, expected: &str) {
@@ -22,12 +24,16 @@ async fn assert_shows(launch: Launch, code: i32, expected: &str) {
 
 #[tokio::test]
 async fn deliveries_are_followed_from_sending_to_arrival() {
-    let context = TestContext::start("  retry: {schedule: [1h, 1h]}\n").await;
+    let relay = whole_relay("  retry: {schedule: [1h, 1h]}\n").await;
     let free = port::free();
-    let inspector = ("HOOKS_INSPECTOR", context.inspector_url.as_str());
-    let send = |args: &[&str]| context.relay.ctl(args).env(inspector.0, inspector.1);
+    let inspector = ("HOOKS_INSPECTOR", relay.url(Program::Inspector).as_str());
+    let send = |args: &[&str]| {
+        as_listener(&relay)
+            .launch(args)
+            .env(inspector.0, inspector.1)
+    };
     assert_shows(
-        context.ctl(&["push", "list"]),
+        relay.hooksctl(ADMIN).launch(&["push", "list"]),
         0,
         "
 No push subscriptions. Send every event of a source to a URL, with retries:
@@ -36,7 +42,9 @@ No push subscriptions. Send every event of a source to a URL, with retries:
     .await;
     let url = format!("http://127.0.0.1:{free}/webhooks");
     assert_shows(
-        context.ctl(&["push", "add", "demo", &url, "--name", "shop"]),
+        relay
+            .hooksctl(ADMIN)
+            .launch(&["push", "add", "demo", &url, "--name", "shop"]),
         0,
         "
 ✓ New events of demo go to http://localhost:PORT/webhooks
@@ -56,16 +64,16 @@ Check that it arrives:   hooksctl push test shop",
     )
     .await;
     assert_shows(
-        context.relay.ctl(&["events", "list", "demo"]),
+        as_listener(&relay).launch(&["events", "list", "demo"]),
         0,
         "
 Event   Type            Size  Received  Provider's id
 demo/1  demo.greeting  141 B  hh:mm:ss  sample_ID",
     )
     .await;
-    context.wait_for("shop", "pending", 1, 1).await;
+    wait_for_deliveries(&relay, "shop", "pending", 1, 1).await;
     assert_shows(
-        context.ctl(&["deliveries", "list"]),
+        relay.hooksctl(ADMIN).launch(&["deliveries", "list"]),
         0,
         "
 Event   Subscription  Result                          Attempts  When
@@ -73,7 +81,9 @@ demo/1  shop          ↻ Retrying: connection refused         1  next hh:mm:ss"
     )
     .await;
     assert_shows(
-        context.ctl(&["deliveries", "show", "demo/1"]),
+        relay
+            .hooksctl(ADMIN)
+            .launch(&["deliveries", "show", "demo/1"]),
         0,
         "
 demo/1 → shop    ↻ Retrying
@@ -97,10 +107,17 @@ Id         dlv_ID",
     let retry = ["deliveries", "retry", "demo/1"];
     let refused =
         "✕ demo/1 → shop    503 Service Unavailable\nNext attempt in N s (attempt 2 of 3).";
-    assert_shows(context.ctl(&retry), 1, refused).await;
-    assert_shows(context.ctl(&retry), 0, "✓ demo/1 → shop    200 OK, N ms").await;
+    assert_shows(relay.hooksctl(ADMIN).launch(&retry), 1, refused).await;
     assert_shows(
-        context.ctl(&["deliveries", "show", "demo/1", "--subscription", "shop"]),
+        relay.hooksctl(ADMIN).launch(&retry),
+        0,
+        "✓ demo/1 → shop    200 OK, N ms",
+    )
+    .await;
+    assert_shows(
+        relay
+            .hooksctl(ADMIN)
+            .launch(&["deliveries", "show", "demo/1", "--subscription", "shop"]),
         0,
         "
 demo/1 → shop    ✓ Delivered
@@ -116,7 +133,7 @@ Id         dlv_ID",
     )
     .await;
     assert_shows(
-        context.ctl(&["push", "list"]),
+        relay.hooksctl(ADMIN).launch(&["push", "list"]),
         0,
         "
 Name  Source  Status    Pending  Failed  URL
@@ -127,16 +144,21 @@ shop  demo    ✓ Active        0       0  http://localhost:PORT/webhooks",
 ✓ test → shop    200 OK, N ms
 A test does not have the provider's signature, so a handler that checks that
 signature will reject it.";
-    assert_shows(context.ctl(&["push", "test", "shop"]), 0, test).await;
+    assert_shows(
+        relay.hooksctl(ADMIN).launch(&["push", "test", "shop"]),
+        0,
+        test,
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn long_names_hide_no_result_and_break_no_command() {
-    let context = TestContext::start("  retry: {schedule: [1h, 1h]}\n").await;
+    let relay = whole_relay("  retry: {schedule: [1h, 1h]}\n").await;
     let (name, port) = ("demo to the warehouse of the northern region", port::free());
     let url = format!("http://127.0.0.1:{port}/webhooks");
     let shows = async |args: &[&str], expected: &str| {
-        let (_, screen) = screen::run(context.ctl(args)).await;
+        let (_, screen) = screen::run(relay.hooksctl(ADMIN).launch(args)).await;
         assert!(screen.contains(expected), "{expected} is not in\n{screen}");
     };
     shows(
@@ -144,8 +166,8 @@ async fn long_names_hide_no_result_and_break_no_command() {
         &format!("\n  hooksctl push test '{name}'"),
     )
     .await;
-    context.relay.store("one", b"{}").await;
-    context.wait_for(name, "pending", 1, 1).await;
+    store_demo(&relay, "one", b"{}").await;
+    wait_for_deliveries(&relay, name, "pending", 1, 1).await;
     shows(&["deliveries", "list"], "↻ Retrying: connection ref").await;
     shows(
         &[
@@ -162,21 +184,21 @@ async fn long_names_hide_no_result_and_break_no_command() {
 
 #[tokio::test]
 async fn paused_subscription_says_how_to_resume_it() {
-    let context = TestContext::start("  retry: {schedule: [1h, 1h]}\n").await;
+    let relay = whole_relay("  retry: {schedule: [1h, 1h]}\n").await;
     let url = format!("http://127.0.0.1:{}/webhooks", port::free());
-    context
+    as_admin(&relay)
         .run(&["push", "add", "demo", &url, "--name", "shop"])
         .await
         .expect_success();
-    context.relay.store("one", b"{}").await;
-    context.wait_for("shop", "pending", 1, 1).await;
-    context
+    store_demo(&relay, "one", b"{}").await;
+    wait_for_deliveries(&relay, "shop", "pending", 1, 1).await;
+    as_admin(&relay)
         .run(&["push", "pause", "shop"])
         .await
         .expect_success();
-    context.relay.store("two", b"{}").await;
+    store_demo(&relay, "two", b"{}").await;
     assert_shows(
-        context.ctl(&["deliveries", "list"]),
+        relay.hooksctl(ADMIN).launch(&["deliveries", "list"]),
         0,
         "
 Event   Subscription  Result                        Attempts  When
@@ -185,13 +207,24 @@ demo/1  shop          Pending, subscription paused         1",
     .await;
     let pending =
         "demo/2 is pending for shop, which is paused\n  resume it:    hooksctl push resume shop";
-    assert_shows(context.ctl(&["deliveries", "show", "demo/2"]), 0, pending).await;
+    assert_shows(
+        relay
+            .hooksctl(ADMIN)
+            .launch(&["deliveries", "show", "demo/2"]),
+        0,
+        pending,
+    )
+    .await;
     assert_eq!(
-        context.json(&["deliveries", "show", "demo/2"]).await[0]["state"],
+        as_admin(&relay)
+            .json(&["deliveries", "show", "demo/2"])
+            .await[0]["state"],
         "pending"
     );
     assert_shows(
-        context.ctl(&["deliveries", "retry", "demo/2"]),
+        relay
+            .hooksctl(ADMIN)
+            .launch(&["deliveries", "retry", "demo/2"]),
         4,
         &format!("error: {pending}"),
     )
@@ -200,19 +233,19 @@ demo/1  shop          Pending, subscription paused         1",
 
 #[tokio::test]
 async fn forward_goes_on_after_three_5xx_responses() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     let receiver = Receiver::start().await;
     receiver.respond_in_turn("/", [503, 503, 503, 200].map(Script::status));
     let to = receiver.url("/");
-    let running = relay
-        .ctl(&["forward", "demo", "--to", &to])
+    let running = as_listener(&relay)
+        .launch(&["forward", "demo", "--to", &to])
         .terminal(screen::COLUMNS)
         .start();
     running.wait_log("waiting for events", TIMEOUT).await;
-    relay.store("one", b"{}").await;
-    relay.store("two", b"{}").await;
+    store_demo(&relay, "one", b"{}").await;
+    store_demo(&relay, "two", b"{}").await;
     until(TIMEOUT, "the cursor to pass both", async || {
-        relay.cursor_is(2)
+        cursor_is(&relay, 2)
     })
     .await;
     running.signal(Signal::Int);
@@ -231,16 +264,16 @@ hh:mm:ss  demo/2  (no type)       ✓ 200     N ms
 
 #[tokio::test]
 async fn forward_has_one_line_per_event_and_the_command_for_what_was_given_up() {
-    let relay = Relay::start().await;
+    let relay = stream_relay("").await;
     let free = port::free();
     let to = format!("{free}/webhooks");
-    let running = relay
-        .ctl(&["forward", "demo", "--to", &to])
+    let running = as_listener(&relay)
+        .launch(&["forward", "demo", "--to", &to])
         .terminal(screen::COLUMNS)
         .start();
     running.wait_log("waiting for events", TIMEOUT).await;
-    relay
-        .ctl(&["send", "demo"])
+    as_listener(&relay)
+        .launch(&["send", "demo"])
         .start()
         .wait_exit(TIMEOUT)
         .await;
@@ -253,13 +286,16 @@ async fn forward_has_one_line_per_event_and_the_command_for_what_was_given_up() 
         }
     });
     running.wait_log("200", TIMEOUT).await;
-    relay
+    as_listener(&relay)
         .run(&["send", "demo", "--type", "order.paid"])
         .await
         .expect_success();
-    relay.run(&["send", "demo"]).await.expect_success();
+    as_listener(&relay)
+        .run(&["send", "demo"])
+        .await
+        .expect_success();
     until(TIMEOUT, "the cursor to pass all", async || {
-        relay.cursor_is(3)
+        cursor_is(&relay, 3)
     })
     .await;
     running.signal(Signal::Int);
@@ -279,18 +315,16 @@ hh:mm:ss  demo/3  demo.greeting   ✓ 200     N ms
 
 #[tokio::test]
 async fn stored_events_are_read_and_replayed() {
-    let relay = Relay::start().await;
-    relay
-        .store("one", b"{\"type\":\"order.paid\",\"items\":[1]}")
-        .await;
-    relay
-        .store(
-            "two",
-            b"{\"type\":\"a.very.long.type.that.nobody.would.use\"}",
-        )
-        .await;
+    let relay = stream_relay("").await;
+    store_demo(&relay, "one", b"{\"type\":\"order.paid\",\"items\":[1]}").await;
+    store_demo(
+        &relay,
+        "two",
+        b"{\"type\":\"a.very.long.type.that.nobody.would.use\"}",
+    )
+    .await;
     assert_shows(
-        relay.ctl(&["tail", "demo", "-n", "2"]),
+        as_listener(&relay).launch(&["tail", "demo", "-n", "2"]),
         0,
         "
 hh:mm:ss  demo/1  order.paid       33 B  {\"type\":\"order.paid\",\"items\":[1]}
@@ -299,7 +333,7 @@ last event: demo/2",
     )
     .await;
     assert_shows(
-        relay.ctl(&["events", "show", "demo/1"]),
+        as_listener(&relay).launch(&["events", "show", "demo/1"]),
         0,
         "
 demo/1  order.paid
@@ -328,14 +362,14 @@ Content-Length: 33
     let receiver = Receiver::start().await;
     let to = receiver.url("/hook");
     assert_shows(
-        relay.ctl(&["replay", "demo/1", "--to", &to]),
+        as_listener(&relay).launch(&["replay", "demo/1", "--to", &to]),
         0,
         "hh:mm:ss  demo/1  order.paid      ✓ 200     N ms",
     )
     .await;
     receiver.respond("/hook", Script::redirect("/elsewhere?key=s3cret"));
     assert_shows(
-        relay.ctl(&["replay", "-y", "demo/1..2", "--to", &to]),
+        as_listener(&relay).launch(&["replay", "-y", "demo/1..2", "--to", &to]),
         1,
         "
 2 events of demo
@@ -347,7 +381,7 @@ hh:mm:ss  demo/2  a.very.long.type.that.nobody.wo…  ✕ 302     N ms   redirec
     )
     .await;
     assert_shows(
-        relay.ctl(&["replay", "demo/1", "--to", &port::free().to_string()]),
+        as_listener(&relay).launch(&["replay", "demo/1", "--to", &port::free().to_string()]),
         5,
         "
 hh:mm:ss  demo/1  order.paid      ✕ nothing is listening on port PORT
@@ -355,7 +389,7 @@ hh:mm:ss  demo/1  order.paid      ✕ nothing is listening on port PORT
     )
     .await;
     assert_shows(
-        relay.ctl(&["replay", "demo/9", "--to", &to]),
+        as_listener(&relay).launch(&["replay", "demo/9", "--to", &to]),
         3,
         "error: there is no event demo/9",
     )
@@ -364,8 +398,8 @@ hh:mm:ss  demo/1  order.paid      ✕ nothing is listening on port PORT
 
 #[tokio::test]
 async fn terminal_without_unicode_gets_words() {
-    let relay = Relay::start().await;
-    let send = relay.ctl(&["send", "demo"]);
+    let relay = stream_relay("").await;
+    let send = as_listener(&relay).launch(&["send", "demo"]);
     assert_shows(
         send.clone().env("TERM", "dumb"),
         0,
@@ -379,8 +413,8 @@ async fn terminal_without_unicode_gets_words() {
     )
     .await;
     let to = port::free().to_string();
-    let replay = relay
-        .ctl(&["replay", "demo/1", "--to", &to])
+    let replay = as_listener(&relay)
+        .launch(&["replay", "demo/1", "--to", &to])
         .env("LANG", "C");
     assert_shows(
         replay,
@@ -394,17 +428,18 @@ hh:mm:ss  demo/1  demo.greeting   FAIL nothing is listening on port PORT
 
 #[tokio::test]
 async fn empty_results_say_what_to_do() {
-    let context = TestContext::start("").await;
-    let relay = &context.relay;
+    let relay = whole_relay("").await;
     assert_shows(
-        relay.ctl(&["events", "list", "demo"]),
+        as_listener(&relay).launch(&["events", "list", "demo"]),
         0,
         "No events of demo yet. Send one:\n  hooksctl send demo",
     )
     .await;
-    relay.store("one", b"{\"order\":{\"id\":42}}").await;
+    store_demo(&relay, "one", b"{\"order\":{\"id\":42}}").await;
     assert_shows(
-        context.ctl(&["events", "list", "demo", "body.order.id=43"]),
+        relay
+            .hooksctl(ADMIN)
+            .launch(&["events", "list", "demo", "body.order.id=43"]),
         0,
         "
 No events of demo match `body.order.id=43`. Search for
@@ -415,7 +450,7 @@ No events of demo match `body.order.id=43`. Search for
     )
     .await;
     until(TIMEOUT, "the search index", async || {
-        let found = context
+        let found = as_admin(&relay)
             .run(&["events", "list", "demo", "body.order.id=42", "--json"])
             .await
             .expect_success();
@@ -427,7 +462,9 @@ No events of demo match `body.order.id=43`. Search for
     })
     .await;
     assert_shows(
-        context.ctl(&["deliveries", "show", "demo/1"]),
+        relay
+            .hooksctl(ADMIN)
+            .launch(&["deliveries", "show", "demo/1"]),
         3,
         "
 error: demo/1 has no deliveries
@@ -436,7 +473,9 @@ error: demo/1 has no deliveries
     )
     .await;
     assert_shows(
-        context.ctl(&["deliveries", "show", "demo"]),
+        relay
+            .hooksctl(ADMIN)
+            .launch(&["deliveries", "show", "demo"]),
         2,
         "
 error: `demo` is not a delivery: write its event, such as demo/2, or its id
@@ -444,13 +483,17 @@ error: `demo` is not a delivery: write its event, such as demo/2, or its id
     )
     .await;
     assert_shows(
-        context.ctl(&["sources", "explain", "dmeo"]),
+        relay
+            .hooksctl(ADMIN)
+            .launch(&["sources", "explain", "dmeo"]),
         3,
         "error: there is no source `dmeo`; there are: demo",
     )
     .await;
     assert_shows(
-        context.ctl(&["sources", "explain", "demo"]),
+        relay
+            .hooksctl(ADMIN)
+            .launch(&["sources", "explain", "demo"]),
         3,
         "
 error: demo has rejected no request in the last day

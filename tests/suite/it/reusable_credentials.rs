@@ -1,9 +1,10 @@
 //! Reading events does not give the right to send them (ADR 29).
 
-use crate::full_relay::{KEY, Relay};
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::support::{KEY, store_event, whole_relay, with_sources};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{RawResponse, get};
 use hooks_testkit::receiver::Script;
+use hooks_testkit::relay::{ADMIN, Program, Relay};
 use serde_json::{Value, json};
 
 const DOOR: &str = "  door: {verifier: generic_api_key, secret: KEY}";
@@ -27,7 +28,7 @@ async fn listener(relay: &Relay, scopes: &[&str]) -> String {
 async fn read(relay: &Relay, token: &str, path: &str) -> RawResponse {
     let (path, bearer) = (format!("/subscribe/{path}"), format!("Bearer {token}"));
     let response = get(
-        relay.subscribe.address().await,
+        relay.address(Program::Subscribe),
         &path,
         &[("Authorization", &bearer)],
     )
@@ -50,13 +51,13 @@ fn assert_masked(text: &str) {
 
 #[tokio::test]
 async fn reader_gets_no_key_on_any_route() {
-    let relay = Relay::start(DOOR).await;
+    let relay = whole_relay(DOOR).await;
     let (plain, trusted) = (
         listener(&relay, &["door"]).await,
         listener(&relay, &["door", "credentials"]).await,
     );
     let (_, member) = relay.user("ada", "member", &["door"]).await;
-    relay.store("door", &[COOKIE], b"{}").await;
+    store_event(&relay, "door", &[COOKIE], b"{}").await;
     let mut streams = Vec::new();
     for token in [&*plain, &*member, &*trusted, ADMIN] {
         streams.push(relay.listen(token, "door?since=0").await);
@@ -64,7 +65,7 @@ async fn reader_gets_no_key_on_any_route() {
     // The first message is caught up with, the second is live, and the third is a replay.
     for step in 0..3 {
         if step == 1 {
-            relay.store("door", &[COOKIE], b"[]").await;
+            store_event(&relay, "door", &[COOKIE], b"[]").await;
         } else if step == 2 {
             relay.ctl(&["replay", "door/1", "--listeners"]).await;
         }
@@ -115,8 +116,8 @@ async fn reader_gets_no_key_on_any_route() {
 
 #[tokio::test]
 async fn only_administrators_grant_and_keep_the_scope_credentials() {
-    let relay = Relay::start(DOOR).await;
-    relay.store("door", &[], b"{}").await;
+    let relay = whole_relay(DOOR).await;
+    store_event(&relay, "door", &[], b"{}").await;
     relay.user("root", "admin", &[]).await;
     let (id, ada) = relay.user("ada", "admin", &[]).await;
     let create = async |token: &str, kind: &str, scopes: &[&str]| {
@@ -181,12 +182,10 @@ async fn only_administrators_grant_and_keep_the_scope_credentials() {
 
 #[tokio::test]
 async fn keys_of_an_earlier_and_of_a_later_scheme_are_masked() {
-    let relay = Relay::start(DOOR).await;
-    relay
-        .store("door", &[("X-Next", "the-next-key")], b"{}")
-        .await;
+    let relay = whole_relay(DOOR).await;
+    store_event(&relay, "door", &[("X-Next", "the-next-key")], b"{}").await;
     let relay = relay
-        .restart("  door: {verifier: github, secret: KEY}")
+        .restart(&with_sources("  door: {verifier: github, secret: KEY}"))
         .await;
     let token = listener(&relay, &["door"]).await;
     let first = async || {
@@ -213,10 +212,10 @@ async fn keys_of_an_earlier_and_of_a_later_scheme_are_masked() {
 
 #[tokio::test]
 async fn masked_key_is_not_sent_and_is_reported_once() {
-    let relay = Relay::start(DOOR).await;
+    let relay = whole_relay(DOOR).await;
     let token = listener(&relay, &["door"]).await;
     for body in [b"{}", b"[]"] {
-        relay.store("door", &[], body).await;
+        store_event(&relay, "door", &[], body).await;
     }
     let replay = async |path: &str, more: &[&str]| {
         let url = relay.receiver.url(path);
@@ -242,7 +241,7 @@ async fn masked_key_is_not_sent_and_is_reported_once() {
 
 #[tokio::test]
 async fn response_that_repeats_a_forwarded_key_is_stored_without_it() {
-    let relay = Relay::start(DOOR).await;
+    let relay = whole_relay(DOOR).await;
     relay.receiver.respond(
         "/echo",
         Script::status(200).body("got key-of-the-source and of-a-browser"),
@@ -254,8 +253,11 @@ async fn response_that_repeats_a_forwarded_key_is_stored_without_it() {
             &["--forward-credentials", "--record-response", "200"],
         )
         .await;
-    relay.store("door", &[COOKIE], b"{}").await;
-    relay.wait_for("select count(*) from attempts", "1").await;
+    store_event(&relay, "door", &[COOKIE], b"{}").await;
+    relay
+        .db
+        .wait_for("select count(*) from attempts", "1")
+        .await;
     let id: String = relay
         .db
         .query_one("select id from deliveries", &[])
@@ -270,13 +272,13 @@ async fn response_that_repeats_a_forwarded_key_is_stored_without_it() {
 
 #[tokio::test]
 async fn credential_in_a_body_is_exact_for_readers_masked_on_pages_and_warned_of() {
-    let relay = Relay::start(&format!(
+    let relay = whole_relay(&format!(
         "{DOOR}\n  graph: {{verifier: microsoft_graph, secret: KEY}}"
     ))
     .await;
     let body = json!({"value": [{"clientState": KEY, "changeType": "created"}]}).to_string();
     for _ in 0..2 {
-        relay.store("graph", &[], body.as_bytes()).await;
+        store_event(&relay, "graph", &[], body.as_bytes()).await;
     }
     let (id, _) = relay.user("ada", "member", &["graph"]).await;
     let token = listener(&relay, &["graph"]).await;
@@ -303,7 +305,7 @@ async fn credential_in_a_body_is_exact_for_readers_masked_on_pages_and_warned_of
     for page in ["2", "2?view=text", "2?view=curl", "2/compare?with=1"] {
         let path = format!("/events/graph/{page}");
         let shown = get(
-            relay.inspector.address().await,
+            relay.address(Program::Inspector),
             &path,
             &[("Cookie", &cookie)],
         )

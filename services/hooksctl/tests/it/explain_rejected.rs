@@ -2,19 +2,19 @@
 
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::process::Launch;
-use hooks_testkit::{sign, until};
+use hooks_testkit::relay::{ADMIN, Program};
+use hooks_testkit::{TIMEOUT, sign, until};
 use serde_json::Value;
 
-use crate::context::{ADMIN, TestContext};
-use crate::support::{SECRET, TIMEOUT, TOKEN, assert_says};
+use crate::support::{SECRET, TOKEN, as_admin, assert_says, whole_relay};
 
 #[tokio::test]
 async fn rejected_request_is_explained() {
-    let stage = TestContext::start("").await;
-    let none = stage.run(&["sources", "explain", "demo"]).await;
+    let relay = whole_relay("").await;
+    let none = as_admin(&relay).run(&["sources", "explain", "demo"]).await;
     assert_says(&none, 3, &["demo has rejected no request in the last day"]);
     assert_says(
-        &stage.run(&["sources", "explain", "dmeo"]).await,
+        &as_admin(&relay).run(&["sources", "explain", "dmeo"]).await,
         3,
         &["no source `dmeo`", "demo"],
     );
@@ -25,16 +25,16 @@ async fn rejected_request_is_explained() {
         &sign::borrowed(&headers),
         b"{\"a\":1}",
     );
-    let response = exchange(stage.relay.ingest.address().await, &post).await;
+    let response = exchange(relay.address(Program::Ingest), &post).await;
     assert_eq!(response.status, 401, "{}", response.text());
     let kept = "select id from rejected_requests where source = 'demo'";
     let id: i64 = until(TIMEOUT, "the refused request is kept", async || {
-        let rows = stage.relay.db.query(kept, &[]).await;
+        let rows = relay.db.query(kept, &[]).await;
         rows.first().map(|row| row.get(0)).ok_or("none")
     })
     .await;
     for which in [&[][..], &[id.to_string().as_str()]] {
-        let output = stage
+        let output = as_admin(&relay)
             .run(&[&["sources", "explain", "demo"], which].concat())
             .await;
         assert_eq!(
@@ -55,12 +55,12 @@ async fn rejected_request_is_explained() {
         assert!(!output.stdout.contains(SECRET), "a secret is shown");
     }
     // A file that happens to have the source's name is not read instead.
-    stage.relay.config.add_file("demo", "not a request");
+    relay.config.add_file("demo", "not a request");
     let here = Launch::binary("hooksctl")
         .args(["sources", "explain", "demo"])
-        .dir(stage.relay.config.dir());
+        .dir(relay.config.dir());
     let here = here
-        .env("HOOKS_INSPECTOR", &stage.inspector_url)
+        .env("HOOKS_INSPECTOR", &relay.url(Program::Inspector))
         .env("HOOKS_TOKEN", ADMIN)
         .start();
     assert_eq!(
@@ -80,18 +80,22 @@ async fn rejected_request_is_explained() {
         "{}",
         here.logs()
     );
-    let output = stage.run(&["sources", "explain", "demo", "--json"]).await;
+    let output = as_admin(&relay)
+        .run(&["sources", "explain", "demo", "--json"])
+        .await;
     let said: Value = serde_json::from_str(&output.stdout).expect("JSON");
     assert_eq!(
         (&said["verdict"], &said["id"]),
         (&Value::from("bad_signature"), &Value::from(id))
     );
-    let other = stage
+    let other = as_admin(&relay)
         .run_with(&["sources", "explain", "demo"], &[("HOOKS_TOKEN", TOKEN)])
         .await;
     assert_says(&other, 4, &["admin", "rejects the request (403)"]);
     assert_says(
-        &stage.run(&["sources", "explain", "demo", "0"]).await,
+        &as_admin(&relay)
+            .run(&["sources", "explain", "demo", "0"])
+            .await,
         3,
         &["0"],
     );
@@ -99,18 +103,16 @@ async fn rejected_request_is_explained() {
 
 #[tokio::test]
 async fn rejected_request_is_verified_again_with_the_current_secret() {
-    let stage = TestContext::start("").await;
+    let relay = whole_relay("").await;
     let new = "whsec_QUJDREVGR0hJSktMTU5PUFFSU1RVVldY";
     let headers = sign::standard_webhooks(new, "msg_1", sign::now(), b"{}");
     let post = request("POST", "/ingest/demo", &sign::borrowed(&headers), b"{}");
     assert_eq!(
-        exchange(stage.relay.ingest.address().await, &post)
-            .await
-            .status,
+        exchange(relay.address(Program::Ingest), &post).await.status,
         401
     );
     let changed = format!("sources:\n  demo: {{verifier: standard_webhooks, secret: {new}}}\n");
-    let changed = stage.relay.config.add_file("changed.yaml", changed);
+    let changed = relay.config.add_file("changed.yaml", changed);
     let args = [
         "sources",
         "explain",
@@ -122,7 +124,7 @@ async fn rejected_request_is_verified_again_with_the_current_secret() {
         TIMEOUT,
         "the request verifies with the new secret",
         async || {
-            let output = stage.run(&args).await;
+            let output = as_admin(&relay).run(&args).await;
             assert!(!output.stdout.contains(new), "a secret is shown");
             output
                 .stdout

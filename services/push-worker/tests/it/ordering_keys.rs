@@ -15,7 +15,8 @@ use hooks_testkit::config::ConfigFile;
 use hooks_testkit::http::get;
 use hooks_testkit::process::{Launch, Signal};
 use hooks_testkit::receiver::{Receiver, Request, Script};
-use hooks_testkit::until;
+use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 use std::cell::Cell;
 use std::time::Duration;
@@ -190,9 +191,7 @@ async fn ok1_each_key_arrives_in_order_despite_failures_and_kills() {
         .change(json!({"url": receiver.url("/"), "retry": {"schedule": ["10ms", "10ms"]}}))
         .await;
     let file = ConfigFile::write(&keyed.rig.yaml(""));
-    let launch = Launch::service("hooks-push-worker")
-        .config(file.path())
-        .env("HOOKS_SECRET_KEYS", KEYS);
+    let launch = Program::PushWorker.launch(&file);
     let (mut workers, mut names, mut killed) = (Vec::new(), Vec::<String>::new(), Vec::new());
     keyed
         .run("update subscription_cursors set state = 'paused'")

@@ -1,19 +1,18 @@
 //! Rejected requests and handshakes are recorded after the response and within limits. The secret of a handshake is
 //! stored before the response.
 
+use crate::support::SECRET;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::process::{Launch, Service, Signal};
-use hooks_testkit::{sign, until};
+use hooks_testkit::relay::{KEYS, Program, Relay};
+use hooks_testkit::{TIMEOUT, sign, until};
 use hooks_verify::presets;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
-const SECRET: &str = "s3cret-of-the-tests";
-const KEYS: &str = "k1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 const SOURCES: &str = "
 sources:
   hub: {verifier: github, secret: s3cret-of-the-tests}
@@ -23,88 +22,53 @@ sources:
   task: {verifier: asana}
 ";
 
-struct Stage {
-    db: TestDb,
-    _config: ConfigFile,
-    service: Service,
-    address: SocketAddr,
+async fn start(sources: &str, keys: &str) -> Relay {
+    Relay::builder(sources)
+        .keys(keys)
+        .start(&[Program::Ingest])
+        .await
 }
 
-impl Stage {
-    async fn start(keys: &str) -> Self {
-        Self::with(SOURCES, keys).await
-    }
+/// Posts a request with a GitHub signature made with `secret`.
+async fn post_github(relay: &Relay, source: &str, secret: &str, body: &[u8]) -> RawResponse {
+    let headers = sign::github(secret, "d", "push", body);
+    relay.post(source, &sign::borrowed(&headers), body).await
+}
 
-    async fn with(sources: &str, keys: &str) -> Self {
-        Self::on(TestDb::create().await, sources, keys).await
-    }
-
-    /// With a database that already contains data.
-    async fn on(db: TestDb, sources: &str, keys: &str) -> Self {
-        let config = ConfigFile::write(sources);
-        let launch = Launch::service("hooks-ingest")
-            .config(config.path())
-            .env("HOOKS_INGEST_DATABASE_URL", db.url_for("ingest"))
-            .env("HOOKS_SECRET_KEYS", keys);
-        let service = launch.start_ready(TIMEOUT).await;
-        let address = service.address().await;
-        Self {
-            db,
-            _config: config,
-            service,
-            address,
-        }
-    }
-
-    async fn post(&self, source: &str, headers: &[(&str, &str)], body: &[u8]) -> RawResponse {
-        exchange(
-            self.address,
-            &request("POST", &format!("/ingest/{source}"), headers, body),
+async fn row_count(relay: &Relay, table: &str, source: &str) -> i64 {
+    relay
+        .db
+        .query_one(
+            &format!("select count(*) from {table} where source = $1"),
+            &[&source],
         )
         .await
-    }
+        .get(0)
+}
 
-    /// Posts a request with a GitHub signature made with `secret`.
-    async fn hub(&self, source: &str, secret: &str, body: &[u8]) -> RawResponse {
-        let headers = sign::github(secret, "d", "push", body);
-        self.post(source, &sign::borrowed(&headers), body).await
-    }
-
-    async fn count(&self, table: &str, source: &str) -> i64 {
-        self.db
-            .query_one(
-                &format!("select count(*) from {table} where source = $1"),
-                &[&source],
-            )
-            .await
-            .get(0)
-    }
-
-    async fn count_becomes(&self, table: &str, source: &str, wanted: i64) {
-        until(
-            TIMEOUT,
-            &format!("{wanted} rows of {source} in {table}"),
-            async || {
-                let count = self.count(table, source).await;
-                if count == wanted { Ok(()) } else { Err(count) }
-            },
-        )
-        .await;
-    }
+async fn wait_for_rows(relay: &Relay, table: &str, source: &str, wanted: i64) {
+    until(
+        TIMEOUT,
+        &format!("{wanted} rows of {source} in {table}"),
+        async || {
+            let count = row_count(&relay, table, source).await;
+            if count == wanted { Ok(()) } else { Err(count) }
+        },
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn rejected_request_is_stored_with_its_cause() {
-    let stage = Stage::start(KEYS).await;
+    let relay = start(SOURCES, KEYS).await;
     assert_eq!(
-        stage
-            .hub("hub", "another-s3cret-entirely", b"{}")
+        post_github(&relay, "hub", "another-s3cret-entirely", b"{}")
             .await
             .status,
         401
     );
-    stage.count_becomes("rejected_requests", "hub", 1).await;
-    let row = stage
+    wait_for_rows(&relay, "rejected_requests", "hub", 1).await;
+    let row = relay
         .db
         .query_one("select * from rejected_requests where source = 'hub'", &[])
         .await;
@@ -127,12 +91,17 @@ async fn rejected_request_is_stored_with_its_cause() {
 
 #[tokio::test]
 async fn head_of_a_rejected_request_is_stored_as_sent() {
-    let stage = Stage::start(KEYS).await;
+    let relay = start(SOURCES, KEYS).await;
     let head = "POST /ingest/key?b=%2F&a HTTP/1.1\r\nX-ZULU: 2 \r\nhOST: h\r\nx-Key: the-key-of-someone\r\n\
                 X-Alpha:\r\nx-zulu: 1\r\nContent-LENGTH: 2\r\nConnection: close\r\n\r\n{}";
-    assert_eq!(exchange(stage.address, head.as_bytes()).await.status, 401);
-    stage.count_becomes("rejected_requests", "key", 1).await;
-    let row = stage
+    assert_eq!(
+        exchange(relay.address(Program::Ingest), head.as_bytes())
+            .await
+            .status,
+        401
+    );
+    wait_for_rows(&relay, "rejected_requests", "key", 1).await;
+    let row = relay
         .db
         .query_one("select * from rejected_requests where source = 'key'", &[])
         .await;
@@ -145,16 +114,16 @@ async fn head_of_a_rejected_request_is_stored_as_sent() {
 
 #[tokio::test]
 async fn credentials_are_masked_and_long_bodies_truncated() {
-    let stage = Stage::start(KEYS).await;
+    let relay = start(SOURCES, KEYS).await;
     let body = vec![b'x'; 100_000];
     let headers = [
         ("X-Key", "the-key-of-someone"),
         ("Authorization", "Bearer abc"),
         ("X-Copy", SECRET),
     ];
-    assert_eq!(stage.post("key", &headers, &body).await.status, 401);
-    stage.count_becomes("rejected_requests", "key", 1).await;
-    let row = stage
+    assert_eq!(relay.post("key", &headers, &body).await.status, 401);
+    wait_for_rows(&relay, "rejected_requests", "key", 1).await;
+    let row = relay
         .db
         .query_one("select * from rejected_requests where source = 'key'", &[])
         .await;
@@ -264,11 +233,11 @@ impl Carrier {
 #[tokio::test]
 async fn credentials_of_every_preset_are_masked_and_the_rest_is_stored() {
     let lines: String = CARRIERS.iter().map(Carrier::line).collect();
-    let stage = Stage::with(&format!("sources:\n{lines}"), KEYS).await;
+    let relay = start(&format!("sources:\n{lines}"), KEYS).await;
     for carrier in CARRIERS {
         let target = format!("/ingest/{}{}", carrier.source, carrier.query);
         let response = exchange(
-            stage.address,
+            relay.address(Program::Ingest),
             &request(carrier.method(), &target, carrier.headers, carrier.body),
         )
         .await;
@@ -281,11 +250,9 @@ async fn credentials_of_every_preset_are_masked_and_the_rest_is_stored() {
         );
     }
     for carrier in CARRIERS {
-        stage
-            .count_becomes("rejected_requests", carrier.source, 1)
-            .await;
+        wait_for_rows(&relay, "rejected_requests", carrier.source, 1).await;
         let row = "select target, headers, body, reasons from rejected_requests where source = $1";
-        let row = stage.db.query_one(row, &[&carrier.source]).await;
+        let row = relay.db.query_one(row, &[&carrier.source]).await;
         let text = |column: &str| String::from_utf8_lossy(row.get::<_, &[u8]>(column)).into_owned();
         let reasons: Vec<String> = row.get("reasons");
         let all = format!(
@@ -312,14 +279,18 @@ async fn token_of_another_source_is_masked_everywhere() {
     let sources = format!(
         "sources:\n  hub: {{verifier: github, secret: 0123456789abcdef}}\n  acme: {{verifier: {own}}}\n"
     );
-    let stage = Stage::with(&sources, KEYS).await;
+    let relay = start(&sources, KEYS).await;
     let headers = [("X-Acme", "acmes+own/token")];
     let target = "/ingest/hub?key=acmes%2Bown%2Ftoken";
     let body = b"{\"key\":\"acmes+own/token\"}";
-    let response = exchange(stage.address, &request("POST", target, &headers, body)).await;
+    let response = exchange(
+        relay.address(Program::Ingest),
+        &request("POST", target, &headers, body),
+    )
+    .await;
     assert_eq!(response.status, 401, "{}", response.text());
-    stage.count_becomes("rejected_requests", "hub", 1).await;
-    let row = stage
+    wait_for_rows(&relay, "rejected_requests", "hub", 1).await;
+    let row = relay
         .db
         .query_one("select target, headers, body from rejected_requests", &[])
         .await;
@@ -366,7 +337,7 @@ async fn doctor_finds_causes_of_requests_received_over_http() {
         _ => format!("  {name}: {{verifier: github, secret: {SECRET}}}\n"),
     };
     let lines: String = names.iter().map(|name| line(name)).collect();
-    let stage = Stage::with(&format!("sources:\n{lines}"), KEYS).await;
+    let relay = start(&format!("sources:\n{lines}"), KEYS).await;
     let github = |secret: &str, signed: &[u8]| sign::github(secret, "d", "push", signed);
     let slack = |at: i64| sign::slack(SECRET, at, b"{}");
     let mut doubled = slack(sign::now());
@@ -409,15 +380,15 @@ async fn doctor_finds_causes_of_requests_received_over_http() {
         ),
     ];
     for ((source, headers, body), verdict, expected, certain) in cases {
-        let response = stage.post(source, &sign::borrowed(&headers), body).await;
+        let response = relay.post(source, &sign::borrowed(&headers), body).await;
         assert_eq!(
             (response.status, response.text()),
             (401, format!("{verdict}\n")),
             "{source}"
         );
-        stage.count_becomes("rejected_requests", source, 1).await;
+        wait_for_rows(&relay, "rejected_requests", source, 1).await;
         let row = "select verdict, reasons, certain from rejected_requests where source = $1";
-        let row = stage.db.query_one(row, &[&source]).await;
+        let row = relay.db.query_one(row, &[&source]).await;
         let reasons: Vec<String> = row.get("reasons");
         assert_eq!(
             (row.get::<_, &str>("verdict"), row.get::<_, bool>("certain")),
@@ -434,7 +405,7 @@ async fn doctor_finds_causes_of_requests_received_over_http() {
 /// The doctor does not examine a truncated body, so the stored verdict is the one in the response.
 #[tokio::test]
 async fn truncated_body_keeps_its_original_verdict() {
-    let stage = Stage::with(
+    let relay = start(
         &format!(
             "sources:\n  long: {{verifier: slack, secret: {SECRET}, body_size_limit: 4MiB}}\n"
         ),
@@ -443,10 +414,10 @@ async fn truncated_body_keeps_its_original_verdict() {
     .await;
     let body = vec![b'x'; 2 * 1024 * 1024];
     let headers = sign::slack(SECRET, sign::now() - 5000, &body);
-    let response = stage.post("long", &sign::borrowed(&headers), &body).await;
+    let response = relay.post("long", &sign::borrowed(&headers), &body).await;
     assert_eq!((response.status, response.text()), (401, "stale\n".into()));
-    stage.count_becomes("rejected_requests", "long", 1).await;
-    let row = stage
+    wait_for_rows(&relay, "rejected_requests", "long", 1).await;
+    let row = relay
         .db
         .query_one(
             "select verdict, reasons, certain from rejected_requests",
@@ -466,8 +437,8 @@ async fn truncated_body_keeps_its_original_verdict() {
 
 #[tokio::test]
 async fn rejected_requests_are_limited_per_second_and_per_source() {
-    let stage = Stage::start(KEYS).await;
-    stage
+    let relay = start(SOURCES, KEYS).await;
+    relay
         .db
         .execute(
             "insert into rejected_requests
@@ -477,40 +448,46 @@ async fn rejected_requests_are_limited_per_second_and_per_source() {
         )
         .await;
     for _ in 0..20 {
-        assert_eq!(stage.hub("hub", "wrong", b"{}").await.status, 401);
-        assert_eq!(stage.hub("quiet", "wrong", b"{}").await.status, 401);
+        assert_eq!(post_github(&relay, "hub", "wrong", b"{}").await.status, 401);
+        assert_eq!(
+            post_github(&relay, "quiet", "wrong", b"{}").await.status,
+            401
+        );
     }
-    stage.count_becomes("rejected_requests", "hub", 100).await;
+    wait_for_rows(&relay, "rejected_requests", "hub", 100).await;
     let fresh =
         "select count(*) from rejected_requests where source = 'hub' and verdict = 'bad_signature'";
-    let fresh: i64 = stage.db.query_one(fresh, &[]).await.get(0);
+    let fresh: i64 = relay.db.query_one(fresh, &[]).await.get(0);
     assert!((1..20).contains(&fresh), "{fresh}");
-    assert_eq!(stage.count("rejected_requests", "quiet").await, 0);
+    assert_eq!(row_count(&relay, "rejected_requests", "quiet").await, 0);
 }
 
 #[tokio::test]
 async fn response_does_not_wait_for_storing_the_rejected_request() {
-    let stage = Stage::start(KEYS).await;
-    let holder = stage.db.client().await;
+    let relay = start(SOURCES, KEYS).await;
+    let holder = relay.db.client().await;
     let lock = "begin; lock table rejected_requests in exclusive mode";
     holder.batch_execute(lock).await.expect("the lock");
     for source in ["hub", "other"] {
-        assert_eq!(stage.hub(source, "wrong", b"{}").await.status, 401);
+        assert_eq!(
+            post_github(&relay, source, "wrong", b"{}").await.status,
+            401
+        );
     }
     // The write still waits for the lock although the requests above are answered.
     until(TIMEOUT, "a write that still waits", async || {
         let waits =
             "select from pg_locks where relation = 'rejected_requests'::regclass and not granted";
-        stage.db.query(waits, &[]).await.len() == 1
+        relay.db.query(waits, &[]).await.len() == 1
     })
     .await;
-    assert_eq!(stage.count("rejected_requests", "hub").await, 0);
+    assert_eq!(row_count(&relay, "rejected_requests", "hub").await, 0);
     holder
         .batch_execute("rollback")
         .await
         .expect("the end of the lock");
-    assert_eq!(stage.post("key", &[], b"{}").await.status, 401);
-    stage.count_becomes("rejected_requests", "key", 1).await;
+    assert_eq!(relay.post("key", &[], b"{}").await.status, 401);
+    wait_for_rows(&relay, "rejected_requests", "key", 1).await;
 }
 
 #[tokio::test]
@@ -526,25 +503,28 @@ async fn rejected_requests_are_deleted_after_a_day() {
         &[],
     )
     .await;
-    let stage = Stage::on(db, SOURCES, KEYS).await;
-    stage.count_becomes("rejected_requests", "hub", 1).await;
-    stage.count_becomes("rejected_requests", "gone", 1).await;
+    let relay = Relay::builder(SOURCES)
+        .database(db)
+        .start(&[Program::Ingest])
+        .await;
+    wait_for_rows(&relay, "rejected_requests", "hub", 1).await;
+    wait_for_rows(&relay, "rejected_requests", "gone", 1).await;
     let query =
         "select min(clock_timestamp() - at) < interval '1 day' as fresh from rejected_requests";
-    assert!(stage.db.query_one(query, &[]).await.get::<_, bool>("fresh"));
+    assert!(relay.db.query_one(query, &[]).await.get::<_, bool>("fresh"));
 }
 
 #[tokio::test]
 async fn handshake_secret_is_stored_encrypted_and_used_immediately() {
-    let stage = Stage::start(KEYS).await;
-    let response = stage
+    let relay = start(SOURCES, KEYS).await;
+    let response = relay
         .post("task", &[("X-Hook-Secret", "captured-in-the-test")], b"{}")
         .await;
     assert_eq!(
         (response.status, response.header("x-hook-secret")),
         (204, Some("captured-in-the-test"))
     );
-    let row = stage
+    let row = relay
         .db
         .query_one(
             "select sealed from captured_secrets where source = 'task'",
@@ -555,28 +535,28 @@ async fn handshake_secret_is_stored_encrypted_and_used_immediately() {
     assert!(!sealed.windows(8).any(|part| part == b"captured"));
     let digest = hex::encode(sign::hmac_sha256(b"captured-in-the-test", b"{}"));
     assert_eq!(
-        stage
+        relay
             .post("task", &[("X-Hook-Signature", &digest)], b"{}")
             .await
             .status,
         200
     );
     assert_eq!(
-        stage
+        relay
             .post("task", &[("X-Hook-Secret", "of-an-attacker")], b"{}")
             .await
             .status,
         401
     );
     assert_eq!(
-        stage
+        relay
             .post("task", &[("X-Hook-Signature", &digest)], b"{}")
             .await
             .status,
         200
     );
-    stage.count_becomes("handshakes", "task", 1).await;
-    assert_eq!(stage.count("captured_secrets", "task").await, 1);
+    wait_for_rows(&relay, "handshakes", "task", 1).await;
+    assert_eq!(row_count(&relay, "captured_secrets", "task").await, 1);
 }
 
 /// Many sources make a reload slow enough for requests to arrive during it.
@@ -584,16 +564,16 @@ async fn handshake_secret_is_stored_encrypted_and_used_immediately() {
 async fn reload_keeps_captured_secrets() {
     let line = |n: usize| format!("  s{n}: {{verifier: github, secret: s3cret-of-the-tests}}\n");
     let many: String = (0..300).map(line).collect();
-    let stage = Stage::with(&format!("{SOURCES}{many}"), KEYS).await;
-    let response = stage
+    let relay = start(&format!("{SOURCES}{many}"), KEYS).await;
+    let response = relay
         .post("task", &[("X-Hook-Secret", "captured-in-the-test")], b"{}")
         .await;
     assert_eq!(response.status, 204);
     let digest = hex::encode(sign::hmac_sha256(b"captured-in-the-test", b"{}"));
     for round in 0..20 {
-        stage.service.signal(Signal::Hup);
+        relay.ingest().signal(Signal::Hup);
         for _ in 0..20 {
-            let response = stage
+            let response = relay
                 .post("task", &[("X-Hook-Signature", &digest)], b"{}")
                 .await;
             assert_eq!(
@@ -608,13 +588,13 @@ async fn reload_keeps_captured_secrets() {
 
 #[tokio::test]
 async fn handshake_gets_503_if_its_secret_cannot_be_stored() {
-    let stage = Stage::start("").await;
-    let response = stage
+    let relay = start(SOURCES, "").await;
+    let response = relay
         .post("task", &[("X-Hook-Secret", "captured-in-the-test")], b"{}")
         .await;
     assert_eq!(
         (response.status, response.header("x-hook-secret")),
         (503, None)
     );
-    assert_eq!(stage.count("captured_secrets", "task").await, 0);
+    assert_eq!(row_count(&relay, "captured_secrets", "task").await, 0);
 }

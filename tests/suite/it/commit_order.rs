@@ -10,12 +10,13 @@ use hooks_testkit::load::{Load, Sent, assert_accounts_agree, assert_gapless};
 use hooks_testkit::pg::{Cluster, Options, StopMode};
 use hooks_testkit::process::Service;
 use hooks_testkit::proxy::Proxy;
+use hooks_testkit::relay::Program;
 use hooks_testkit::sse::{Item, Next, Stream};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::relay::{FEEDS, SOURCES, TIMEOUT, TOKEN, listen, make_token, start};
+use crate::support::{FEEDS, SOURCES, TOKEN, listen, make_token};
 
 /// Follows one source from its first event. See [`follow`].
 struct Reader {
@@ -96,7 +97,7 @@ async fn keepalives_only(stream: &mut Stream, seen: &mut Vec<i64>) -> bool {
 }
 
 /// Three ingests with slow connections to the database, two subscribes, and at each subscribe two readers per source.
-struct Relay {
+struct Traffic {
     db: TestDb,
     _config: ConfigFile,
     _links: Vec<Proxy>,
@@ -106,7 +107,7 @@ struct Relay {
     load: Load,
 }
 
-impl Relay {
+impl Traffic {
     /// `listen_url` is the subscribes' `listen_database_url`.
     async fn start(db: TestDb, listen_url: &str) -> Self {
         make_token(&db).await;
@@ -117,7 +118,10 @@ impl Relay {
         let (mut links, mut services, mut ingests) = (Vec::new(), Vec::new(), Vec::new());
         for _ in 0..3 {
             let link = Proxy::to_database(&url).await;
-            let service = start("ingest", &config, &link.url(&url)).await;
+            let service = Program::Ingest
+                .launch_on(&config, &link.url(&url))
+                .start_ready(TIMEOUT)
+                .await;
             link.delay_between(Duration::ZERO, Duration::from_millis(25));
             ingests.push(service.address().await);
             links.push(link);
@@ -126,7 +130,10 @@ impl Relay {
         let end = watch::Sender::new(false);
         let mut readers = Vec::new();
         for _ in 0..2 {
-            let service = start("subscribe", &config, &db.url_for("subscribe")).await;
+            let service = Program::Subscribe
+                .launch_on(&config, &db.url_for("subscribe"))
+                .start_ready(TIMEOUT)
+                .await;
             let address = service.address().await;
             services.push(service);
             for (source, _) in FEEDS {
@@ -182,17 +189,17 @@ impl Relay {
 async fn readers_miss_nothing_when_commits_finish_out_of_order() {
     let db = TestDb::create().await;
     let url = db.url_for("subscribe");
-    let relay = Relay::start(db, &url).await;
-    relay.load.wait_accepted(1500).await;
-    assert!(relay.settle().await >= 1500);
+    let traffic = Traffic::start(db, &url).await;
+    traffic.load.wait_accepted(1500).await;
+    assert!(traffic.settle().await >= 1500);
 }
 
 #[tokio::test]
 async fn readers_miss_nothing_without_notifications() {
     let db = TestDb::create().await;
-    let relay = Relay::start(db, "off").await;
-    relay.load.wait_accepted(800).await;
-    assert!(relay.settle().await >= 800);
+    let traffic = Traffic::start(db, "off").await;
+    traffic.load.wait_accepted(800).await;
+    assert!(traffic.settle().await >= 800);
 }
 
 #[tokio::test]
@@ -201,9 +208,9 @@ async fn readers_miss_nothing_when_the_listen_connection_is_cut_repeatedly() {
     let url = db.url_for("subscribe");
     let listening = Proxy::to_database(&url).await;
     let through = listening.url(&url);
-    let relay = Relay::start(db, &through).await;
+    let traffic = Traffic::start(db, &through).await;
     for round in 1..=8 {
-        relay.load.wait_accepted(100).await;
+        traffic.load.wait_accepted(100).await;
         // Wait until both subscribes are connected, so that each cut hits both.
         until(TIMEOUT, "both LISTEN connections", async || {
             listening.connections() >= 2
@@ -215,7 +222,7 @@ async fn readers_miss_nothing_when_the_listen_connection_is_cut_repeatedly() {
         })
         .await;
     }
-    assert!(relay.settle().await >= 800);
+    assert!(traffic.settle().await >= 800);
 }
 
 #[tokio::test]
@@ -223,13 +230,13 @@ async fn readers_miss_nothing_when_postgresql_restarts() {
     let cluster = Cluster::start(Options::default()).await;
     let db = TestDb::on(&cluster).await;
     let url = db.url_for("subscribe");
-    let relay = Relay::start(db, &url).await;
+    let traffic = Traffic::start(db, &url).await;
     for mode in [StopMode::Fast, StopMode::Immediate] {
-        relay.load.wait_accepted(250).await;
+        traffic.load.wait_accepted(250).await;
         cluster.stop(mode).await;
-        relay.load.wait_failed(24).await;
+        traffic.load.wait_failed(24).await;
         cluster.start_again().await;
     }
-    relay.load.wait_accepted(250).await;
-    assert!(relay.settle().await >= 750);
+    traffic.load.wait_accepted(250).await;
+    assert!(traffic.settle().await >= 750);
 }

@@ -1,82 +1,67 @@
 //! Logs contain no bodies, signatures, tokens or passwords at any level, because more users can read logs than events.
 
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::pg::ROLE_PASSWORD;
 use hooks_testkit::process::{Launch, Signal, run};
 use hooks_testkit::receiver::Receiver;
+use hooks_testkit::relay::{ADMIN, KEYS, Program};
 use hooks_testkit::sign::{borrowed, hmac_sha256};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use crate::relay::{ADMIN, KEYS, Relay, SECRET, TIMEOUT, TOKEN, listen, make_token, signed};
+use crate::support::{SECRET, TOKEN, github_relay, listen, make_token, signed};
 
 const BODY: &[u8] = br#"{"customer":"body-of-an-accepted-event"}"#;
 const REJECTED_BODY: &[u8] = br#"{"customer":"body-of-a-rejected-request"}"#;
 const AUTHORIZATION: &str = "Bearer credential-of-a-provider";
 const PASSWORD: &str = "password of a person";
 
-/// Sends a JSON request to the inspector as an administrator.
-async fn call(relay: &Relay, method: &str, path: &str, body: &Value) -> RawResponse {
-    let authorization = format!("Bearer {ADMIN}");
-    let headers = [
-        ("Content-Type", "application/json"),
-        ("Authorization", authorization.as_str()),
-    ];
-    let body = if body.is_null() {
-        Vec::new()
-    } else {
-        body.to_string().into_bytes()
-    };
-    exchange(
-        relay.inspector.address().await,
-        &request(method, path, &headers, &body),
-    )
-    .await
-}
-
 /// Makes every service handle private data. Returns the logs of all services and of `hooksctl migrate`.
 async fn log_of_everything(level: &str) -> String {
-    let receiver = Receiver::start().await;
-    let log_level = ("HOOKS_LOG_LEVEL", level);
-    let relay = Relay::start("", &[&receiver.url("/hook")], &[log_level]).await;
-    make_token(&relay.db).await;
-    let (name, url) = relay.db.env_for("subscribe");
-    let subscribe = Launch::service("hooks-subscribe")
-        .config(relay.config.path())
-        .env(name, url);
-    let subscribe = subscribe
-        .env(log_level.0, log_level.1)
-        .start_ready(TIMEOUT)
+    let relay = github_relay("")
+        .env("HOOKS_LOG_LEVEL", level)
+        .start(&Program::ALL)
         .await;
-    let mut stream = listen(subscribe.address().await, "one", 0).await;
+    relay.push_add("one", "hook", &[]).await;
+    make_token(&relay.db).await;
+    let mut stream = relay.listen(TOKEN, "one?since=0").await;
 
-    let ingest = relay.ingest.address().await;
+    let ingest = relay.address(Program::Ingest);
     let accepted = request("POST", "/ingest/one", &borrowed(&signed("d-1", BODY)), BODY);
     assert_eq!(exchange(ingest, &accepted).await.status, 200);
     let mut headers = signed("d-2", BODY);
     headers.push(("Authorization".into(), AUTHORIZATION.into()));
     let rejected = request("POST", "/ingest/one", &borrowed(&headers), REJECTED_BODY);
     assert_eq!(exchange(ingest, &rejected).await.status, 401);
-    receiver.wait_for(1, TIMEOUT).await;
+    relay.receiver.wait_for(1, TIMEOUT).await;
     stream.next_message(TIMEOUT).await;
 
     assert_eq!(
-        call(&relay, "GET", "/api/events/one/1/body", &Value::Null)
+        relay
+            .call(ADMIN, "GET", "/api/events/one/1/body", Value::Null)
             .await
             .body,
         BODY
     );
-    let invite = call(&relay, "POST", "/api/invites", &json!({"role": "admin"}))
+    let invite = relay
+        .call(ADMIN, "POST", "/api/invites", json!({"role": "admin"}))
         .await
         .json();
     let user = json!({"code": invite["code"], "email": "ada@example.com", "name": "Ada", "password": PASSWORD});
     assert_eq!(
-        call(&relay, "POST", "/api/auth/signup", &user).await.status,
+        relay
+            .call(ADMIN, "POST", "/api/auth/signup", user)
+            .await
+            .status,
         201
     );
     let user = json!({"email": "ada@example.com", "password": PASSWORD});
     assert_eq!(
-        call(&relay, "POST", "/api/auth/login", &user).await.status,
+        relay
+            .call(ADMIN, "POST", "/api/auth/login", user)
+            .await
+            .status,
         200
     );
 
@@ -84,13 +69,13 @@ async fn log_of_everything(level: &str) -> String {
     let env = [
         ("HOOKS_DATABASE_URL", database.as_str()),
         ("HOOKS_REPORTS_PASSWORD", ROLE_PASSWORD),
-        log_level,
+        ("HOOKS_LOG_LEVEL", level),
     ];
     let mut log = run("hooksctl", &["migrate", "--take-roles"], &env, b"")
         .await
         .expect_success()
         .stderr;
-    for service in [&relay.ingest, &relay.inspector, &relay.worker, &subscribe] {
+    for service in relay.services() {
         service.signal(Signal::Term);
         service.wait_exit(TIMEOUT).await;
         log += &service.logs();

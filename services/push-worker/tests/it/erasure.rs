@@ -5,7 +5,7 @@ use crate::rig::*;
 use crate::scripts::{start, with_script};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 use std::time::Duration;
 

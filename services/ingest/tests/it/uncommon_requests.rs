@@ -1,8 +1,9 @@
 //! The less common requests of providers: late retries, subaccounts and other methods.
 
-use crate::stage::{SECRET, Stage, sequence};
+use crate::support::{SECRET, age_events, create_past_days, event_count, ingest_with};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hooks_testkit::http::{RawResponse, exchange, request};
+use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::sign::{hmac_sha256, now};
 use serde_json::json;
 
@@ -22,14 +23,14 @@ fn mac(key: &str, text: &str) -> String {
 }
 
 async fn send(
-    stage: &Stage,
+    relay: &Relay,
     method: &str,
     target: &str,
     headers: &[(&str, &str)],
     body: &str,
 ) -> RawResponse {
     exchange(
-        stage.address,
+        relay.address(Program::Ingest),
         &request(
             method,
             &format!("/ingest/{target}"),
@@ -40,15 +41,15 @@ async fn send(
     .await
 }
 
-async fn types(stage: &Stage, source: &str) -> Vec<String> {
+async fn types(relay: &Relay, source: &str) -> Vec<String> {
     let sql = "select array_agg(event_type order by sequence) from events where source = $1";
-    stage.db.query_one(sql, &[&source]).await.get(0)
+    relay.db.query_one(sql, &[&source]).await.get(0)
 }
 
 #[tokio::test]
 async fn late_linear_retry_is_stored_once_whatever_its_id_and_time() {
-    let stage = Stage::with(SOURCES).await;
-    stage.create_past_days().await;
+    let relay = ingest_with(SOURCES).await;
+    create_past_days(&relay).await;
     let start = now();
     for source in ["linear", "linear-off"] {
         let post = async |id: &str, hours_ago: i64, action: &str, webhook: &str| {
@@ -58,7 +59,7 @@ async fn late_linear_retry_is_stored_once_whatever_its_id_and_time() {
             );
             let signature = mac(SECRET, &body);
             send(
-                &stage,
+                &relay,
                 "POST",
                 source,
                 &[("Linear-Signature", &signature), ("Linear-Delivery", id)],
@@ -68,40 +69,40 @@ async fn late_linear_retry_is_stored_once_whatever_its_id_and_time() {
         };
         assert_eq!(post("a", 9, "create", "w").await.text(), "stale\n");
         assert_eq!(post("a", -1, "create", "w").await.text(), "future\n");
-        assert_eq!(sequence(&post("a", 7, "create", "w").await), 1);
-        stage.age_events("8 hours").await;
+        assert_eq!(post("a", 7, "create", "w").await.sequence(), 1);
+        age_events(&relay, "8 hours").await;
         for (id, hours_ago) in [("a", 7), ("forged", 7), ("", 7), ("a", 0)] {
             assert_eq!(
-                sequence(&post(id, hours_ago, "create", "w").await),
+                post(id, hours_ago, "create", "w").await.sequence(),
                 1,
                 "{source}: {id}, {hours_ago}"
             );
         }
-        assert_eq!(sequence(&post("a", 7, "update", "w").await), 2);
-        assert_eq!(sequence(&post("a", 7, "create", "x").await), 3);
+        assert_eq!(post("a", 7, "update", "w").await.sequence(), 2);
+        assert_eq!(post("a", 7, "create", "x").await.sequence(), 3);
     }
 }
 
 #[tokio::test]
 async fn token_of_a_mailgun_subaccount_is_stored_once() {
-    let stage = Stage::with(SOURCES).await;
+    let relay = ingest_with(SOURCES).await;
     let time = now().to_string();
     let post = async |own: &str, parent: &str, event: &str| {
         let [own, parent] = [own, parent].map(|key| mac(key, &format!("{time}abc")));
         let proof = json!({"timestamp": time, "token": "abc", "signature": own, "parent-signature": parent});
         let body = json!({"signature": proof, "event-data": {"event": event}}).to_string();
-        send(&stage, "POST", "mail", &[], &body).await.status
+        send(&relay, "POST", "mail", &[], &body).await.status
     };
     assert_eq!(post("sub", "stranger", "failed").await, 401);
     assert_eq!(post("sub", SECRET, "opened").await, 200);
     assert_eq!(post("other", SECRET, "failed").await, 200);
     assert_eq!(post(SECRET, "sub", "failed").await, 200);
-    assert_eq!(types(&stage, "mail").await, ["opened"]);
+    assert_eq!(types(&relay, "mail").await, ["opened"]);
 }
 
 #[tokio::test]
 async fn twilio_events_have_a_type_with_post_and_get() {
-    let stage = Stage::with(SOURCES).await;
+    let relay = ingest_with(SOURCES).await;
     let (received, sent) = (
         "fBnaTVCm9ovAhjAsmi0tufp9f9E=",
         "kL3avyBsFPshP80Q/awEEC9BSk4=",
@@ -126,12 +127,12 @@ async fn twilio_events_have_a_type_with_post_and_get() {
             ("I-Twilio-Idempotency-Token", "same"),
         ];
         assert_eq!(
-            send(&stage, method, target, &headers, body).await.status,
+            send(&relay, method, target, &headers, body).await.status,
             status,
             "{target} {body}"
         );
     }
-    assert_eq!(types(&stage, "sms").await, ["received", "received", "sent"]);
+    assert_eq!(types(&relay, "sms").await, ["received", "received", "sent"]);
 }
 
 #[tokio::test]
@@ -140,7 +141,7 @@ async fn unsigned_query_does_not_make_a_contentful_event_new() {
     let source = format!(
         "{{verifier: contentful, secret: {secret}, public_url: 'https://relay.example/cms', skew_window: 1h}}"
     );
-    let stage = Stage::with(&format!("{SOURCES}  cms: {source}\n")).await;
+    let relay = ingest_with(&format!("{SOURCES}  cms: {source}\n")).await;
     let names = [
         "x-contentful-idempotency-key",
         "x-contentful-signed-headers",
@@ -160,7 +161,7 @@ async fn unsigned_query_does_not_make_a_contentful_event_new() {
     headers.push(("x-contentful-signature", signature.as_str()));
     for target in ["cms", "cms?", "cms??&id=forged"] {
         assert_eq!(
-            sequence(&send(&stage, "GET", target, &headers, "").await),
+            send(&relay, "GET", target, &headers, "").await.sequence(),
             1,
             "{target}"
         );
@@ -171,7 +172,7 @@ async fn unsigned_query_does_not_make_a_contentful_event_new() {
 async fn other_spelling_of_the_url_does_not_make_a_hubspot_event_new() {
     let source =
         format!("{{verifier: hubspot, secret: {SECRET}, public_url: 'https://relay.example/crm'}}");
-    let stage = Stage::with(&format!("{SOURCES}  crm: {source}\n")).await;
+    let relay = ingest_with(&format!("{SOURCES}  crm: {source}\n")).await;
     let time = (now() * 1000).to_string();
     let signed = format!("GEThttps://relay.example/crm?at=1:2{time}");
     let signature = BASE64_STANDARD.encode(hmac_sha256(SECRET.as_bytes(), signed.as_bytes()));
@@ -181,7 +182,7 @@ async fn other_spelling_of_the_url_does_not_make_a_hubspot_event_new() {
     ];
     for target in ["crm?at=1:2", "crm?at=1%3A2"] {
         assert_eq!(
-            sequence(&send(&stage, "GET", target, &headers, "").await),
+            send(&relay, "GET", target, &headers, "").await.sequence(),
             1,
             "{target}"
         );
@@ -190,23 +191,23 @@ async fn other_spelling_of_the_url_does_not_make_a_hubspot_event_new() {
 
 #[tokio::test]
 async fn whatsapp_event_has_its_field_as_type() {
-    let stage = Stage::with(SOURCES).await;
+    let relay = ingest_with(SOURCES).await;
     let body = r#"{"object":"whatsapp_business_account","entry":[{"changes":[{"field":"account_update"}]}]}"#;
     let signature = format!("sha256={}", mac(SECRET, body));
     send(
-        &stage,
+        &relay,
         "POST",
         "chat",
         &[("X-Hub-Signature-256", &signature)],
         body,
     )
     .await;
-    assert_eq!(types(&stage, "chat").await, ["account_update"]);
+    assert_eq!(types(&relay, "chat").await, ["account_update"]);
 }
 
 #[tokio::test]
 async fn intercom_can_check_the_url() {
-    let stage = Stage::with(SOURCES).await;
-    assert_eq!(send(&stage, "HEAD", "desk", &[], "").await.status, 200);
-    assert_eq!(stage.count("desk").await, 0);
+    let relay = ingest_with(SOURCES).await;
+    assert_eq!(send(&relay, "HEAD", "desk", &[], "").await.status, 200);
+    assert_eq!(event_count(&relay, "desk").await, 0);
 }

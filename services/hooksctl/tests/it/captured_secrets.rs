@@ -9,86 +9,59 @@ use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::process::{Launch, Output, Service, run};
-use hooks_testkit::{sign, until};
+use hooks_testkit::relay::{KEYS, Program, Relay};
+use hooks_testkit::{TIMEOUT, sign, until};
 use serde_json::{Value, json};
 
-use crate::support::{TIMEOUT, assert_says};
+use crate::support::assert_says;
 
-const OLD: &str = "k1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
+const OLD: &str = KEYS;
 const NEW: &str = "k2:ICEiIyQlJicoKSorLC0uLzAxMjM0NTY3ODk6Ozw9Pj8=";
 const FIRST: &str = "the-first-secret-handed-over";
 const SECOND: &str = "the-second-secret-handed-over";
 
-struct Relay {
-    db: TestDb,
-    _config: ConfigFile,
-    _ingest: Service,
-    address: SocketAddr,
+async fn start() -> Relay {
+    start_on(TestDb::create().await).await
 }
 
-impl Relay {
-    async fn start() -> Self {
-        Self::on(TestDb::create().await).await
-    }
-
-    async fn on(db: TestDb) -> Self {
-        let config =
-            ConfigFile::write("sources:\n  task: {verifier: asana}\n  page: {verifier: notion}\n");
-        let (name, url) = db.env_for("ingest");
-        let launch = Launch::service("hooks-ingest")
-            .config(config.path())
-            .env(name, url);
-        let ingest = launch
-            .env("HOOKS_SECRET_KEYS", OLD)
-            .start_ready(TIMEOUT)
-            .await;
-        let address = ingest.address().await;
-        Self {
-            db,
-            _config: config,
-            _ingest: ingest,
-            address,
-        }
-    }
-
-    async fn ctl(&self, keys: &str, args: &[&str]) -> Output {
-        run(
-            "hooksctl",
-            args,
-            &[
-                ("HOOKS_DATABASE_URL", &self.db.url()),
-                ("HOOKS_SECRET_KEYS", keys),
-            ],
-            b"",
-        )
+async fn start_on(db: TestDb) -> Relay {
+    Relay::builder("sources:\n  task: {verifier: asana}\n  page: {verifier: notion}\n")
+        .database(db)
+        .start(&[Program::Ingest])
         .await
-    }
+}
 
-    async fn post(&self, source: &str, headers: &[(&str, &str)], body: &[u8]) -> RawResponse {
-        exchange(
-            self.address,
-            &request("POST", &format!("/ingest/{source}"), headers, body),
-        )
+async fn ctl_with_keys(relay: &Relay, keys: &str, args: &[&str]) -> Output {
+    run(
+        "hooksctl",
+        args,
+        &[
+            ("HOOKS_DATABASE_URL", &relay.db.url()),
+            ("HOOKS_SECRET_KEYS", keys),
+        ],
+        b"",
+    )
+    .await
+}
+
+async fn hand_over(relay: &Relay, secret: &str) -> u16 {
+    relay
+        .post("task", &[("X-Hook-Secret", secret)], b"{}")
         .await
-    }
+        .status
+}
 
-    async fn hand_over(&self, secret: &str) -> u16 {
-        self.post("task", &[("X-Hook-Secret", secret)], b"{}")
-            .await
-            .status
-    }
+async fn signed_by(relay: &Relay, secret: &str, body: &[u8]) -> u16 {
+    let digest = hex::encode(sign::hmac_sha256(secret.as_bytes(), body));
+    relay
+        .post("task", &[("X-Hook-Signature", &digest)], body)
+        .await
+        .status
+}
 
-    async fn signed_by(&self, secret: &str, body: &[u8]) -> u16 {
-        let digest = hex::encode(sign::hmac_sha256(secret.as_bytes(), body));
-        self.post("task", &[("X-Hook-Signature", &digest)], body)
-            .await
-            .status
-    }
-
-    async fn audited(&self, action: &str) -> i64 {
-        let query = "select count(*) from audit where action = $1 and subject = 'source:task'";
-        self.db.query_one(query, &[&action]).await.get(0)
-    }
+async fn audited(relay: &Relay, action: &str) -> i64 {
+    let query = "select count(*) from audit where action = $1 and subject = 'source:task'";
+    relay.db.query_one(query, &[&action]).await.get(0)
 }
 
 /// Asserts that the output does not contain the secret.
@@ -101,33 +74,36 @@ fn assert_kept_quiet(output: &Output, secret: &str) {
 
 #[tokio::test]
 async fn captured_secret_is_shown_once() {
-    let relay = Relay::start().await;
+    let relay = start().await;
     assert_says(
-        &relay.ctl(OLD, &["sources", "show-secret", "page"]).await,
+        &ctl_with_keys(&relay, OLD, &["sources", "show-secret", "page"]).await,
         3,
         &["`page`", "hooks.yaml"],
     );
     let token = br#"{"verification_token":"secret_of_the_notion_page"}"#;
     assert_eq!(relay.post("page", &[], token).await.status, 200);
-    assert_eq!(relay.hand_over(FIRST).await, 204);
+    assert_eq!(hand_over(&relay, FIRST).await, 204);
     // A secret that cannot be decrypted does not count as shown.
     let show = &["sources", "show-secret", "task"];
     assert_says(
-        &relay.ctl(NEW, show).await,
+        &ctl_with_keys(&relay, NEW, show).await,
         1,
         &["`k1`", "HOOKS_SECRET_KEYS"],
     );
-    assert_says(&relay.ctl("", show).await, 2, &["HOOKS_SECRET_KEYS"]);
-    assert_eq!(relay.audited("source.show_secret").await, 0);
-    let shown = relay.ctl(OLD, show).await.expect_success();
+    assert_says(
+        &ctl_with_keys(&relay, "", show).await,
+        2,
+        &["HOOKS_SECRET_KEYS"],
+    );
+    assert_eq!(audited(&relay, "source.show_secret").await, 0);
+    let shown = ctl_with_keys(&relay, OLD, show).await.expect_success();
     assert_eq!(shown.stdout, format!("{FIRST}\n"));
     assert!(!shown.stderr.contains(FIRST));
-    let again = relay.ctl(OLD, show).await;
+    let again = ctl_with_keys(&relay, OLD, show).await;
     assert_says(&again, 4, &["only once", "set-secret --from-provider task"]);
     assert_kept_quiet(&again, FIRST);
-    assert_eq!(relay.audited("source.show_secret").await, 1);
-    let page = relay
-        .ctl(OLD, &["sources", "show-secret", "page", "--json"])
+    assert_eq!(audited(&relay, "source.show_secret").await, 1);
+    let page = ctl_with_keys(&relay, OLD, &["sources", "show-secret", "page", "--json"])
         .await
         .expect_success();
     let page: Value = serde_json::from_str(&page.stdout).expect("JSON");
@@ -136,48 +112,50 @@ async fn captured_secret_is_shown_once() {
 
 #[tokio::test]
 async fn captured_secret_is_replaced_once_if_an_operator_allows_it() {
-    let relay = Relay::start().await;
+    let relay = start().await;
     let renew = &["sources", "set-secret", "--from-provider", "task"];
     assert_says(
-        &relay
-            .ctl(OLD, &["sources", "set-secret", "--from-provider", "other"])
-            .await,
+        &ctl_with_keys(
+            &relay,
+            OLD,
+            &["sources", "set-secret", "--from-provider", "other"],
+        )
+        .await,
         3,
         &["`other`"],
     );
-    assert_eq!(relay.hand_over(FIRST).await, 204);
-    assert_eq!(relay.hand_over(SECOND).await, 401);
-    relay.ctl(OLD, renew).await.expect_success();
+    assert_eq!(hand_over(&relay, FIRST).await, 204);
+    assert_eq!(hand_over(&relay, SECOND).await, 401);
+    ctl_with_keys(&relay, OLD, renew).await.expect_success();
     let minutes = "select extract(epoch from renewable_until - clock_timestamp())::float8 / 60 from captured_secrets";
     let minutes: f64 = relay.db.query_one(minutes, &[]).await.get(0);
     assert!((9.0..=10.0).contains(&minutes), "{minutes}");
-    assert_eq!(relay.signed_by(FIRST, b"{\"n\":1}").await, 200);
+    assert_eq!(signed_by(&relay, FIRST, b"{\"n\":1}").await, 200);
     until(
         TIMEOUT,
         "the second secret to be taken",
-        async || match relay.hand_over(SECOND).await {
+        async || match hand_over(&relay, SECOND).await {
             204 => Ok(()),
             status => Err(status),
         },
     )
     .await;
-    assert_eq!(relay.signed_by(SECOND, b"{\"n\":2}").await, 200);
-    assert_eq!(relay.signed_by(FIRST, b"{\"n\":3}").await, 401);
-    assert_eq!(relay.hand_over("of-an-attacker").await, 401);
-    assert_eq!(relay.signed_by(SECOND, b"{\"n\":4}").await, 200);
-    assert_eq!(relay.audited("source.renew_secret").await, 1);
-    // The permission expires.
-    relay.ctl(OLD, renew).await.expect_success();
+    assert_eq!(signed_by(&relay, SECOND, b"{\"n\":2}").await, 200);
+    assert_eq!(signed_by(&relay, FIRST, b"{\"n\":3}").await, 401);
+    assert_eq!(hand_over(&relay, "of-an-attacker").await, 401);
+    assert_eq!(signed_by(&relay, SECOND, b"{\"n\":4}").await, 200);
+    assert_eq!(audited(&relay, "source.renew_secret").await, 1);
+    // The permission ctl_with_keys(&expires.relay, OLD, renew).await.expect_success();
     let past =
         "update captured_secrets set renewable_until = clock_timestamp() - interval '1 second'";
     relay.db.execute(past, &[]).await;
-    assert_eq!(relay.hand_over("of-an-attacker").await, 401);
-    assert_eq!(relay.signed_by(SECOND, b"{\"n\":5}").await, 200);
+    assert_eq!(hand_over(&relay, "of-an-attacker").await, 401);
+    assert_eq!(signed_by(&relay, SECOND, b"{\"n\":5}").await, 200);
 }
 
 #[tokio::test]
 async fn late_first_handshake_is_rejected_until_an_operator_allows_it() {
-    let relay = Relay::start().await;
+    let relay = start().await;
     relay
         .db
         .execute(
@@ -186,23 +164,26 @@ async fn late_first_handshake_is_rejected_until_an_operator_allows_it() {
         )
         .await;
     // Another process does not open the time again.
-    let relay = Relay::on(relay.db).await;
-    assert_eq!(relay.hand_over("of-an-attacker").await, 403);
+    let relay = start_on(relay.db).await;
+    assert_eq!(hand_over(&relay, "of-an-attacker").await, 403);
     let explained = "select count(*) from rejected_requests where reasons[1] like '%set-secret --from-provider task%'";
     until(TIMEOUT, "the explanation", async || {
         relay.db.query_one(explained, &[]).await.get::<_, i64>(0) == 1
     })
     .await;
-    relay
-        .ctl(OLD, &["sources", "set-secret", "--from-provider", "task"])
-        .await
-        .expect_success();
+    ctl_with_keys(
+        &relay,
+        OLD,
+        &["sources", "set-secret", "--from-provider", "task"],
+    )
+    .await
+    .expect_success();
     until(TIMEOUT, "the secret to be taken", async || {
-        relay.hand_over(FIRST).await == 204
+        hand_over(&relay, FIRST).await == 204
     })
     .await;
-    assert_eq!(relay.hand_over("of-an-attacker").await, 401);
-    assert_eq!(relay.signed_by(FIRST, b"{}").await, 200);
+    assert_eq!(hand_over(&relay, "of-an-attacker").await, 401);
+    assert_eq!(signed_by(&relay, FIRST, b"{}").await, 200);
     assert_eq!(
         relay
             .post("page", &[], br#"{"verification_token":"of-an-attacker"}"#)
@@ -214,9 +195,9 @@ async fn late_first_handshake_is_rejected_until_an_operator_allows_it() {
 
 #[tokio::test]
 async fn captured_secrets_are_encrypted_with_a_new_key() {
-    let relay = Relay::start().await;
-    assert_eq!(relay.hand_over(FIRST).await, 204);
-    let reencrypt = async |keys: &str| relay.ctl(keys, &["admin", "reencrypt"]).await;
+    let relay = start().await;
+    assert_eq!(hand_over(&relay, FIRST).await, 204);
+    let reencrypt = async |keys: &str| ctl_with_keys(&relay, keys, &["admin", "reencrypt"]).await;
     assert_says(
         &reencrypt(NEW).await,
         1,
@@ -228,8 +209,7 @@ async fn captured_secrets_are_encrypted_with_a_new_key() {
         &["1 encrypted again"],
     );
     assert_says(&reencrypt(NEW).await, 0, &["0 encrypted again"]);
-    let shown = relay
-        .ctl(NEW, &["sources", "show-secret", "task"])
+    let shown = ctl_with_keys(&relay, NEW, &["sources", "show-secret", "task"])
         .await
         .expect_success();
     assert_eq!(shown.stdout, format!("{FIRST}\n"));
@@ -237,7 +217,7 @@ async fn captured_secrets_are_encrypted_with_a_new_key() {
 
 #[tokio::test]
 async fn secrets_of_managed_sources_are_encrypted_with_a_new_key() {
-    let relay = Relay::start().await;
+    let relay = start().await;
     let keys = |text: &str| Keyring::parse(&text.into()).expect("a key");
     let settings = serde_json::json!({"recover": {"with": "stripe", "key": "sha256:0"}});
     let binding = Binding::new("shop", r#""meta""#).with_recover(settings.get("recover"));
@@ -271,7 +251,7 @@ async fn secrets_of_managed_sources_are_encrypted_with_a_new_key() {
             .execute(sql, &[&binding.seal(&keys(OLD), field, &column.into())])
             .await;
     }
-    let reencrypt = async |keys: &str| relay.ctl(keys, &["admin", "reencrypt"]).await;
+    let reencrypt = async |keys: &str| ctl_with_keys(&relay, keys, &["admin", "reencrypt"]).await;
     assert_says(
         &reencrypt(NEW).await,
         1,

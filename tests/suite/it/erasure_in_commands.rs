@@ -1,19 +1,18 @@
 //! What hooksctl does with erased events, against all four services.
 
-use crate::full_relay::Relay;
-use crate::outage::arrivals;
-use crate::relay::{ADMIN, TIMEOUT};
+use crate::receiver_outage::arrivals;
+use crate::support::{KEY, store_event, whole_relay};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::process::{Launch, Signal};
 use hooks_testkit::receiver::Script;
+use hooks_testkit::relay::{ADMIN, Program, Relay};
 
 /// A relay with four events, of which the second and the third are erased. Each body is its event's number.
 async fn start() -> Relay {
-    let relay = Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
+    let relay = whole_relay("  door: {verifier: generic_api_key, secret: KEY}").await;
     for number in 1..=4 {
-        relay
-            .store("door", &[], number.to_string().as_bytes())
-            .await;
+        store_event(&relay, "door", &[], number.to_string().as_bytes()).await;
     }
     relay
         .db
@@ -80,7 +79,7 @@ async fn forward_continues_after_erased_events_without_a_warning() {
             .args(options.iter().copied())
             .envs([
                 ("HOOKS_TOKEN", ADMIN),
-                ("HOOKS_SERVER", &relay.subscribe.url("").await),
+                ("HOOKS_SERVER", &relay.url(Program::Subscribe)),
             ])
             .env("KEY", "a-secret-of-the-target")
             .start();
@@ -118,7 +117,7 @@ async fn forward_stops_retrying_an_event_when_it_is_erased() {
         ])
         .envs([
             ("HOOKS_TOKEN", ADMIN),
-            ("HOOKS_SERVER", &relay.subscribe.url("").await),
+            ("HOOKS_SERVER", &relay.url(Program::Subscribe)),
         ])
         .start();
     relay.receiver.wait_for(1, TIMEOUT).await;

@@ -2,20 +2,23 @@
 
 use hooks_testkit::process::Signal;
 use hooks_testkit::receiver::Receiver;
-use hooks_testkit::until;
+use hooks_testkit::relay::Relay;
+use hooks_testkit::{TIMEOUT, until};
 
-use crate::context::TestContext;
-use crate::support::{Relay, TIMEOUT, assert_says};
+use crate::support::{
+    age_everything, as_admin, as_listener, assert_says, cursor_is, store_demo, stream_relay,
+    whole_relay,
+};
 
 /// Stores one event per amount.
 async fn store(relay: &Relay, amounts: &[u32]) {
     for amount in amounts {
-        relay
-            .store(
-                &format!("id-{amount}"),
-                format!("{{\"amount\":{amount}}}").as_bytes(),
-            )
-            .await;
+        store_demo(
+            &relay,
+            &format!("id-{amount}"),
+            format!("{{\"amount\":{amount}}}").as_bytes(),
+        )
+        .await;
     }
 }
 
@@ -34,14 +37,16 @@ fn amounts(receiver: &Receiver) -> Vec<String> {
 
 #[tokio::test]
 async fn forward_stores_its_position_behind_events_that_do_not_match() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     store(&relay, &[1, 10, 2]).await;
     let to = receiver.url("/hook");
     let args = ["forward", "demo", "--to", &to, "--where", "amount>=10"];
-    let first = relay.ctl(&[&args[..], &["--after", "0"]].concat()).start();
-    until(TIMEOUT, "the cursor", async || relay.cursor_is(3)).await;
+    let first = as_listener(&relay)
+        .launch(&[&args[..], &["--after", "0"]].concat())
+        .start();
+    until(TIMEOUT, "the cursor", async || cursor_is(&relay, 3)).await;
     store(&relay, &[3, 4]).await;
-    until(TIMEOUT, "the cursor", async || relay.cursor_is(5)).await;
+    until(TIMEOUT, "the cursor", async || cursor_is(&relay, 5)).await;
     first.signal(Signal::Int);
     assert_eq!(first.wait_exit(TIMEOUT).await.code(), Some(130));
     let logs = first.logs();
@@ -51,20 +56,20 @@ async fn forward_stores_its_position_behind_events_that_do_not_match() {
     );
     assert!(!logs.contains("left out"), "{logs}");
     store(&relay, &[5, 20]).await;
-    let _second = relay.ctl(&args).start();
-    until(TIMEOUT, "the cursor", async || relay.cursor_is(7)).await;
+    let _second = as_listener(&relay).launch(&args).start();
+    until(TIMEOUT, "the cursor", async || cursor_is(&relay, 7)).await;
     assert_eq!(amounts(&receiver), ["10", "20"]);
 }
 
 #[tokio::test]
 async fn forward_reports_only_matching_events_as_too_old() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     store(&relay, &[1, 10, 2, 3]).await;
-    relay.age_everything().await;
+    age_everything(&relay).await;
     store(&relay, &[4, 11]).await;
     let to = receiver.url("/hook");
-    let forward = relay
-        .ctl(&[
+    let forward = as_listener(&relay)
+        .launch(&[
             "forward",
             "demo",
             "--to",
@@ -89,9 +94,9 @@ async fn forward_reports_only_matching_events_as_too_old() {
 
 #[tokio::test]
 async fn forward_that_signs_again_applies_the_filter_to_old_events() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     store(&relay, &[1, 10, 2]).await;
-    relay.age_everything().await;
+    age_everything(&relay).await;
     let to = receiver.url("/hook");
     let args = [
         "forward",
@@ -105,16 +110,16 @@ async fn forward_that_signs_again_applies_the_filter_to_old_events() {
         "--where",
         "amount=10",
     ];
-    let _forward = relay.ctl(&args).start();
-    until(TIMEOUT, "the cursor", async || relay.cursor_is(3)).await;
+    let _forward = as_listener(&relay).launch(&args).start();
+    until(TIMEOUT, "the cursor", async || cursor_is(&relay, 3)).await;
     assert_eq!(amounts(&receiver), ["10"]);
 }
 
 #[tokio::test]
 async fn tail_list_and_replay_use_matching_events() {
-    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    let (relay, receiver) = (stream_relay("").await, Receiver::start().await);
     store(&relay, &[1, 10, 2, 11]).await;
-    let tail = relay
+    let tail = as_listener(&relay)
         .run(&["tail", "demo", "-n", "2", "--where", "amount>=10"])
         .await
         .expect_success();
@@ -123,11 +128,11 @@ async fn tail_list_and_replay_use_matching_events() {
         "{}",
         tail.stdout
     );
-    relay
+    as_listener(&relay)
         .run(&["tail", "demo", "-n", "1", "--where", "amount!=é\x7f"])
         .await
         .expect_success();
-    let list = relay
+    let list = as_listener(&relay)
         .run(&["events", "list", "demo", "--where", "amount>=10"])
         .await
         .expect_success();
@@ -139,18 +144,20 @@ async fn tail_list_and_replay_use_matching_events() {
     assert_eq!(list.stdout.matches("demo/").count(), 2);
     let to = receiver.url("/hook");
     let replay = ["replay", "-y", "demo/1..3", "--to", &to, "--where"];
-    relay
+    as_listener(&relay)
         .run(&[&replay[..], &["amount>=10"]].concat())
         .await
         .expect_success();
     assert_eq!(amounts(&receiver), ["10"]);
-    let none = relay.run(&[&replay[..], &["amount>=99"]].concat()).await;
+    let none = as_listener(&relay)
+        .run(&[&replay[..], &["amount>=99"]].concat())
+        .await;
     assert_says(
         &none,
         3,
         &["none of these events of demo matches the filter"],
     );
-    let none = relay
+    let none = as_listener(&relay)
         .run(&["events", "list", "demo", "--where", "amount>=99"])
         .await
         .expect_success();
@@ -159,7 +166,7 @@ async fn tail_list_and_replay_use_matching_events() {
         "{}",
         none.stderr
     );
-    let invalid = relay
+    let invalid = as_listener(&relay)
         .run(&["tail", "demo", "--where", r#"{"type":{"$gt":true}}"#])
         .await;
     assert_says(
@@ -171,10 +178,10 @@ async fn tail_list_and_replay_use_matching_events() {
 
 #[tokio::test]
 async fn relay_replays_matching_events() {
-    let context = TestContext::start("body_size_limit: 2MiB\n").await;
-    store(&context.relay, &[1, 10, 2]).await;
+    let relay = whole_relay("body_size_limit: 2MiB\n").await;
+    store(&relay, &[1, 10, 2]).await;
     let large = format!("{{\"text\":\"{}\",\"amount\":11}}", "x".repeat(1_100_000));
-    context.relay.store("large", large.as_bytes()).await;
+    store_demo(&relay, "large", large.as_bytes()).await;
     let replay = [
         "replay",
         "-y",
@@ -183,12 +190,11 @@ async fn relay_replays_matching_events() {
         "--where",
         "amount>=10",
     ];
-    let sent = context.json(&replay).await;
+    let sent = as_admin(&relay).json(&replay).await;
     assert_eq!(sent.len(), 2, "{sent:?}");
     let requests = "select array_agg(sequence order by number) from replay_requests";
     assert_eq!(
-        context
-            .relay
+        relay
             .db
             .query_one(requests, &[])
             .await

@@ -1,13 +1,13 @@
 //! A receiver is down: signatures are renewed, a system event reports it, and the backlog is sent. The tests move times
 //! in the database instead of waiting.
 
-use crate::full_relay::{KEY, Relay};
-use crate::relay::{ADMIN, KEYS, TIMEOUT};
+use crate::support::{KEY, post_with_key, store_event, whole_relay, with_sources};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::process::{Service, Signal};
 use hooks_testkit::receiver::{Request, Script};
+use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::sign::{self, borrowed};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 
 const STRIPE: &str = "  pay: {verifier: stripe, secrets: [live-secret, test-secret]}";
@@ -18,9 +18,7 @@ const SIX_MINUTES: &str = "interval '6 minutes'";
 async fn pay(relay: &Relay, secret: &str, id: &str, age: i64) -> String {
     let body = format!(r#"{{"id":  "{id}"}}"#);
     let headers = sign::stripe(secret, sign::now() - age, body.as_bytes());
-    relay
-        .store("pay", &borrowed(&headers), body.as_bytes())
-        .await;
+    store_event(&relay, "pay", &borrowed(&headers), body.as_bytes()).await;
     headers
         .into_iter()
         .find(|(name, _)| name.eq_ignore_ascii_case("stripe-signature"))
@@ -72,7 +70,7 @@ async fn fail(relay: &Relay, count: usize, options: &[&str]) {
         )
         .await;
     for _ in 0..count {
-        relay.store("door", &[], b"{}").await;
+        store_event(&relay, "door", &[], b"{}").await;
     }
     let tried = if options.contains(&"--ordered") {
         1
@@ -80,9 +78,11 @@ async fn fail(relay: &Relay, count: usize, options: &[&str]) {
         count
     };
     relay
+        .db
         .wait_for("select count(*) from attempts", &tried.to_string())
         .await;
     relay
+        .db
         .wait_for(
             "select count(*) from subscription_cursors where last_status = 500",
             "1",
@@ -93,6 +93,7 @@ async fn fail(relay: &Relay, count: usize, options: &[&str]) {
 pub async fn system_events(relay: &Relay, expected: &str) -> Vec<Value> {
     let system_rows = "from events where source = 'hooks.system'";
     relay
+        .db
         .wait_for(
             &format!("select string_agg(event_type, ' ' order by sequence) {system_rows}"),
             expected,
@@ -109,7 +110,7 @@ pub async fn system_events(relay: &Relay, expected: &str) -> Vec<Value> {
 
 #[tokio::test]
 async fn old_signature_is_renewed_with_its_own_secret_and_a_young_one_stays() {
-    let relay = Relay::start(STRIPE).await;
+    let relay = whole_relay(STRIPE).await;
     relay.push_add("pay", "shop", &["--ordered"]).await;
     relay
         .push_add("pay", "off", &["--ordered", "--resign", "false"])
@@ -131,6 +132,7 @@ async fn old_signature_is_renewed_with_its_own_secret_and_a_young_one_stays() {
         Some(old.as_str())
     );
     relay
+        .db
         .wait_for("select string_agg(signature, ' ') from attempts", "renewed")
         .await;
     let shown = relay
@@ -141,13 +143,14 @@ async fn old_signature_is_renewed_with_its_own_secret_and_a_young_one_stays() {
 
     relay.ctl(&["push", "rm", "shop", "--yes"]).await;
     relay
+        .db
         .wait_for("select count(for_renewal) from source_secrets", "0")
         .await;
 }
 
 #[tokio::test]
 async fn secret_of_the_source_never_signs_the_output_of_a_script() {
-    let (relay, folder) = (Relay::start(STRIPE).await, ConfigFile::write(""));
+    let (relay, folder) = (whole_relay(STRIPE).await, ConfigFile::write(""));
     for (name, statement) in [
         ("body", "webhook.payload.id = 'forged'"),
         ("header", "webhook.headers.team = 'a'"),
@@ -181,12 +184,14 @@ async fn secret_of_the_source_never_signs_the_output_of_a_script() {
         );
     }
     relay
+        .db
         .wait_for(
             "select concat(count(*), string_agg(signature, ' ')) from attempts",
             "2renewed",
         )
         .await;
     relay
+        .db
         .wait_for(
             "select count(*) from deliveries where state = 'cancelled'",
             "1",
@@ -204,17 +209,19 @@ async fn secret_of_the_source_never_signs_the_output_of_a_script() {
 
 #[tokio::test]
 async fn events_of_another_verifier_or_source_keep_their_signature() {
-    let relay = Relay::start("  pay: {verifier: generic_api_key, secret: KEY}").await;
+    let relay = whole_relay("  pay: {verifier: generic_api_key, secret: KEY}").await;
     let forged = pay(&relay, "forged", "earlier", 200).await;
     let other = "  other: {verifier: stripe, secret: other-secret}";
-    let relay = relay.restart(&format!("{STRIPE}\n{other}")).await;
+    let relay = relay
+        .restart(&with_sources(&format!("{STRIPE}\n{other}")))
+        .await;
     relay.push_add("pay", "shop", &["--after", "0"]).await;
     assert_eq!(
         arrivals(&relay, "/shop", 1).await[0].header("stripe-signature"),
         Some(forged.as_str())
     );
     let headers = sign::stripe("other-secret", sign::now() - 200, b"{}");
-    relay.store("other", &borrowed(&headers), b"{}").await;
+    store_event(&relay, "other", &borrowed(&headers), b"{}").await;
     let id: String = relay
         .db
         .query_one("select id from push_subscriptions", &[])
@@ -241,16 +248,26 @@ async fn events_of_another_verifier_or_source_keep_their_signature() {
 
 #[tokio::test]
 async fn delivery_waits_a_minute_for_a_missing_secret_and_then_says_why() {
-    let mut relay = Relay::start(STRIPE).await;
-    stop(&relay.ingest).await;
-    relay.ingest = relay.another("ingest", "").await;
+    let mut relay = whole_relay(STRIPE).await;
+    stop(relay.ingest()).await;
+    relay
+        .adopt(
+            Program::Ingest,
+            relay
+                .launch(Program::Ingest)
+                .env("HOOKS_SECRET_KEYS", "")
+                .start_ready(TIMEOUT)
+                .await,
+        )
+        .await;
     relay.push_add("pay", "shop", &[]).await;
     let old = pay(&relay, "live-secret", "old", 200).await;
     relay
+        .db
         .wait_for("select due_reason from deliveries", "given_back")
         .await;
     assert!(relay.receiver.requests().is_empty());
-    stop(&relay.worker).await;
+    stop(relay.worker()).await;
     let minute_later =
         "update push_subscriptions set updated_at = updated_at - interval '1 minute';
         update events set received_at = received_at - interval '1 minute';
@@ -262,12 +279,18 @@ async fn delivery_waits_a_minute_for_a_missing_secret_and_then_says_why() {
         .batch_execute(minute_later)
         .await
         .expect("moved");
-    relay.worker = relay.another("push-worker", KEYS).await;
+    relay
+        .adopt(
+            Program::PushWorker,
+            relay.launch(Program::PushWorker).start_ready(TIMEOUT).await,
+        )
+        .await;
     assert_eq!(
         arrivals(&relay, "/shop", 1).await[0].header("stripe-signature"),
         Some(old.as_str())
     );
     relay
+        .db
         .wait_for("select signature from attempts", "secret_missing")
         .await;
     let doctor = relay.ctl_with(&["doctor"], &[]).await.stdout;
@@ -279,8 +302,8 @@ async fn delivery_waits_a_minute_for_a_missing_secret_and_then_says_why() {
 
 #[tokio::test]
 async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
-    let relay = Relay::start(API_KEY_SOURCE).await;
-    let _second = relay.another("push-worker", KEYS).await;
+    let relay = whole_relay(API_KEY_SOURCE).await;
+    let _second = relay.launch(Program::PushWorker).start_ready(TIMEOUT).await;
     fail(&relay, 3, &[]).await;
     assert!(
         relay
@@ -311,7 +334,7 @@ async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
         (&json!(text), &json!("door"), &json!(500))
     );
     until(TIMEOUT, "the gauge", async || {
-        let metrics = hooks_testkit::http::get(relay.worker.admin().await, "/metrics", &[])
+        let metrics = hooks_testkit::http::get(relay.worker().admin().await, "/metrics", &[])
             .await
             .text();
         metrics.contains("hooks_push_failing_seconds{subscription=\"shop\"} 3")
@@ -321,14 +344,16 @@ async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
     relay.receiver.respond("/shop", Script::status(200));
     relay.ctl(&["push", "test", "shop"]).await;
     relay
+        .db
         .wait_for(
             "select count(*) from subscription_cursors where failing_since is not null",
             "1",
         )
         .await;
-    relay.store("door", &[], b"{}").await;
+    store_event(&relay, "door", &[], b"{}").await;
     let states = "select string_agg(concat(state, attempts, cycle_attempts), ' ' order by sequence) from deliveries where source = 'door'";
     relay
+        .db
         .wait_for(states, "failed11 delivered21 delivered21 delivered11")
         .await;
     system_events(&relay, "subscription.failing subscription.recovered").await;
@@ -345,7 +370,7 @@ async fn event_that_crashes_the_handler_after_a_recovery_is_no_new_outage() {
 }
 
 async fn assert_no_new_outage(failure: Script) {
-    let relay = Relay::start(API_KEY_SOURCE).await;
+    let relay = whole_relay(API_KEY_SOURCE).await;
     fail(&relay, 1, &[]).await;
     relay
         .db
@@ -358,23 +383,25 @@ async fn assert_no_new_outage(failure: Script) {
     relay
         .receiver
         .respond_in_turn("/shop", [Script::status(200), failure]);
-    relay.store("door", &[], b"{}").await;
+    store_event(&relay, "door", &[], b"{}").await;
     relay
+        .db
         .wait_for(
             "select concat(state, attempts, cycle_attempts) from deliveries where sequence = 1",
             "pending21",
         )
         .await;
     // A worker that stops has written all it knows.
-    stop(&relay.worker).await;
+    stop(relay.worker()).await;
     relay
+        .db
         .wait_for("select count(failing_since) from subscription_cursors", "0")
         .await;
 }
 
 #[tokio::test]
 async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
-    let relay = Relay::start(API_KEY_SOURCE).await;
+    let relay = whole_relay(API_KEY_SOURCE).await;
     fail(&relay, 7, &[]).await;
     let cycles = "select sum(attempts) || ' ' || sum(cycle_attempts) from deliveries where state = 'pending'";
     let shown = relay.ctl(&["push", "show", "shop"]).await.stdout;
@@ -394,7 +421,7 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
             .stderr
             .contains("7 pending deliveries")
     );
-    relay.wait_for(cycles, "14 7").await;
+    relay.db.wait_for(cycles, "14 7").await;
     relay.ctl(&["push", "pause", "shop"]).await;
     let paused = relay
         .ctl_with(&["deliveries", "retry", "--subscription", "shop"], &[])
@@ -405,7 +432,7 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
         paused.stderr
     );
     relay.ctl(&["push", "resume", "shop"]).await;
-    relay.wait_for(cycles, "21 7").await;
+    relay.db.wait_for(cycles, "21 7").await;
     relay
         .ctl(&[
             "push",
@@ -416,6 +443,7 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
         ])
         .await;
     relay
+        .db
         .wait_for(
             "select count(*) from deliveries where state = 'delivered'",
             "7",
@@ -425,7 +453,7 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
 
 #[tokio::test]
 async fn cancelling_everything_includes_the_backlog_and_ends_the_failure() {
-    let relay = Relay::start(API_KEY_SOURCE).await;
+    let relay = whole_relay(API_KEY_SOURCE).await;
     fail(&relay, 4, &["--ordered"]).await;
     let waiting = relay.ctl(&["deliveries", "show", "door/3"]).await.stdout;
     assert!(waiting.contains("hooksctl push show shop"), "{waiting}");
@@ -439,10 +467,11 @@ async fn cancelling_everything_includes_the_backlog_and_ends_the_failure() {
         "{stderr}"
     );
     relay
+        .db
         .wait_for("select count(failing_since) from subscription_cursors", "0")
         .await;
     relay.ctl(&["push", "resume", "shop"]).await;
-    relay.store("door", &[], b"{}").await;
+    store_event(&relay, "door", &[], b"{}").await;
     assert_eq!(
         arrivals(&relay, "/shop", 2).await[1].header("x-hooks-sequence"),
         Some("5")
@@ -451,7 +480,7 @@ async fn cancelling_everything_includes_the_backlog_and_ends_the_failure() {
 
 #[tokio::test]
 async fn test_is_one_request_outside_a_blocked_queue() {
-    let relay = Relay::start(&format!(
+    let relay = whole_relay(&format!(
         "{API_KEY_SOURCE}\n{STRIPE}\n  hub: {{verifier: github, secret: KEY}}"
     ))
     .await;
@@ -488,6 +517,7 @@ async fn test_is_one_request_outside_a_blocked_queue() {
     );
     relay.push_add("pay", "pay", &[]).await;
     relay
+        .db
         .wait_for("select count(for_renewal) from source_secrets", "1")
         .await;
     assert!(
@@ -503,19 +533,20 @@ async fn test_is_one_request_outside_a_blocked_queue() {
         "{test:?}"
     );
     let traces = "select concat((select count(*) from deliveries), (select count(*) from events), max(last_status)) from subscription_cursors";
-    relay.wait_for(traces, "12500").await;
+    relay.db.wait_for(traces, "12500").await;
 }
 
 /// Standard Webhooks signs `id.time.body`, so an id could be the beginning of another event.
 #[tokio::test]
 async fn inspector_cannot_choose_the_signed_id_of_a_test() {
     let secret = sign::STANDARD_WEBHOOKS_SECRET;
-    let relay = Relay::start(&format!(
+    let relay = whole_relay(&format!(
         "  plain: {{verifier: standard_webhooks, secret: {secret}}}"
     ))
     .await;
     relay.push_add("plain", "shop", &[]).await;
     relay
+        .db
         .wait_for("select count(for_renewal) from source_secrets", "1")
         .await;
     let insert = "insert into subscription_tests (id, subscription_id) select 'msg_1.1700000000.chosen', id from push_subscriptions";
@@ -537,7 +568,7 @@ async fn inspector_cannot_choose_the_signed_id_of_a_test() {
 
 #[tokio::test]
 async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_they_recover() {
-    let relay = Relay::start(&format!(
+    let relay = whole_relay(&format!(
         "{API_KEY_SOURCE}\n  beat: {{verifier: generic_api_key, secret: KEY, expect_every: 5m}}"
     ))
     .await;
@@ -546,8 +577,7 @@ async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_th
         relay.db.execute("delete from source_rejections", &[]).await;
         for _ in 0..3 {
             assert_eq!(
-                relay
-                    .post("door", &[("X-Api-Key", "another")], b"{}")
+                post_with_key(&relay, "door", &[("X-Api-Key", "another")], b"{}")
                     .await
                     .status
                     / 100,
@@ -555,6 +585,7 @@ async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_th
             );
         }
         relay
+            .db
             .wait_for("select sum(requests) from source_rejections", "3")
             .await;
         relay
@@ -567,7 +598,7 @@ async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_th
     };
     reject().await;
     system_events(&relay, "source.rejecting").await;
-    relay.store("door", &[], b"{}").await;
+    store_event(&relay, "door", &[], b"{}").await;
     system_events(&relay, "source.rejecting source.recovered").await;
     // Not again on the same day.
     reject().await;
@@ -584,7 +615,7 @@ async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_th
     relay.db.execute(&stalled, &[]).await;
     let opened = "source.rejecting source.recovered source.silent outbox.stalled";
     system_events(&relay, opened).await;
-    relay.store("beat", &[], b"{}").await;
+    store_event(&relay, "beat", &[], b"{}").await;
     relay
         .db
         .execute(
@@ -616,22 +647,20 @@ async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_th
 #[tokio::test]
 async fn receiver_learns_the_type_and_the_path_without_credentials() {
     let door = "  door: {verifier: {type: token, from: 'query:auth', event_type: 'json:/kind'}, secret: KEY}";
-    let relay = Relay::start(door).await;
+    let relay = whole_relay(door).await;
     relay.push_add("door", "shop", &["--ordered"]).await;
     let forged = [
         ("X-Hooks-Event-Type", "forged"),
         ("X-Hooks-Original-Path", "/forged"),
     ];
-    relay
-        .store(
-            &format!("door/eu?a=%2F&auth={KEY}&token=t"),
-            &forged,
-            br#"{"kind": "order.placed"}"#,
-        )
-        .await;
-    relay
-        .store(&format!("door?auth={KEY}"), &forged, b"{}")
-        .await;
+    store_event(
+        &relay,
+        &format!("door/eu?a=%2F&auth={KEY}&token=t"),
+        &forged,
+        br#"{"kind": "order.placed"}"#,
+    )
+    .await;
+    store_event(&relay, &format!("door?auth={KEY}"), &forged, b"{}").await;
     for event in ["door/1", "door/2"] {
         relay
             .ctl(&["replay", event, "--to", &relay.receiver.url("/replayed")])

@@ -12,6 +12,7 @@ use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::pg::{Cluster, Options};
 use hooks_testkit::process::{Launch, Service, run};
 use hooks_testkit::receiver::{Receiver, Script};
+use hooks_testkit::relay::{ADMIN, KEYS, Program, Relay};
 use hooks_testkit::sse::Stream;
 use hooks_testkit::{sign, until};
 use serde_json::json;
@@ -21,26 +22,23 @@ use tokio_postgres::Client;
 use uuid::Uuid;
 
 /// Longer than any step takes on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(120);
-const KEYS: &str = "k1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
-const TOKEN: &str = "hk_admin_of_the_tests_00000000000000000000000";
+const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 /// The secret of every source and subscription.
 const SECRET: &str = "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 
-pub struct Relay {
+pub struct Workload {
     /// A connection whose statements are not counted.
     pub observer: Client,
-    services: BTreeMap<String, Service>,
+    relay: Relay,
     streams: Vec<Stream>,
-    db: TestDb,
-    config: ConfigFile,
+
     places: Places,
     /// Failed requests and commands. The workload continues, so that the costs are still printed.
     faults: Vec<String>,
     _receiver: Receiver,
 }
 
-impl Relay {
+impl Workload {
     pub async fn load(days: u32) -> Self {
         let options = Options::default()
             .with("shared_preload_libraries", "pg_stat_statements")
@@ -50,7 +48,7 @@ impl Relay {
         receiver.respond("/sub_down", Script::status(500));
         let begin = read("begin.sql")
             .replace("{days}", &days.to_string())
-            .replace("{token}", TOKEN);
+            .replace("{token}", ADMIN);
         load::run(
             &db,
             &begin
@@ -77,35 +75,33 @@ impl Relay {
         let (log, deliveries) = (read("log.sql"), read("deliveries.sql"));
         tokio::join!(load::run(&db, &log), load::run(&db, &deliveries));
         load::run(&db, "vacuum (analyze)").await;
-        let config = ConfigFile::write(db.query_one("table fixture.config", &[]).await.get(0));
+        let yaml: String = db.query_one("table fixture.config", &[]).await.get(0);
         let (places, observer) = (places(&db, 1).await, db.client().await);
         let reset =
             "set pg_stat_statements.track = 'none'; select fixture.pg_stat_statements_reset()";
         observer.batch_execute(reset).await.expect(reset);
-        let (services, streams, faults) = Default::default();
+        let relay = Relay::builder(&yaml).database(db).start(&[]).await;
         Self {
             observer,
-            services,
-            streams,
-            db,
-            config,
+            relay,
+            streams: Vec::new(),
             places,
-            faults,
+            faults: Vec::new(),
             _receiver: receiver,
         }
     }
 
     pub async fn step(&mut self, verb: &str, rest: &str) {
         match verb {
-            "start" => self.start(rest).await,
+            "start" => self.relay.start(&[program(rest)]).await,
             "run" => self.run(rest).await,
             "until" => self.until(rest).await,
             "pages" => self.pages(rest).await,
             "webhooks" => self.webhooks(rest).await,
             "listen" => {
                 let mut stream =
-                    Stream::open(self.services["subscribe"].address().await, rest, TOKEN).await;
-                stream.next_message(TIMEOUT).await;
+                    Stream::open(self.relay.address(Program::Subscribe), rest, ADMIN).await;
+                stream.next_message(STEP_TIMEOUT).await;
                 self.streams.push(stream);
             }
             service => {
@@ -119,6 +115,7 @@ impl Relay {
     /// Returns the faults. A statement that times out is one, because `pg_stat_statements` does not count it.
     pub fn finish(mut self) -> Vec<String> {
         for after in self
+            .relay
             .db
             .cluster()
             .log()
@@ -131,34 +128,13 @@ impl Relay {
         self.faults
     }
 
-    async fn start(&mut self, service: &str) {
-        let launch = Launch::service(&format!("hooks-{service}"))
-            .config(self.config.path())
-            .envs([self.db.env_for(&service.replace('-', "_"))])
-            .env("HOOKS_SECRET_KEYS", KEYS);
-        self.services
-            .insert(service.to_owned(), launch.start_ready(TIMEOUT).await);
-    }
-
     async fn run(&mut self, command: &str) {
-        let mut env = vec![
-            ("HOOKS_TOKEN", TOKEN.to_owned()),
-            ("HOOKS_CONFIG", self.config.path().display().to_string()),
-            ("HOOKS_DATABASE_URL", self.db.url()),
-            (
-                "HOOKS_MAINTENANCE_DATABASE_URL",
-                self.db.url_for("maintenance"),
-            ),
-        ];
-        for (variable, name) in [
-            ("HOOKS_INGEST", "ingest"),
-            ("HOOKS_SERVER", "subscribe"),
-            ("HOOKS_INSPECTOR", "inspector"),
-        ] {
-            if let Some(service) = self.services.get(name) {
-                env.push((variable, service.url("").await));
-            }
-        }
+        let mut env = self.relay.hooksctl(ADMIN).env();
+        env.push(("HOOKS_DATABASE_URL", self.relay.db.url()));
+        env.push((
+            "HOOKS_MAINTENANCE_DATABASE_URL",
+            self.relay.db.url_for("maintenance"),
+        ));
         let env: Vec<_> = env
             .iter()
             .map(|(name, value)| (*name, value.as_str()))
@@ -178,7 +154,7 @@ impl Relay {
             format!("select {condition}"),
             format!("{condition} (faults: {:?})", self.faults),
         );
-        until(TIMEOUT, &what, async || {
+        until(STEP_TIMEOUT, &what, async || {
             self.observer
                 .query_one(&sql, &[])
                 .await
@@ -238,7 +214,7 @@ impl Relay {
     }
 
     async fn call(&mut self, service: &str, method: &str, path: &str, body: &str) -> RawResponse {
-        let token = format!("Bearer {TOKEN}");
+        let token = format!("Bearer {ADMIN}");
         let headers = [
             ("Authorization", token.as_str()),
             ("Content-Type", "application/json"),
@@ -262,14 +238,17 @@ impl Relay {
         headers: &[(&str, &str)],
         body: &str,
     ) -> RawResponse {
-        let service = self
-            .services
-            .get(service)
-            .unwrap_or_else(|| panic!("{service} is no step and no running service"));
         exchange(
-            service.address().await,
+            self.relay.address(program(service)),
             &request(method, path, headers, body.as_bytes()),
         )
         .await
     }
+}
+
+fn program(name: &str) -> Program {
+    let found = Program::ALL
+        .into_iter()
+        .find(|program| program.name() == name);
+    found.unwrap_or_else(|| panic!("{name} is neither a step nor a service"))
 }

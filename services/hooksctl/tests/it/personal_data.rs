@@ -1,22 +1,24 @@
 //! Finding a person's data with `events list` and `events export`.
 
-use crate::context::{ADMIN, TestContext, yaml};
-use crate::support::{Relay, TIMEOUT, TOKEN, assert_says};
+use crate::support::{
+    TOKEN, as_admin, as_listener, assert_says, store_demo, stream_relay, wait_for_deliveries,
+    whole_relay_from, yaml,
+};
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::process::{Output, Signal};
-use hooks_testkit::until;
+use hooks_testkit::relay::{ADMIN, Program, Relay};
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::Value;
 
 const KEY: &str = "key-of-the-removed-source";
 
 /// Three events of `demo`, and between them one of `old`, which is then removed from `hooks.yaml`.
-async fn start() -> TestContext {
+async fn start() -> Relay {
     let old = format!(
         "sources:\n  old: {{verifier: {{type: token, from: 'header:X-Door'}}, secret: {KEY}}}\n"
     );
-    let context = TestContext::configured(&yaml("").replace("sources:\n", &old), &[]).await;
-    let relay = &context.relay;
-    relay.store("one", br#"{"to": "ada@example.com"}"#).await;
+    let relay = whole_relay_from(Relay::builder(&yaml("").replace("sources:\n", &old))).await;
+    store_demo(&relay, "one", br#"{"to": "ada@example.com"}"#).await;
     let post = request(
         "POST",
         "/ingest/old",
@@ -24,37 +26,38 @@ async fn start() -> TestContext {
         br#"{"to": "Ada@Example.com"}"#,
     );
     assert_eq!(
-        exchange(relay.ingest.address().await, &post).await.status,
+        exchange(relay.address(Program::Ingest), &post).await.status,
         202
     );
-    relay
-        .store(
-            "two",
-            br#"{"to": "bob@example.com", "id": "wamid.HBgLMTU1NTAxMjM0NQ=="}"#,
-        )
-        .await;
-    relay
-        .store("three", br#"{"to": "Ada <ADA\u0040example.com>"}"#)
-        .await;
+    store_demo(
+        &relay,
+        "two",
+        br#"{"to": "bob@example.com", "id": "wamid.HBgLMTU1NTAxMjM0NQ=="}"#,
+    )
+    .await;
+    store_demo(&relay, "three", br#"{"to": "Ada <ADA\u0040example.com>"}"#).await;
     relay.config.rewrite(&yaml(""));
-    for service in [&relay.ingest, &relay.subscribe, &context.inspector] {
+    for service in [relay.ingest(), relay.subscribe(), relay.inspector()] {
         service.signal(Signal::Hup);
     }
     let get = request("GET", "/subscribe/old/events", &[], b"");
     until(TIMEOUT, "the reload", async || {
-        exchange(relay.subscribe.address().await, &get).await.status == 404
+        exchange(relay.address(Program::Subscribe), &get)
+            .await
+            .status
+            == 404
     })
     .await;
-    context
+    relay
 }
 
-async fn events(context: &TestContext, token: &str, command: &str) -> Output {
+async fn events(relay: &Relay, token: &str, command: &str) -> Output {
     let args: Vec<_> = ["events", "--json", "--token", token]
         .into_iter()
         .chain(command.split(' '))
         .collect();
-    context
-        .run_with(&args, &[("HOOKS_SERVER", &context.relay.subscribe_url)])
+    as_admin(&relay)
+        .run_with(&args, &[("HOOKS_SERVER", &relay.url(Program::Subscribe))])
         .await
 }
 
@@ -80,10 +83,10 @@ fn names(output: &Output) -> String {
 #[tokio::test]
 async fn list_and_export_search_all_sources_including_removed_ones() {
     const OF_BOTH: &str = "hk_listener_of_both_sources_00000000000000000";
-    let context = start().await;
-    context
-        .relay
-        .make_token(OF_BOTH, "listener", &["demo", "old"])
+    let relay = start().await;
+    relay
+        .db
+        .add_token(OF_BOTH, "listener", &["demo", "old"])
         .await;
     for (command, code, expected, says) in [
         ("list -n 3", 0, "demo/3 demo/2 old/1", "There are more"),
@@ -110,17 +113,17 @@ async fn list_and_export_search_all_sources_including_removed_ones() {
     ] {
         // An administrator's list comes from the inspector, and a listener's from subscribe.
         for token in [ADMIN, OF_BOTH] {
-            let output = events(&context, token, command).await;
+            let output = events(&relay, token, command).await;
             assert_says(&output, code, &[says]);
             assert_eq!(names(&output), expected, "{command}");
             assert!(!output.stdout.contains(KEY), "{command}");
         }
     }
     assert_eq!(
-        names(&events(&context, TOKEN, "export ada@example.com").await),
+        names(&events(&relay, TOKEN, "export ada@example.com").await),
         "demo/1."
     );
-    assert_says(&events(&context, TOKEN, "export old").await, 3, &[]);
+    assert_says(&events(&relay, TOKEN, "export old").await, 3, &[]);
     let add = [
         "push",
         "add",
@@ -129,12 +132,12 @@ async fn list_and_export_search_all_sources_including_removed_ones() {
         "--where",
         "wamid.NQ==",
     ];
-    assert_says(&context.run(&add).await, 2, &["expected a value"]);
+    assert_says(&as_admin(&relay).run(&add).await, 2, &["expected a value"]);
 }
 
 #[tokio::test]
 async fn containing_finds_what_erase_finds_and_only_for_administrators() {
-    let context = start().await;
+    let relay = start().await;
     for (command, expected) in [
         ("erase --dry-run", "demo/1 demo/3 old/1"),
         ("export", "demo/1 demo/3 old/1."),
@@ -143,10 +146,10 @@ async fn containing_finds_what_erase_finds_and_only_for_administrators() {
         ("list", "demo/3 old/1 demo/1"),
     ] {
         let command = format!("{command} --containing ada@example.com");
-        let output = events(&context, ADMIN, &command).await.expect_success();
+        let output = events(&relay, ADMIN, &command).await.expect_success();
         assert_eq!(names(&output), expected, "{command}");
         assert!(!output.stdout.contains(KEY), "{command}");
-        let rejected = events(&context, TOKEN, &command).await;
+        let rejected = events(&relay, TOKEN, &command).await;
         assert_eq!(
             (rejected.code(), rejected.stdout.as_str()),
             (4, ""),
@@ -154,7 +157,7 @@ async fn containing_finds_what_erase_finds_and_only_for_administrators() {
         );
     }
     assert_says(
-        &events(&context, ADMIN, "list a=1 --containing ada").await,
+        &events(&relay, ADMIN, "list a=1 --containing ada").await,
         2,
         &["only one of"],
     );
@@ -162,12 +165,12 @@ async fn containing_finds_what_erase_finds_and_only_for_administrators() {
 
 #[tokio::test]
 async fn export_that_may_lack_an_event_is_not_marked_as_complete() {
-    let context = start().await;
-    let other = Relay::start().await;
-    other.make_token(ADMIN, "pat", &["admin"]).await;
+    let relay = start().await;
+    let other = stream_relay("").await;
+    other.db.add_token(ADMIN, "pat", &["admin"]).await;
     other.store("one", b"of somebody else").await;
     let mixed = events(
-        &context,
+        &relay,
         ADMIN,
         &format!("export --containing ada@ --server {}", other.subscribe_url),
     )
@@ -175,8 +178,8 @@ async fn export_that_may_lack_an_event_is_not_marked_as_complete() {
     assert_says(&mixed, 1, &["demo/1 is missing"]);
     assert_eq!(mixed.stdout, "");
 
-    context.relay.store("binary", b"\x89PNG\xff").await;
-    let output = events(&context, ADMIN, "export --containing ada@").await;
+    store_demo(&relay, "binary", b"\x89PNG\xff").await;
+    let output = events(&relay, ADMIN, "export --containing ada@").await;
     assert_says(&output, 1, &["left out: demo/4", "not marked as complete"]);
     assert_eq!(names(&output), "demo/1 demo/3 old/1");
 }
@@ -184,27 +187,26 @@ async fn export_that_may_lack_an_event_is_not_marked_as_complete() {
 #[tokio::test]
 async fn rows_have_the_summary_and_a_brief_delivery_state() {
     let github = format!("sources:\n  github: {{verifier: github, secret: {KEY}}}\n");
-    let context = TestContext::configured(&yaml("").replace("sources:\n", &github), &[]).await;
-    let not_tls = context.inspector_url.replace("http:", "https:");
-    context
+    let relay = whole_relay_from(Relay::builder(&yaml("").replace("sources:\n", &github))).await;
+    let not_tls = relay.url(Program::Inspector).replace("http:", "https:");
+    as_admin(&relay)
         .run(&[
             "push", "add", "github", &not_tls, "--name", "shop", "--retry", "1h,2h",
         ])
         .await
         .expect_success();
-    context
-        .relay
+    as_listener(&relay)
         .run(&["send", "github"])
         .await
         .expect_success();
-    context.wait_for("shop", "pending", 1, 1).await;
+    wait_for_deliveries(&relay, "shop", "pending", 1, 1).await;
     for (args, part) in [
         (&["events", "list", "github"][..], " · "),
         (&["events", "list", "github"], "Retrying: shop"),
         (&["deliveries", "list"], "Retrying: TLS error  "),
         (&["push", "show", "shop"], " 1h,2h\n"),
     ] {
-        let printed = context.run(args).await.expect_success().stdout;
+        let printed = as_admin(&relay).run(args).await.expect_success().stdout;
         assert!(printed.contains(part), "{printed}");
     }
 }

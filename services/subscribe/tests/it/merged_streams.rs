@@ -1,7 +1,9 @@
 //! One stream with the events of several sources.
 
 use crate::replays::request_replay;
-use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, listen_with, mint};
+use crate::support::{Setup, TestApp, fresh_event, listen_with, mint, signed_event};
+use hooks_testkit::TIMEOUT;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::sse::{Item, Message, Stream};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -17,11 +19,11 @@ async fn relay() -> TestApp {
     .await
 }
 
-fn from(source: &'static str, event_type: &'static str) -> NewEvent {
+fn from(source: &'static str, event_type: &'static str) -> NewEvent<'static> {
     NewEvent {
         source,
         event_type: Some(event_type),
-        ..NewEvent::fresh()
+        ..fresh_event()
     }
 }
 
@@ -128,7 +130,7 @@ async fn replays_have_no_id_and_keepalives_are_the_only_comments() {
         .writer
         .append_quietly(&NewEvent {
             source: "github",
-            ..NewEvent::signed(old)
+            ..signed_event(old)
         })
         .await;
     let mut stream = relay.listen(BOTH).await;

@@ -1,0 +1,109 @@
+//! Stores events without ingest: many at once, old ones, or such that no provider would send.
+
+use std::net::IpAddr;
+
+use time::OffsetDateTime;
+use tokio_postgres::types::ToSql;
+use tokio_postgres::{Client, Error};
+
+use crate::db::TestDb;
+
+const APPEND: &str = include_str!("append.sql");
+
+/// The fields of an event that tests choose.
+#[derive(Debug, Clone)]
+pub struct NewEvent<'a> {
+    /// The name of the source.
+    pub source: &'a str,
+    /// None: now. Store the events of a source from the oldest to the newest.
+    pub received_at: Option<OffsetDateTime>,
+    /// The time in the provider's signature.
+    pub signed_at: Option<OffsetDateTime>,
+    /// The provider's id.
+    pub delivery_id: Option<&'a str>,
+    /// The provider's type.
+    pub event_type: Option<&'a str>,
+    /// What follows `/ingest/<source>` in the request.
+    pub path_and_query: &'a str,
+    /// As they are stored: `name:value`, and a line feed after each.
+    pub headers: Vec<u8>,
+    /// The address of the sender.
+    pub remote_addr: Option<IpAddr>,
+    /// The body.
+    pub body: Vec<u8>,
+}
+
+impl<'a> NewEvent<'a> {
+    /// An empty JSON object that arrives now.
+    pub fn of(source: &'a str) -> Self {
+        Self {
+            source,
+            received_at: None,
+            signed_at: None,
+            delivery_id: None,
+            event_type: None,
+            path_and_query: "",
+            headers: b"Content-Type:application/json\n".to_vec(),
+            remote_addr: None,
+            body: b"{}".to_vec(),
+        }
+    }
+
+    /// As [`TestDb::append`], on the test's own superuser connection.
+    ///
+    /// # Errors
+    /// If the connection or the server fails.
+    pub async fn append_on(&self, client: &Client) -> Result<i64, Error> {
+        self.insert(client, &[&self.body], 1).await
+    }
+
+    async fn insert(&self, client: &Client, bodies: &[&[u8]], copies: i64) -> Result<i64, Error> {
+        if let Some(received_at) = self.received_at {
+            let day = received_at.to_utc().date();
+            let create =
+                format!("set local role hooks_owner; select create_events_partition('{day}')");
+            client.batch_execute(&create).await?;
+        }
+
+        let target = format!("/ingest/{}{}", self.source, self.path_and_query);
+        let params: [&(dyn ToSql + Sync); 10] = [
+            &self.source,
+            &self.received_at,
+            &self.signed_at,
+            &self.delivery_id,
+            &self.event_type,
+            &target.as_bytes(),
+            &self.headers,
+            &self.remote_addr,
+            &bodies,
+            &copies,
+        ];
+        Ok(client.query_one(APPEND, &params).await?.get(0))
+    }
+}
+
+/// None of these methods notifies the services. Each returns the sequence of its last event.
+impl TestDb {
+    /// Stores one event.
+    pub async fn append(&self, event: &NewEvent<'_>) -> i64 {
+        self.append_copies(event, 1).await
+    }
+
+    /// Stores an event `copies` times, in one statement.
+    pub async fn append_copies(&self, event: &NewEvent<'_>, copies: i64) -> i64 {
+        self.append_all(event, &[&event.body], copies).await
+    }
+
+    /// Stores an event with each of these bodies, in one statement.
+    pub async fn append_bodies(&self, event: &NewEvent<'_>, bodies: &[impl AsRef<[u8]>]) -> i64 {
+        let bodies: Vec<&[u8]> = bodies.iter().map(AsRef::as_ref).collect();
+        self.append_all(event, &bodies, 1).await
+    }
+
+    async fn append_all(&self, event: &NewEvent<'_>, bodies: &[&[u8]], copies: i64) -> i64 {
+        self.with_idle("append events", async |client| {
+            event.insert(client, bodies, copies).await
+        })
+        .await
+    }
+}

@@ -1,0 +1,91 @@
+//! HTTP requests to the services of a relay. Each uses a new connection.
+
+use serde_json::{Value, json};
+
+use super::{ADMIN, Program, Relay};
+use crate::http::{RawResponse, exchange, request};
+use crate::sign::{Headers, borrowed};
+use crate::sse::Stream;
+use crate::tokens::NewToken;
+
+impl Relay {
+    /// Sends a webhook. `target` is the name of a source, with any path and query.
+    pub async fn post(&self, target: &str, headers: &[(&str, &str)], body: &[u8]) -> RawResponse {
+        let bytes = request("POST", &format!("/ingest/{target}"), headers, body);
+        exchange(self.address(Program::Ingest), &bytes).await
+    }
+
+    /// As [`Self::post`], with headers from [`sign`](crate::sign).
+    pub async fn post_signed(&self, target: &str, headers: &Headers, body: &[u8]) -> RawResponse {
+        self.post(target, &borrowed(headers), body).await
+    }
+
+    /// Opens a stream. `target` is the name of a source, with any query.
+    pub async fn listen(&self, token: &str, target: &str) -> Stream {
+        Stream::open(
+            self.address(Program::Subscribe),
+            &format!("/subscribe/{target}"),
+            token,
+        )
+        .await
+    }
+
+    /// Calls the inspector's API. A `body` of `null` is not sent.
+    pub async fn call(&self, token: &str, method: &str, path: &str, body: Value) -> RawResponse {
+        let authorization = format!("Bearer {token}");
+        let headers = [
+            ("Content-Type", "application/json"),
+            ("Authorization", authorization.as_str()),
+        ];
+        let body = if body.is_null() {
+            String::new()
+        } else {
+            body.to_string()
+        };
+
+        let bytes = request(method, path, &headers, body.as_bytes());
+        exchange(self.address(Program::Inspector), &bytes).await
+    }
+
+    /// Reads a page or an API route of the inspector.
+    pub async fn get(&self, token: &str, path: &str) -> RawResponse {
+        self.call(token, "GET", path, Value::Null).await
+    }
+
+    /// Creates a user. Returns their id, and a personal token with the scopes `account` and `admin`.
+    pub async fn user(&self, name: &str, role: &str, sources: &[&str]) -> (String, String) {
+        let rights = json!({"role": role, "sources": sources});
+        let invite = self.call(ADMIN, "POST", "/api/invites", rights).await;
+        assert_eq!(self.sign_up(&invite.json()["code"], name).await, 201);
+
+        let user = self
+            .db
+            .query_one("select id from users where name = $1", &[&name])
+            .await;
+        let id: uuid::Uuid = user.get(0);
+        let text = format!("hk_token_of_{name}");
+        let token = NewToken {
+            text: &text,
+            name: "login",
+            kind: "pat",
+            scopes: &["account", "admin"],
+            owner: Some(id),
+        };
+        self.db.insert_token(&token).await;
+
+        (id.to_string(), text)
+    }
+
+    /// Uses an invite for `<name>@example.com`, and returns the status.
+    pub async fn sign_up(&self, code: &Value, name: &str) -> u16 {
+        let user = json!({
+            "code": code,
+            "email": format!("{name}@example.com"),
+            "name": name,
+            "password": "a long enough phrase",
+        });
+        self.call(ADMIN, "POST", "/api/auth/signup", user)
+            .await
+            .status
+    }
+}

@@ -1,0 +1,98 @@
+//! The sources and relays that several files use.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use hooks_testkit::config::ConfigFile;
+use hooks_testkit::db::TestDb;
+use hooks_testkit::http::RawResponse;
+use hooks_testkit::load::Feed;
+use hooks_testkit::process::{Launch, Service, run};
+use hooks_testkit::relay::{Builder, Program, Relay};
+use hooks_testkit::sign::{self, Headers};
+use hooks_testkit::sse::Stream;
+
+pub const SECRET: &str = "s3cret-of-the-tests";
+/// A listener token for all [`SOURCES`].
+pub const TOKEN: &str = "hk_listener_of_the_tests_000000000000000000";
+
+/// GitHub's signatures contain no time, so no event counts as stale on the first drain.
+pub const SOURCES: &str = "
+subscribe: {keepalive: 500ms}
+sources:
+  one: {verifier: github, secret: s3cret-of-the-tests}
+  two: {verifier: github, secret: s3cret-of-the-tests}
+  three: {verifier: github, secret: s3cret-of-the-tests}
+";
+
+/// The feeds of a load that sends to all [`SOURCES`].
+pub const FEEDS: [Feed; 3] = [("one", signed), ("two", signed), ("three", signed)];
+
+pub fn signed(id: &str, body: &[u8]) -> Headers {
+    sign::github(SECRET, id, "push", body)
+}
+
+/// Stores [`TOKEN`] in the database.
+pub async fn make_token(db: &TestDb) {
+    let sources = FEEDS.map(|(source, _)| source);
+    db.add_token(TOKEN, "listener", &sources).await;
+}
+
+/// Opens a stream of `source` that begins after `cursor`.
+pub async fn listen(subscribe: SocketAddr, source: &str, cursor: i64) -> Stream {
+    Stream::open(
+        subscribe,
+        &format!("/subscribe/{source}?since={cursor}"),
+        TOKEN,
+    )
+    .await
+}
+
+/// Describes a relay with [`SOURCES`]. `push` is added to the section `push:` of `hooks.yaml`.
+pub fn github_relay(push: &str) -> Builder {
+    let yaml = format!("push: {{allow_destinations: [loopback], {push}}}\n{SOURCES}");
+    Relay::builder(&yaml).with_admin()
+}
+
+/// The services between a provider and a listener.
+pub const STREAMING: [Program; 2] = [Program::Ingest, Program::Subscribe];
+/// The services that create a subscription and deliver to it.
+pub const PUSHING: [Program; 3] = [Program::Ingest, Program::Inspector, Program::PushWorker];
+
+/// The secret of sources with `verifier: generic_api_key` and others that send it in plain text.
+pub const KEY: &str = "key-of-the-source";
+
+/// A `hooks.yaml` with these lines below `sources:`. `KEY` in them stands for [`KEY`].
+pub fn with_sources(sources: &str) -> String {
+    let sources = sources.replace("KEY", KEY);
+    format!("push: {{allow_destinations: [loopback]}}\nsources:\n{sources}")
+}
+
+/// Starts all services [`with_sources`], and otherwise with default settings.
+pub async fn whole_relay(sources: &str) -> Relay {
+    Relay::builder(&with_sources(sources))
+        .with_admin()
+        .start(&Program::ALL)
+        .await
+}
+
+/// Sends a webhook with [`KEY`] in `X-Api-Key`. `target` begins with the source's name.
+pub async fn post_with_key(
+    relay: &Relay,
+    target: &str,
+    headers: &[(&str, &str)],
+    body: &[u8],
+) -> RawResponse {
+    let headers = [&[("X-Api-Key", KEY)], headers].concat();
+    relay.post(target, &headers, body).await
+}
+
+/// As [`post_with_key`], for a request that must be stored. Returns its sequence.
+pub async fn store_event(
+    relay: &Relay,
+    target: &str,
+    headers: &[(&str, &str)],
+    body: &[u8],
+) -> i64 {
+    post_with_key(relay, target, headers, body).await.sequence()
+}
