@@ -3,11 +3,17 @@ on:
   push:
     branches: [main]
   pull_request:
-  # For new advisories, and for fuzzing.
   schedule:
+    # The full run, and new advisories.
+    - cron: "17 2 * * *"
+    # Fuzzing.
     - cron: "17 5 * * 1"
   # For release.yml.
   workflow_call:
+    inputs:
+      full:
+        type: boolean
+        default: true
 permissions:
   contents: read
 concurrency:
@@ -17,7 +23,7 @@ concurrency:
 jobs:
   # All steps of `.ci/run`, grouped into parallel jobs.
   steps:
-    if: github.event_name != 'schedule'
+    if: github.event.schedule != '17 5 * * 1'
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
@@ -26,18 +32,28 @@ jobs:
         include:
           - steps: format workflows dependencies lint
           - steps: tests scale
-          - steps: programs guides destinations sources failover download bench release
+          - steps: programs guides destinations sources failover download soak release
           - steps: browser api clients deploy
           - steps: containers
     steps:
       - uses: actions/checkout@v4
-        with:
-          # The upgrade scenario builds the last release.
-          fetch-depth: 0
       - uses: Swatinem/rust-cache@v2
         with:
           key: ${{ matrix.steps }}
       - run: sudo --preserve-env=PATH,HOME,CI .ci/run packages ${{ matrix.steps }}
+
+  # What `.ci/run --full` adds: every night, and before a release.
+  full:
+    if: inputs.full || github.event.schedule == '17 2 * * *'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The upgrade builds the previous release.
+          fetch-depth: 0
+      - uses: Swatinem/rust-cache@v2
+      - run: sudo --preserve-env=PATH,HOME,CI .ci/run packages postgres18 bench upgrade
 
   advisories:
     runs-on: ubuntu-24.04
@@ -47,7 +63,7 @@ jobs:
       - run: .ci/run advisories
 
   fuzz:
-    if: github.event_name == 'schedule'
+    if: github.event.schedule == '17 5 * * 1'
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:

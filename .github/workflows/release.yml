@@ -66,7 +66,7 @@ jobs:
       - name: Build for macOS
         if: runner.os == 'macOS'
         run: |
-          cargo build --locked --profile dist
+          HOOKS_COMMIT=${GITHUB_SHA::10} cargo build --locked --profile dist
           brew install postgresql@17
       - name: Pack, install and try the archive
         run: |

@@ -13,7 +13,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::JoinSet;
 
 const DATA: &[u8] = b"\ndata:";
-const TIMEOUT: Duration = Duration::from_secs(120);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Listeners that count their messages. Dropping the value disconnects them.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ impl Listeners {
             tasks.spawn(count(open(address, since).await, counts.clone()));
         }
         let all = async || counts.connected.load(Ordering::Relaxed) == listeners;
-        until(TIMEOUT, "the listeners to be connected", all).await;
+        until(CATCH_UP_TIMEOUT, "the listeners to be connected", all).await;
         Self {
             counts,
             _tasks: tasks,
@@ -49,7 +49,7 @@ impl Listeners {
     /// Waits until they have this many messages together. Returns when messages arrived since the last call.
     pub async fn wait(&self, messages: usize) -> Vec<Instant> {
         let all = async || self.counts.messages.load(Ordering::Acquire) >= messages;
-        until(10 * TIMEOUT, "all messages to arrive", all).await;
+        until(10 * CATCH_UP_TIMEOUT, "all messages to arrive", all).await;
         std::mem::take(&mut self.counts.reads.lock())
     }
 }

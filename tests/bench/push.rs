@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 const BACKLOG: usize = 50_000;
-const TIMEOUT: Duration = Duration::from_secs(300);
+const BACKLOG_TIMEOUT: Duration = Duration::from_secs(300);
 /// Parses the whole body and builds a new one, as a script for a chat service does.
 const SCRIPT: &str = "function handler(webhook) {
   webhook.payload = {text: `${webhook.payload.type}: ${webhook.payload.data?.id}`};
@@ -92,7 +92,7 @@ async fn live(relay: &Testbed, events: usize, received: &AtomicUsize) -> Values 
         .meter(&[("ingest", &ingest), ("worker", &worker)])
         .await;
     load::burst(ingest[0].address().await, events).await;
-    until(TIMEOUT, "the events to arrive", async || {
+    until(BACKLOG_TIMEOUT, "the events to arrive", async || {
         received.load(Ordering::Relaxed) >= expected
     })
     .await;
@@ -141,7 +141,7 @@ pub async fn drain(
     let meter = relay.meter(&[("workers", &running)]).await;
     run("update subscription_cursors set state = 'active'; notify hooks, '*'").await;
     let all = async || received.load(Ordering::Relaxed) - before >= backlog;
-    until(TIMEOUT, "the backlog to arrive", all).await;
+    until(BACKLOG_TIMEOUT, "the backlog to arrive", all).await;
     let done =
         "select not exists (select from deliveries where state in ('pending', 'processing'))";
     let recorded = async || {
@@ -152,7 +152,7 @@ pub async fn drain(
             .expect("a state")
             .get::<_, bool>(0)
     };
-    until(TIMEOUT, "the results to be recorded", recorded).await;
+    until(BACKLOG_TIMEOUT, "the results to be recorded", recorded).await;
     let values = meter.end(backlog as f64).await;
     for service in &running {
         stop(service).await;

@@ -13,7 +13,7 @@ use std::slice;
 use std::time::{Duration, Instant};
 
 const FILTERS: usize = 1_000;
-const TIMEOUT: Duration = Duration::from_secs(600);
+const BACKLOG_TIMEOUT: Duration = Duration::from_secs(600);
 /// Every event whose number ends in 07 matches one of the filters. The number must have five digits.
 const MATCHING: &str = "select count(*) from events
     where sequence > $1 and convert_from(body, 'UTF8')::jsonb->'data'->>'id' ~ '[0-9]{3}07$'";
@@ -74,7 +74,7 @@ pub async fn run(options: &Options) {
             let behind =
                 "select count(*) from subscription_cursors join source_heads using (source)
                 where cursor < last_sequence and $1 = 0::bigint";
-            until(TIMEOUT, "the filters to be applied", async || {
+            until(BACKLOG_TIMEOUT, "the filters to be applied", async || {
                 count(behind, 0).await == 0
             })
             .await;

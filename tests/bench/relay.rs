@@ -9,7 +9,6 @@ use hooks_testkit::events::NewEvent;
 use hooks_testkit::pg::{Cluster, Options};
 use hooks_testkit::process::{Launch, Service, Signal, run};
 use hooks_testkit::relay::{ADMIN, KEYS};
-use sha2::{Digest, Sha256};
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio_postgres::Client;
 
 /// How long a start or a command may take on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(120);
+const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 /// How many lines of each log a failed run prints.
 const LAST_LINES: usize = 15;
 
@@ -81,7 +81,7 @@ impl Deployment {
     }
 
     async fn start_service(&self, program: Program) {
-        let service = self.launches[&program].1.start_ready(TIMEOUT).await;
+        let service = self.launches[&program].1.start_ready(STEP_TIMEOUT).await;
         self.services.lock().insert(program, service);
     }
 
@@ -99,7 +99,7 @@ impl Deployment {
         let inspector = format!("http://{}", self.address(Program::Inspector));
         let env = [("HOOKS_INSPECTOR", &*inspector), ("HOOKS_TOKEN", ADMIN)];
         until(
-            TIMEOUT,
+            STEP_TIMEOUT,
             &format!("hooksctl {}", args.join(" ")),
             async || {
                 let output = run("hooksctl", args, &env, b"").await;
@@ -121,7 +121,7 @@ impl Deployment {
             .remove(&program)
             .expect("a running service");
         service.signal(Signal::Kill);
-        service.wait_exit(TIMEOUT).await;
+        service.wait_exit(STEP_TIMEOUT).await;
         self.save(&format!("{}-killed", program.name()), &service.logs());
         self.start_service(program).await;
     }
@@ -207,7 +207,7 @@ async fn synchronous_standby(primary: &Cluster) -> Cluster {
             .expect("synchronous replication");
     }
     let sql = "select from pg_stat_replication where sync_state = 'sync'";
-    until(TIMEOUT, "the standby to be synchronous", async || {
+    until(STEP_TIMEOUT, "the standby to be synchronous", async || {
         client.query_one(sql, &[]).await
     })
     .await;

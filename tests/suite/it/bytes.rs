@@ -4,18 +4,13 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hooks_testkit::TIMEOUT;
-use hooks_testkit::config::ConfigFile;
-use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawConnection, get};
 use hooks_testkit::nasty::Nasty;
-use hooks_testkit::receiver::Receiver;
 use hooks_testkit::relay::{Program, Relay};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-use crate::support::{
-    PUSHING, SOURCES, STREAMING, TOKEN, github_relay, listen, make_token, signed,
-};
+use crate::support::{PUSHING, SOURCES, STREAMING, TOKEN, github_relay, listen, signed};
 
 /// The names and values of a `header_list`, as bytes.
 fn header_list(data: &Value) -> Vec<(Vec<u8>, Vec<u8>)> {

@@ -1,6 +1,6 @@
 //! Alerts arrive in chat services. The receivers apply the rules that the vendors document.
 
-use crate::support::{KEY, whole_relay};
+use crate::support::whole_relay;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::receiver::{Request, Script};
 use hooks_testkit::relay::{ADMIN, Relay};

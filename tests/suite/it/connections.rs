@@ -4,8 +4,7 @@ use crate::managed_server::{expect_working, migrate, owned_database, start_insta
 use crate::support::FEEDS;
 use hooks_testkit::load::{Load, assert_accounts_agree};
 use hooks_testkit::pg::{Cluster, Options};
-use hooks_testkit::process::{Launch, Signal};
-use hooks_testkit::receiver::Receiver;
+use hooks_testkit::process::Signal;
 use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, until};
 
@@ -46,7 +45,7 @@ async fn services_fit_into_15_connections_under_load() {
             .for_each(|output| drop(output.expect_success()));
         assert!(db.query_one(open, &[]).await.get::<_, i64>(0) <= 15);
     }
-    assert_accounts_agree(&db, &load.end().await).await;
+    assert_accounts_agree(db, &load.end().await).await;
     let stored = db
         .query_one(
             "select count(*) from events where source in ('one', 'two')",

@@ -1,10 +1,10 @@
 //! Every program reaches the host that works, also if another one drops packets, says nothing or freezes.
 
-use crate::support::{KEY, post_with_key, with_sources};
+use crate::support::{post_with_key, with_sources};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::get;
 use hooks_testkit::pg::{Cluster, Options};
-use hooks_testkit::process::{Launch, run};
+use hooks_testkit::process::run;
 use hooks_testkit::proxy::{DeadHost, Proxy};
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::{TIMEOUT, until};
@@ -28,13 +28,8 @@ fn with_hosts(url: &str, hosts: &[SocketAddr]) -> String {
 /// Checks the way of one event through every program.
 async fn assert_works(relay: &Relay, body: &str) {
     let sequence = until(TIMEOUT, "ingest to accept", async || {
-        let response = post_with_key(
-            &relay,
-            "shop",
-            &[("Idempotency-Key", body)],
-            body.as_bytes(),
-        )
-        .await;
+        let response =
+            post_with_key(relay, "shop", &[("Idempotency-Key", body)], body.as_bytes()).await;
         response
             .header("x-hooks-sequence")
             .and_then(|text| text.parse::<i64>().ok())

@@ -168,7 +168,7 @@ async fn erased_address_is_in_no_page_stream_push_table_or_log() {
             .status,
         410
     );
-    let next = store_event(&relay, "shop", &[], b"next").await;
+    let next = store_event(relay, "shop", &[], b"next").await;
     assert_eq!(
         scenario.listener.next_message(TIMEOUT).await.sequence(),
         next

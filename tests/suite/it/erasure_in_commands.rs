@@ -1,7 +1,7 @@
 //! What hooksctl does with erased events, against all four services.
 
 use crate::receiver_outage::arrivals;
-use crate::support::{KEY, store_event, whole_relay};
+use crate::support::{store_event, whole_relay};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::process::{Launch, Signal};

@@ -1,7 +1,7 @@
 //! A relay that holds one person's address in every form and place, with a listener connected, a retry pending and a
 //! request in flight.
 
-use crate::support::{KEY, store_event, whole_relay};
+use crate::support::{store_event, whole_relay};
 use flate2::write::GzEncoder;
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::gate::Gate;

@@ -4,11 +4,9 @@
 
 use std::net::SocketAddr;
 
-use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::pg::{Cluster, Options, StopMode};
-use hooks_testkit::process::Launch;
 use hooks_testkit::proxy::Proxy;
 use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::sign::borrowed;

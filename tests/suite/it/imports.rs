@@ -3,12 +3,12 @@
 //! A module is a file. An import is any path to another module, in a `use` or in an expression. Unit tests do not count,
 //! nor does a parent's use of its own children.
 
-use crate::package_dependencies::root;
+use crate::package_dependencies::{product_crates, root};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// The top modules of each program. A module may import only from those after it. Every folder must be listed.
-const LAYERS: [(&str, &str); 5] = [
+const LAYERS: [(&str, &str); 6] = [
     (
         "ingest",
         "app outbox recover webhook publish response request state span side_tasks lane outage notifier ready \
@@ -26,6 +26,7 @@ const LAYERS: [(&str, &str); 5] = [
         "inspector",
         "app routes help overview erasure events push accounts sources audit event_log ui http state",
     ),
+    ("inspector/actions", "push event_log phrases"),
     (
         "hooksctl",
         "commands args forwarding dev client database discovery output compose process ranges interrupt error",
@@ -244,18 +245,9 @@ fn imports_follow_the_layers_and_form_no_circle() {
             &code_of(&root().join("services").join(program)),
         ));
     }
-    for parent in ["services", "shared"] {
-        for entry in std::fs::read_dir(root().join(parent))
-            .expect("a folder")
-            .map(|entry| entry.expect("an entry"))
-        {
-            if entry.path().join("src").is_dir() {
-                let circle = circle(imports(&code_of(&entry.path())));
-                found.extend(
-                    circle
-                        .map(|circle| format!("{}: circle {circle}", entry.file_name().display())),
-                );
-            }
+    for folder in product_crates() {
+        if let Some(circle) = circle(imports(&code_of(&folder))) {
+            found.push(format!("{}: circle {circle}", folder.display()));
         }
     }
     assert!(found.is_empty(), "{found:#?}");

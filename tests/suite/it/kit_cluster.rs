@@ -1,7 +1,5 @@
 //! Tests the kit's PostgreSQL clusters: start, stop, recovery and replication.
 
-use std::time::Duration;
-
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, Options, StopMode};

@@ -1,7 +1,6 @@
 //! Tests how the kit starts, signals and cleans up processes.
 
 use std::path::Path;
-use std::time::Duration;
 
 use hooks_testkit::pg::BINDIR_VARIABLE;
 use hooks_testkit::process::{Launch, Signal, run};

@@ -1,7 +1,7 @@
 //! A receiver works, but is too slow, so its backlog stays in the log.
 
 use crate::receiver_outage::system_events;
-use crate::support::{KEY, store_event, whole_relay};
+use crate::support::{store_event, whole_relay};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::get;
 use hooks_testkit::receiver::Script;

@@ -15,6 +15,7 @@ mod kit_database;
 mod kit_process;
 mod kit_proxy;
 mod kit_receiver;
+mod kit_relay;
 mod kit_sse;
 mod lag;
 mod leaks;

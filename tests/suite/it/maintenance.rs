@@ -1,6 +1,6 @@
 //! In production, maintenance is a job of its own, and the push-workers never get its role.
 
-use crate::support::{KEY, SOURCES, store_event, whole_relay};
+use crate::support::{SOURCES, store_event, whole_relay};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::get;

@@ -30,7 +30,7 @@ async fn applied(relay: &Relay) {
 async fn pay(relay: &Relay, secret: &str, id: &str, event_type: &str) -> u16 {
     let body = json!({"id": id, "type": event_type}).to_string();
     let headers = sign::stripe(secret, sign::now() - 200, body.as_bytes());
-    post_with_key(&relay, "pay", &borrowed(&headers), body.as_bytes())
+    post_with_key(relay, "pay", &borrowed(&headers), body.as_bytes())
         .await
         .status
 }

@@ -2,14 +2,10 @@
 
 use crate::support::{SOURCES, signed};
 use hooks_testkit::TIMEOUT;
-use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
-use hooks_testkit::http::{exchange, request};
 use hooks_testkit::pg::{Cluster, ROLE_PASSWORD, ROLES};
-use hooks_testkit::process::{Launch, Output, Service, run};
-use hooks_testkit::receiver::Receiver;
+use hooks_testkit::process::{Output, run};
 use hooks_testkit::relay::{ADMIN, Program, Relay};
-use hooks_testkit::sign::borrowed;
 
 /// The settings of shared/docs/guides/sizing.md, "Connections".
 const LIMITS: &str = "

@@ -1,10 +1,8 @@
 //! Sources that the API creates, with all services in their production roles and two ingest processes.
 
 use futures_util::future::join_all;
-use hooks_testkit::config::ConfigFile;
-use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawResponse, exchange, request};
-use hooks_testkit::process::{Launch, Service};
+use hooks_testkit::process::Service;
 use hooks_testkit::receiver::Receiver;
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::{TIMEOUT, sign, until};

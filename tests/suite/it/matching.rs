@@ -1,6 +1,6 @@
 //! Filters and the search see every event in every form, or say that they cannot.
 
-use crate::support::{KEY, store_event, whole_relay};
+use crate::support::{store_event, whole_relay};
 use flate2::write::GzEncoder;
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::events::NewEvent;

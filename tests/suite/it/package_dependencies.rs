@@ -14,6 +14,8 @@ const LIBRARIES: [&str; 3] = ["hooks-filter", "hooks-http1", "hooks-verify"];
 const OUTGOING: &str = "hooks-outgoing";
 /// The programs that run scripts. No other program may link the JavaScript engine.
 const RUN_SCRIPTS: [&str; 3] = ["hooks-push-worker", "hooks-inspector", "hooksctl"];
+/// A part of the inspector.
+const ACTIONS: &str = "hooks-actions";
 const KIT: &str = "hooks-testkit";
 /// Packages that contain only tests.
 const TESTS: [&str; 4] = [
@@ -51,14 +53,16 @@ fn forbidden(metadata: &Value) -> Vec<String> {
                 // The layers are libraries, api, core and services. Each may import those before it.
                 _ if LIBRARIES.contains(&from) => !ours.contains(&to),
                 _ if from == OUTGOING => LIBRARIES.contains(&to) || !ours.contains(&to),
-                OUTGOING => RUN_SCRIPTS.contains(&from) || TESTS.contains(&from),
+                OUTGOING => RUN_SCRIPTS.contains(&from) || from == ACTIONS || TESTS.contains(&from),
                 // The client opens connections, and `api` does no I/O.
                 "hooks-http1" => from != API,
                 _ if LIBRARIES.contains(&to) => true,
                 API => true,
                 CORE => from != API,
                 // The worker's tests also run the operators' actions, which affect the same deliveries.
-                "hooks-inspector" => from == "hooks-push-worker" && kind == "dev",
+                ACTIONS => {
+                    from == "hooks-inspector" || (from == "hooks-push-worker" && kind == "dev")
+                }
                 _ => !ours.contains(&to),
             };
             if !allowed {
@@ -71,6 +75,27 @@ fn forbidden(metadata: &Value) -> Vec<String> {
 
 pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
+/// The folders of the workspace's crates in and below `folder`.
+fn crates_in(folder: &Path) -> Vec<PathBuf> {
+    let folder = folder.canonicalize().expect("a folder");
+    let metadata = metadata();
+    let packages = metadata["packages"].as_array().expect("packages");
+
+    packages
+        .iter()
+        .filter_map(|package| Path::new(package["manifest_path"].as_str()?).parent())
+        .map(|found| found.canonicalize().expect("a crate"))
+        .filter(|found| found.starts_with(&folder))
+        .collect()
+}
+
+/// The folders of the programs and of the crates that they link.
+pub fn product_crates() -> Vec<PathBuf> {
+    ["services", "shared"]
+        .map(|name| crates_in(&root().join(name)))
+        .concat()
 }
 
 fn metadata() -> Value {
@@ -125,7 +150,7 @@ fn forbidden_dependencies_are_found() {
         package("hooks-ingest", &[(CORE, None), (KIT, None), (OUTGOING, None)]),
         package("hooks-subscribe", &[(CORE, None), (KIT, Some("dev")), ("hooks-ingest", Some("dev"))]),
         package("hooks-inspector", &[("hooks-verify", None), (OUTGOING, None)]),
-        package("hooks-push-worker", &[("hooks-inspector", Some("dev")), ("hooks-inspector", None)]),
+        package("hooks-push-worker", &[("hooks-inspector", Some("dev")), (ACTIONS, Some("dev")), (ACTIONS, None)]),
         package("hooksctl", &[("hooks-subscribe", Some("build"))]),
         package("hooks-suite", &[(KIT, None), (CORE, Some("dev"))]),
         package(KIT, &[("hooksctl", None), (CORE, None)]),
@@ -144,7 +169,8 @@ fn forbidden_dependencies_are_found() {
             "hooks-ingest -> hooks-testkit (normal)",
             "hooks-ingest -> hooks-outgoing (normal)",
             "hooks-subscribe -> hooks-ingest (dev)",
-            "hooks-push-worker -> hooks-inspector (normal)",
+            "hooks-push-worker -> hooks-inspector (dev)",
+            "hooks-push-worker -> hooks-actions (normal)",
             "hooksctl -> hooks-subscribe (build)",
             "hooks-testkit -> hooksctl (normal)",
             "hooks-testkit -> hooks-core (normal)",
@@ -203,10 +229,12 @@ fn every_core_module_is_used_by_two_services_or_the_core() {
     let used: Vec<BTreeSet<String>> = SERVICES
         .iter()
         .map(|service| {
-            names_after(
-                "hooks_core",
-                &sources(&root().join("services").join(service).join("src")),
-            )
+            let folder = root().join("services").join(service);
+            let code: String = crates_in(&folder)
+                .iter()
+                .map(|found| sources(&found.join("src")))
+                .collect();
+            names_after("hooks_core", &code)
         })
         .collect();
     let misplaced: Vec<&str> = modules

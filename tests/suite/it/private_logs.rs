@@ -1,16 +1,15 @@
 //! Logs contain no bodies, signatures, tokens or passwords at any level, because more users can read logs than events.
 
 use hooks_testkit::TIMEOUT;
-use hooks_testkit::http::{RawResponse, exchange, request};
+use hooks_testkit::http::{exchange, request};
 use hooks_testkit::pg::ROLE_PASSWORD;
-use hooks_testkit::process::{Launch, Signal, run};
-use hooks_testkit::receiver::Receiver;
+use hooks_testkit::process::{Signal, run};
 use hooks_testkit::relay::{ADMIN, KEYS, Program};
 use hooks_testkit::sign::{borrowed, hmac_sha256};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use crate::support::{SECRET, TOKEN, github_relay, listen, make_token, signed};
+use crate::support::{SECRET, TOKEN, github_relay, make_token, signed};
 
 const BODY: &[u8] = br#"{"customer":"body-of-an-accepted-event"}"#;
 const REJECTED_BODY: &[u8] = br#"{"customer":"body-of-a-rejected-request"}"#;

@@ -18,7 +18,7 @@ const SIX_MINUTES: &str = "interval '6 minutes'";
 async fn pay(relay: &Relay, secret: &str, id: &str, age: i64) -> String {
     let body = format!(r#"{{"id":  "{id}"}}"#);
     let headers = sign::stripe(secret, sign::now() - age, body.as_bytes());
-    store_event(&relay, "pay", &borrowed(&headers), body.as_bytes()).await;
+    store_event(relay, "pay", &borrowed(&headers), body.as_bytes()).await;
     headers
         .into_iter()
         .find(|(name, _)| name.eq_ignore_ascii_case("stripe-signature"))
@@ -70,7 +70,7 @@ async fn fail(relay: &Relay, count: usize, options: &[&str]) {
         )
         .await;
     for _ in 0..count {
-        store_event(&relay, "door", &[], b"{}").await;
+        store_event(relay, "door", &[], b"{}").await;
     }
     let tried = if options.contains(&"--ordered") {
         1
@@ -279,12 +279,7 @@ async fn delivery_waits_a_minute_for_a_missing_secret_and_then_says_why() {
         .batch_execute(minute_later)
         .await
         .expect("moved");
-    relay
-        .adopt(
-            Program::PushWorker,
-            relay.launch(Program::PushWorker).start_ready(TIMEOUT).await,
-        )
-        .await;
+    relay.start(&[Program::PushWorker]).await;
     assert_eq!(
         arrivals(&relay, "/shop", 1).await[0].header("stripe-signature"),
         Some(old.as_str())

@@ -4,7 +4,7 @@ use hooks_testkit::process::Signal;
 use hooks_testkit::relay::ADMIN;
 use hooks_testkit::{TIMEOUT, until};
 
-use crate::support::{KEY, PUSHING, SOURCES, github_relay, whole_relay};
+use crate::support::{PUSHING, SOURCES, github_relay, whole_relay};
 
 #[tokio::test]
 async fn inspector_and_push_worker_apply_a_changed_configuration_in_place() {

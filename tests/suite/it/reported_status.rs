@@ -1,7 +1,7 @@
 //! Pages and commands show the numbers and states that the rows have.
 
 use crate::receiver_outage::system_events;
-use crate::support::{KEY, post_with_key, store_event, whole_relay};
+use crate::support::{post_with_key, store_event, whole_relay};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::receiver::Script;
@@ -49,7 +49,7 @@ async fn output(relay: &Relay, command: &str) -> String {
 async fn store(relay: &Relay, events: usize) {
     for _ in 0..events {
         store_event(
-            &relay,
+            relay,
             "door",
             &[("Content-Type", "application/json")],
             br#"{"kind": "paid"}"#,

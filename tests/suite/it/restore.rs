@@ -1,6 +1,6 @@
 //! No number is used twice after a restore, and nobody takes the gap for events.
 
-use crate::support::{KEY, store_event, whole_relay, with_sources};
+use crate::support::{store_event, whole_relay, with_sources};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 

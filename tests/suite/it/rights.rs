@@ -1,6 +1,6 @@
 //! Rights are checked when they are used, by the same rules in every service.
 
-use crate::support::{KEY, store_event, whole_relay};
+use crate::support::{store_event, whole_relay};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{exchange, get, request};
 use hooks_testkit::relay::{ADMIN, Program, Relay};

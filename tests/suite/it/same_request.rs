@@ -118,7 +118,7 @@ async fn store(relay: &Relay, source: &str, id: &str) -> String {
     let headers = [&sign::borrowed(&own)[..], &others].concat();
     format!(
         "{source}/{}",
-        store_event(&relay, &format!("{source}/eu?x=%2F"), &headers, BODY).await
+        store_event(relay, &format!("{source}/eu?x=%2F"), &headers, BODY).await
     )
 }
 

@@ -1,6 +1,6 @@
 //! `hooksctl doctor` and the overview say why ingest cannot store events, although the database accepts no writes.
 
-use crate::support::{KEY, post_with_key, store_event, with_sources};
+use crate::support::{post_with_key, store_event, with_sources};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, Options};
 use hooks_testkit::relay::{ADMIN, Program, Relay};

@@ -1,13 +1,10 @@
 //! The sources and relays that several files use.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
-use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::RawResponse;
 use hooks_testkit::load::Feed;
-use hooks_testkit::process::{Launch, Service, run};
 use hooks_testkit::relay::{Builder, Program, Relay};
 use hooks_testkit::sign::{self, Headers};
 use hooks_testkit::sse::Stream;

@@ -30,7 +30,7 @@ async fn start(status: u16) -> Relay {
 async fn store(relay: &Relay, id: &str, tenant: &str) {
     let body = json!({"tenant": tenant}).to_string();
     let signed = sign::github(KEY, id, "push", body.as_bytes());
-    store_event(&relay, "shop", &sign::borrowed(&signed), body.as_bytes()).await;
+    store_event(relay, "shop", &sign::borrowed(&signed), body.as_bytes()).await;
 }
 
 /// Waits until nothing is due, and these are all deliveries with their numbers of attempts.

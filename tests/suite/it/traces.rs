@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
-use hooks_testkit::process::{Signal, run};
+use hooks_testkit::process::run;
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::relay::{KEYS, Program, Relay};
 use hooks_testkit::{TIMEOUT, http, port, until};

@@ -13,6 +13,8 @@ pub mod removed;
 pub mod search;
 mod sending;
 mod sign_with;
+#[cfg(test)]
+mod suggestions;
 pub mod value;
 pub mod when;
 pub mod window;

@@ -43,7 +43,7 @@ async fn admin_init(relay: &Relay, more: &[&str]) -> Output {
     let url = relay.db.url();
     let env = [
         ("HOOKS_DATABASE_URL", url.as_str()),
-        ("HOOKS_INSPECTOR", relay.url(Program::Inspector).as_str()),
+        ("HOOKS_INSPECTOR", &*relay.url(Program::Inspector)),
     ];
     run(
         "hooksctl",

@@ -1,14 +1,10 @@
 //! Secrets that providers send: shown once, replaced only if an operator allows it, and encrypted with new keys.
 
-use std::net::SocketAddr;
-
 use hooks_core::ExposeSecret as _;
 use hooks_core::sealed::Keyring;
 use hooks_core::sources::{Binding, SecretField};
-use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
-use hooks_testkit::http::{RawResponse, exchange, request};
-use hooks_testkit::process::{Launch, Output, Service, run};
+use hooks_testkit::process::{Output, run};
 use hooks_testkit::relay::{KEYS, Program, Relay};
 use hooks_testkit::{TIMEOUT, sign, until};
 use serde_json::{Value, json};

@@ -29,7 +29,7 @@ fn file(relay: &Relay, name: &str, text: &str) -> String {
 async fn store_three(relay: &Relay) {
     for n in 1..=3 {
         store_in(
-            &relay,
+            relay,
             "demo/eu?x=1",
             &format!("id-{n}"),
             json!({"n": n}).to_string().as_bytes(),

@@ -32,7 +32,7 @@ fn findings(output: &Output) -> std::collections::BTreeMap<String, (String, Stri
 async fn doctor(relay: &Relay, args: &[&str], more: &[(&str, &str)]) -> Output {
     let url = relay.db.url();
     let more = [&[("HOOKS_DATABASE_URL", url.as_str())][..], more].concat();
-    as_listener(&relay)
+    as_listener(relay)
         .run_with(&[&["doctor", "--json"], args].concat(), &more)
         .await
 }
@@ -351,7 +351,7 @@ async fn buffering_proxy_is_detected_despite_a_backlog() {
     }
     let server = buffering_proxy(relay.address(Program::Subscribe)).await;
     let more = [
-        ("HOOKS_INSPECTOR", relay.url(Program::Ingest).as_str()),
+        ("HOOKS_INSPECTOR", &*relay.url(Program::Ingest)),
         ("HOOKS_SERVER", &server),
     ];
     let output = doctor(&relay, &["--source", "demo"], &more).await;
@@ -371,7 +371,7 @@ async fn stream_that_lags_behind_the_log_is_detected() {
                   id:7\nevent:demo\ndata:a whole event, and the next is still in the buffer\n\n";
     let server = fake_server(list, stream).await;
     let more = [
-        ("HOOKS_INSPECTOR", relay.url(Program::Ingest).as_str()),
+        ("HOOKS_INSPECTOR", &*relay.url(Program::Ingest)),
         ("HOOKS_SERVER", &server),
     ];
     let output = doctor(&relay, &["--source", "demo"], &more).await;
@@ -387,7 +387,7 @@ async fn wrong_clock_of_ingest_is_detected() {
     let relay = stream_relay("").await;
     let server = fake_server(response("X-Hooks-Time: 2026-05-09T14:00:00.5Z", "ok\n"), "").await;
     let more = [
-        ("HOOKS_INSPECTOR", relay.url(Program::Ingest).as_str()),
+        ("HOOKS_INSPECTOR", &*relay.url(Program::Ingest)),
         ("HOOKS_INGEST", &server),
     ];
     let output = doctor(&relay, &[], &more).await;

@@ -60,7 +60,7 @@ async fn rejected_request_is_explained() {
         .args(["sources", "explain", "demo"])
         .dir(relay.config.dir());
     let here = here
-        .env("HOOKS_INSPECTOR", &relay.url(Program::Inspector))
+        .env("HOOKS_INSPECTOR", relay.url(Program::Inspector))
         .env("HOOKS_TOKEN", ADMIN)
         .start();
     assert_eq!(

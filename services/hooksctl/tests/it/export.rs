@@ -24,7 +24,7 @@ const EVENTS: i64 = 10_000;
 
 /// Stores the events 1 to `count`. Every seventh body is not UTF-8, and the others have their number in `n`.
 async fn fill(relay: &Relay, count: i64) {
-    store_demo(&relay, "first", b"{\"n\": 1}").await;
+    store_demo(relay, "first", b"{\"n\": 1}").await;
 
     let stale = NewEvent {
         signed_at: Some(OffsetDateTime::now_utc() - time::Duration::DAY),

@@ -12,7 +12,7 @@ use crate::support::{
 /// Forwards all stored events to `/hook` of the receiver.
 fn forward(relay: &Relay, receiver: &Receiver, more: &[&str]) -> Service {
     let to = receiver.url("/hook");
-    as_listener(&relay)
+    as_listener(relay)
         .launch(&[&["forward", "demo", "--to", &to, "--after", "0"], more].concat())
         .start()
 }

@@ -74,7 +74,7 @@ impl Agent {
             ("HOOKS_INSPECTOR", relay.url(Program::Inspector)),
             ("HOOKS_TOKEN", ADMIN.to_owned()),
         ];
-        Self::start([as_listener(&relay).env(), admin].concat(), options).await
+        Self::start([as_listener(relay).env(), admin].concat(), options).await
     }
 
     async fn write(&mut self, message: Value) {
@@ -164,7 +164,7 @@ impl Agent {
 async fn store(relay: &Relay, count: usize) {
     for n in 1..=count {
         store_demo(
-            &relay,
+            relay,
             &format!("id-{n}"),
             format!(r#"{{"customer": "cus_{n}", "n": {n}}}"#).as_bytes(),
         )

@@ -18,7 +18,6 @@ use hooks_testkit::pg::{self, Cluster};
 use hooks_testkit::process::{Launch, Output, run};
 use hooks_testkit::{TIMEOUT, until};
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 /// Tables of an application, with names that the relay uses too.
 const APPLICATION: &str =

@@ -56,7 +56,7 @@ async fn events(relay: &Relay, token: &str, command: &str) -> Output {
         .into_iter()
         .chain(command.split(' '))
         .collect();
-    as_admin(&relay)
+    as_admin(relay)
         .run_with(&args, &[("HOOKS_SERVER", &relay.url(Program::Subscribe))])
         .await
 }
@@ -168,11 +168,14 @@ async fn export_that_may_lack_an_event_is_not_marked_as_complete() {
     let relay = start().await;
     let other = stream_relay("").await;
     other.db.add_token(ADMIN, "pat", &["admin"]).await;
-    other.store("one", b"of somebody else").await;
+    store_demo(&other, "one", b"of somebody else").await;
     let mixed = events(
         &relay,
         ADMIN,
-        &format!("export --containing ada@ --server {}", other.subscribe_url),
+        &format!(
+            "export --containing ada@ --server {}",
+            other.url(Program::Subscribe)
+        ),
     )
     .await;
     assert_says(&mixed, 1, &["demo/1 is missing"]);

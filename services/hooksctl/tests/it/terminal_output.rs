@@ -26,7 +26,7 @@ async fn assert_shows(launch: Launch, code: i32, expected: &str) {
 async fn deliveries_are_followed_from_sending_to_arrival() {
     let relay = whole_relay("  retry: {schedule: [1h, 1h]}\n").await;
     let free = port::free();
-    let inspector = ("HOOKS_INSPECTOR", relay.url(Program::Inspector).as_str());
+    let inspector = ("HOOKS_INSPECTOR", &*relay.url(Program::Inspector));
     let send = |args: &[&str]| {
         as_listener(&relay)
             .launch(args)

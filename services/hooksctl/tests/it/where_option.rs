@@ -14,7 +14,7 @@ use crate::support::{
 async fn store(relay: &Relay, amounts: &[u32]) {
     for amount in amounts {
         store_demo(
-            &relay,
+            relay,
             &format!("id-{amount}"),
             format!("{{\"amount\":{amount}}}").as_bytes(),
         )

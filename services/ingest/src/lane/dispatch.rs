@@ -55,10 +55,14 @@ pub async fn run(settings: LaneSettings, mut arriving: UnboundedReceiver<Job>) {
         abandon.run_until_cancelled(working).await;
         (lane, work)
     };
-    // All lanes connect early, so that the first events do not have to wait.
-    let connect = |number| perform(Committer::new(number, settings.clone()), Work::Connect);
-    let mut running: FuturesUnordered<_> = (0..settings.lanes).map(connect).collect();
-    let mut state = Dispatcher::new(settings.clone());
+
+    // One lane connects early, so that the first event does not wait. The others connect when needed.
+    let mut state = Dispatcher::new(settings);
+    let mut running = FuturesUnordered::new();
+    if let Some((lane, work)) = state.connect_next() {
+        running.push(perform(lane, work));
+    }
+
     let mut ticks = interval(SLOW);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut idle_checks = interval(IDLE_LIMIT / 3);
@@ -99,9 +103,11 @@ impl Dispatcher {
     fn new(settings: LaneSettings) -> Self {
         Self {
             queue: Queue::new(&settings),
-            idle: Vec::new(),
+            idle: (0..settings.lanes)
+                .map(|number| Committer::new(number, settings.clone()))
+                .collect(),
             writing: BTreeMap::new(),
-            connecting: settings.lanes,
+            connecting: 0,
             awaited: None,
             reviewed_at: Instant::now(),
             settings,
@@ -118,10 +124,7 @@ impl Dispatcher {
         // Prefer connected lanes: the server may reject new connections while it still serves open ones.
         self.idle.sort_by_key(Committer::is_connected);
         if !self.idle.last()?.is_connected() {
-            // One at a time, so that a server that has just returned is not flooded.
-            let lane = self.idle.pop_if(|_| self.connecting == 0)?;
-            self.connecting += 1;
-            return Some((lane, Work::Connect));
+            return self.connect_next();
         }
         let lane = self.idle.pop()?;
         self.writing.insert(lane.number(), Instant::now());
@@ -131,6 +134,17 @@ impl Dispatcher {
         let batch = self.queue.take();
         self.awaited = (!self.queue.has_batch()).then(|| lane.number());
         Some((lane, Work::Store(batch)))
+    }
+
+    /// Lanes connect one at a time, so that a server that has just returned is not flooded.
+    fn connect_next(&mut self) -> Option<(Committer, Work)> {
+        if self.connecting > 0 {
+            return None;
+        }
+
+        let lane = self.idle.pop()?;
+        self.connecting += 1;
+        Some((lane, Work::Connect))
     }
 
     fn end(&mut self, lane: Committer, work: Work) {

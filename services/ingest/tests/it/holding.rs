@@ -166,8 +166,8 @@ async fn held_webhooks_are_stored_once_and_before_newer_ones() {
         "{text}"
     );
     outage.wait_for_held(0).await;
-    wait_for_metric(&relay, "hooks_ingest_outage_seconds", 0.0).await;
-    wait_for_body_bytes(&relay, 0).await;
+    wait_for_metric(relay, "hooks_ingest_outage_seconds", 0.0).await;
+    wait_for_body_bytes(relay, 0).await;
 }
 
 #[tokio::test]

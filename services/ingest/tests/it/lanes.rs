@@ -46,12 +46,12 @@ async fn in_one_batch<T>(
     let others = async {
         trip.wait(TIMEOUT).await;
         let release = async {
-            wait_for_body_bytes(&relay, bytes + 2).await;
+            wait_for_body_bytes(relay, bytes + 2).await;
             gate.open();
         };
         join(requests, release).await.0
     };
-    join(others, store_plain(&relay, "busy")).await.0
+    join(others, store_plain(relay, "busy")).await.0
 }
 
 #[tokio::test]

@@ -106,7 +106,7 @@ pub async fn publish(client: &Client, data: &str) -> String {
 
 pub async fn wait_stored(relay: &Relay, count: i64) {
     until(TIMEOUT, &format!("{count} events"), async || {
-        let now = event_count(&relay, "shop").await;
+        let now = event_count(relay, "shop").await;
         if now == count { Ok(()) } else { Err(now) }
     })
     .await;

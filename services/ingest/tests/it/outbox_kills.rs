@@ -9,8 +9,8 @@ use hooks_testkit::process::{Launch, Signal};
 use hooks_testkit::{TIMEOUT, until};
 use rand::Rng;
 
-/// How often the application is killed. `HOOKS_TEST_KILLS` overrides it.
-const KILLS: usize = 200;
+/// How often the application is killed. `.ci/run scale` sets `HOOKS_TEST_KILLS` to 200.
+const KILLS: usize = 40;
 
 /// The process that moves events is killed again and again, and another one continues. Each time, the partitions take
 /// turns.
@@ -113,7 +113,7 @@ async fn partitions_take_turns_without_losing_events() {
 
 /// `examples/shop.rs` is killed at any point of its transactions, mostly between two statements.
 #[tokio::test]
-async fn killed_application_leaves_an_event_for_each_order_and_no_other() {
+async fn killed_application_leaves_exactly_one_event_per_order_at_any_size() {
     let (relay, app) = start().await;
     let kills = hooks_testkit::size("HOOKS_TEST_KILLS", KILLS);
     let shop = Launch::binary("shop")

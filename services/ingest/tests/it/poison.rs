@@ -122,7 +122,7 @@ async fn as_one_batch(relay: &Relay, proxy: &Proxy, requests: &[Vec<u8>]) -> Vec
     }
     // The memory budget shows when all requests have been read.
     let bytes: usize = requests.iter().map(|bytes| body_length(bytes)).sum();
-    wait_for_body_bytes(&relay, bytes + 1).await;
+    wait_for_body_bytes(relay, bytes + 1).await;
     gate.open();
     assert_eq!(waiting.recv().await.expect("a response").status, 200);
     join_all(

@@ -84,7 +84,7 @@ async fn assert_recovers(relay: &Relay, args: &[&str], expected: &str) {
 
 async fn wait_for_events(relay: &Relay, count: i64) {
     until(TIMEOUT, &format!("{count} events"), async || {
-        let found = event_count(&relay, "hub").await;
+        let found = event_count(relay, "hub").await;
         if found == count { Ok(()) } else { Err(found) }
     })
     .await;
@@ -115,15 +115,7 @@ async fn thousand_events_of_an_outage_arrive_once() {
     }
     // Somebody else requests the same deliveries at the same time.
     provider.send_copies(2);
-    relay
-        .adopt(
-            Program::Ingest,
-            launch(&relay.config, &relay.db.url_for("ingest"))
-                .start_ready(TIMEOUT)
-                .await,
-        )
-        .await;
-    relay.address(Program::Ingest) = relay.address(Program::Ingest);
+    relay.start(&[Program::Ingest]).await;
     provider.deliver_to(Some(relay.address(Program::Ingest)));
     // A second process takes turns with the first.
     let _second = launch(&relay.config, &relay.db.url_for("ingest"))

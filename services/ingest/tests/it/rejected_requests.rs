@@ -2,16 +2,13 @@
 //! stored before the response.
 
 use crate::support::SECRET;
-use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawResponse, exchange, request};
-use hooks_testkit::process::{Launch, Service, Signal};
+use hooks_testkit::process::Signal;
 use hooks_testkit::relay::{KEYS, Program, Relay};
 use hooks_testkit::{TIMEOUT, sign, until};
 use hooks_verify::presets;
 use serde_json::Value;
-use std::net::SocketAddr;
-use std::time::Duration;
 
 const SOURCES: &str = "
 sources:
@@ -51,7 +48,7 @@ async fn wait_for_rows(relay: &Relay, table: &str, source: &str, wanted: i64) {
         TIMEOUT,
         &format!("{wanted} rows of {source} in {table}"),
         async || {
-            let count = row_count(&relay, table, source).await;
+            let count = row_count(relay, table, source).await;
             if count == wanted { Ok(()) } else { Err(count) }
         },
     )

@@ -4,12 +4,10 @@ use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawConnection, RawResponse, exchange, request};
 use hooks_testkit::load::{Feed, Load, assert_accounts_agree, assert_gapless};
-use hooks_testkit::process::{Launch, Service};
+use hooks_testkit::process::Launch;
 use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::sign::{self, Headers, STANDARD_WEBHOOKS_SECRET, borrowed};
 use hooks_testkit::{TIMEOUT, until};
-use std::net::SocketAddr;
-use std::time::Duration;
 
 /// The secret of every source except `plain`.
 pub const SECRET: &str = "s3cret-of-the-tests";

@@ -150,7 +150,7 @@ fn samples() -> Vec<Sample> {
         .collect()
 }
 
-/// Excludes requests that need another sender address, keys to store a secret (see record.rs), or a confirmation at the
+/// Excludes requests that need another sender address, keys to store a secret (see rejected_requests.rs), or a confirmation at the
 /// provider, and those that contain headers for HTTP framing.
 fn can_be_sent(vector: &Value) -> bool {
     let framing = ["host", "content-length", "transfer-encoding", "connection"];

@@ -2,9 +2,8 @@
 
 use super::caller::Caller;
 use super::error::Error;
+use hooks_actions::push::rights::NEEDS_OPERATOR;
 use hooks_api::accounts::User;
-
-pub const NEEDS_OPERATOR: &str = "this requires an operator or an administrator";
 
 /// Who may use a route. There is no default: every row of the table names one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

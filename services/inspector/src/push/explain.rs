@@ -1,23 +1,10 @@
 //! Explains the status of a push subscription.
 
 use super::store::status::Activity;
-use crate::ui::phrases::{self, backing_off, capped, counted, duration, status_text};
-use hooks_api::push::{DISABLED_BY_WORKER, describe_state_reason};
+use crate::ui::phrases::{self, backing_off, capped, counted, duration, state_cause, status_text};
+use hooks_api::SubscriptionState;
 use hooks_api::push::{Subscription, window};
-use hooks_api::{SubscriptionState, audit};
 use time::OffsetDateTime;
-
-/// Who paused or disabled a subscription, and why, such as ` by ada: a move`. The reasons of the relay itself stand
-/// alone.
-pub fn cause(by: Option<&str>, reason: Option<&str>) -> String {
-    let reason = reason
-        .map(|reason| format!(": {}", describe_state_reason(by, reason)))
-        .unwrap_or_default();
-    by.filter(|by| *by != DISABLED_BY_WORKER)
-        .map(|by| format!(" {}", audit::by(by)))
-        .unwrap_or_default()
-        + &reason
-}
 
 /// Since when every try has failed, and why the last one did.
 fn failing(subscription: &Subscription, since: time::Duration) -> String {
@@ -67,7 +54,7 @@ pub fn status_message(
         SubscriptionState::Disabled | SubscriptionState::Deleted => Some("Disabled"),
     };
     if let Some(state) = stopped {
-        let cause = cause(
+        let cause = state_cause(
             subscription.state_by.as_deref(),
             subscription.state_reason.as_deref(),
         );

@@ -1,39 +1,23 @@
-//! Operators' actions on push subscriptions and deliveries. The rules mentioned here (L1 to L21) are in
-//! services/push-worker/README.md.
-//!
-//! Every action first locks the subscription's cursor row and then acts in a second statement. So it waits for a
-//! running claim or fan-out and sees its result. Each action writes one audit row in the same transaction. If its
-//! future is dropped halfway, the connection is left in an open transaction, and the pool discards it.
+//! The API and the pages of push subscriptions and deliveries. The actions behind them are in the
+//! crate `hooks-actions`.
 
 pub mod api;
-pub mod cause;
-mod checks;
-pub mod deliveries;
-mod delivery_detail;
-pub mod encrypted;
-pub mod error;
-pub mod event_replay;
+mod error;
 pub mod explain;
 pub mod filter;
 mod ordering;
 pub(crate) mod pages;
-mod recipients;
 pub(crate) mod rights;
 pub mod script_preview;
-mod secret_format;
-pub mod secrets;
 pub mod status;
-pub mod store;
-pub mod subscriptions;
-pub mod test_requests;
-mod transaction;
 
-pub use error::OperatorError;
-pub use store::statements::STATEMENTS;
+pub use hooks_actions::push::{
+    OperatorError, SettingsContext, cause, deliveries, encrypted, event_replay, secrets, store,
+    subscriptions, test_requests,
+};
 
 use crate::http::RequestContext;
 use crate::http::error::Error;
-pub use checks::SettingsContext;
 use hooks_api::ErrorCode;
 
 /// Builds what is needed to encrypt secrets and to check destinations.

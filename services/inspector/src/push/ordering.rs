@@ -1,48 +1,19 @@
-//! Ordering keys as users see them. A key is part of its event, so a credential stays masked.
+//! Tries an ordering key on the newest events.
 
 use super::filter::{DEFAULT_EVENTS, fold_newest};
 use crate::event_log::filter_input;
 use crate::http::RequestContext;
+use hooks_actions::push::ordering::visible_key;
 use hooks_api::push::settings::Settings;
 use hooks_api::push::{KeyPreview, OrderingKey};
 use hooks_core::event::Event;
 use hooks_filter::{Document, Filter};
-use hooks_verify::Locations;
 use std::collections::HashSet;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
 /// The response to a saved subscription waits this long for its preview.
 const PREVIEW_TIME: Duration = Duration::from_secs(5);
-
-/// The key of an event. None if it has none, or if it contains a credential. `document` is that of `event`.
-pub fn visible_key(
-    key: &OrderingKey,
-    event: &Event,
-    document: &Document,
-    locations: &Locations,
-) -> Option<String> {
-    let (field, value) = key.find(document)?;
-    let is_visible = match field.path() {
-        [first, names @ ..] if first == "body" => {
-            let credentials = locations.credential_fields();
-            !credentials.contains("") && !names.iter().any(|name| credentials.contains(name))
-        }
-        _ => {
-            let target = locations.target(&event.target);
-            let headers = locations.masked_headers(&event.target, &event.headers);
-            let masked = hooks_filter::Event {
-                target: target.as_bytes(),
-                headers: &headers,
-                ..filter_input(event)
-            };
-            field
-                .values(&Document::event(&masked))
-                .any(|shown| shown == value)
-        }
-    };
-    is_visible.then(|| value.into_owned())
-}
 
 /// Counts the keys of the newest events that match the filter. None without a key, or if the events cannot be read: the
 /// secret of a new subscription must still be shown.

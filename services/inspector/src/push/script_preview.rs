@@ -1,6 +1,6 @@
 //! Runs a script on stored events, and sends nothing.
 
-use super::error::OperatorError;
+use super::OperatorError;
 use super::filter;
 use crate::event_log::store::erased;
 use crate::http::RequestContext;

@@ -10,6 +10,7 @@ pub mod layout;
 pub mod links;
 pub mod list_controls;
 pub mod period;
-pub mod phrases;
 pub mod plot;
 pub mod words;
+
+pub use hooks_actions::phrases;

@@ -5,6 +5,7 @@
 mod aged;
 mod bounds;
 mod load;
+mod long_day;
 mod plans;
 #[path = "../it/test_app.rs"]
 #[allow(dead_code, reason = "the other tests use the rest")]

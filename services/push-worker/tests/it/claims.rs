@@ -21,7 +21,7 @@ async fn every_statement_prepares_for_its_role() {
             .await
             .unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
     }
-    for sql in hooks_inspector::push::STATEMENTS {
+    for sql in hooks_actions::push::STATEMENTS {
         operator
             .statement(*sql)
             .await

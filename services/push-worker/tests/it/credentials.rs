@@ -1,13 +1,12 @@
 //! The settings `headers`, `basic_auth`, `oauth2`, `tls` and `preserve_path`.
 
 use crate::rig::*;
+use hooks_actions::push::{subscriptions, test_requests};
 use hooks_api::push::SubscriptionTest;
 use hooks_api::push::settings::NewSubscription;
 use hooks_api::{ErrorKind, Outcome, SubscriptionId};
-use hooks_inspector::push::{subscriptions, test_requests};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::gate::Gate;
-use hooks_testkit::process::Launch;
 use hooks_testkit::receiver::{Certificate, Receiver, Request, Script};
 use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, until};

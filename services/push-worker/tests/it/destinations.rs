@@ -2,10 +2,10 @@
 
 use crate::rig::*;
 use futures_util::future::BoxFuture;
+use hooks_actions::push::OperatorError;
+use hooks_actions::push::{SettingsContext, subscriptions};
 use hooks_api::push::settings::NewSubscription;
 use hooks_http1::destination::{Policy, Resolver};
-use hooks_inspector::push::OperatorError;
-use hooks_inspector::push::{SettingsContext, subscriptions};
 use hooks_push_worker::attempt::sender::{Outgoing, Response, SendError, Sender};
 use hooks_push_worker::dependencies::Dependencies;
 use hooks_testkit::receiver::Receiver;

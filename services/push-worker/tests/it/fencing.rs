@@ -2,10 +2,10 @@
 
 use crate::rig::tester;
 use crate::rig::*;
+use hooks_actions::push::deliveries;
 use hooks_api::DueReason;
 use hooks_api::push::RetrySchedule;
 use hooks_core::db::{Connection, PROTOCOL_VERSION};
-use hooks_inspector::push::deliveries;
 use hooks_push_worker::store::{self, Claimed, Row};
 use hooks_push_worker::work::verdict::Verdict;
 use std::time::Duration;
@@ -202,7 +202,7 @@ async fn fn9_late_success_after_a_replay_only_adds_an_attempt() {
 
 async fn replay(rig: &Rig, id: &str) {
     let connection = rig.operator().await;
-    hooks_inspector::push::deliveries::retry(&connection, &tester(), &id.into())
+    hooks_actions::push::deliveries::retry(&connection, &tester(), &id.into())
         .await
         .expect("replayed");
 }
@@ -279,7 +279,7 @@ async fn fn14_wrong_token_never_changes_the_state() {
             "failed" => drop(c.owns(final_failure(&c.b)).await),
             "cancelled" => {
                 c.owns(retryable(&c.b)).await;
-                hooks_inspector::push::deliveries::cancel(
+                hooks_actions::push::deliveries::cancel(
                     &operator,
                     &tester(),
                     &c.a.id.as_str().into(),

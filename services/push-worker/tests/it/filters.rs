@@ -2,16 +2,16 @@
 
 use crate::rig::tester;
 use crate::rig::*;
+use hooks_actions::push::event_replay::replay_event;
+use hooks_actions::push::subscriptions;
 use hooks_api::SubscriptionId;
 use hooks_api::events::{PushTargets, ReplayTargets};
 use hooks_api::push::settings::NewSubscription;
 use hooks_core::db::PROTOCOL_VERSION;
-use hooks_inspector::push::event_replay::replay_event;
-use hooks_inspector::push::subscriptions;
 use hooks_push_worker::store::{self, Passing};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::http::get;
-use hooks_testkit::process::{Launch, Signal};
+use hooks_testkit::process::Signal;
 use hooks_testkit::proxy::{Direction, Proxy};
 use hooks_testkit::receiver::Receiver;
 use hooks_testkit::relay::Program;
@@ -398,21 +398,34 @@ async fn every_body_is_decided() {
 }
 
 #[tokio::test]
-async fn subscription_that_matches_one_event_in_100_000_is_up_to_date() {
+async fn subscription_that_matches_one_event_is_up_to_date_at_any_size() {
+    let batch = backlog_size() / 10;
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
-    let id = subscribe(&rig, "one", &receiver.url("/"), json!("n=20001")).await;
+    let id = subscribe(
+        &rig,
+        "one",
+        &receiver.url("/"),
+        json!(format!("n={}", batch + 1)),
+    )
+    .await;
     let worker = rig.worker("").await;
     // `n` starts at 1 in each batch.
-    for count in [19_999, 20_001, 20_000, 20_000, 20_000] {
+    for count in [batch - 1, batch + 1, batch, batch, batch] {
         rig.many_events(count).await;
         settle(&rig).await;
     }
-    assert_eq!(delivered(&rig, &id).await, BTreeSet::from([40_000]));
+    assert_eq!(
+        delivered(&rig, &id).await,
+        BTreeSet::from([i64::from(2 * batch)])
+    );
     let shown = subscriptions::show(&rig.operator().await, &id)
         .await
         .expect("a subscription");
-    assert_eq!((shown.behind, shown.open, shown.cursor), (0, 0, 100_000));
+    assert_eq!(
+        (shown.behind, shown.open, shown.cursor),
+        (0, 0, i64::from(5 * batch))
+    );
     worker.stop().await;
 }
 

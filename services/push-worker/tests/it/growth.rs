@@ -111,7 +111,7 @@ async fn statements_use_only_one_of_400_partitions() {
         let seen = partitions_in_plan(
             &client,
             name,
-            named(hooks_inspector::push::STATEMENTS, name).text,
+            named(hooks_actions::push::STATEMENTS, name).text,
             args,
         )
         .await;
@@ -120,11 +120,11 @@ async fn statements_use_only_one_of_400_partitions() {
 }
 
 #[tokio::test]
-async fn backlog_of_one_subscription_does_not_slow_down_others() {
+async fn backlog_of_one_subscription_does_not_slow_down_others_at_any_size() {
     let rig = Rig::new().await;
     let heavy = rig.subscribe("heavy", "http://127.0.0.1:9/heavy").await;
     let light = rig.subscribe("light", "http://127.0.0.1:9/light").await;
-    rig.many_events(50_000).await;
+    rig.many_events(backlog_size() / 4).await;
     // This is the state after an operator has replayed everything.
     rig.db
         .execute(

@@ -1,9 +1,9 @@
 //! When a subscription is lagging, and what limits it. `tests/suite/it/lag.rs` checks what users see of that.
 
 use crate::rig::*;
+use hooks_actions::push::subscriptions;
 use hooks_api::SubscriptionId;
 use hooks_api::push::{Lag, LagCause};
-use hooks_inspector::push::subscriptions;
 use hooks_push_worker::store;
 
 /// A subscription of an hour ago with 100 events of 20 minutes ago, and a worker that claims nothing by itself.

@@ -3,7 +3,7 @@
 use crate::rig::*;
 use hooks_api::push::settings::NewSubscription;
 use hooks_testkit::config::ConfigFile;
-use hooks_testkit::process::{Launch, Service, Signal};
+use hooks_testkit::process::{Service, Signal};
 use hooks_testkit::proxy::{At, Cut, Proxy};
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::relay::Program;
@@ -207,7 +207,7 @@ async fn failing_receivers_do_not_delay_others() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn memory_and_connections_are_limited_with_a_large_backlog() {
+async fn backlog_takes_limited_memory_and_connections_at_any_size() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond_elsewhere(Script::endless(
@@ -217,7 +217,7 @@ async fn memory_and_connections_are_limited_with_a_large_backlog() {
     let mut new = NewSubscription::new("one", SOURCE, &receiver.url("/"));
     new.settings.max_in_flight = 100;
     rig.subscribe_with(new).await;
-    rig.many_events(200_000).await;
+    rig.many_events(backlog_size()).await;
     let file = ConfigFile::write(&rig.yaml("concurrency: 100"));
     let worker = Program::PushWorker.launch(&file).start_ready(TIMEOUT).await;
     let before = worker.rss_kib();

@@ -12,7 +12,7 @@ use hooks_push_worker::maintenance::{self, Error, Report, RunResult, STATEMENTS,
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::events::NewEvent;
-use hooks_testkit::process::{Launch, Signal};
+use hooks_testkit::process::Signal;
 use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, process, until};
 use std::path::Path;

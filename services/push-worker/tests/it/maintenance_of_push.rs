@@ -5,10 +5,10 @@ use crate::rig::{
     Rig, claim, claim_request, claim_up_to, final_failure, only_claim, record, retryable, success,
     tester,
 };
+use hooks_actions::push::{deliveries, event_replay, subscriptions};
 use hooks_api::events::{PushTargets, ReplayTargets};
 use hooks_api::push::settings::NewSubscription;
 use hooks_core::db::{ConnectionOptions, connect};
-use hooks_inspector::push::{deliveries, event_replay, subscriptions};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::{TIMEOUT, until};

@@ -3,9 +3,9 @@
 use crate::rig::tester;
 use crate::rig::*;
 use futures_util::future::BoxFuture;
+use hooks_actions::push::subscriptions;
 use hooks_api::push::RetrySchedule;
 use hooks_api::{ErrorKind, SubscriptionState};
-use hooks_inspector::push::subscriptions;
 use hooks_push_worker::attempt::sender::{Outgoing, Response, SendError, Sender};
 use hooks_push_worker::dependencies::Dependencies;
 use hooks_testkit::receiver::{Certificate, Receiver, Script};
@@ -375,7 +375,7 @@ async fn wk7b_header_that_cannot_be_encoded_affects_only_one_delivery() {
     })
     .await;
     assert_eq!(rig.delivery(&id).await.counts(), ("pending", 0, 0));
-    let shown = hooks_inspector::push::deliveries::show(
+    let shown = hooks_actions::push::deliveries::show(
         &rig.operator().await,
         &id.as_str().into(),
         &RetrySchedule::default(),

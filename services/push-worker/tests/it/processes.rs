@@ -2,9 +2,9 @@
 
 use crate::rig::tester;
 use crate::rig::*;
+use hooks_actions::push::subscriptions;
 use hooks_api::push::settings::NewSubscription;
 use hooks_core::Clock;
-use hooks_inspector::push::subscriptions;
 use hooks_push_worker::dependencies::Dependencies;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;

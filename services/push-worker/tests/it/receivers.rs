@@ -2,9 +2,9 @@
 
 use crate::rig::tester;
 use crate::rig::*;
+use hooks_actions::push::{deliveries, subscriptions};
 use hooks_api::push::RetrySchedule;
 use hooks_api::push::settings::NewSubscription;
-use hooks_inspector::push::{deliveries, subscriptions};
 use hooks_push_worker::store::{self, Health};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};

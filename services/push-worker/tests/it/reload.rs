@@ -4,7 +4,7 @@ use crate::rig::*;
 use hooks_api::push::settings::NewSubscription;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::gate::Gate;
-use hooks_testkit::process::{Launch, Service, Signal, run};
+use hooks_testkit::process::{Service, run};
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, until};

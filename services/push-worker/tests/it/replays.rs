@@ -2,6 +2,10 @@
 
 use crate::rig::tester;
 use crate::rig::*;
+use hooks_actions::push::deliveries::{self, Filter};
+use hooks_actions::push::error::OperatorError;
+use hooks_actions::push::event_replay::replay_event;
+use hooks_actions::push::{secrets, subscriptions};
 use hooks_api::Outcome;
 use hooks_api::events::{PushTargets, ReplayTargets};
 use hooks_api::push::RetrySchedule;
@@ -10,10 +14,6 @@ use hooks_api::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_core::ExposeSecret as _;
 use hooks_core::audit::Actor;
 use hooks_core::db::Connection;
-use hooks_inspector::push::deliveries::{self, Filter};
-use hooks_inspector::push::error::OperatorError;
-use hooks_inspector::push::event_replay::replay_event;
-use hooks_inspector::push::{secrets, subscriptions};
 use hooks_push_worker::attempt::outcome::judge;
 use hooks_push_worker::store::Claimed;
 use serde_json::json;

@@ -1,5 +1,6 @@
 //! Helpers of the tests: a database with events and subscriptions, sessions, and workers in the test process.
 
+use hooks_actions::push::{SettingsContext, subscriptions};
 use hooks_api::push::settings::{NewSubscription, Start};
 use hooks_api::{DueReason, Outcome, SubscriptionId};
 use hooks_core::Secret;
@@ -10,7 +11,6 @@ use hooks_core::event::encode_headers;
 use hooks_core::sealed::Keyring;
 use hooks_core::service::{Addresses, Running as _};
 use hooks_http1::destination::{Policy, SystemResolver};
-use hooks_inspector::push::{SettingsContext, subscriptions};
 use hooks_push_worker::app::{self, Running};
 use hooks_push_worker::claim::batch::{Again, Batch, ClaimError, ClaimRequest};
 use hooks_push_worker::dependencies::Dependencies;
@@ -36,6 +36,11 @@ pub const LEASE: Duration = Duration::from_secs(60);
 pub const FIRST_WAIT: f64 = 5.0;
 /// A retry schedule that is so long that no second attempt happens during a test, even on a slow machine.
 pub const LONG_WAIT: &str = "retry: {schedule: [300s, 300s]}";
+
+/// The events of a large backlog. `.ci/run scale` repeats the tests named `…_at_any_size` with 200,000.
+pub fn backlog_size() -> i32 {
+    hooks_testkit::size("HOOKS_TEST_BACKLOG", 10_000)
+}
 
 pub fn keyring() -> Keyring {
     Keyring::parse(&Secret::from(KEYS)).expect("a key")

@@ -1,14 +1,14 @@
 //! Conformance: transformation scripts in a worker process (services/push-worker/README.md, "Scripts").
 
 use crate::rig::*;
+use hooks_actions::push::subscriptions;
 use hooks_api::SubscriptionId;
 use hooks_api::push::settings::NewSubscription;
 use hooks_core::Secret;
-use hooks_inspector::push::subscriptions;
 use hooks_outgoing::hooks_signature;
 use hooks_push_worker::store;
 use hooks_testkit::config::ConfigFile;
-use hooks_testkit::process::{Launch, Service, binary};
+use hooks_testkit::process::{Service, binary};
 use hooks_testkit::receiver::Receiver;
 use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, until};

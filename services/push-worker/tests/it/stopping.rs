@@ -122,6 +122,6 @@ async fn subscription_that_cannot_be_read_fails_alone() {
         0,
         "their events wait"
     );
-    let listed = hooks_inspector::push::subscriptions::list(&rig.operator().await, None).await;
+    let listed = hooks_actions::push::subscriptions::list(&rig.operator().await, None).await;
     assert_eq!(listed.expect("operators can still list them").len(), 5);
 }

@@ -1,8 +1,8 @@
 //! The window and events that a receiver cannot process, with real workers and default settings.
 
 use crate::rig::*;
+use hooks_actions::push::subscriptions;
 use hooks_api::push::settings::NewSubscription;
-use hooks_inspector::push::subscriptions;
 use hooks_push_worker::store::Claimed;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};

@@ -7,13 +7,16 @@ use super::{ConnectError, Connection, ConnectionOptions, StoreError, Target, con
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// A connection from a [`Pool`]. Dropping it returns it.
 pub type PooledConnection = bb8::PooledConnection<'static, Manager>;
 
 /// Connections that are not needed for this long are closed.
 pub const IDLE_LIMIT: Duration = Duration::from_secs(30);
+/// For this long after its creation, a pool opens one connection at a time. All tasks of a service
+/// start together, and each would otherwise open a connection for one short statement.
+const SLOW_START: Duration = Duration::from_secs(1);
 /// The time limit for checking a connection.
 const CHECK_LIMIT: Duration = Duration::from_secs(2);
 
@@ -24,6 +27,9 @@ pub struct Pool {
     target: Target,
     /// The error of the newest attempt to connect.
     failure: Arc<Mutex<Option<ConnectError>>>,
+    /// Until `slow_start_ends`, callers queue here to ask for a connection.
+    turn: Arc<tokio::sync::Mutex<()>>,
+    slow_start_ends: Instant,
 }
 
 impl Pool {
@@ -32,6 +38,8 @@ impl Pool {
     /// # Errors
     /// If there is none in time. The error says why.
     pub async fn get(&self) -> Result<PooledConnection, StoreError> {
+        let _turn = self.wait_for_turn().await;
+
         self.connections
             .get_owned()
             .await
@@ -39,6 +47,16 @@ impl Pool {
                 Some(error) => StoreError::Connect(error.clone()),
                 None => self.expect_commits().err().unwrap_or(StoreError::Busy),
             })
+    }
+
+    /// None if the slow start is over.
+    async fn wait_for_turn(&self) -> Option<tokio::sync::MutexGuard<'_, ()>> {
+        if Instant::now() >= self.slow_start_ends {
+            return None;
+        }
+        timeout_at(self.slow_start_ends, self.turn.lock())
+            .await
+            .ok()
     }
 
     /// Call this before a write that anybody can cause. It would keep its connection for as long as commits wait.
@@ -139,5 +157,31 @@ pub fn pool(target: &Target, options: ConnectionOptions, size: u32, wait: Durati
         connections,
         target: target.clone(),
         failure,
+        turn: Arc::default(),
+        slow_start_ends: Instant::now() + SLOW_START,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures_util::FutureExt as _;
+    use futures_util::future::join_all;
+
+    /// How many of eight simultaneous callers ask for a connection at once.
+    fn callers_that_ask(slow_start: Duration) -> u64 {
+        let target = Target::parse(&"postgres://nobody@127.0.0.1:9/hooks".into()).unwrap();
+        let mut pool = pool(&target, ConnectionOptions::service("test"), 8, IDLE_LIMIT);
+        pool.slow_start_ends = Instant::now() + slow_start;
+
+        let callers = join_all((0..8).map(|_| pool.get()));
+        assert!(callers.now_or_never().is_none());
+        pool.connections.state().statistics.get_started
+    }
+
+    #[tokio::test]
+    async fn callers_take_turns_only_during_the_slow_start() {
+        assert_eq!(callers_that_ask(Duration::from_secs(3_600)), 1);
+        assert_eq!(callers_that_ask(Duration::ZERO), 8);
     }
 }

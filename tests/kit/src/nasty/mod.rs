@@ -5,7 +5,6 @@ mod draft;
 mod list;
 
 use std::io;
-use std::time::Duration;
 
 use crate::TIMEOUT;
 use crate::http::{Body, RawConnection, RawResponse};

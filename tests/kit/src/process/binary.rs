@@ -70,11 +70,10 @@ fn find_newer_source(binary: &Path) -> Option<PathBuf> {
     let (_, sources) = list.split_once(": ")?;
     // Cargo escapes the spaces within a path.
     let sources = sources.trim_end().replace("\\ ", "\0");
-    let sources = sources
+    let mut sources = sources
         .split(' ')
         .map(|source| PathBuf::from(source.replace('\0', " ")));
-    // A commit changes only the version that the binary prints, so files in .git do not make it outdated.
-    let mut sources = sources.filter(|source| source.iter().all(|part| part != ".git"));
+
     let built = changed(binary);
     sources.find(|source| changed(source) > built)
 }

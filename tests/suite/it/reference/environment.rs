@@ -1,7 +1,7 @@
 //! Generates `environment.md` from [`GROUPS`], and compares that list with the variables that the sources name.
 
 use super::variables::{GROUPS, Variable};
-use crate::package_dependencies::{root, sources};
+use crate::package_dependencies::{product_crates, sources};
 use hooks_testkit::generated::{assert_section_current, table};
 use std::collections::BTreeSet;
 
@@ -24,15 +24,9 @@ fn variables() -> impl Iterator<Item = &'static Variable> {
 
 /// The code of all programs and shared crates.
 fn code() -> String {
-    let folders =
-        ["services", "shared"].map(|name| std::fs::read_dir(root().join(name)).expect("a folder"));
-    let crates = folders
-        .into_iter()
-        .flatten()
-        .map(|entry| entry.expect("an entry").path().join("src"));
-    crates
-        .filter(|folder| folder.is_dir())
-        .map(|folder| sources(&folder))
+    product_crates()
+        .iter()
+        .map(|folder| sources(&folder.join("src")))
         .collect()
 }
 

@@ -5,10 +5,9 @@ mod browser;
 mod protocol;
 mod provider;
 
-use crate::support::{KEY, whole_relay};
+use crate::support::whole_relay;
 use browser::Browser;
 use hooks_testkit::http::RawResponse;
-use hooks_testkit::process::Signal;
 use hooks_testkit::receiver::Receiver;
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::until;

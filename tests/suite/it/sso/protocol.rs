@@ -309,7 +309,7 @@ async fn silent_provider_delays_only_those_who_sign_in() {
     })
     .await;
     assert!(ada.is_signed_in().await);
-    store_event(&relay, "one", &[], b"{}").await;
+    store_event(relay, "one", &[], b"{}").await;
     for inspector in [relay.inspector(), &second] {
         assert_eq!(
             get(inspector.admin().await, "/readyz", &[]).await.status,

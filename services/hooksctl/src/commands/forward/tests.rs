@@ -10,9 +10,10 @@ use crate::output::Screen;
 use hooks_api::push::settings::Start;
 use hooks_core::Secret;
 use hooks_testkit::receiver::Receiver;
-use hooks_testkit::{port, until};
+use hooks_testkit::relay::{Program, Relay};
+use hooks_testkit::{TIMEOUT, port, until};
 use std::time::Duration;
-use support::{Relay, SECRET, TIMEOUT, TOKEN};
+use support::{SECRET, TOKEN, store_demo, stream_relay_from};
 
 #[path = "../../../tests/it/support.rs"]
 #[allow(dead_code, reason = "the other tests use the rest of it")]
@@ -20,7 +21,7 @@ mod support;
 
 /// A `forward` whose target has been unreachable for a long time.
 fn run(relay: &Relay, port: u16) -> Run {
-    let url = relay.subscribe_url.parse().expect("a URL");
+    let url = relay.url(Program::Subscribe).parse().expect("a URL");
     let endpoint =
         Endpoint::new(ServiceKind::Subscribe, url, Some(Secret::from(TOKEN))).expect("an endpoint");
     let target = Target::parse(&format!("127.0.0.1:{port}")).expect("a target");
@@ -45,7 +46,7 @@ fn run(relay: &Relay, port: u16) -> Run {
 #[tokio::test]
 async fn events_that_become_stale_during_an_outage_are_skipped() {
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let relay = Relay::configured(&format!(
+    let relay = stream_relay_from(&format!(
         "sources:\n  demo:\n    verifier: standard_webhooks\n    secret: {SECRET}\n    skew_window: 3s\n"
     ))
     .await;
@@ -62,8 +63,8 @@ async fn events_that_become_stale_during_an_outage_are_skipped() {
     let test = async {
         // Both arrive live and wait in the queue.
         cursor_is(0).await;
-        relay.store("one", b"stale").await;
-        relay.store("two", b"stale").await;
+        store_demo(&relay, "one", b"stale").await;
+        store_demo(&relay, "two", b"stale").await;
         until(TIMEOUT, "both to be stale", async || {
             let stale = "select count(*) from events where provider_timestamp < now() - interval '4 seconds'";
             let count: i64 = relay.db.query_one(stale, &[]).await.get(0);
@@ -72,7 +73,7 @@ async fn events_that_become_stale_during_an_outage_are_skipped() {
         .await;
         let receiver = Receiver::start_on(([127, 0, 0, 1], port).into()).await;
         cursor_is(2).await;
-        relay.store("three", b"fresh").await;
+        store_demo(&relay, "three", b"fresh").await;
         cursor_is(3).await;
         let bodies: Vec<_> = receiver
             .requests()

@@ -6,7 +6,6 @@ use crate::event_log::titles::Titles;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
 use crate::push::api::subscriptions::{find, listed_url, notes};
-use crate::push::explain::cause;
 use crate::push::store;
 use crate::push::store::deliveries::DeliveryFilter;
 use crate::sources::series::{self, Aggregate};
@@ -15,6 +14,7 @@ use crate::ui::layout::{detail_with, sentence, tabs};
 use crate::ui::links::SUBSCRIPTIONS;
 use crate::ui::period;
 use crate::ui::phrases::counted;
+use crate::ui::phrases::state_cause;
 use crate::ui::plot::{self, Unit};
 use crate::ui::words::{full, grouped, when};
 use hooks_api::SubscriptionState;
@@ -218,7 +218,7 @@ fn facts(context: &RequestContext, subscription: &Subscription, notes: &[String]
             dt { "Status" }
             dd {
                 (subscription.state)
-                (cause(subscription.state_by.as_deref(), subscription.state_reason.as_deref())) ", "
+                (state_cause(subscription.state_by.as_deref(), subscription.state_reason.as_deref())) ", "
                 (when(subscription.state_at))
             }
         }

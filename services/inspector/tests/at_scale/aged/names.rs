@@ -33,6 +33,11 @@ pub fn statements() -> Vec<Statement> {
     let services = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut all = Vec::new();
     collect("core", &services.join("../shared/core/src"), &mut all);
+    collect(
+        "inspector",
+        &services.join("inspector/actions/src"),
+        &mut all,
+    );
     for program in [
         "hooksctl",
         "ingest",

@@ -16,9 +16,7 @@ use hooks_testkit::http::{self, RawResponse};
 use hooks_testkit::sse::Stream;
 use hooks_testkit::{TIMEOUT, until};
 use std::path::Path;
-use std::time::Duration;
 use time::OffsetDateTime;
-use uuid::Uuid;
 
 /// Settings with short intervals, appended to the sources in `hooks.yaml`.
 pub const QUICK: &str = "subscribe: {keepalive: 300ms, stall_timeout: 2s}\n";

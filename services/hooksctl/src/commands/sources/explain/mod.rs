@@ -223,3 +223,47 @@ fn response_json(response: &ChallengeResponse) -> Value {
         .collect();
     json!({"status": response.status, "headers": headers, "body": String::from_utf8_lossy(&response.body)})
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const VECTORS: [&str; 2] = [
+        include_str!("../../../../../../tests/vectors/signatures.json"),
+        include_str!("../../../../../../tests/vectors/relay.json"),
+    ];
+
+    #[test]
+    fn every_recorded_request_gets_its_verdict() {
+        for file in VECTORS {
+            let vectors: Vec<Value> = serde_json::from_str(file).unwrap();
+            vectors.iter().for_each(assert_verdict);
+        }
+    }
+
+    fn assert_verdict(vector: &Value) {
+        let recorded = Recorded::read(vector.to_string().as_bytes()).unwrap();
+        let now = recorded.timestamp().unwrap_or_else(OffsetDateTime::now_utc);
+        let diagnosis = diagnose(&recorded, &recorded.settings(), now).unwrap();
+
+        let said = as_json(&diagnosis);
+        let verdict = &said["verdict"];
+        let also = vector["also_ok"].as_array().cloned().unwrap_or_default();
+        assert!(
+            *verdict == vector["expect"] || also.contains(verdict),
+            "{vector}: {said}"
+        );
+
+        let is_challenge = *verdict == "challenge";
+        assert_eq!(
+            diagnosis.is_accepted(),
+            *verdict == "ok" || is_challenge,
+            "{vector}"
+        );
+        if is_challenge {
+            for part in ["status", "body"] {
+                assert_eq!(said["response"][part], vector["response"][part], "{vector}");
+            }
+        }
+    }
+}

@@ -3,7 +3,7 @@
 use super::*;
 use crate::process::TURN;
 use flate2::{Compression, write::GzEncoder};
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use sha2::{Digest, Sha256};
 use std::fs::Permissions;
 use std::io::{Cursor, Write};
@@ -11,7 +11,6 @@ use std::os::unix::fs::PermissionsExt;
 use tempfile::TempDir;
 use tokio::sync::MutexGuard;
 
-const TIMEOUT: Duration = Duration::from_secs(30);
 const POSTGRES: &str = "#!/bin/sh\necho 'postgres (PostgreSQL) 18.7'\n";
 const LINKS: &str = r#"[{"source":"native/lib/libpq.so.5.18","target":"native/lib/libpq.so.5"}]"#;
 

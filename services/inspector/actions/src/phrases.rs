@@ -1,7 +1,20 @@
 //! Parts of sentences for users: durations, counts, reasons.
 
-use hooks_api::push::{Lag, MAX_COUNTED};
-use hooks_api::{SignatureRenewal, WindowReason};
+use hooks_api::push::{DISABLED_BY_WORKER, Lag, MAX_COUNTED, describe_state_reason};
+use hooks_api::{SignatureRenewal, WindowReason, audit};
+
+/// Who paused or disabled a subscription, and why, such as ` by ada: a move`. The reasons of the relay itself stand
+/// alone.
+pub fn state_cause(by: Option<&str>, reason: Option<&str>) -> String {
+    let reason = reason
+        .map(|reason| format!(": {}", describe_state_reason(by, reason)))
+        .unwrap_or_default();
+    by.filter(|by| *by != DISABLED_BY_WORKER)
+        .map(|by| format!(" {}", audit::by(by)))
+        .unwrap_or_default()
+        + &reason
+}
+
 /// Formats a duration.
 pub fn duration(seconds: f64) -> String {
     match seconds.max(0.0) {

@@ -1,14 +1,13 @@
 //! Shows a delivery with its history and explains its status.
 
 use super::error::OperatorError;
-use super::explain::cause;
 use super::ordering::visible_key;
 use super::store::deliveries::{attempts, by_ids};
 use super::store::statements::{SHOW_DELIVERY, SIGNED_AT};
 use crate::event_log::filter_input;
 use crate::event_log::schemes::Schemes;
 use crate::event_log::store::events;
-use crate::ui::phrases::{backing_off, capped, counted, duration};
+use crate::phrases::{backing_off, capped, counted, duration, state_cause};
 use hooks_api::push::{
     Attempt, Delivery, DeliveryDetail, OrderingKey, QueuePosition, RetrySchedule, UnsentTry,
 };
@@ -290,7 +289,7 @@ impl Surroundings {
     /// Why the whole subscription sends nothing.
     fn hold(&self, delivery: &Delivery) -> Option<String> {
         if delivery.subscription_state != SubscriptionState::Active {
-            let cause = cause(self.state_by.as_deref(), self.state_reason.as_deref());
+            let cause = state_cause(self.state_by.as_deref(), self.state_reason.as_deref());
             return Some(format!(
                 "The subscription is {}{cause}.",
                 delivery.subscription_state

@@ -1,0 +1,17 @@
+//! Reads stored events, and finds the credentials in them.
+
+pub mod schemes;
+pub mod store;
+
+use hooks_core::event::Event;
+
+/// A stored event as filters see it.
+pub fn filter_input(event: &Event) -> hooks_filter::Event<'_> {
+    hooks_filter::Event {
+        event_type: event.event_type.as_deref(),
+        method: &event.method,
+        target: &event.target,
+        headers: &event.headers,
+        body: event.body.clone(),
+    }
+}

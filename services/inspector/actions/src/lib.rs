@@ -1,0 +1,8 @@
+//! What operators do to subscriptions and deliveries, without pages and without HTTP.
+//!
+//! The inspector offers these actions. They are a crate of their own so that the push-worker's
+//! tests can run them beside a worker without compiling the inspector.
+
+pub mod event_log;
+pub mod phrases;
+pub mod push;
