@@ -1,11 +1,14 @@
 //! Runs the `docker` command line.
 
+use hooks_testkit::{Observation, until};
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::process::Command;
 
 /// Longer than any command takes. A hanging engine then produces an error that names the command.
 const LIMIT: Duration = Duration::from_secs(300);
+/// The pause after a failed probe of [`until_slowly`]. Health checks and readiness change only every few seconds.
+const PROBE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Runs `docker` with `args` and `env`. Returns its standard output, or an error with the whole output.
 pub async fn try_docker(args: &[&str], env: &[(String, String)]) -> Result<String, String> {
@@ -36,4 +39,23 @@ pub async fn docker(args: &[&str]) -> String {
     try_docker(args, &[])
         .await
         .unwrap_or_else(|error| panic!("{error}"))
+}
+
+/// Like [`until`], for probes that run `docker`. Without a longer pause, they would keep a core busy.
+pub async fn until_slowly<S: Observation, F: Future<Output = S>>(
+    deadline: Duration,
+    what: &str,
+    mut probe: impl FnMut() -> F,
+) -> S::Value {
+    until(deadline, what, || {
+        let observation = probe();
+        async move {
+            let seen = observation.await.seen();
+            if seen.is_err() {
+                tokio::time::sleep(PROBE_PAUSE).await;
+            }
+            seen
+        }
+    })
+    .await
 }

@@ -1,38 +1,34 @@
 //! Disconnects a container like a broken network: packets are dropped, and connections are not reset.
 
-use crate::engine::{docker, try_docker};
+use crate::engine::docker;
 use crate::stack::tools;
 
 /// Drops all packets between the container and the address `peer`.
 pub async fn cut(container: &str, peer: &str) {
-    for (chain, side) in [("OUTPUT", "-d"), ("INPUT", "-s")] {
-        iptables(container, &["-I", chain, side, peer, "-j", "DROP"]).await;
-    }
+    let outgoing = format!("iptables -I OUTPUT -d {peer} -j DROP");
+    let incoming = format!("iptables -I INPUT -s {peer} -j DROP");
+    run_in_network(container, &format!("{outgoing} && {incoming}")).await;
 }
 
 /// Lets all packets through again.
 pub async fn heal(container: &str) {
-    iptables(container, &["-F"]).await;
+    run_in_network(container, "iptables -F").await;
 }
 
-/// Runs iptables in another container that shares the network namespace, so the container itself needs no privileges.
-async fn iptables(container: &str, args: &[&str]) {
-    let network = format!("container:{container}");
-    let tools = tools();
-    let mut words = vec![
+/// Runs `script` in another container that shares the network namespace, so the container itself needs no privileges.
+async fn run_in_network(container: &str, script: &str) {
+    let network = format!("--network=container:{container}");
+    docker(&[
         "run",
         "--rm",
-        "--network",
         &network,
-        "--cap-add",
-        "NET_ADMIN",
-        &tools,
-        "iptables",
-    ];
-    words.extend(args);
-    try_docker(&words, &[])
-        .await
-        .unwrap_or_else(|error| panic!("{error}"));
+        "--cap-add=NET_ADMIN",
+        &tools(),
+        "sh",
+        "-c",
+        script,
+    ])
+    .await;
 }
 
 /// Kills the container's process, like a crash or the OOM killer. The engine does not restart it.

@@ -1,10 +1,12 @@
 //! The container suite starts the repository's compose stack in real containers and simulates failures of machines and
 //! networks. `.ci/containers` builds the images and runs the suite. Arguments select scenarios by parts of their names.
+//! The upgrade runs only if an argument starts with `upgrade`, because it needs the images of the previous release.
 
 mod engine;
 mod ledger;
 mod link;
 mod load;
+mod psql;
 mod report;
 mod scenarios;
 mod stack;
@@ -24,35 +26,33 @@ const MAX_CONCURRENT: usize = 3;
 async fn main() -> ExitCode {
     report::name_panics();
     let wanted: Vec<String> = std::env::args().skip(1).collect();
-    let chosen =
-        |name: &str| wanted.is_empty() || wanted.iter().any(|part| name.contains(part.as_str()));
-    let mut passed = 0;
-    let mut failed = Vec::new();
-    let mut count = |name: &'static str, ok: bool| if ok { passed += 1 } else { failed.push(name) };
-    for (name, scenario) in scenarios::FIRST.iter().filter(|(name, _)| chosen(name)) {
-        count(name, run(name, *scenario).await);
-    }
+
     let permits = Arc::new(Semaphore::new(MAX_CONCURRENT));
     let mut running = JoinSet::new();
-    for (name, scenario) in scenarios::CONCURRENT
-        .iter()
-        .filter(|(name, _)| chosen(name))
-    {
+    for (name, scenario) in scenarios::select(&wanted) {
         let permit = permits
             .clone()
             .acquire_owned()
             .await
             .expect("the semaphore is never closed");
         running.spawn(async move {
-            let ok = run(name, *scenario).await;
+            let ok = run(name, scenario).await;
             drop(permit);
-            (*name, ok)
+            (name, ok)
         });
     }
+
+    let mut passed = 0;
+    let mut failed = Vec::new();
     while let Some(ended) = running.join_next().await {
         let (name, ok) = ended.expect("`run` catches the scenario's panics");
-        count(name, ok);
+        if ok {
+            passed += 1;
+        } else {
+            failed.push(name);
+        }
     }
+
     for name in &failed {
         println!("failed: {name}");
     }

@@ -1,7 +1,9 @@
 //! One compose project: the repository's `docker-compose.yml` plus overlays from this directory.
 
-use crate::engine::{docker, try_docker};
-use hooks_testkit::{port, process, until};
+use crate::engine::{docker, try_docker, until_slowly};
+use crate::psql::Psql;
+use hooks_testkit::{TIMEOUT, port, process, until};
+use parking_lot::Mutex;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -22,6 +24,8 @@ pub struct Stack {
     receiver: u16,
     /// The compose service in which `psql` runs.
     database: &'static str,
+    /// The connection that the last query left open.
+    connection: Mutex<Option<Psql>>,
 }
 
 impl Stack {
@@ -62,6 +66,7 @@ impl Stack {
             inspector,
             receiver,
             database: "postgres",
+            connection: Mutex::default(),
         }
     }
 
@@ -75,6 +80,7 @@ impl Stack {
     /// Makes `psql` run in another compose service.
     pub fn database_is(mut self, service: &'static str) -> Self {
         self.database = service;
+        self.connection = Mutex::default();
         self
     }
 
@@ -124,36 +130,45 @@ impl Stack {
 
     /// The ids of a service's running containers.
     pub async fn containers(&self, service: &str) -> Vec<String> {
-        let ids = self
-            .compose(&["ps", "-q", "--status", "running", service])
-            .await;
+        // `docker compose ps` would read all compose files first.
+        let project = format!("--filter=label=com.docker.compose.project={}", self.project);
+        let service = format!("--filter=label=com.docker.compose.service={service}");
+        let ids = docker(&[
+            "ps",
+            "-q",
+            "--filter=status=running",
+            "--filter=label=com.docker.compose.oneoff=False",
+            &project,
+            &service,
+        ])
+        .await;
         ids.lines().map(str::to_owned).collect()
     }
 
     /// Runs a query and returns the result as `psql -At` prints it.
+    ///
+    /// Queries share one connection. After an error, the next query opens a new one.
     pub async fn try_psql(&self, sql: &str) -> Result<String, String> {
-        self.try_compose(&[
-            "exec",
-            "-T",
-            self.database,
-            "psql",
-            "-U",
-            "hooks",
-            "-d",
-            "hooks",
-            "-AtXq",
-            "-c",
-            "set search_path = public, hooks_relay",
-            "-c",
-            sql,
-        ])
-        .await
+        // A cancelled query drops the connection, so the next query cannot read its rows.
+        let open = self.connection.lock().take();
+        let mut connection = match open {
+            Some(connection) => connection,
+            None => Psql::start(&self.container(self.database).await),
+        };
+
+        let Some(rows) = connection.query(sql).await else {
+            return Err(connection.into_error().await);
+        };
+        *self.connection.lock() = Some(connection);
+        Ok(rows)
     }
 
+    /// Like [`Self::try_psql`], but panics if it fails.
     pub async fn psql(&self, sql: &str) -> String {
-        self.try_psql(sql)
+        tokio::time::timeout(TIMEOUT, self.try_psql(sql))
             .await
-            .unwrap_or_else(|error| panic!("{error}"))
+            .unwrap_or_else(|_| panic!("{sql}: still running after {TIMEOUT:?}"))
+            .unwrap_or_else(|error| panic!("{sql}: {error}"))
     }
 
     /// Waits until `sql` prints `expected`.
@@ -235,9 +250,10 @@ impl Stack {
 
     /// Waits until every container of `service` is healthy.
     pub async fn until_healthy(&self, service: &str, deadline: Duration) {
-        until(deadline, &format!("{service} to be healthy"), async || {
-            let mut healthy = true;
-            for container in self.containers(service).await {
+        until_slowly(deadline, &format!("{service} to be healthy"), async || {
+            let containers = self.containers(service).await;
+            let mut healthy = !containers.is_empty();
+            for container in containers {
                 healthy &= self.is_healthy(&container).await;
             }
             healthy

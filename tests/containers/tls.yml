@@ -21,10 +21,6 @@ services:
     depends_on:
       certificates:
         condition: service_completed_successfully
-    networks:
-      default:
-        # A host name that is not in the certificate.
-        aliases: [elsewhere]
   migrate:
     environment:
       HOOKS_DATABASE_URL: postgres://hooks:development-only-postgres@postgres:5432/hooks?sslmode=verify-full&sslrootcert=/certificates/ca.crt
@@ -46,7 +42,5 @@ services:
   inspector:
     environment:
       HOOKS_INSPECTOR_DATABASE_URL: postgres://hooks_inspector:development-only-inspector@postgres:5432/hooks?sslmode=prefer
-  hooksctl:
-    volumes: *certificates
 volumes:
   certificates:

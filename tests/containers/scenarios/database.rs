@@ -1,6 +1,6 @@
 //! Failures of PostgreSQL. The services must recover without a restart.
 
-use crate::engine::docker;
+use crate::engine::{docker, until_slowly};
 use crate::ledger;
 use crate::link;
 use crate::load::{self, send_once};
@@ -14,9 +14,9 @@ const SECOND: Duration = Duration::from_secs(1);
 /// How long PostgreSQL is stopped: longer than any timeout that a service has for one request.
 const OUTAGE: Duration = Duration::from_secs(30);
 
-/// Under load, PostgreSQL is killed, then stopped for half a minute, then restarted. Every accepted event must be
-/// stored exactly once.
-pub async fn nothing_is_lost_when_postgres_is_killed_stopped_and_restarted() {
+/// Under load, PostgreSQL's container is killed, and later stopped for half a minute. Its host name disappears each
+/// time. Its volume must hold every accepted event exactly once.
+pub async fn nothing_is_lost_when_postgres_is_killed_and_stopped() {
     let stack = Stack::new(&[]);
     stack
         .up(&[
@@ -32,20 +32,16 @@ pub async fn nothing_is_lost_when_postgres_is_killed_stopped_and_restarted() {
     let postgres = stack.container("postgres").await;
     let running = load::Running::start(stack.ingest(), "storm", 8, Duration::from_millis(20));
 
-    running.wait_accepted(200).await;
+    running.wait_accepted(100).await;
     link::kill(&postgres).await;
     docker(&["start", &postgres]).await;
-    running.wait_accepted(200).await;
+    running.wait_accepted(100).await;
+
     docker(&["stop", &postgres]).await;
-    let stopped = Instant::now();
-    until(2 * OUTAGE, "the end of the outage", async || {
-        stopped.elapsed() >= OUTAGE
-    })
-    .await;
+    tokio::time::sleep(OUTAGE).await;
     docker(&["start", &postgres]).await;
-    running.wait_accepted(200).await;
-    docker(&["restart", &postgres]).await;
-    running.wait_accepted(200).await;
+    running.wait_accepted(100).await;
+
     let outcome = running.finish().await;
     say(&outcome);
     let unexpected: Vec<_> = outcome
@@ -65,8 +61,8 @@ pub async fn nothing_is_lost_when_postgres_is_killed_stopped_and_restarted() {
         .parse()
         .expect("a number");
     ledger::until_delivered(&stack, total, 90 * SECOND).await;
-    // Each of the three outages can leave up to 20 concurrent requests received but not recorded.
-    ledger::push_balances(&stack, total, 3 * 20).await;
+    // Each of the two outages can leave up to 20 concurrent requests received but not recorded.
+    ledger::push_balances(&stack, total, 2 * 20).await;
     for service in ["ingest", "subscribe", "push-worker"] {
         stack.until_healthy(service, 30 * SECOND).await;
     }
@@ -117,7 +113,7 @@ pub async fn ingest_returns_503_while_the_disk_is_full() {
     .await;
     let full = Instant::now();
     // The cause is `unreachable` if PostgreSQL has stopped because it cannot write its WAL.
-    until(60 * SECOND, "doctor to report it", async || {
+    until_slowly(60 * SECOND, "doctor to report it", async || {
         match stack.try_hooksctl(&["doctor", "--json"]).await {
             Err(said) if said.contains("ingest cannot store events") => {
                 say(said

@@ -1,15 +1,14 @@
 //! The first steps of a new user, and the checks for production.
 
-use crate::engine::try_docker;
+use crate::engine::{try_docker, until_slowly};
 use crate::report::say;
 use crate::stack::Stack;
 use hooks_testkit::process::{Launch, run};
 use hooks_testkit::receiver::Receiver;
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::Value;
 use std::time::{Duration, Instant};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const SERVICES: [&str; 4] = ["ingest", "subscribe", "push-worker", "inspector"];
 
 /// Runs `docker compose up`, the profile `demo`, and `hooksctl forward` on this machine.
@@ -60,7 +59,7 @@ pub async fn fresh_stack_is_healthy_and_forwards_demo_events() {
 pub async fn readme_leads_from_up_to_a_delivery_at_the_host() {
     let stack = Stack::new(&[]).set("HOOKS_CONFIG_FILE", "./deploy/hooks.yaml");
     stack.up(&["--scale", "push-worker=4"]).await;
-    let welcome = until(TIMEOUT, "the first steps", async || {
+    let welcome = until_slowly(TIMEOUT, "the first steps", async || {
         let logs = stack
             .compose(&["logs", "--no-log-prefix", "--no-color", "welcome"])
             .await;

@@ -21,25 +21,36 @@ macro_rules! scenarios {
     };
 }
 
-/// Runs alone, before the others. It measures the idle stack, and if it fails, the others would fail too.
-pub const FIRST: &[(&str, Scenario)] =
-    scenarios![first_event::fresh_stack_is_healthy_and_forwards_demo_events];
+/// The scenarios whose names contain one of `parts`. Without `parts`, all except the upgrade.
+pub fn select(parts: &[String]) -> Vec<(&'static str, Scenario)> {
+    let mut selected = DEFAULT.to_vec();
+    if parts.is_empty() {
+        return selected;
+    }
 
-/// Run concurrently, the longest first.
-pub const CONCURRENT: &[(&str, Scenario)] = scenarios![
-    database::nothing_is_lost_when_postgres_is_killed_stopped_and_restarted,
-    delivery::everything_is_delivered_while_push_workers_are_killed,
+    if parts.iter().any(|part| part.starts_with("upgrade")) {
+        selected.extend(UPGRADE);
+    }
+    selected.retain(|(name, _)| parts.iter().any(|part| name.contains(part)));
+    selected
+}
+
+const UPGRADE: &[(&str, Scenario)] = scenarios![upgrade::upgrade_under_load_loses_nothing];
+
+/// The longest come first, so that none runs alone at the end.
+const DEFAULT: &[(&str, Scenario)] = scenarios![
+    database::nothing_is_lost_when_postgres_is_killed_and_stopped,
+    delivery::everything_is_delivered_while_push_workers_are_scaled,
     operation::numbers_and_deliveries_continue_after_a_restore,
     first_event::readme_leads_from_up_to_a_delivery_at_the_host,
-    upgrade::upgrade_under_load_loses_nothing,
     network::another_push_worker_takes_over_after_a_network_failure,
     first_event::production_rejects_development_secrets,
     postgres::promoted_synchronous_standby_has_every_accepted_event,
-    postgres::promoted_asynchronous_standby_reuses_no_sequence_number,
+    first_event::fresh_stack_is_healthy_and_forwards_demo_events,
     postgres::failover_behind_pgbouncer_reuses_no_sequence_number,
     groups::two_clusters_serve_one_address,
     postgres::everything_works_through_pgbouncer,
-    postgres::sslmode_decides_how_tls_is_verified,
+    postgres::everything_works_over_tls,
     postgres::passwords_rotate_by_file_without_restart,
     database::ingest_returns_503_while_the_disk_is_full,
     network::listeners_miss_nothing_when_subscribe_loses_the_database,

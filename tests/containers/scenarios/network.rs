@@ -1,5 +1,6 @@
 //! Network failures: packets between two containers are dropped for a while.
 
+use crate::engine::until_slowly;
 use crate::ledger;
 use crate::link;
 use crate::load::{self, send_once};
@@ -83,7 +84,7 @@ pub async fn listeners_miss_nothing_when_subscribe_loses_the_database() {
             .await
             .is_ok_and(|text| text.contains("database"))
     };
-    until(
+    until_slowly(
         60 * SECOND,
         "/readyz of subscribe to report the database",
         unready,

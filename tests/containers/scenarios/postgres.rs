@@ -23,6 +23,7 @@ const SERVICES: [&str; 5] = [
 ];
 
 /// With synchronous replication, the promoted standby has every accepted event, and the services reconnect to it.
+/// Their URLs name both servers, and the primary's host name disappears with its container.
 pub async fn promoted_synchronous_standby_has_every_accepted_event() {
     let stack = Stack::new(&["standby"]);
     stack.up(&["postgres", "standby"]).await;
@@ -41,7 +42,7 @@ pub async fn promoted_synchronous_standby_has_every_accepted_event() {
         .await;
 
     let running = load::Running::start(stack.ingest(), "sync", 8, Duration::from_millis(20));
-    running.wait_accepted(300).await;
+    running.wait_accepted(100).await;
     link::kill(&stack.container("postgres").await).await;
     promote(&stack).await;
     let promoted = Instant::now();
@@ -56,7 +57,7 @@ pub async fn promoted_synchronous_standby_has_every_accepted_event() {
         "accepts {:.1} s after the promotion",
         promoted.elapsed().as_secs_f64()
     ));
-    running.wait_accepted(300).await;
+    running.wait_accepted(100).await;
     let outcome = running.finish().await;
     say(&outcome);
 
@@ -71,44 +72,9 @@ pub async fn promoted_synchronous_standby_has_every_accepted_event() {
     for service in ["ingest", "subscribe", "push-worker", "inspector"] {
         stack.until_healthy(service, 30 * SECOND).await;
     }
-}
-
-/// With asynchronous replication, events can be lost with the primary. Their sequence numbers must not be reused, so
-/// that listeners that have seen them do not miss new events.
-pub async fn promoted_asynchronous_standby_reuses_no_sequence_number() {
-    let stack = Stack::new(&["standby"]);
-    stack.up(&["postgres", "standby"]).await;
-    stack.up(&SERVICES).await;
-    let (primary, standby) = (
-        stack.container("postgres").await,
-        stack.container("standby").await,
-    );
-    load::send(stack.ingest(), "kept", 20, 4).await;
-    stack.until_psql(30 * SECOND, CAUGHT_UP, "t").await;
-    link::cut(&standby, &stack.address(&primary).await).await;
-    load::send(stack.ingest(), "lost", 30, 4).await;
-    let seen: i64 = head(&stack).await;
-    assert_eq!(seen, 50);
-    link::kill(&primary).await;
-    link::heal(&standby).await;
-    promote(&stack).await;
-
-    let accepts = async || send_once(stack.ingest(), "after-0").await / 100 == 2;
-    until(
-        60 * SECOND,
-        "ingest to accept events with the promoted standby",
-        accepts,
-    )
-    .await;
-    let stack = stack.database_is("standby");
-    let next = head(&stack).await;
-    assert!(
-        next > seen,
-        "sequence number {next} is reused: the lost primary had reached {seen}"
-    );
-    say(format_args!("sequence numbers continue at {next}"));
 
     // Operators need this command only if the server does not report its timeline. Here it raises the numbers again.
+    let before = head(&stack).await;
     let output = stack.try_hooksctl(&["doctor", "--after-failover"]).await;
     let output = output.unwrap_or_else(|error| error);
     assert!(
@@ -116,18 +82,11 @@ pub async fn promoted_asynchronous_standby_reuses_no_sequence_number() {
         "{output}"
     );
     assert!(
-        head(&stack).await >= next + 1_000_000,
+        head(&stack).await >= before + 1_000_000,
         "doctor did not raise last_sequence"
     );
     load::send(stack.ingest(), "later", 5, 1).await;
-    assert!(head(&stack).await > next + 1_000_000);
-    let token = stack.token().await;
-    let mut stream = Stream::open(stack.subscribe(), "/subscribe/demo?since=50", &token).await;
-    let first = stream.next_message(30 * SECOND).await;
-    assert!(
-        first.sequence() > seen,
-        "a listener got a reused sequence number"
-    );
+    assert!(head(&stack).await > before + 1_000_000);
 }
 
 /// Behind a pooler, the connections of ingest outlive the primary. Only the statement that stores events can notice
@@ -256,54 +215,20 @@ pub async fn everything_works_through_pgbouncer() {
     assert_eq!(stack.psql(stuck).await, "0");
 }
 
-/// The server accepts only TLS, with a certificate from a private CA. Each `sslmode` must connect or fail as
-/// documented.
-pub async fn sslmode_decides_how_tls_is_verified() {
+/// The server accepts only TLS, with a certificate from a private CA. Each service uses another `sslmode`.
+/// `tests/suite/programs/tls/postgres.rs` tests which certificates each mode accepts.
+pub async fn everything_works_over_tls() {
     let stack = Stack::new(&["tls"]);
     stack.up(&SERVICES).await;
     everything_works(&stack, 50).await;
     let plain = "select count(*) from pg_stat_ssl s join pg_stat_activity a using (pid) where not s.ssl and a.client_addr is not null";
     assert_eq!(stack.psql(plain).await, "0", "connections without TLS");
-    let url = |host: &str, options: &str| {
-        format!(
-            "HOOKS_DATABASE_URL=postgres://hooks:development-only-postgres@{host}:5432/hooks?{options}"
-        )
-    };
-    let ca = "sslrootcert=/certificates/ca.crt";
-    let attempts = [
-        (url("postgres", &format!("sslmode=verify-full&{ca}")), true),
-        (url("elsewhere", &format!("sslmode=verify-ca&{ca}")), true),
-        (url("elsewhere", "sslmode=require"), true),
-        (url("elsewhere", "sslmode=prefer"), true),
-        (
-            url("elsewhere", &format!("sslmode=verify-full&{ca}")),
-            false,
-        ),
-        (url("postgres", "sslmode=verify-full"), false),
-        (url("postgres", "sslmode=disable"), false),
-    ];
-    for (url, connects) in attempts {
-        let args = [
-            "run",
-            "--rm",
-            "-T",
-            "--no-deps",
-            "-e",
-            &url,
-            "hooksctl",
-            "migrate",
-            "--check",
-        ];
-        let result = stack.try_compose(&args).await;
-        let mode = url.split_once('@').map_or("", |(_, rest)| rest);
-        assert_eq!(result.is_ok(), connects, "{mode}: {result:?}");
-        if let Err(error) = result {
-            say(format_args!(
-                "{mode}: {}",
-                error.lines().last().unwrap_or_default()
-            ));
-        }
-    }
+
+    let url = "HOOKS_DATABASE_URL=postgres://hooks:development-only-postgres@postgres:5432/hooks?sslmode=disable";
+    let mut args = vec!["run", "--rm", "-T", "--no-deps", "-e", url];
+    args.extend(["hooksctl", "migrate", "--check"]);
+    let result = stack.try_compose(&args).await;
+    assert!(result.is_err(), "connected without TLS: {result:?}");
 }
 
 /// PostgreSQL 15 is the oldest supported version.

@@ -1,4 +1,4 @@
-//! An upgrade from the previous build to the current one.
+//! An upgrade from the previous release to this build.
 
 use crate::engine::try_docker;
 use crate::ledger;
@@ -9,17 +9,19 @@ use hooks_testkit::sse::Stream;
 use std::time::Duration;
 
 const SECOND: Duration = Duration::from_secs(1);
-/// The image tag of the last release, or of the current build if there is none. `.ci/containers` builds it.
+/// The image tag of the previous release. `.ci/containers upgrade` builds it.
 const PREVIOUS: &str = "previous";
 /// In the documented order of an upgrade (shared/docs/guides/upgrade.md).
 const SERVICES: [&str; 4] = ["ingest", "subscribe", "inspector", "push-worker"];
-/// A migration as migrations/README.md asks for, because a build may have no new one. psql runs it in one transaction.
+/// A migration as migrations/README.md asks for, because a build may have no new one.
 const MIGRATION: &str = "
+    begin;
     insert into hooks_relay.schema_versions (version, oldest_build, completed_at)
     select version + 1, oldest_build, now() from hooks_relay.schema_versions order by version desc limit 1;
     select hooks_relay.lock_for_migration('hooks_relay.deliveries', 'hooks_relay.events');
     alter table hooks_relay.deliveries add added_later bool not null default false;
-    alter table hooks_relay.events add added_later timestamptz";
+    alter table hooks_relay.events add added_later timestamptz;
+    commit";
 
 /// Upgrades the stack under load in the documented order: first `migrate`, then each service. The previous build
 /// must keep working with the new schema.
@@ -31,7 +33,7 @@ pub async fn upgrade_under_load_loses_nothing() {
     .await;
     assert!(
         images.is_ok(),
-        "the images of the previous build are missing; build them with .ci/containers"
+        "the images of the previous release are missing; run `.ci/containers upgrade`"
     );
     let now = tag();
     let stack = Stack::new(&["upgrade"])
