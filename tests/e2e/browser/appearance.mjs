@@ -4,10 +4,13 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { Keys, go, newPage } from "./browser.mjs";
+import { go, newPage } from "./browser.mjs";
+import { focusProblems } from "./focus.mjs";
 
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 const sizes = { desktop: { width: 1280, height: 800 }, phone: { width: 390, height: 844 } };
+/** The default rules of axe that depend on colours. */
+const COLOUR_RULES = ["color-contrast", "link-in-text-block"];
 
 /** A day of samples, so that the plots have something to show. */
 export const history = `
@@ -25,10 +28,10 @@ export const history = `
     where n not between 400 and 460)
   insert into`);
 
-/** Returns what axe finds on the current page. */
-export async function findings(on) {
+/** Returns what axe finds on the current page, with its default rules or with the given ones. */
+export async function findings(on, rules) {
   if (!await on.evaluate(() => "axe" in window)) await on.evaluate(axe);
-  const found = await on.evaluate(() => window.axe.run(document, { resultTypes: ["violations"] }));
+  const found = await on.evaluate((runOnly) => window.axe.run(document, { runOnly, resultTypes: ["violations"] }), rules);
   return found.violations.map((violation) => `${violation.id}: ${violation.nodes.map((node) => `${node.target} (${node.failureSummary})`).join(" | ")}`);
 }
 
@@ -38,8 +41,8 @@ function nameOf(path) {
   return known.replace(/[^a-z0-9]+/gi, "-").replace(/^-|-$/g, "") || "overview";
 }
 
-/** Returns what is wrong with the open page, in both themes. Colours depend only on the theme and layout only on the
- * size, so axe checks three of the four combinations, and the Tab key goes through one. */
+/** Returns what is wrong with the open page, in both themes. The dark theme changes only colours, so axe checks only
+ * those in it, at one size. */
 async function look(on, name, size) {
   const all = [];
   await on.waitForLoadState("load");
@@ -50,8 +53,9 @@ async function look(on, name, size) {
     if (shots) await on.screenshot({ path: join(shots, `${nameOf(name)}-${size}-${theme}.png`), fullPage: true });
     const over = await on.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
     const problems = over > 0 ? [`is ${over} px too wide`] : [];
-    if (size === "desktop" || theme === "light") problems.push(...await findings(on));
-    if (size === "desktop" && theme === "light") problems.push(...await new Keys(on).problems());
+    if (theme === "light") problems.push(...await findings(on));
+    if (size === "desktop" && theme === "dark") problems.push(...await findings(on, COLOUR_RULES));
+    if (size === "desktop" && theme === "light") problems.push(...await focusProblems(on));
     all.push(...problems.map((problem) => `${name} on a ${size}, ${theme}: ${problem}`));
   }
   return all;

@@ -84,40 +84,6 @@ export class Keys {
     }
     throw new Error(`${target} cannot be reached with the Tab key`);
   }
-
-  /** Goes through the whole page. Returns what the Tab key does not reach, and what does not show its focus. */
-  async problems() {
-    await this.on.evaluate(() => {
-      // A refresh would replace the elements that are being counted.
-      for (const part of document.querySelectorAll("[data-fresh]")) delete part.dataset.fresh;
-      const all = document.querySelectorAll("a[href], button, input, select, textarea, summary, [onclick]");
-      window.missed = new Set([...all].filter((element) => !element.disabled && element.checkVisibility({ visibilityProperty: true })));
-      window.outlined = new Map();
-    });
-    // The body has the focus after the last element. Fields for dates have several parts.
-    const step = () => {
-      const here = document.activeElement;
-      if (here === window.firstFocus && here !== window.lastFocus) return false;
-      window.lastFocus = here;
-      if (here === document.body) return true;
-      window.firstFocus ??= here;
-      // In lists, the outline is around the whole row.
-      const isOutlined = (part) => getComputedStyle(here, part).outlineStyle !== "none";
-      window.outlined.set(here, window.outlined.get(here) || isOutlined() || isOutlined("::after"));
-      for (const element of window.missed) {
-        // Arrow keys lead through the choices of a group.
-        if (element === here || (here.type === "radio" && element.name === here.name)) window.missed.delete(element);
-        // And through the slots of a plot.
-        if (here.closest(".slots")?.contains(element)) window.missed.delete(element);
-      }
-      return true;
-    };
-    do await this.on.keyboard.press("Tab"); while (await this.on.evaluate(step));
-    return this.on.evaluate(() => [
-      ...[...window.missed].map((element) => `the Tab key does not reach ${element.outerHTML.slice(0, 120)}`),
-      ...[...window.outlined].filter(([, is]) => !is).map(([element]) => `no visible focus on ${element.outerHTML.slice(0, 120)}`),
-    ]);
-  }
 }
 
 export async function signUp(on, link, email, name) {
