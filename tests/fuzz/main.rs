@@ -41,12 +41,14 @@ impl Corpus {
 /// The maximum duration of one case, even on a busy machine.
 const SLOW: Duration = Duration::from_secs(10);
 
+/// Runs cases while `should_run` accepts their number.
+///
 /// Returns the number of cases, or the number and message of the first finding.
-fn fuzz(seed: u64, time: Duration) -> Result<u64, (u64, String)> {
+fn fuzz(seed: u64, should_run: impl Fn(u64) -> bool) -> Result<u64, (u64, String)> {
     let corpus = Corpus::load();
-    let start = Instant::now();
+
     let mut case = 0;
-    while start.elapsed() < time {
+    while should_run(case) {
         let began = Instant::now();
         catch_unwind(AssertUnwindSafe(|| corpus.run(seed, case)))
             .map_err(|panic| (case, message(&*panic)))?;
@@ -80,7 +82,9 @@ fn main() {
     }
     let seconds = number("--seconds").unwrap_or(60);
     println!("seed {seed}, {seconds} s");
-    match fuzz(seed, Duration::from_secs(seconds)) {
+
+    let start = Instant::now();
+    match fuzz(seed, |_| start.elapsed() < Duration::from_secs(seconds)) {
         Ok(cases) => println!("{cases} cases, no finding"),
         Err((case, message)) => {
             println!("finding: --seed {seed} --case {case}: {message}");
@@ -89,11 +93,14 @@ fn main() {
     }
 }
 
-/// The seed is fixed, so that this fails only after a change. `.ci/run fuzz` tries new ones.
+/// Every machine runs the same cases, so this fails only after a change. `.ci/run fuzz` tries new ones.
 #[test]
-fn ten_seconds_without_a_finding() {
+fn fixed_cases_have_no_finding() {
+    /// About ten seconds in a debug build on a slow machine.
+    const CASES: u64 = 10_000;
+
     let seed = 523_533_744_629_618_623;
-    if let Err((case, message)) = fuzz(seed, Duration::from_secs(10)) {
+    if let Err((case, message)) = fuzz(seed, |case| case < CASES) {
         panic!("fuzz --seed {seed} --case {case}: {message}");
     }
 }

@@ -1,7 +1,8 @@
 # Sends valid and invalid generated requests to the inspector and the subscribe service of a real relay, and checks
 # every response against their openapi.json: no 5xx, no undescribed status, body or header, no accepted invalid request,
 # no access without credentials. The seed is fixed unless HOOKS_SCHEMATHESIS_SEED is set.
-seconds=${HOOKS_SCHEMATHESIS_SECONDS:-100}
+# HOOKS_SCHEMATHESIS_EXAMPLES sets the number of random requests per operation with an administrator's token.
+examples=${HOOKS_SCHEMATHESIS_EXAMPLES:-10}
 need curl curl
 python_packages
 start_usual_relay
@@ -31,7 +32,7 @@ check() {
 }
 
 # Revoking tokens is tested separately with random ids. Otherwise the run would revoke its own token.
-check "an administrator's token" --header "Authorization: Bearer $token" --max-time "$seconds" \
+check "an administrator's token" --header "Authorization: Bearer $token" --max-examples "$examples" \
   --exclude-operation-id revokeToken
 check "revoking tokens" --header "Authorization: Bearer $token" --phases examples,coverage,fuzzing --max-examples 20 \
   --include-operation-id revokeToken
