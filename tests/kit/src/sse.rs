@@ -7,8 +7,10 @@ use std::time::{Duration, Instant};
 
 use tokio::time::timeout_at;
 
-use crate::TIMEOUT;
 use crate::http::{Head, RawConnection, RawResponse, request};
+
+/// How long the head of a stream may take. Tests set longer deadlines to show that a service does not wait for them.
+const HEAD_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// One message of a stream.
 #[derive(Debug, Clone, PartialEq)]
@@ -107,11 +109,11 @@ impl Stream {
             .await
             .unwrap_or_else(|error| panic!("ask for {path}: {error}"));
         let head = connection
-            .recv_head(TIMEOUT)
+            .recv_head(HEAD_TIMEOUT)
             .await
             .unwrap_or_else(|error| panic!("get {path}: {error}"));
         if head.word(1) != "200" {
-            return Err(connection.recv_body(head, TIMEOUT).await);
+            return Err(connection.recv_body(head, HEAD_TIMEOUT).await);
         }
         assert!(
             head.is_chunked(),

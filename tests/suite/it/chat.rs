@@ -195,7 +195,7 @@ async fn overview_and_doctor_say_when_alerts_do_not_arrive() {
         })
         .await;
         let doctor = relay
-            .ctl_with(&["doctor"], &[])
+            .try_ctl_with(&["doctor"], &[])
             .await
             .stdout
             .split_whitespace()

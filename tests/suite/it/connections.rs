@@ -1,6 +1,6 @@
 //! A server that is shared or small: the roles of two installations, and limits on connections.
 
-use crate::managed_server::{expect_working, migrate, owned_database, start_installation};
+use crate::managed_server::{expect_working_and_stop, migrate, owned_database, start_installation};
 use crate::support::FEEDS;
 use hooks_testkit::load::{Load, assert_accounts_agree};
 use hooks_testkit::pg::{Cluster, Options};
@@ -19,8 +19,7 @@ async fn services_fit_into_15_connections_under_load() {
     let Relay { db, receiver, .. } = &relay;
     relay
         .ctl(&["push", "add", "one", &receiver.url("/all")])
-        .await
-        .expect_success();
+        .await;
     relay
         .ctl(&[
             "push",
@@ -30,19 +29,16 @@ async fn services_fit_into_15_connections_under_load() {
             "--where",
             "type=push",
         ])
-        .await
-        .expect_success();
+        .await;
     let load = Load::start(&[relay.address(Program::Ingest)], 8, &FEEDS);
     let open = "select count(*) from pg_stat_activity where usename like 'small%'";
     for _ in 0..5 {
-        let (listed, tailed, delivered) = tokio::join!(
+        tokio::join!(
             relay.ctl(&["events", "list", "one"]),
             relay.ctl(&["tail", "three", "-n", "1"]),
             relay.ctl(&["deliveries", "list"]),
         );
-        [listed, tailed, delivered]
-            .into_iter()
-            .for_each(|output| drop(output.expect_success()));
+
         assert!(db.query_one(open, &[]).await.get::<_, i64>(0) <= 15);
     }
     assert_accounts_agree(db, &load.end().await).await;
@@ -161,8 +157,9 @@ async fn second_installation_gets_its_own_roles() {
     migrate(&second, "second-password", &[])
         .await
         .expect_success();
-    let second = expect_working(start_installation(second, "two", "second-password").await).await;
-    let first = expect_working(relay).await;
+    let second =
+        expect_working_and_stop(start_installation(second, "two", "second-password").await).await;
+    let first = expect_working_and_stop(relay).await;
     let readers = "select has_table_privilege('two_subscribe', 'events', 'select')";
     assert!(!first.query_one(readers, &[]).await.get::<_, bool>(0));
 
@@ -173,7 +170,7 @@ async fn second_installation_gets_its_own_roles() {
         !second.query_one(readers, &[]).await.get::<_, bool>(0),
         "the former roles lose their rights"
     );
-    expect_working(start_installation(second, "three", "third-password").await).await;
+    expect_working_and_stop(start_installation(second, "three", "third-password").await).await;
 }
 
 #[tokio::test]

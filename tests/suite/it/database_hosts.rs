@@ -74,7 +74,7 @@ async fn programs_start_although_the_first_hosts_drop_packets_or_say_nothing() {
     let (doctor, ()) = tokio::join!(
         async {
             relay
-                .ctl_with(&["doctor"], &[("HOOKS_DATABASE_URL", &url)])
+                .try_ctl_with(&["doctor"], &[("HOOKS_DATABASE_URL", &url)])
                 .await
         },
         assert_works(&relay, "1")

@@ -180,7 +180,7 @@ async fn erased_address_is_in_no_page_stream_push_table_or_log() {
         "select string_agg(actor || ' ' || affected, ', ') from audit where action = 'event.erase'";
     relay.db.wait_for(audit, "token test 7").await;
     relay
-        .ctl_on_database(&["admin", "check-bodies"])
+        .try_ctl_on_database(&["admin", "check-bodies"])
         .await
         .expect_success();
     relay.stop().await;
@@ -248,7 +248,7 @@ async fn only_a_confirming_administrator_erases_and_only_the_selected_events() {
         "--source",
         "shop",
     ];
-    let unconfirmed = relay.ctl_with(&by_filter, &[]).await;
+    let unconfirmed = relay.try_ctl_with(&by_filter, &[]).await;
     assert!(
         unconfirmed.stdout.contains("shop/3") && unconfirmed.stderr.contains("--yes"),
         "{unconfirmed:?}"
@@ -377,7 +377,7 @@ async fn detached_partition_that_will_return_does_not_escape() {
         .await;
 
     let planned = relay
-        .ctl_with(&["events", "erase", "--containing", ADDRESS, "--yes"], &[])
+        .try_ctl_with(&["events", "erase", "--containing", ADDRESS, "--yes"], &[])
         .await;
     assert!(
         planned

@@ -40,7 +40,7 @@ async fn replay_rejects_one_erased_event_and_passes_over_it_in_a_range() {
         (["--subscription", "shop"], "/shop"),
     ] {
         let one = relay
-            .ctl_with(&[&["replay", "door/2"], &target[..]].concat(), &[])
+            .try_ctl_with(&[&["replay", "door/2"], &target[..]].concat(), &[])
             .await;
         assert!(
             one.code() == 3 && one.stderr.contains("event door/2 was erased"),
@@ -52,7 +52,7 @@ async fn replay_rejects_one_erased_event_and_passes_over_it_in_a_range() {
         assert_eq!(bodies(&relay, path, 2).await, "1 4");
     }
     let verified = relay
-        .ctl_on_database(&["admin", "check-bodies", "--source", "door"])
+        .try_ctl_on_database(&["admin", "check-bodies", "--source", "door"])
         .await
         .expect_success();
     assert!(

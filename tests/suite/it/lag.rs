@@ -54,7 +54,7 @@ async fn backlog_behind_the_cursor_shows_in_alerts_metrics_and_commands() {
         system_events(&relay, "subscription.lagging").await[0]["text"],
         text
     );
-    let doctor = relay.ctl_with(&["doctor"], &[]).await.stdout;
+    let doctor = relay.try_ctl_with(&["doctor"], &[]).await.stdout;
     assert!(
         doctor.contains("lagging, because the receiver does not keep up: 40 pending"),
         "{doctor}"

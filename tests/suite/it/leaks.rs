@@ -208,16 +208,16 @@ async fn loopback_never_uses_a_proxy_and_errors_name_one_that_was_used() {
     let url = format!("http://user:proxy-password@{}", proxy.address());
     let env = [("HTTP_PROXY", url.as_str()), ("ALL_PROXY", url.as_str())];
     relay
-        .ctl_with(&["deliveries", "list"], &env)
+        .try_ctl_with(&["deliveries", "list"], &env)
         .await
         .expect_success();
     relay
-        .ctl_with(&["events", "list", "door"], &env)
+        .try_ctl_with(&["events", "list", "door"], &env)
         .await
         .expect_success();
     assert_eq!(proxy.requests().len(), 0);
     let failed = relay
-        .ctl_with(
+        .try_ctl_with(
             &["deliveries", "list", "--inspector", "http://hooks.example"],
             &env,
         )
@@ -323,7 +323,7 @@ async fn replay_masks_an_encoded_echo_of_its_header() {
     );
     let to = relay.receiver.url("/local");
     let output = relay
-        .ctl_with(
+        .try_ctl_with(
             &[
                 "replay",
                 "door/1",

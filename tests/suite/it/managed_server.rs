@@ -79,7 +79,7 @@ pub async fn start_installation(db: TestDb, prefix: &str, password: &str) -> Rel
 }
 
 /// Expects that a new event is stored and pushed. Then stops the services, and returns their database.
-pub async fn expect_working(relay: Relay) -> TestDb {
+pub async fn expect_working_and_stop(relay: Relay) -> TestDb {
     relay
         .ctl(&["push", "add", "one", &relay.receiver.url("/")])
         .await;

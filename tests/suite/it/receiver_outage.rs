@@ -288,7 +288,7 @@ async fn delivery_waits_a_minute_for_a_missing_secret_and_then_says_why() {
         .db
         .wait_for("select signature from attempts", "secret_missing")
         .await;
-    let doctor = relay.ctl_with(&["doctor"], &[]).await.stdout;
+    let doctor = relay.try_ctl_with(&["doctor"], &[]).await.stdout;
     assert!(
         doctor.contains("has not handed over the secret"),
         "{doctor}"
@@ -419,7 +419,7 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
     relay.db.wait_for(cycles, "14 7").await;
     relay.ctl(&["push", "pause", "shop"]).await;
     let paused = relay
-        .ctl_with(&["deliveries", "retry", "--subscription", "shop"], &[])
+        .try_ctl_with(&["deliveries", "retry", "--subscription", "shop"], &[])
         .await;
     assert!(
         paused.stderr.contains("hooksctl push resume shop"),
@@ -495,7 +495,7 @@ async fn test_is_one_request_outside_a_blocked_queue() {
     relay
         .receiver
         .respond("/shop", Script::status(503).body("deploying"));
-    let failed = relay.ctl_with(&["push", "test", "shop"], &[]).await;
+    let failed = relay.try_ctl_with(&["push", "test", "shop"], &[]).await;
     assert!(
         failed.code() == 1 && failed.stdout.contains("503") && failed.stdout.contains("deploying"),
         "{failed:?}"

@@ -141,7 +141,7 @@ async fn doctor_shows_every_rejection_and_unknown_sources() {
             .text()
             .contains(KEY)
     );
-    let doctor = relay.ctl_on_database(&["doctor"]).await.stdout;
+    let doctor = relay.try_ctl_on_database(&["doctor"]).await.stdout;
     for part in [
         "door: 2 rejected",
         "body_size_limit",
@@ -151,7 +151,9 @@ async fn doctor_shows_every_rejection_and_unknown_sources() {
         assert!(doctor.contains(part), "{part}: {doctor}");
     }
     for (source, advice) in [("door", "body_size_limit"), ("shop", "publish token")] {
-        let explained = relay.ctl_with(&["sources", "explain", source], &[]).await;
+        let explained = relay
+            .try_ctl_with(&["sources", "explain", source], &[])
+            .await;
         assert!(explained.stdout.contains(advice), "{explained:?}");
     }
 }

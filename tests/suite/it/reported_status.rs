@@ -41,7 +41,7 @@ async fn subscription_page(relay: &Relay) -> String {
 
 async fn output(relay: &Relay, command: &str) -> String {
     relay
-        .ctl_with(&command.split(' ').collect::<Vec<_>>(), &[])
+        .try_ctl_with(&command.split(' ').collect::<Vec<_>>(), &[])
         .await
         .stdout
 }
@@ -132,7 +132,7 @@ async fn all_rejected_requests_are_counted_and_their_source_is_rejecting() {
     assert_has(&output(&relay, "doctor").await, &findings);
     for list in [
         output(&relay, "sources list").await,
-        relay.ctl_on_database(&["sources", "list"]).await.stdout,
+        relay.try_ctl_on_database(&["sources", "list"]).await.stdout,
     ] {
         assert_has(&list, &["door active", "repo rejecting", "missing header"]);
     }

@@ -21,7 +21,7 @@ async fn restore(relay: Relay) -> Relay {
         .await
         .expect("restored");
     let doctor = relay
-        .ctl_on_database(&["doctor", "--after-restore"])
+        .try_ctl_on_database(&["doctor", "--after-restore"])
         .await
         .expect_success();
     assert!(doctor.stdout.contains("revoked"), "{}", doctor.stdout);
@@ -177,7 +177,7 @@ async fn doctor_reports_a_source_whose_time_is_in_the_future() {
             &[],
         )
         .await;
-    let doctor = relay.ctl_on_database(&["doctor"]).await.stdout;
+    let doctor = relay.try_ctl_on_database(&["doctor"]).await.stdout;
     assert!(
         doctor.contains("old: an event was stored while"),
         "{doctor}"

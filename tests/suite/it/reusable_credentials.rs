@@ -221,7 +221,11 @@ async fn masked_key_is_not_sent_and_is_reported_once() {
         let url = relay.receiver.url(path);
         let args = [&["replay", "-y", "door", "1..2", "--to", &url], more].concat();
         let env = [("HOOKS_TOKEN", &*token), ("X_API_KEY", "local-key")];
-        relay.ctl_with(&args, &env).await.expect_success().stderr
+        relay
+            .try_ctl_with(&args, &env)
+            .await
+            .expect_success()
+            .stderr
     };
     let said = replay("/without", &[]).await;
     assert_eq!(
@@ -321,7 +325,7 @@ async fn credential_in_a_body_is_exact_for_readers_masked_on_pages_and_warned_of
     let create = ["tokens", "add", "--scope", "door,graph"];
     for output in [
         relay.ctl(&create).await,
-        relay.ctl_on_database(&create).await,
+        relay.try_ctl_on_database(&create).await,
         relay
             .ctl(&["users", "invites", "add", "--scope", "door,graph"])
             .await,

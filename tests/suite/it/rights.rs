@@ -211,10 +211,10 @@ async fn one_login_serves_subscribe_and_the_inspector() {
     let home = relay.config.dir().display().to_string();
     let env = [("HOOKS_TOKEN", ""), ("XDG_CONFIG_HOME", home.as_str())];
     for command in [&["events", "list", "one"][..], &["deliveries", "list"]] {
-        relay.ctl_with(command, &env).await.expect_success();
+        relay.try_ctl_with(command, &env).await.expect_success();
     }
     let elsewhere = relay
-        .ctl_with(
+        .try_ctl_with(
             &["events", "list", "one", "--server", "https://other.example"],
             &env,
         )
@@ -232,13 +232,13 @@ async fn one_login_serves_subscribe_and_the_inspector() {
 async fn tokens_in_the_database_are_audited_and_all_are_listed() {
     let relay = whole_relay(SOURCES).await;
     let made = relay
-        .ctl_on_database(&["tokens", "add", "--scope", "one", "--json"])
+        .try_ctl_on_database(&["tokens", "add", "--scope", "one", "--json"])
         .await
         .expect_success();
     let made: Value = serde_json::from_str(&made.stdout).expect("JSON");
     let id = made["id"].as_str().expect("an id");
     relay
-        .ctl_on_database(&["tokens", "revoke", id])
+        .try_ctl_on_database(&["tokens", "revoke", id])
         .await
         .expect_success();
     let actions = format!(

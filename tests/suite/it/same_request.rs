@@ -124,7 +124,7 @@ async fn store(relay: &Relay, source: &str, id: &str) -> String {
 
 async fn in_empty_folder(relay: &Relay, args: &[&str]) -> Output {
     relay
-        .ctl_with(args, &[("HOOKS_CONFIG", "hooks.yaml")])
+        .try_ctl_with(args, &[("HOOKS_CONFIG", "hooks.yaml")])
         .await
         .expect_success()
 }

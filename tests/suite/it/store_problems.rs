@@ -78,8 +78,8 @@ async fn assert_reported(cause: &[&str], cure: &[&str], sends: bool, problem: &s
     );
     // Without access to the database, doctor has only ingest's word for it.
     for output in [
-        relay.ctl_on_database(&["doctor", "--json"]).await,
-        relay.ctl_with(&["doctor", "--json"], &[]).await,
+        relay.try_ctl_on_database(&["doctor", "--json"]).await,
+        relay.try_ctl_with(&["doctor", "--json"], &[]).await,
     ] {
         let mentions = output
             .stdout
@@ -91,7 +91,7 @@ async fn assert_reported(cause: &[&str], cure: &[&str], sends: bool, problem: &s
         admin.batch_execute(statement).await.expect(statement);
     }
     wait_for_problems(json!([])).await;
-    let doctor = relay.ctl_on_database(&["doctor"]).await;
+    let doctor = relay.try_ctl_on_database(&["doctor"]).await;
     assert!(!doctor.stdout.contains("cannot store"), "{doctor:?}");
     store_event(&relay, "shop", &[], b"after").await;
 }

@@ -42,7 +42,7 @@ async fn expect(relay: &Relay, deliveries: &str) {
 
 async fn says(relay: &Relay, command: &str, code: i32, part: &str) {
     let output = relay
-        .ctl_with(&command.split(' ').collect::<Vec<_>>(), &[])
+        .try_ctl_with(&command.split(' ').collect::<Vec<_>>(), &[])
         .await;
     let has_part = output.stdout.contains(part) || output.stderr.contains(part);
     assert!(output.code() == code && has_part, "{command}: {output:?}");

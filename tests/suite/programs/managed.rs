@@ -1,6 +1,6 @@
 //! The scripts of `deploy/backup`, run by a user who is no superuser.
 
-use crate::managed_server::{expect_working, migrate, owned_database, start_installation};
+use crate::managed_server::{expect_working_and_stop, migrate, owned_database, start_installation};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, Options, bindir};
 use hooks_testkit::process::run;
@@ -40,7 +40,7 @@ async fn backup_is_restored_without_a_superuser() {
     migrate(&db, "first-password", &["--role-prefix", "shop"])
         .await
         .expect_success();
-    let db = expect_working(start_installation(db, "shop", "first-password").await).await;
+    let db = expect_working_and_stop(start_installation(db, "shop", "first-password").await).await;
     let folder = tempfile::tempdir().expect("a folder");
     let backup = folder.path().join("backup").display().to_string();
     script("backup.sh", &db, &backup).await;
@@ -52,7 +52,8 @@ async fn backup_is_restored_without_a_superuser() {
             .await
             .expect_success();
         let restored =
-            expect_working(start_installation(restored, "shop", "second-password").await).await;
+            expect_working_and_stop(start_installation(restored, "shop", "second-password").await)
+                .await;
         let stored = restored
             .query_one("select count(*) from events where source = 'one'", &[])
             .await;

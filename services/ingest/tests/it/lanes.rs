@@ -55,6 +55,17 @@ async fn in_one_batch<T>(
 }
 
 #[tokio::test]
+async fn one_source_needs_only_one_connected_lane() {
+    let relay = start_ingest().await;
+    store_plain(&relay, "first").await;
+
+    let lanes = "select count(*) from pg_stat_activity
+        where datname = current_database() and application_name = 'hooks-ingest lane'";
+    let connected: i64 = relay.db.query_one(lanes, &[]).await.get(0);
+    assert_eq!(connected, 1);
+}
+
+#[tokio::test]
 async fn shared_batch_acknowledges_each_event_with_its_own_number() {
     let (relay, proxy) = behind_a_proxy(1).await;
     let ids: Vec<String> = (100..400).map(|id| id.to_string()).collect();

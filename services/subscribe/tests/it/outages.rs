@@ -353,7 +353,8 @@ async fn stream_held_too_long_is_cut_instead_of_getting_503() {
     let mut stream = connect(relay.running.skeleton.address, &relay.token)
         .await
         .expect("the head of a stream");
-    assert_eq!(stream.to_end(TIMEOUT).await.1, End::Cut);
+    let before_the_default = Dependencies::default().max_hold * 3 / 4;
+    assert_eq!(stream.to_end(before_the_default).await.1, End::Cut);
     // A request without a token is rejected without the database.
     let headers = [("Accept", "text/event-stream")];
     let rejected = Stream::connect(

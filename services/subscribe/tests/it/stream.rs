@@ -88,8 +88,9 @@ async fn busy_stream_gets_keepalives() {
         .count()
         < 3
     {
+        // At the default interval, three keepalives would take 45 s.
         assert!(
-            started.elapsed() < TIMEOUT,
+            started.elapsed().as_secs() < 20,
             "no three keepalives after a message: {order:?}"
         );
         // Append before each read, so that the stream is never idle.
@@ -285,8 +286,9 @@ async fn ring_is_dropped_after_the_last_listener_and_rebuilt() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn disconnected_client_is_detected_at_once() {
+    // No keepalive reveals the disconnect before the test gives up.
     let relay = Setup {
-        settings: "subscribe: {keepalive: 40s, stall_timeout: 60s}\n",
+        settings: "subscribe: {keepalive: 5m, stall_timeout: 10m}\n",
         ..Setup::default()
     }
     .start()

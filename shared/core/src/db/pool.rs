@@ -138,7 +138,8 @@ impl bb8::ManageConnection for Manager {
     }
 }
 
-/// Creates a pool of at most `size` connections. Callers wait for a connection up to `wait`. Opens no connection yet.
+/// Creates a pool of at most `size` connections. Callers wait for a connection up to `wait`, after their turn in
+/// the [`SLOW_START`]. Opens no connection yet.
 pub fn pool(target: &Target, options: ConnectionOptions, size: u32, wait: Duration) -> Pool {
     let failure = Arc::default();
     let connections = bb8::Pool::builder()

@@ -4,12 +4,14 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::TIMEOUT;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::{Head, Wire, dechunk};
+
+/// How long a response may take. Tests set longer deadlines to show that a service does not wait for them.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A response as received.
 #[derive(Debug, Clone)]
@@ -112,7 +114,7 @@ impl RawConnection {
 
     /// Reads one response, which can be an interim one (1xx). Fails if the connection ends before the head is complete.
     pub async fn recv(&mut self) -> io::Result<RawResponse> {
-        self.recv_within(TIMEOUT, Body::Declared).await
+        self.recv_within(RESPONSE_TIMEOUT, Body::Declared).await
     }
 
     /// Reads one response. Fails with `TimedOut` after `deadline`.

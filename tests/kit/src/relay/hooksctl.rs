@@ -89,17 +89,17 @@ impl Relay {
 
     /// Runs hooksctl as [`ADMIN`]. Panics if it fails.
     pub async fn ctl(&self, args: &[&str]) -> Output {
-        self.ctl_with(args, &[]).await.expect_success()
+        self.try_ctl_with(args, &[]).await.expect_success()
     }
 
     /// Runs hooksctl as [`ADMIN`]. `more` adds or replaces variables. The command may fail.
-    pub async fn ctl_with(&self, args: &[&str], more: &[(&str, &str)]) -> Output {
+    pub async fn try_ctl_with(&self, args: &[&str], more: &[(&str, &str)]) -> Output {
         self.hooksctl(ADMIN).run_with(args, more).await
     }
 
     /// Runs hooksctl with access to the database, too. The command may fail.
-    pub async fn ctl_on_database(&self, args: &[&str]) -> Output {
-        self.ctl_with(args, &[("HOOKS_DATABASE_URL", &self.db.url())])
+    pub async fn try_ctl_on_database(&self, args: &[&str]) -> Output {
+        self.try_ctl_with(args, &[("HOOKS_DATABASE_URL", &self.db.url())])
             .await
     }
 

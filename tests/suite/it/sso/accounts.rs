@@ -244,7 +244,7 @@ async fn access_ends_without_a_recent_sign_in_at_the_provider() {
     assert!(!ada.is_signed_in().await);
     assert_eq!(relay.get(&token, "/api/me").await.status, 401);
     let said = relay
-        .ctl_with(&["whoami"], &[("HOOKS_TOKEN", &token)])
+        .try_ctl_with(&["whoami"], &[("HOOKS_TOKEN", &token)])
         .await
         .stderr;
     assert!(said.contains("https://hooks.example.com"), "{said}");
@@ -377,7 +377,7 @@ async fn required_rejects_passwords_until_the_recovery() {
     setup.provider.server.clear();
     setup.reload("required: true", "required: false").await;
     let link = relay
-        .ctl_on_database(&["admin", "init", "--force"])
+        .try_ctl_on_database(&["admin", "init", "--force"])
         .await
         .expect_success()
         .stdout;
@@ -420,7 +420,7 @@ async fn link_of_an_administrator_connects_an_account_once() {
     let setup = Setup::start().await;
     let relay = &setup.relay;
     let (_, token) = relay.user("grace", "admin", &[]).await;
-    let doctor = relay.ctl_with(&["doctor"], &[]).await.stdout;
+    let doctor = relay.try_ctl_with(&["doctor"], &[]).await.stdout;
     assert!(doctor.contains("grace@example.com"), "{doctor}");
     let link = relay
         .ctl(&["users", "connect", "grace@example.com"])
@@ -524,7 +524,7 @@ async fn doctor_suggests_no_connecting_while_the_issuer_is_wrong() {
     setup
         .provider
         .describe(&json!({"issuer": "https://other.example.com"}));
-    let doctor = setup.relay.ctl_with(&["doctor"], &[]).await.stdout;
+    let doctor = setup.relay.try_ctl_with(&["doctor"], &[]).await.stdout;
     assert!(
         doctor.contains("deactivate EMAIL") && !doctor.contains("connect EMAIL"),
         "{doctor}"

@@ -77,7 +77,7 @@ impl TlsSetup {
 
     async fn update(&self, option: &str, file: &str) -> Output {
         self.relay
-            .ctl_with(
+            .try_ctl_with(
                 &["push", "update", "bank", option, &self.files.path(file)],
                 &[],
             )
@@ -96,12 +96,14 @@ impl TlsSetup {
                 &self.files.path(ca),
             ])
             .await;
-        self.relay.ctl_with(&["push", "test", "bank"], &[]).await
+        self.relay
+            .try_ctl_with(&["push", "test", "bank"], &[])
+            .await
     }
 
     async fn replay(&self, url: &str, trust: &[&str]) -> Output {
         self.relay
-            .ctl_with(&[&["replay", "demo/1", "--to", url], trust].concat(), &[])
+            .try_ctl_with(&[&["replay", "demo/1", "--to", url], trust].concat(), &[])
             .await
     }
 
@@ -334,7 +336,7 @@ async fn failed_recovery_names_the_host_and_the_cause() {
     let relay = setup.relay.restart(&with_sources(&sources.concat())).await;
     for (port, cause) in causes {
         let output = relay
-            .ctl_on_database(&["sources", "recover", &format!("pay{port}"), "--since", "1h"])
+            .try_ctl_on_database(&["sources", "recover", &format!("pay{port}"), "--since", "1h"])
             .await;
         assert_outcome(
             &output,
