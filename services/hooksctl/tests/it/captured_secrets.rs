@@ -141,7 +141,8 @@ async fn captured_secret_is_replaced_once_if_an_operator_allows_it() {
     assert_eq!(hand_over(&relay, "of-an-attacker").await, 401);
     assert_eq!(signed_by(&relay, SECOND, b"{\"n\":4}").await, 200);
     assert_eq!(audited(&relay, "source.renew_secret").await, 1);
-    // The permission ctl_with_keys(&expires.relay, OLD, renew).await.expect_success();
+    // The permission expires.
+    ctl_with_keys(&relay, OLD, renew).await.expect_success();
     let past =
         "update captured_secrets set renewable_until = clock_timestamp() - interval '1 second'";
     relay.db.execute(past, &[]).await;

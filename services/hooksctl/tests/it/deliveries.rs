@@ -232,7 +232,8 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
         .run(&["replay", "-y", "demo/1..9999", "--listeners"])
         .await;
     assert_says(&many, 2, &["more than 1000 events"]);
-    // Some of the numbers do not store_demo(&exist.relay, "two", b"{\"n\":2}").await;
+    // Some of the numbers do not exist.
+    store_demo(&relay, "two", b"{\"n\":2}").await;
     wait_for_deliveries(&relay, "a", "delivered", 2, 1).await;
     let all = as_admin(&relay)
         .run(&[

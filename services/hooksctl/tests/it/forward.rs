@@ -55,7 +55,8 @@ async fn events_arrive_with_their_headers_and_the_next_run_continues() {
     assert_eq!(first.header("x-hooks-delivery-id"), Some("one"));
     assert_eq!(first.header("webhook-id"), Some("one"));
     first_run.wait_log("1 event behind", TIMEOUT).await;
-    // An event that arrives while `forward` store_demo(&runs.relay, "two", b"2").await;
+    // An event that arrives while `forward` runs.
+    store_demo(&relay, "two", b"2").await;
     receiver.wait_for(2, TIMEOUT).await;
     until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 2)).await;
     let logs = interrupt(first_run).await;
@@ -63,7 +64,8 @@ async fn events_arrive_with_their_headers_and_the_next_run_continues() {
         logs.contains("2 delivered. The next run continues after demo/2."),
         "{logs}"
     );
-    // An event that arrives in between. The next run continues after the last store_demo(&one.relay, "three", b"3").await;
+    // An event that arrives in between. The next run continues after the last one.
+    store_demo(&relay, "three", b"3").await;
     let _again = as_listener(&relay)
         .launch(&["forward", "demo", "--to", &receiver.url("/hook?x=1")])
         .start();

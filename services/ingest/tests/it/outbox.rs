@@ -1,6 +1,8 @@
 //! Publishing in a transaction of the application: `migrations/outbox.sql`, and the mover in ingest.
 
-use crate::support::{age_events, create_past_days, event_count, ingest_on, ingest_with};
+use crate::support::{
+    age_events, create_past_days, event_count, ingest_on, ingest_with, wait_for_body_bytes,
+};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::ROLE_PASSWORD;
 use hooks_testkit::process::{Signal, run};
@@ -511,7 +513,8 @@ async fn event_does_not_overtake_an_earlier_one_that_missed_its_deadline() {
         .ingest()
         .wait_log("cannot move an event", TIMEOUT)
         .await;
-    // The first event releases its memory when it wait_for_body_bytes(&expires.relay, 0).await;
+    // The first event releases its memory when it expires.
+    wait_for_body_bytes(&relay, 0).await;
     locker.batch_execute("commit").await.expect("unlock");
     drop(client);
     wait_stored(&relay, 2).await;

@@ -2,7 +2,7 @@
 
 use crate::support::{
     SECRET, SOURCES, event_count, hub, ingest_on, ingest_with, post, resend_until_accepted,
-    wait_for_body_bytes,
+    store_plain, wait_for_body_bytes,
 };
 use futures_util::future::join_all;
 use hooks_testkit::TIMEOUT;
@@ -197,7 +197,8 @@ async fn rejected_value_fails_only_its_own_event() {
             .collect();
         assert_eq!(numbers, (2..=31).collect(), "without a gap");
         assert!(!ids(&relay).await.contains("guilty"));
-        // The lane still works after the store_plain(&error.relay, "later").await;
+        // The lane still works after the error.
+        store_plain(&relay, "later").await;
     }
 }
 

@@ -458,7 +458,8 @@ async fn stripe_events_are_fetched_signed_and_marked() {
         250.0,
     )
     .await;
-    // Stripe's own retries are duplicates, although their bodies differ and they come days age_events(&later.relay, "2 days").await;
+    // Stripe's own retries are duplicates, although their bodies differ and they come days later.
+    age_events(&relay, "2 days").await;
     let statuses = stripe.retry(relay.address(Program::Ingest)).await;
     assert!(statuses.iter().all(|status| *status == 200), "{statuses:?}");
     assert_eq!(event_count(&relay, "pay").await, 252);

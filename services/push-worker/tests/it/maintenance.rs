@@ -75,7 +75,11 @@ pub async fn store(db: &TestDb, source: &str, age: &str, count: i32) {
         received_at: time.get(0),
         ..NewEvent::of(source)
     };
-    db.append_copies(&event, count.into()).await;
+    let last = db.append_copies(&event, count.into()).await;
+
+    let close_day =
+        "update event_days set last_sequence = $2 where source = $1 and last_sequence is null";
+    db.execute(close_day, &[&source, &last]).await;
 }
 
 pub async fn count(db: &TestDb, source: &str) -> i64 {

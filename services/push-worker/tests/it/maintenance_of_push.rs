@@ -277,6 +277,9 @@ async fn erased_event_loses_its_duplicate_key_when_no_window_reaches_it() {
     let rig = Rig::new().await;
     store(&rig.db, "render", "4 days", 2).await;
     store(&rig.db, "other", "1 hour", 1).await;
+    rig.db
+        .execute("update events set dedupe_key = ''", &[])
+        .await;
     let with_key = async || {
         let sql = "select string_agg(source || '/' || sequence, ' ' order by source, sequence) from events
             where dedupe_key = ''";
