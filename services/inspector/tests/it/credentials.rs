@@ -8,10 +8,9 @@ use hooks_testkit::TIMEOUT;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::RawResponse;
-use hooks_testkit::process::{Launch, Service, run};
+use hooks_testkit::process::{Service, run};
 use hooks_testkit::relay::{KEYS, Program};
 use serde_json::{Value, json};
-use std::time::Duration;
 
 const URL: &str = "https://127.0.0.1:9/in";
 const ALL: &str = "/api/push-subscriptions";

@@ -4,7 +4,6 @@ use crate::test_app::{As, TestApp};
 use hooks_inspector::http::openapi::{DEFAULT_SERVER, text};
 use hooks_inspector::routes::table;
 use hooks_testkit::generated;
-use hooks_testkit::tokens::NewToken;
 use serde_json::Value;
 
 #[test]

@@ -3,7 +3,6 @@
 use crate::test_app::{As, PASSWORD, TestApp, parse_browser};
 use hooks_core::service::Addresses;
 use hooks_testkit::http::RawResponse;
-use hooks_testkit::tokens::NewToken;
 use serde_json::json;
 
 #[tokio::test]

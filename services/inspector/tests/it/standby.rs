@@ -5,7 +5,6 @@ use hooks_testkit::TIMEOUT;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, Options};
 use hooks_testkit::proxy::{At, Cut, Proxy};
-use std::time::Duration;
 
 #[tokio::test]
 async fn events_are_searched_on_the_standby_unless_it_lags() {

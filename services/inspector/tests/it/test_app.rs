@@ -1,8 +1,6 @@
 //! The environment of every test: a database, a running inspector, and callers of all kinds.
 
-use hooks_api::timestamp::Timestamp;
 use hooks_core::ExposeSecret as _;
-use hooks_core::Secret;
 use hooks_core::config::{Config, Service, parse};
 use hooks_core::sealed::Keyring;
 use hooks_core::service::Addresses;
