@@ -7,7 +7,7 @@ use crate::limits::slots::Capacity;
 use crate::limits::window::Windows;
 use crate::store::{
     self, ClaimedDelivery, EventKey, FetchedEvent, Lease, LockedSubscription, PickRequest, Quota,
-    ReclaimOutcome, Selection, StoredSubscription, TakeRequest,
+    ReclaimOutcome, Selection, StoredSubscription, TakeRequest, TurnPass,
 };
 use hooks_core::db::{Connection, Transaction};
 use hooks_core::event::delivery::SubscriptionId;
@@ -180,23 +180,29 @@ impl OpenClaim<'_> {
         transaction: Transaction<'_>,
         is_cached: impl Fn(&LockedSubscription) -> bool,
     ) -> Result<(), tokio_postgres::Error> {
-        self.pass_turns().await?;
-        self.reclaim().await?;
-        self.put_newest_first().await?;
-        self.take_and_commit(transaction, is_cached).await?;
+        let connection = self.connection;
+        let protocol = self.request.lease.protocol;
+        let turn_pass = TurnPass::prepare(connection, &self.quotas).await?;
+
+        let pass_turns = async {
+            match &turn_pass {
+                Some(turn_pass) => turn_pass.run(connection, protocol).await,
+                None => Ok(()),
+            }
+        };
+        let claim = async {
+            self.reclaim().await?;
+            self.put_newest_first().await?;
+            self.take_and_commit(transaction, is_cached).await
+        };
+
+        // The server passes the turns before it claims anything (L21). If that fails, so does the
+        // rest of the transaction.
+        let (passed, claimed) = tokio::join!(biased; pass_turns, claim);
+        passed?;
+        claimed?;
+
         self.fetch_missing_events().await
-    }
-
-    /// Makes the next delivery of each changed ordering key due (L21).
-    async fn pass_turns(&self) -> Result<(), tokio_postgres::Error> {
-        // This runs even if `pick.sql` saw no changed key, because it looked before it had the
-        // lock.
-        let ids = subscription_ids(&self.quotas, |quota| quota.subscription.has_key);
-        if ids.is_empty() {
-            return Ok(());
-        }
-
-        store::pass_turns(self.connection, self.request.lease.protocol, &ids).await
     }
 
     /// Takes over at most one delivery that has lost several claims (L11).
@@ -280,7 +286,7 @@ impl OpenClaim<'_> {
         Ok(())
     }
 
-    /// Loads the events that did not come with the claim, such as those of retries.
+    /// Loads the events that did not come with the claim, such as those of old retries.
     async fn fetch_missing_events(&mut self) -> Result<(), tokio_postgres::Error> {
         let batch = &mut self.batch;
         let without_event: Vec<&ClaimedDelivery> = batch
@@ -434,8 +440,7 @@ impl Batch {
             let usage = usages.get(id).copied().unwrap_or_default();
             let new_cursor = self.active.get(id).copied().unwrap_or(subscription.cursor);
 
-            let has_events_left = subscription.has_new_events && new_cursor < subscription.newest;
-            let may_have_more = subscription.has_due || has_events_left;
+            let may_have_more = subscription.has_due || subscription.has_events_after(new_cursor);
             // The queue of scripts puts such a subscription on the work list when it has room.
             let waits_for_script = quota.is_limited_by_script && usage.claims >= quota.limit;
             if !may_have_more || waits_for_script {
@@ -488,7 +493,10 @@ fn revisit_delay(quota: &Quota, usage: QuotaUsage, new_cursor: i64) -> Option<Du
     let rate_interval = subscription
         .rate
         .and_then(|rate| Duration::try_from_secs_f32(rate.recip()).ok());
-    if has_claimed && (rate_interval.is_none() || usage.claims == MAX_PER_SUBSCRIPTION) {
+    let is_within_rate = rate_interval.is_none() || usage.claims == MAX_PER_SUBSCRIPTION;
+    // A claim that has stayed below its quota has taken all due deliveries that may start.
+    let has_left_work = usage.claims >= quota.limit || subscription.has_events_after(new_cursor);
+    if has_claimed && is_within_rate && has_left_work {
         return Some(Duration::ZERO);
     }
 

@@ -5,7 +5,7 @@ use super::claimed::ClaimedDelivery;
 use super::events::FetchedEvent;
 use super::subscriptions::{LockedSubscription, StoredSubscription, confirm};
 use super::{
-    CLAIM_DUE, CONFIRM, Error, FAN_OUT, FETCH_NEW, LOAD_SUBSCRIPTIONS, NEWEST_UNTRIED, PASS_TURNS,
+    CLAIM_DUE, CONFIRM, Error, FAN_OUT, FETCH_CLAIMED, LOAD_SUBSCRIPTIONS, NEWEST_UNTRIED, PASS_TURNS,
     PUT_FIRST, RECLAIM, column, new_ids,
 };
 use futures_util::future::join_all;
@@ -76,7 +76,7 @@ pub struct TakeRequest<'a> {
 pub struct CommittedClaim {
     pub claims: Vec<ClaimedDelivery>,
     pub loaded_subscriptions: Vec<StoredSubscription>,
-    /// The events of new deliveries, with rare exceptions. Those of older deliveries are missing.
+    /// The events of the claims. Those of due deliveries may be missing if they are not from today.
     pub events: Vec<FetchedEvent>,
     /// The subscriptions that were active after the commit (L8), with their cursors.
     pub active: HashMap<SubscriptionId, i64>,
@@ -100,6 +100,10 @@ pub async fn take(
     for (day, quotas) in by_day_of_next_event(request.quotas) {
         fan_outs.push(FanOut::prepare(connection, day, &quotas, used_tokens).await?);
     }
+    let mut event_loads = Vec::new();
+    for (day, subscriptions) in by_day_to_load(request.quotas) {
+        event_loads.push(EventLoad::prepare(connection, day, subscriptions).await?);
+    }
     let settings_load = SettingsLoad::prepare(connection, request.to_load).await?;
     connection.statement(CONFIRM).await?;
 
@@ -107,7 +111,7 @@ pub async fn take(
     let claim_due = join_all(due_claim.iter().map(|due| due.claim(connection, request)));
     let claim_new = join_all(fan_outs.iter().map(|day| day.claim(connection, request)));
     let load_settings = join_all(settings_load.iter().map(|load| load.fetch(connection)));
-    let load_events = join_all(fan_outs.iter().map(|day| day.fetch(connection, request)));
+    let load_events = join_all(event_loads.iter().map(|day| day.fetch(connection, request)));
     let subscription_ids = column(request.quotas, |quota| &quota.subscription.id);
 
     // `biased` polls them in this order, so the server runs the statements in this order.
@@ -195,16 +199,14 @@ impl<'a> DueClaim<'a> {
     }
 }
 
-/// `fan_out.sql` and `fetch_new.sql` for the events of one day, ready to be sent.
+/// `fan_out.sql` for the events of one day, ready to be sent.
 struct FanOut<'a> {
-    claim_statement: Statement,
-    fetch_statement: Statement,
+    statement: Statement,
     day: Day,
     subscription_ids: Vec<&'a SubscriptionId>,
     quotas: Vec<i32>,
     windows: Vec<i32>,
     has_due: Vec<bool>,
-    cursors: Vec<i64>,
     delivery_ids: Vec<DeliveryId>,
     tokens: Vec<Uuid>,
 }
@@ -216,19 +218,16 @@ impl<'a> FanOut<'a> {
         quotas: &[&'a Quota],
         used_tokens: &mut Vec<Uuid>,
     ) -> Result<Self, Error> {
-        let fetch_statement = connection.statement_for_day(FETCH_NEW, day).await?;
-        let claim_statement = connection.statement_for_day(FAN_OUT, day).await?;
+        let statement = connection.statement_for_day(FAN_OUT, day).await?;
 
         let max_deliveries = quotas.iter().map(|quota| quota.fan_out_limit()).sum();
         Ok(Self {
-            claim_statement,
-            fetch_statement,
+            statement,
             day,
             subscription_ids: column(quotas, |quota| &quota.subscription.id),
             quotas: column(quotas, |quota| quota.fan_out_limit() as i32),
             windows: column(quotas, |quota| quota.window as i32),
             has_due: column(quotas, |quota| quota.subscription.has_due),
-            cursors: column(quotas, |quota| quota.subscription.cursor),
             tokens: new_tokens(used_tokens, max_deliveries),
             delivery_ids: new_ids(max_deliveries),
         })
@@ -238,7 +237,7 @@ impl<'a> FanOut<'a> {
     async fn claim(&self, connection: &Connection, request: &TakeRequest<'_>) -> QueryResult {
         connection
             .query(
-                &self.claim_statement,
+                &self.statement,
                 params!(FAN_OUT {
                     protocol: request.lease.protocol,
                     worker: request.lease.worker,
@@ -256,16 +255,38 @@ impl<'a> FanOut<'a> {
             )
             .await
     }
+}
 
-    /// Loads the events of those deliveries.
+/// `fetch_claimed.sql` for the events of one day, ready to be sent.
+struct EventLoad<'a> {
+    statement: Statement,
+    day: Day,
+    /// Never empty.
+    subscriptions: Vec<&'a LockedSubscription>,
+}
+
+impl<'a> EventLoad<'a> {
+    async fn prepare(
+        connection: &Connection,
+        day: Day,
+        subscriptions: Vec<&'a LockedSubscription>,
+    ) -> Result<Self, Error> {
+        let statement = connection.statement_for_day(FETCH_CLAIMED, day).await?;
+        Ok(Self {
+            statement,
+            day,
+            subscriptions,
+        })
+    }
+
     async fn fetch(&self, connection: &Connection, request: &TakeRequest<'_>) -> QueryResult {
         connection
             .query(
-                &self.fetch_statement,
-                params!(FETCH_NEW {
-                    subscription_ids: self.subscription_ids,
-                    former_cursors: self.cursors,
-                    quotas: self.quotas,
+                &self.statement,
+                params!(FETCH_CLAIMED {
+                    subscription_ids: column(&self.subscriptions, |subscription| &subscription.id),
+                    began_at: self.subscriptions[0].began_at,
+                    lease_seconds: request.lease.length.as_secs_f64(),
                     day_start: self.day.start(),
                     day_end: self.day.end(),
                     max_body_bytes: request.max_body_bytes as i32,
@@ -323,6 +344,20 @@ fn by_day_of_next_event(quotas: &[Quota]) -> BTreeMap<Day, Vec<&Quota>> {
     by_day
 }
 
+/// Groups the subscriptions that may claim by the day from which their events probably are.
+///
+/// The day of new events is known. Most due deliveries are from today.
+fn by_day_to_load(quotas: &[Quota]) -> BTreeMap<Day, Vec<&LockedSubscription>> {
+    let mut by_day: BTreeMap<Day, Vec<&LockedSubscription>> = BTreeMap::new();
+    for quota in quotas.iter().filter(|quota| quota.limit > 0) {
+        let subscription = &quota.subscription;
+        let today = Day::containing(subscription.began_at);
+        let day = subscription.day.unwrap_or(today);
+        by_day.entry(day).or_default().push(subscription);
+    }
+    by_day
+}
+
 /// Generates a random token for each row (L2). Also adds them to `used_tokens`, which identifies
 /// the claims of an interrupted commit.
 fn new_tokens(used_tokens: &mut Vec<Uuid>, count: usize) -> Vec<Uuid> {
@@ -335,23 +370,53 @@ fn new_tokens(used_tokens: &mut Vec<Uuid>, count: usize) -> Vec<Uuid> {
     tokens
 }
 
-/// Gives the turn to the next delivery of each ordering key that has a note (L21).
-pub async fn pass_turns(
-    connection: &Connection,
-    protocol: i32,
-    subscription_ids: &[&SubscriptionId],
-) -> Result<(), Error> {
-    let params = params!(PASS_TURNS {
-        protocol,
-        subscription_ids
-    });
+/// `pass_turns.sql` with its parameter, ready to be sent.
+#[derive(Debug)]
+pub struct TurnPass {
+    statement: Statement,
+    subscription_ids: Vec<SubscriptionId>,
+}
 
-    let has_lost_turn = connection.row(PASS_TURNS, params).await?.is_some();
-    if has_lost_turn {
-        // A second run gives that turn to the earlier event.
-        connection.row(PASS_TURNS, params).await?;
+impl TurnPass {
+    /// Prepares the statement. Returns None if no subscription has an ordering key.
+    pub async fn prepare(connection: &Connection, quotas: &[Quota]) -> Result<Option<Self>, Error> {
+        // This includes those for which `pick.sql` saw no note, because it looked before it had the
+        // lock.
+        let subscription_ids: Vec<SubscriptionId> = quotas
+            .iter()
+            .filter(|quota| quota.subscription.has_key)
+            .map(|quota| quota.subscription.id.clone())
+            .collect();
+        if subscription_ids.is_empty() {
+            return Ok(None);
+        }
+
+        let statement = connection.statement(PASS_TURNS).await?;
+        Ok(Some(Self {
+            statement,
+            subscription_ids,
+        }))
     }
-    Ok(())
+
+    /// Gives the turn to the next delivery of each ordering key that has a note (L21). Sends
+    /// everything when it is first polled.
+    pub async fn run(&self, connection: &Connection, protocol: i32) -> Result<(), Error> {
+        let params = params!(PASS_TURNS {
+            protocol,
+            subscription_ids: self.subscription_ids
+        });
+
+        // If the first pass takes a turn away, the second gives it to the earlier event. Asking
+        // whether it is needed would cost more than running it.
+        let (first, second) = tokio::join!(
+            biased;
+            connection.execute(&self.statement, params),
+            connection.execute(&self.statement, params),
+        );
+        first?;
+        second?;
+        Ok(())
+    }
 }
 
 /// Lets the claim that follows begin with the newest untried event. Returns false if there is none

@@ -22,7 +22,7 @@ mod unsent;
 
 pub use claimed::{ClaimedDelivery, EventKey};
 pub use claims::{
-    CommittedClaim, Lease, Quota, ReclaimOutcome, TakeRequest, pass_turns, put_newest_first,
+    CommittedClaim, Lease, Quota, ReclaimOutcome, TakeRequest, TurnPass, put_newest_first,
     reclaim, take,
 };
 pub use events::{FetchedEvent, fetch_events, find_erased};
@@ -62,9 +62,9 @@ const FETCH_EVENTS: DaySql = DaySql {
     name: "store::FETCH_EVENTS",
     text: include_str!("fetch_events.sql"),
 };
-const FETCH_NEW: DaySql = DaySql {
-    name: "store::FETCH_NEW",
-    text: include_str!("fetch_new.sql"),
+const FETCH_CLAIMED: DaySql = DaySql {
+    name: "store::FETCH_CLAIMED",
+    text: include_str!("fetch_claimed.sql"),
 };
 const PUT_FIRST: DaySql = DaySql {
     name: "store::PUT_FIRST",
@@ -72,7 +72,7 @@ const PUT_FIRST: DaySql = DaySql {
 };
 
 /// The statements that read one partition of `events`. Only tests read the list.
-pub const DAY_STATEMENTS: &[DaySql] = &[FAN_OUT, FETCH_EVENTS, FETCH_NEW, PUT_FIRST];
+pub const DAY_STATEMENTS: &[DaySql] = &[FAN_OUT, FETCH_EVENTS, FETCH_CLAIMED, PUT_FIRST];
 
 hooks_core::statements! {
     PICK = include_str!("pick.sql");

@@ -95,7 +95,7 @@ select
 from (select) first_row
 left join (
     select settings.id, settings.source, settings.version, settings.max_in_flight, settings.ordered,
-        settings.rate, settings.read_at,
+        settings.rate, settings.read_at, now() as began_at,
         locked.cursor, locked.newest, locked.has_due, locked.has_more, settings.has_script,
         locked.last_attempt_succeeded, locked.failing_since is not null as failing,
         locked.window_size, locked.window_reason, locked.window_version, settings.has_key,

@@ -85,6 +85,8 @@ pub struct LockedSubscription {
     pub rate: Option<f32>,
     /// When this row was read, by the database's clock.
     pub read_at: OffsetDateTime,
+    /// The start of the claim's transaction, from which its leases count.
+    pub began_at: OffsetDateTime,
 
     pub cursor: i64,
     /// The sequence of the source's newest event.
@@ -117,6 +119,11 @@ impl LockedSubscription {
     /// Whether there were no recent failures.
     pub fn is_healthy(&self) -> bool {
         self.last_attempt_succeeded && !self.failing
+    }
+
+    /// Whether events still wait for a fan-out, once the cursor has moved to this sequence.
+    pub fn has_events_after(&self, cursor: i64) -> bool {
+        self.has_new_events && cursor < self.newest
     }
 
     /// Whether to try the newest event next, because the oldest ones may crash the receiver's
