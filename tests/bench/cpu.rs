@@ -10,14 +10,25 @@ fn cpu_seconds(pid: u32) -> f64 {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     let fields = fields(&stat);
 
-    // `utime`, `stime`, `cutime` and `cstime` in proc(5).
-    let ticks: u64 = fields
-        .iter()
-        .skip(11)
-        .take(4)
-        .filter_map(|text| text.parse::<u64>().ok())
-        .sum();
-    ticks as f64 / TICKS_PER_SECOND
+    let sum_of_two = |first: usize| {
+        let pair = fields.iter().skip(first).take(2);
+        let ticks: u64 = pair.filter_map(|text| text.parse::<u64>().ok()).sum();
+        ticks as f64 / TICKS_PER_SECOND
+    };
+
+    // `utime` and `stime`, then `cutime` and `cstime` in proc(5).
+    let own = sum_of_two(11);
+    let children = sum_of_two(13);
+
+    // Ticks are rounded down, which hides the work of a nearly idle backend. It has one thread,
+    // whose time is known exactly.
+    own.max(main_thread_seconds(pid).unwrap_or_default()) + children
+}
+
+fn main_thread_seconds(pid: u32) -> Option<f64> {
+    let schedstat = fs::read_to_string(format!("/proc/{pid}/schedstat")).ok()?;
+    let nanoseconds: f64 = schedstat.split_whitespace().next()?.parse().ok()?;
+    Some(nanoseconds / 1e9)
 }
 
 /// Returns the parent of a process, or `None` if the process has ended.

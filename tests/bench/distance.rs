@@ -7,6 +7,9 @@ use std::sync::mpsc::channel;
 use std::thread::{sleep, spawn};
 use std::time::{Duration, Instant};
 
+/// The round trip to a database in another availability zone.
+pub const DATABASE_DELAY: Duration = Duration::from_millis(2);
+
 /// Returns a port that leads to `port`, and adds `round_trip`: half in each direction. It does not
 /// limit the bandwidth.
 pub fn proxy(port: u16, round_trip: Duration) -> u16 {

@@ -5,6 +5,7 @@
 //! `cargo build --release --workspace && ./target/release/bench defaults`
 
 mod backfill;
+mod backlog;
 mod chart;
 mod cpu;
 mod defaults;
@@ -28,6 +29,7 @@ mod report;
 mod search;
 mod search_index;
 mod soak;
+mod statements;
 mod tail_latency;
 mod verify;
 
@@ -38,6 +40,7 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     let options = Options::read();
     load::use_bodies(options.bodies.clone());
+    statements::set_profiling(options.statements);
 
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
@@ -60,6 +63,7 @@ fn main() -> ExitCode {
 async fn compare(options: &Options) {
     match options.scenario {
         Scenario::Backfill => backfill::run(options).await,
+        Scenario::Backlog => backlog::run(options).await,
         Scenario::Defaults => defaults::run(options).await,
         Scenario::Fanout => fanout::run(options).await,
         Scenario::Growth => growth::run(options).await,

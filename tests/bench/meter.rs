@@ -1,7 +1,7 @@
 //! Measures how fast some work is done, and what it costs.
 
-use crate::cpu;
 use crate::report::Values;
+use crate::{cpu, statements};
 use std::time::Instant;
 use tokio_postgres::Client;
 
@@ -17,7 +17,7 @@ pub struct Meter<'a> {
 
 impl<'a> Meter<'a> {
     /// Begins to measure. The children of the processes count too. `client` reads how much WAL
-    /// PostgreSQL writes.
+    /// PostgreSQL writes, and the statements for `--statements`.
     pub async fn start(
         programs: Vec<(&'static str, Vec<u32>)>,
         client: Option<&'a Client>,
@@ -28,6 +28,12 @@ impl<'a> Meter<'a> {
             before: Vec::new(),
             began: Instant::now(),
         };
+
+        if let Some(client) = client
+            && statements::is_profiling()
+        {
+            statements::reset(client).await;
+        }
 
         meter.before = meter.read().await;
         meter.began = Instant::now();
@@ -63,6 +69,13 @@ impl<'a> Meter<'a> {
             .zip(&self.before)
             .map(|(now, before)| (now - before) / events)
             .collect();
+
+        if let Some(client) = self.client
+            && statements::is_profiling()
+        {
+            println!("  statements for {events} events or deliveries");
+            statements::print_slowest(client).await;
+        }
 
         let programs = used.iter().zip(&self.programs);
         let mut values = vec![("per second".to_owned(), rate)];

@@ -10,6 +10,7 @@ use std::time::Duration;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Scenario {
     Backfill,
+    Backlog,
     Defaults,
     Fanout,
     Growth,
@@ -48,6 +49,20 @@ impl Scenario {
         )
     }
 
+    /// Whether it can print the statements of its measurements.
+    fn takes_statements(self) -> bool {
+        matches!(
+            self,
+            Self::Backlog | Self::Defaults | Self::Idle | Self::Push
+        )
+    }
+
+    /// Whether a first round warms anything up. It does not if each has new services and a new
+    /// database.
+    pub fn needs_warm_up_round(self) -> bool {
+        !matches!(self, Self::Backlog | Self::Defaults | Self::Ordering)
+    }
+
     /// Whether it can measure another server.
     fn takes_servers(self) -> bool {
         matches!(self, Self::Fanout | Self::Ingest | Self::TailLatency)
@@ -60,7 +75,7 @@ impl Scenario {
 pub struct Options {
     #[arg(value_enum)]
     pub scenario: Scenario,
-    /// Rounds, after one that warms up
+    /// Rounds, not counting one that only warms up
     #[arg(long, default_value_t = 5, value_name = "N", value_parser = at_least_one)]
     pub rounds: usize,
     /// Duration of each measurement that does not end by itself
@@ -82,6 +97,9 @@ pub struct Options {
     /// Measure only the cases whose name ends with this text; can be repeated
     #[arg(long, value_name = "TEXT")]
     pub only: Vec<String>,
+    /// Print the SQL statements that took the most time, after each round that measures CPU time
+    #[arg(long)]
+    pub statements: bool,
     /// Send these bodies, one per line, instead of generated ones
     #[arg(long, value_name = "FILE", value_parser = bodies)]
     pub bodies: Option<Arc<str>>,
@@ -117,7 +135,9 @@ impl Options {
         let options = Self::parse();
         let unsupported = match options.scenario {
             scenario if options.beside.is_some() && !scenario.takes_servers() => "--beside",
-            Scenario::Ordering
+            scenario if options.statements && !scenario.takes_statements() => "--statements",
+            Scenario::Backlog
+            | Scenario::Ordering
             | Scenario::PushFilter
             | Scenario::Search
             | Scenario::Soak

@@ -2,11 +2,10 @@
 //! settings have their defaults, and every measurement has a new database.
 
 use crate::options::Options;
+use crate::receiver;
 use crate::relay::{Testbed, stop};
 use crate::report::{ScenarioResults, Values};
-use crate::{load, receiver};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -24,8 +23,6 @@ const SIDES: [(&str, &[&str]); 5] = [
     ("no order", &[]),
     ("no order, a filter", &["--where", "customer>=0"]),
 ];
-const ADD_CUSTOMERS: &str = r#"update events
-    set body = convert_to('{"customer":' || sequence % 1000 || ',', 'UTF8') || substr(body, 2)"#;
 
 pub async fn run(options: &Options) {
     let mut report = ScenarioResults::new(options);
@@ -40,15 +37,8 @@ pub async fn run(options: &Options) {
 
 async fn measure(settings: &[&str], options: &Options) -> Values {
     let relay = Testbed::new().await;
-    let received = Arc::new(AtomicU32::new(0));
-    let count = received.clone();
-    let receiver = receiver::start(move |_| {
-        count.fetch_add(1, Ordering::Relaxed);
-        HANDLER_TIME
-    });
-    relay
-        .subscribe("sink", "s0", receiver.await, settings)
-        .await;
+    let (address, received) = receiver::counting(HANDLER_TIME).await;
+    relay.subscribe("sink", "s0", address, settings).await;
 
     let warm_up = if options.rounds == 0 {
         HANDLER_TIME
@@ -56,15 +46,13 @@ async fn measure(settings: &[&str], options: &Options) -> Values {
         WARM_UP
     };
     let backlog = ((warm_up + options.seconds).as_secs_f64() * BACKLOG) as usize;
-    relay.store("s0", backlog, &load::body(1)).await;
-    relay.database.execute(ADD_CUSTOMERS, &[]).await;
-    relay.database.execute("vacuum analyze events", &[]).await;
+    relay.store_for_customers("s0", backlog).await;
 
     let worker = relay.start("hooks-push-worker").await;
     sleep(warm_up).await;
     received.store(0, Ordering::Relaxed);
     sleep(options.seconds).await;
-    let delivered = f64::from(received.load(Ordering::Relaxed));
+    let delivered = received.load(Ordering::Relaxed) as f64;
 
     stop(&worker).await;
     vec![(

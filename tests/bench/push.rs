@@ -1,13 +1,11 @@
 //! `push`: delivers a backlog of 1.5 KB events to a local receiver that responds at once, with one,
-//! two and four workers. Then delivers events while ingest accepts them, and a backlog with and
-//! without a small script.
+//! two and four workers. Then delivers events while ingest accepts them.
 
 use crate::load;
 use crate::options::Options;
 use crate::receiver;
 use crate::relay::{Testbed, stop};
 use crate::report::{ScenarioResults, Values, counted};
-use hooks_testkit::config::ConfigFile;
 use hooks_testkit::until;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -15,11 +13,6 @@ use std::time::Duration;
 
 const BACKLOG: usize = 50_000;
 const BACKLOG_TIMEOUT: Duration = Duration::from_secs(300);
-/// Parses the whole body and builds a new one, as a script for a chat service does.
-const SCRIPT: &str = "function handler(webhook) {
-  webhook.payload = {text: `${webhook.payload.type}: ${webhook.payload.data?.id}`};
-  return webhook;
-}";
 
 pub async fn run(options: &Options) {
     let mut sides = Vec::new();
@@ -50,42 +43,7 @@ pub async fn run(options: &Options) {
         )
         .await;
 
-    compare_script(&mut report, sides.swap_remove(0).1, backlog.div_ceil(5)).await;
     report.finish();
-}
-
-/// Measures one worker of this build with a script, beside `plain`, which has none.
-async fn compare_script(
-    report: &mut ScenarioResults,
-    plain: (Arc<AtomicUsize>, Testbed),
-    backlog: usize,
-) {
-    let relay = Testbed::new().await;
-    let received = subscribe(&relay).await;
-
-    let folder = ConfigFile::write("");
-    let script = folder.add_file("script.js", SCRIPT);
-    relay
-        .operate(&[
-            "push",
-            "update",
-            "sink",
-            "--transform",
-            script.to_str().expect("a path"),
-        ])
-        .await;
-
-    let sides = [
-        ("with a script".to_owned(), (received, relay)),
-        ("without".to_owned(), plain),
-    ];
-    report
-        .compare(
-            "one subscription, a small script",
-            &sides,
-            async |(received, relay)| drain(relay, "hooks-push-worker", 1, backlog, received).await,
-        )
-        .await;
 }
 
 /// Measures from the first webhook until the receiver has the last one.
@@ -116,15 +74,9 @@ async fn live(relay: &Testbed, events: usize, received: &AtomicUsize) -> Values 
 /// Subscribes a receiver that responds at once to the source `s0`. Returns the number of its
 /// requests.
 pub async fn subscribe(relay: &Testbed) -> Arc<AtomicUsize> {
-    let received = Arc::new(AtomicUsize::new(0));
-    let count = received.clone();
-    let receiver = receiver::start(move |_| {
-        count.fetch_add(1, Ordering::Relaxed);
-        Duration::ZERO
-    });
-
+    let (address, received) = receiver::counting(Duration::ZERO).await;
     relay
-        .subscribe("sink", "s0", receiver.await, &["--max-in-flight", "200"])
+        .subscribe("sink", "s0", address, &["--max-in-flight", "200"])
         .await;
     received
 }

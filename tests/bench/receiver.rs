@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
@@ -10,6 +11,17 @@ use tokio::net::{TcpSocket, TcpStream};
 /// returned time before it responds with 200.
 pub async fn start(on_request: impl Fn(&str) -> Duration + Send + Sync + 'static) -> SocketAddr {
     start_at(0, move |head| (on_request(head), 200)).await
+}
+
+/// Starts a receiver that takes this time. Returns its address and the number of its requests.
+pub async fn counting(handler_time: Duration) -> (SocketAddr, Arc<AtomicUsize>) {
+    let received = Arc::new(AtomicUsize::new(0));
+    let count = received.clone();
+    let address = start(move |_| {
+        count.fetch_add(1, Ordering::Relaxed);
+        handler_time
+    });
+    (address.await, received)
 }
 
 /// As [`start`], on this port or, with 0, on any. `on_request` also returns the status.

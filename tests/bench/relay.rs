@@ -1,7 +1,7 @@
 //! A relay to measure: a database on a real disk, and the services as processes.
 
 use crate::meter::Meter;
-use crate::{cpu, distance, load};
+use crate::{cpu, distance, load, statements};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
@@ -44,10 +44,18 @@ impl Testbed {
     pub async fn from_build(folder: &str) -> Self {
         static CLUSTER: OnceCell<Cluster> = OnceCell::const_new();
 
-        let cluster = CLUSTER
-            .get_or_init(|| Cluster::start(ClusterOptions::durable()))
-            .await;
-        Self::on(cluster, folder).await
+        let options = if statements::is_profiling() {
+            statements::tracking_cluster()
+        } else {
+            ClusterOptions::durable()
+        };
+        let cluster = CLUSTER.get_or_init(|| Cluster::start(options)).await;
+
+        let relay = Self::on(cluster, folder).await;
+        if statements::is_profiling() {
+            statements::install(&relay.client).await;
+        }
+        relay
     }
 
     /// One relay for each build to measure, by its folder. Builds cannot share a database: their
@@ -129,6 +137,25 @@ impl Testbed {
             ..NewEvent::of(source)
         };
         self.database.append_copies(&event, events as i64).await;
+    }
+
+    /// Stores events whose field `customer` has 1,000 values in turn. Their other fields are equal.
+    pub async fn store_for_customers(&self, source: &str, events: usize) {
+        const CUSTOMERS: usize = 1_000;
+
+        let common = load::body(1);
+        let mut bodies = Vec::new();
+        for customer in 0..CUSTOMERS {
+            let opening = format!(r#"{{"customer":{customer},"#);
+            bodies.push([opening.as_bytes(), &common[1..]].concat());
+        }
+
+        let event = NewEvent::of(source);
+        for stored in (0..events).step_by(CUSTOMERS) {
+            let count = CUSTOMERS.min(events - stored);
+            self.database.append_bodies(&event, &bodies[..count]).await;
+        }
+        self.database.execute("vacuum analyze events", &[]).await;
     }
 
     /// Creates a push subscription to all events of a source, as operators do.

@@ -4,7 +4,6 @@ use crate::chart;
 use crate::options::Options;
 use clap::ValueEnum;
 use serde_json::{Value, json};
-use std::path::PathBuf;
 
 /// Measured values with their units.
 pub type Values = Vec<(String, f64)>;
@@ -14,9 +13,7 @@ pub type Values = Vec<(String, f64)>;
 pub struct ScenarioResults {
     pub scenario: String,
     pub rows: Vec<Comparison>,
-    rounds: usize,
-    only: Vec<String>,
-    out: PathBuf,
+    options: Options,
     /// How many rows have been printed.
     printed: usize,
 }
@@ -76,35 +73,43 @@ impl ScenarioResults {
         let scenario = value.get_name().to_owned();
         println!("\n# {scenario}");
 
-        let Options {
-            rounds, only, out, ..
-        } = options.clone();
         Self {
             scenario,
             rows: Vec::new(),
-            rounds,
-            only,
-            out,
+            options: options.clone(),
             printed: 0,
         }
     }
 
-    /// Measures all sides in turn, in several rounds. The first round only warms up, unless it is
-    /// the only one.
+    /// Whether `--only` allows this case.
+    pub fn is_selected(&self, name: &str) -> bool {
+        let only = &self.options.only;
+        only.is_empty() || only.iter().any(|end| name.ends_with(end))
+    }
+
+    /// Measures all sides in turn, in several rounds. Round 0 only warms up, unless it is the only
+    /// one.
     pub async fn compare<T>(
         &mut self,
         name: &str,
         sides: &[(String, T)],
         mut measure: impl AsyncFnMut(&T) -> Values,
     ) {
-        if !self.only.is_empty() && !self.only.iter().any(|end| name.ends_with(end)) {
+        if !self.is_selected(name) {
             return;
         }
 
-        for round in 0..=self.rounds {
+        let rounds = self.options.rounds;
+        let has_round_zero = rounds == 0 || self.options.scenario.needs_warm_up_round();
+        let first_round = if has_round_zero { 0 } else { 1 };
+        for round in first_round..=rounds {
             for (side, subject) in sides {
+                if self.options.statements {
+                    println!("\n{name}: {side}, round {round}");
+                }
+
                 let values = measure(subject).await;
-                if round > 0 || self.rounds == 0 {
+                if round > 0 || rounds == 0 {
                     for (unit, value) in &values {
                         self.add(name, unit, side, *value);
                     }
@@ -177,16 +182,17 @@ impl ScenarioResults {
         let processors = std::thread::available_parallelism().map_or(0, usize::from);
         let all = json!({"scenario": self.scenario, "processors": processors, "rows": rows});
 
-        let path = |ending| self.out.join(format!("{}.{ending}", self.scenario));
-        let written = std::fs::create_dir_all(&self.out)
+        let out = &self.options.out;
+        let path = |ending| out.join(format!("{}.{ending}", self.scenario));
+        let written = std::fs::create_dir_all(out)
             .and_then(|()| std::fs::write(path("json"), format!("{all:#}\n")))
             .and_then(|()| std::fs::write(path("svg"), chart::draw(&self)));
         match written {
             Ok(()) => println!(
                 "\nwritten: {0}.json, {0}.svg",
-                self.out.join(&self.scenario).display()
+                out.join(&self.scenario).display()
             ),
-            Err(error) => eprintln!("--out: cannot write to {}: {error}", self.out.display()),
+            Err(error) => eprintln!("--out: cannot write to {}: {error}", out.display()),
         }
     }
 }

@@ -4,18 +4,15 @@
 mod receivers;
 mod subscriptions;
 
+use crate::distance::DATABASE_DELAY;
 use crate::ingest::{self, SIXTEEN_CONNECTIONS};
 use crate::options::Options;
 use crate::receiver;
 use crate::relay::{Testbed, stop};
 use crate::report::{ScenarioResults, Values, counted};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use subscriptions::OtherState;
-
-/// The round trip to a database in another availability zone.
-const DATABASE_DELAY: Duration = Duration::from_millis(2);
 
 /// How much the cases measure.
 #[derive(Debug, Clone, Copy)]
@@ -97,8 +94,9 @@ pub async fn run(options: &Options) {
     }
 
     let fan_out = size.count(1_000);
-    let measure =
-        async |build: &String| subscriptions::fan_out(&nearby_relay(build).await, fan_out).await;
+    let measure = async |build: &String| {
+        subscriptions::fan_out(&nearby_relay(build).await, fan_out, size).await
+    };
     report
         .compare(
             &format!("one event to {}", counted(fan_out, "subscription")),
@@ -125,13 +123,8 @@ pub async fn run(options: &Options) {
 /// Ingest runs at 16 connections, and the receiver responds at once. Measures from the third second
 /// on.
 async fn live(relay: &Testbed, size: RunSize) -> Values {
-    let received = Arc::new(AtomicUsize::new(0));
-    let count = received.clone();
-    let receiver = receiver::start(move |_| {
-        count.fetch_add(1, Ordering::Relaxed);
-        Duration::ZERO
-    });
-    relay.subscribe("sink", "s0", receiver.await, &[]).await;
+    let (sink, received) = receiver::counting(Duration::ZERO).await;
+    relay.subscribe("sink", "s0", sink, &[]).await;
 
     let ingest = relay.start("hooks-ingest").await;
     let worker = relay.start("hooks-push-worker").await;

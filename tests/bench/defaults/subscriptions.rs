@@ -78,16 +78,14 @@ pub async fn latency(relay: &Testbed, others: usize, state: OtherState, size: Ru
     }
 
     let mut values = percentiles(&times);
-    let costs = meter.end_without_rate(times.len() as f64).await;
-    // The first cost is the total CPU time.
-    values.extend(costs.into_iter().take(1));
+    values.extend(meter.end_without_rate(times.len() as f64).await);
 
     tokio::join!(stop(&ingest[0]), stop(&worker[0]));
     values
 }
 
 /// The time from sending a webhook until all subscriptions have sent it. They have the same host.
-pub async fn fan_out(relay: &Testbed, subscriptions: usize) -> Values {
+pub async fn fan_out(relay: &Testbed, subscriptions: usize, size: RunSize) -> Values {
     let (address, mut arrivals) = timing_receiver().await;
     let all: String = (0..subscriptions)
         .map(|n| format!("    f{n}: {{source: s0, url: 'http://{address}/{n}'}}\n"))
@@ -117,7 +115,8 @@ pub async fn fan_out(relay: &Testbed, subscriptions: usize) -> Values {
 
     let meter = relay.meter(&[("worker", &worker)]).await;
     let mut times = Vec::new();
-    for _ in 0..7 {
+    let began = Instant::now();
+    while began.elapsed() < size.seconds {
         times.push(one_event(&ingest, &mut arrivals, subscriptions).await);
     }
 
