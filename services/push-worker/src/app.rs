@@ -293,11 +293,13 @@ impl SharedParts {
             shutdown: skeleton.shutdown.clone(),
         });
 
+        let limits = self.limits(concurrency);
+        let script_queue = limits.script_queue.clone();
         let claimer = Claimer {
             identity: self.identity.clone(),
             database: dedicated_session(target),
             work: self.wakers.work.clone(),
-            limits: self.limits(concurrency),
+            limits,
             subscriptions: SubscriptionCache::new(
                 self.config.clone(),
                 self.keyring.clone(),
@@ -335,7 +337,7 @@ impl SharedParts {
 
         DeliveryTasks {
             claimer: tokio::spawn(claimer.run(skeleton.shutdown.clone())),
-            recorder: tokio::spawn(recorder.run(report_receiver)),
+            recorder: tokio::spawn(recorder.run(report_receiver, script_queue)),
             health: tokio::spawn(health::run(tracker, health_receiver)),
             totals: tokio::spawn(totals.run(recording_ended.clone())),
             recording_ended,

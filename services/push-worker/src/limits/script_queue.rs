@@ -116,6 +116,11 @@ impl ScriptQueue {
         }
     }
 
+    /// Returns how many deliveries of a subscription are in the queue.
+    pub fn waiting(&self, subscription: &SubscriptionId) -> usize {
+        self.state.lock().waiting(subscription)
+    }
+
     /// Forgets how long the script of a subscription takes.
     pub fn forget(&self, subscription: &SubscriptionId) {
         self.state.lock().durations.remove(subscription);

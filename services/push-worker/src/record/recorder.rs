@@ -1,8 +1,9 @@
 //! The recorder. A single task stores all results that are ready in one transaction, and repeats.
 //! Results that arrive during a commit form the next batch, so no timer is needed. Each attempt is
-//! recorded as soon as it ends (L10).
+//! recorded as soon as it ends (L10). Only the results of a busy script wait a moment for more.
 
 use crate::attempt::job::{FinishedAttempt, JobReport, SkipReason};
+use crate::limits::script_queue::ScriptQueue;
 use crate::limits::slots::Slot;
 use crate::metrics::Metrics;
 use crate::record::health::HealthUpdate;
@@ -17,12 +18,15 @@ use hooks_core::timing::backoff::ReconnectBackoff;
 use hooks_push_api::Outcome;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
+use tokio::time::timeout;
 use uuid::Uuid;
 
 /// The maximum number of results in one transaction.
 const MAX_BATCH: usize = 500;
+/// How long results wait for those of the next scripts. A small script runs about 30 times in it.
+const SCRIPT_WAIT: Duration = Duration::from_millis(20);
 
 /// The readiness condition that results can be recorded. Otherwise the worker soon has no room for
 /// claims.
@@ -97,9 +101,14 @@ impl Recorder {
     }
 
     /// Stores reports until all senders are dropped.
-    pub async fn run(mut self, mut reports: mpsc::Receiver<JobReport>) {
+    pub async fn run(mut self, mut reports: mpsc::Receiver<JobReport>, scripts: ScriptQueue) {
         let mut inbox = Vec::new();
         while reports.recv_many(&mut inbox, MAX_BATCH).await > 0 {
+            let _ = timeout(
+                SCRIPT_WAIT,
+                add_next_scripts(&mut inbox, &mut reports, &scripts),
+            )
+            .await;
             self.write(std::mem::take(&mut inbox)).await;
         }
     }
@@ -401,6 +410,30 @@ impl Recorder {
         }
 
         self.backoff.wait().await;
+    }
+}
+
+/// Adds reports to a batch while that delays no request.
+///
+/// A script ends one delivery at a time, so each would get a commit of its own. A subscription does
+/// not need its results yet while even more of its deliveries wait for the script.
+async fn add_next_scripts(
+    batch: &mut Vec<JobReport>,
+    reports: &mut mpsc::Receiver<JobReport>,
+    scripts: &ScriptQueue,
+) {
+    loop {
+        let can_wait = batch
+            .iter()
+            .all(|report| scripts.waiting(report.subscription()) > batch.len());
+        if !can_wait {
+            return;
+        }
+
+        match reports.recv().await {
+            Some(report) => batch.push(report),
+            None => return,
+        }
     }
 }
 

@@ -5,8 +5,8 @@ use super::claimed::ClaimedDelivery;
 use super::events::FetchedEvent;
 use super::subscriptions::{LockedSubscription, StoredSubscription, confirm};
 use super::{
-    CLAIM_DUE, CONFIRM, Error, FAN_OUT, FETCH_CLAIMED, LOAD_SUBSCRIPTIONS, NEWEST_UNTRIED, PASS_TURNS,
-    PUT_FIRST, RECLAIM, column, new_ids,
+    CLAIM_DUE, CONFIRM, Error, FAN_OUT, FETCH_CLAIMED, LOAD_SUBSCRIPTIONS, NEWEST_UNTRIED,
+    PASS_TURNS, PUT_FIRST, RECLAIM, column, new_ids,
 };
 use futures_util::future::join_all;
 use hooks_core::db::{Connection, FromRow, Transaction};

@@ -22,8 +22,8 @@ mod unsent;
 
 pub use claimed::{ClaimedDelivery, EventKey};
 pub use claims::{
-    CommittedClaim, Lease, Quota, ReclaimOutcome, TakeRequest, TurnPass, put_newest_first,
-    reclaim, take,
+    CommittedClaim, Lease, Quota, ReclaimOutcome, TakeRequest, TurnPass, put_newest_first, reclaim,
+    take,
 };
 pub use events::{FetchedEvent, fetch_events, find_erased};
 pub use filters::{
