@@ -8,6 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 const DEFAULT_MAX: i64 = 1_000;
 /// Maximum number of pages for a request that only reads.
 const MAX_PER_REQUEST: i64 = 50_000;
+/// Maximum number of pages to write the 500 deliveries of a replay's batch. A single replay uses
+/// the same statement, and gets `DEFAULT_MAX`.
+const MAX_PER_REPLAY_BATCH: i64 = 20_000;
 
 /// Statements that may read more, and what their cost depends on. None depends on the length of the
 /// log or of the delivery history.
@@ -18,10 +21,9 @@ const HIGHER_LIMITS: &[(&str, i64)] = &[
     ("events::SEARCH", 16_000),
     // Events per page times subscriptions of their source, and the last attempt of one of them.
     ("events::PUSH", 6_000),
-    // A batch of 500 events: a few index look-ups for each, and the new row of its delivery.
+    // A batch of 500 events: a few index look-ups for each.
     ("statements::CHECK_BATCH", 6_000),
     ("statements::LOCK_BATCH", 6_000),
-    ("statements::REPLAY_EVENT", 20_000),
     // Rows read per filtered page.
     ("deliveries::NEWEST", 3_000),
     ("deliveries::NEWEST_FAILED", 3_000),
@@ -100,7 +102,8 @@ pub fn check(requests: &[Request], failed: i64) {
     for request in requests {
         for execution in &request.executions {
             errors.extend(
-                error(execution, failed).map(|error| format!("{error}: {}", request.label)),
+                error(request, execution, failed)
+                    .map(|error| format!("{error}: {}", request.label)),
             );
         }
         if request.label.starts_with("GET") && request.pages() > MAX_PER_REQUEST {
@@ -135,14 +138,16 @@ pub fn exceeds(request: &Request, failed: i64) -> bool {
     request
         .executions
         .iter()
-        .any(|execution| error(execution, failed).is_some())
+        .any(|execution| error(request, execution, failed).is_some())
 }
 
 /// Describes the limit that an execution breaks, if any.
-fn error(execution: &Execution, failed: i64) -> Option<String> {
+fn error(request: &Request, execution: &Execution, failed: i64) -> Option<String> {
     let name = execution.name.unwrap_or(&execution.text);
+    let is_batch = request.label.starts_with("POST /api/events/replay ");
     let bound = match name {
         "statements::PLAN_RETRY" => DEFAULT_MAX + 5 * failed,
+        "statements::REPLAY_EVENT" if is_batch => MAX_PER_REPLAY_BATCH,
         name => HIGHER_LIMITS
             .iter()
             .find(|(known, _)| *known == name)
