@@ -9,7 +9,7 @@ use hooks_testkit::{TIMEOUT, port};
 use crate::screen::{self, shown};
 use crate::support::{
     as_admin, as_listener, cursor_is, store_demo, stream_relay, wait_for_deliveries,
-    wait_for_hand_over, whole_relay,
+    wait_for_hand_over, whole_relay, yaml,
 };
 
 /// Asserts the exit code and the whole screen. A line break at the beginning of `expected` is
@@ -168,6 +168,27 @@ shop  demo    ✓ Active        0       0  http://localhost:PORT/webhooks",
         test,
     )
     .await;
+}
+
+#[tokio::test]
+async fn push_test_says_that_it_lacks_the_signature_of_the_provider() {
+    let mut relay = Relay::builder(&yaml(""))
+        .with_admin()
+        .start(&[Program::PushWorker, Program::Inspector])
+        .await;
+
+    // Without keys, ingest cannot hand the source's secret to the worker.
+    let ingest = relay.launch(Program::Ingest).env("HOOKS_SECRET_KEYS", "");
+    relay.adopt(Program::Ingest, ingest.start()).await;
+    relay.ingest().wait_ready(TIMEOUT).await;
+    relay.push_add("demo", "shop", &[]).await;
+
+    let test = relay.hooksctl(ADMIN).launch(&["push", "test", "shop"]);
+    let expected = "
+✓ test → shop    200 OK, N ms
+A test does not have the provider's signature, so a handler that checks that
+signature will reject it.";
+    assert_shows(test, 0, expected).await;
 }
 
 #[tokio::test]
