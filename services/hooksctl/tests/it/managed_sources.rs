@@ -30,6 +30,16 @@ fn stored(project: &Project, file: &str, name: &str) -> String {
 /// Runs a command outside the folder: with addresses and a token, but without file, database and
 /// keys.
 async fn elsewhere(project: &Project, command: &str, input: &str) -> Output {
+    elsewhere_without(project, &[], command, input).await
+}
+
+/// As [`elsewhere`], without the variables in `unset`.
+async fn elsewhere_without(
+    project: &Project,
+    unset: &[&str],
+    command: &str,
+    input: &str,
+) -> Output {
     let values = [
         ("HOOKS_INGEST", stored(project, "urls", "ingest")),
         ("HOOKS_SERVER", stored(project, "urls", "subscribe")),
@@ -38,6 +48,7 @@ async fn elsewhere(project: &Project, command: &str, input: &str) -> Output {
     ];
     let env: Vec<_> = values
         .iter()
+        .filter(|(name, _)| !unset.contains(name))
         .map(|(name, value)| (*name, value.as_str()))
         .collect();
     run(
@@ -238,6 +249,38 @@ async fn sign_for_a_receiver(project: &Project) {
         .await;
         assert_says(&output, 2, &["never signed as the provider"]);
     }
+}
+
+#[tokio::test]
+async fn suggested_send_command_works_as_printed() {
+    let project = Project::new();
+    let dev = project.start(&[]).await;
+
+    let add = "sources add local --verifier github --generate-secret";
+    let send = suggested_test(ctl(&project, add).await);
+    assert_prints(&ctl(&project, &send).await, "local/1 accepted");
+
+    let cases: [(&str, &[&str]); 2] = [
+        ("remote", &[]),
+        ("inspector-only", &["HOOKS_INGEST", "HOOKS_SERVER"]),
+    ];
+    for (name, unset) in cases {
+        let add = format!("sources add {name} --verifier stripe --secret-file -");
+        let send = suggested_test(elsewhere_without(&project, unset, &add, SECRET).await);
+
+        let sent = elsewhere_without(&project, unset, &send, SECRET).await;
+        assert_prints(&sent, &format!("{name}/1 accepted"));
+    }
+
+    stop(dev).await;
+}
+
+/// The arguments of the command that `sources add` suggests as a test.
+fn suggested_test(added: Output) -> String {
+    let text = added.expect_success().stderr;
+    let step = text.lines().find(|line| line.starts_with("Test it:"));
+    let (_, arguments) = step.expect(&text).split_once("hooksctl ").expect(&text);
+    arguments.to_owned()
 }
 
 #[tokio::test]
