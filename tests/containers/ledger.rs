@@ -68,6 +68,11 @@ pub struct ReceivedRequest {
     pub event: String,
     pub traceparent: String,
     pub tracestate: String,
+    pub sequence: u64,
+    /// Whether the response was 200.
+    pub is_accepted: bool,
+    /// Counted from the start of the receiver.
+    pub arrived: Duration,
 }
 
 /// The requests that the receiver has received so far.
@@ -83,12 +88,21 @@ fn parse_request(line: &str) -> ReceivedRequest {
         event: text("event"),
         traceparent: text("traceparent"),
         tracestate: text("tracestate"),
+        sequence: text("sequence").parse().unwrap_or_default(),
+        is_accepted: entry["status"] == 200,
+        arrived: Duration::from_secs_f64(entry["arrived"].as_f64().expect("seconds")),
     }
 }
 
 /// Sets the delay and status of the receiver's responses.
 pub async fn set_receiver_response(stack: &Stack, delay: Duration, status: u16) {
-    let path = format!("/control?delay={}&status={status}", delay.as_millis());
+    let query = format!("delay={}&status={status}", delay.as_millis());
+    control_receiver(stack, &query).await;
+}
+
+/// Changes the receiver's responses. `receiver.rs` lists the parameters of `query`.
+pub async fn control_receiver(stack: &Stack, query: &str) {
+    let path = format!("/control?{query}");
     let put = http::request("PUT", &path, &[], b"");
     assert_eq!(http::exchange(stack.receiver(), &put).await.status, 200);
 }

@@ -62,6 +62,11 @@ pub async fn send_once(ingest: SocketAddr, id: &str) -> u16 {
 /// Like [`send_once`], with additional headers.
 pub async fn send_with(ingest: SocketAddr, id: &str, more: &[(&str, &str)]) -> u16 {
     let body = format!("{{\"type\":\"load\",\"id\":\"{id}\"}}");
+    send_body(ingest, id, more, &body).await
+}
+
+/// Like [`send_with`], with this body.
+pub async fn send_body(ingest: SocketAddr, id: &str, more: &[(&str, &str)], body: &str) -> u16 {
     let headers = sign::standard_webhooks(SECRET, id, sign::now(), body.as_bytes());
     let mut headers = sign::borrowed(&headers);
     headers.push(("Connection", "close"));

@@ -1,18 +1,38 @@
 //! A webhook receiver for the container suite: `receiver <address:port>`. It returns 200 for every
 //! request and records a line about it. `GET /ledger` returns these lines.
-//! `PUT /control?delay=<milliseconds>&status=<code>` changes the later responses.
+//! `PUT /control?delay=<milliseconds>&status=<code>` changes the later responses. With
+//! `reject_after=<sequence>`, later events get 500. With `fail_every=<n>`, the first attempt of
+//! every nth event does.
 
 use hooks_testkit::receiver::{Receiver, Request, Script};
 use parking_lot::Mutex;
 use serde_json::json;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 #[derive(Debug)]
 struct Behaviour {
     delay_ms: AtomicU64,
     status: AtomicU16,
+    reject_after: AtomicU64,
+    fail_every: AtomicU64,
+}
+
+impl Behaviour {
+    fn status_for(&self, request: &Request) -> u16 {
+        let header = request.header("x-hooks-sequence").unwrap_or_default();
+        let sequence: u64 = header.parse().unwrap_or(0);
+        let fail_every = self.fail_every.load(Ordering::Relaxed);
+
+        let is_rejected = sequence > self.reject_after.load(Ordering::Relaxed);
+        let fails_once = sequence.checked_rem(fail_every) == Some(0);
+        let is_first_attempt = request.header("x-hooks-attempt") == Some("1");
+        if is_rejected || (fails_once && is_first_attempt) {
+            return 500;
+        }
+        self.status.load(Ordering::Relaxed)
+    }
 }
 
 #[tokio::main]
@@ -25,7 +45,10 @@ async fn main() {
     let behaviour = Arc::new(Behaviour {
         delay_ms: AtomicU64::new(0),
         status: AtomicU16::new(200),
+        reject_after: AtomicU64::new(u64::MAX),
+        fail_every: AtomicU64::new(0),
     });
+    let started = Instant::now();
     let ledger = Arc::new(Mutex::new(String::new()));
     let shared = ledger.clone();
     receiver.respond_elsewhere_with(move |request| match (request.method(), request.path()) {
@@ -33,8 +56,8 @@ async fn main() {
         ("PUT", "/control") => control(&behaviour, request),
         ("OPTIONS", _) => Script::status(behaviour.status.load(Ordering::Relaxed)),
         _ => {
-            shared.lock().push_str(&line(request));
-            let status = behaviour.status.load(Ordering::Relaxed);
+            let status = behaviour.status_for(request);
+            shared.lock().push_str(&line(request, status, started));
             Script::status(status).delay(Duration::from_millis(
                 behaviour.delay_ms.load(Ordering::Relaxed),
             ))
@@ -54,13 +77,19 @@ fn control(behaviour: &Behaviour, request: &Request) -> Script {
             "status" => behaviour
                 .status
                 .store(value.parse().unwrap_or(200), Ordering::Relaxed),
+            "reject_after" => behaviour
+                .reject_after
+                .store(value.parse().unwrap_or(u64::MAX), Ordering::Relaxed),
+            "fail_every" => behaviour
+                .fail_every
+                .store(value.parse().unwrap_or(0), Ordering::Relaxed),
             _ => return Script::status(400),
         }
     }
     Script::status(200)
 }
 
-fn line(request: &Request) -> String {
+fn line(request: &Request, status: u16, started: Instant) -> String {
     let header = |name: &str| request.header(name).unwrap_or_default();
     let entry = json!({
         "path": request.path(),
@@ -70,6 +99,8 @@ fn line(request: &Request) -> String {
         "attempt": header("x-hooks-attempt"),
         "traceparent": header("traceparent"),
         "tracestate": header("tracestate"),
+        "status": status,
+        "arrived": request.arrived.duration_since(started).as_secs_f64(),
     });
     format!("{entry}\n")
 }

@@ -126,6 +126,22 @@ impl Stack {
         self.compose(&args).await;
     }
 
+    /// Starts or stops push workers. Those that stay keep their image.
+    pub async fn scale_workers(&self, workers: usize) {
+        let scale = format!("push-worker={workers}");
+        self.compose(&[
+            "up",
+            "-d",
+            "--no-build",
+            "--no-recreate",
+            "--no-deps",
+            "--scale",
+            &scale,
+            "push-worker",
+        ])
+        .await;
+    }
+
     /// The id of a service's only container.
     pub async fn container(&self, service: &str) -> String {
         let all = self.containers(service).await;

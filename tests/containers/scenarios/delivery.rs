@@ -22,7 +22,7 @@ pub async fn everything_is_delivered_while_push_workers_are_scaled() {
     stack
         .up(&["ingest", "push-worker", "inspector", "receiver"])
         .await;
-    scale(&stack, 4).await;
+    stack.scale_workers(4).await;
     ledger::push_to_receiver(&stack, IN_FLIGHT).await;
     // Respond slowly, so that workers are killed and stopped during requests.
     ledger::set_receiver_response(&stack, Duration::from_millis(300), 200).await;
@@ -32,7 +32,7 @@ pub async fn everything_is_delivered_while_push_workers_are_scaled() {
         let has_begun = "select count(*) > 0 from deliveries where state = 'delivered'";
         stack.until_psql(TIMEOUT, has_begun, "t").await;
         link::kill(&workers[0]).await;
-        scale(&stack, 4).await;
+        stack.scale_workers(4).await;
     };
     let (outcome, ()) = tokio::join!(load::send(stack.ingest(), "killed", EVENTS, 16), kill);
 
@@ -44,14 +44,14 @@ pub async fn everything_is_delivered_while_push_workers_are_scaled() {
     // Stopped workers release their deliveries, so no delivery waits longer than a lease.
     load::send(stack.ingest(), "fewer", EVENTS, 8).await;
     let fewer = Instant::now();
-    scale(&stack, 1).await;
+    stack.scale_workers(1).await;
     ledger::until_delivered(&stack, 2 * EVENTS, TIMEOUT).await;
     say(format_args!(
         "{EVENTS} more delivered in {:.0} s while three workers stopped",
         fewer.elapsed().as_secs_f64()
     ));
 
-    scale(&stack, 4).await;
+    stack.scale_workers(4).await;
     load::send(stack.ingest(), "more", EVENTS, 8).await;
     ledger::until_delivered(&stack, 3 * EVENTS, TIMEOUT).await;
 
@@ -65,20 +65,4 @@ pub async fn everything_is_delivered_while_push_workers_are_scaled() {
         "a delivery waited longer than a lease"
     );
     ledger::assert_deliveries_match(&stack, 3 * EVENTS, IN_FLIGHT as usize).await;
-}
-
-async fn scale(stack: &Stack, workers: usize) {
-    let scale = format!("push-worker={workers}");
-    stack
-        .compose(&[
-            "up",
-            "-d",
-            "--no-build",
-            "--no-recreate",
-            "--no-deps",
-            "--scale",
-            &scale,
-            "push-worker",
-        ])
-        .await;
 }

@@ -9,6 +9,7 @@ mod network;
 mod operation;
 mod postgres;
 mod upgrade;
+mod upgrade_order;
 
 use std::pin::Pin;
 
@@ -35,7 +36,10 @@ pub fn select(parts: &[String]) -> Vec<(&'static str, Scenario)> {
     selected
 }
 
-const UPGRADE: &[(&str, Scenario)] = scenarios![upgrade::upgrade_under_load_loses_nothing];
+const UPGRADE: &[(&str, Scenario)] = scenarios![
+    upgrade::upgrade_under_load_loses_nothing,
+    upgrade_order::upgrade_keeps_the_order_of_keys_and_replays,
+];
 
 /// The longest come first, so that none runs alone at the end.
 const DEFAULT: &[(&str, Scenario)] = scenarios![

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 const SECOND: Duration = Duration::from_secs(1);
 /// The image tag of the previous release. `.ci/containers upgrade` builds it.
-const PREVIOUS: &str = "previous";
+pub const PREVIOUS: &str = "previous";
 /// In the documented order of an upgrade (shared/docs/guides/upgrade.md).
 const SERVICES: [&str; 4] = ["ingest", "subscribe", "inspector", "push-worker"];
 /// A migration as migrations/README.md asks for, because a build may have no new one.
