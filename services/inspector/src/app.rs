@@ -187,7 +187,7 @@ fn spawn_tasks(
 
     let hints = listen_target.map(|target| db::listen(target, "hooks-inspector listen").0);
     let stopping = &state.stopping;
-    let indexer = indexer::run(state.clone(), primary, state.feed.hints(), stopping.clone());
+    let indexer = indexer::run(state.clone(), primary, stopping.clone());
     let feed = state.feed.clone().run(
         state.pool.clone(),
         state.live_sources.clone(),

@@ -11,6 +11,7 @@ mod erasure;
 mod erasure_in_commands;
 mod erasure_scenario;
 mod failover;
+mod idle;
 mod imports;
 mod kit_cluster;
 mod kit_database;

@@ -9,7 +9,7 @@ use hooks_core::timing::day::Day;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::sync::{Mutex, broadcast, mpsc, watch};
+use tokio::sync::{Mutex, broadcast, mpsc};
 use tokio_util::sync::CancellationToken;
 
 /// Maximum number of new events of a source to send one by one.
@@ -45,8 +45,6 @@ pub struct EventFeed {
     updates: broadcast::Sender<LiveUpdate>,
     /// The newest sequence of each source that was sent; None while no page is open.
     sent_heads: Arc<Mutex<Option<HashMap<String, i64>>>>,
-    /// Changes when the log may have grown.
-    hint: watch::Sender<u64>,
 }
 
 impl Default for EventFeed {
@@ -54,7 +52,6 @@ impl Default for EventFeed {
         Self {
             updates: broadcast::channel(MAX_LAG_EVENTS).0,
             sent_heads: Arc::default(),
-            hint: watch::channel(0).0,
         }
     }
 }
@@ -69,11 +66,6 @@ impl EventFeed {
         let receiver = self.updates.subscribe();
         let heads = self.poll(pool).await?;
         Ok((receiver, heads))
-    }
-
-    /// Returns a channel that changes when the log may have grown.
-    pub fn hints(&self) -> watch::Receiver<u64> {
-        self.hint.subscribe()
     }
 
     /// Follows the log until shutdown. Without LISTEN, it only polls, which is slower. Passes hints
@@ -96,7 +88,7 @@ impl EventFeed {
             }
             tokio::select! {
                 () = tokio::time::sleep(POLL_EVERY) => {}
-                () = next_hint(&mut hints, &sources) => self.hint.send_modify(|n| *n += 1),
+                () = next_hint(&mut hints, &sources) => {}
                 () = shutdown.cancelled() => return,
             }
         }

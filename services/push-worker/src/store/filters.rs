@@ -45,7 +45,7 @@ pub async fn filtered(
         paused_sources,
         full_subscription_ids
     });
-    connection.list(FILTERED, params).await
+    connection.poll_list(FILTERED, params).await
 }
 
 /// Whether any subscription has a filter.

@@ -26,7 +26,7 @@ pub async fn start_probes(
     paused_sources: &[String],
 ) -> Result<Vec<Probe>, Error> {
     connection
-        .list(
+        .poll_list(
             START_PROBES,
             params!(START_PROBES {
                 max_probes: limit as i64,

@@ -163,15 +163,20 @@ fn stored_duration(seconds: f64) -> Duration {
     Duration::try_from_secs_f64(seconds.min(MAX_STORED_SECONDS)).unwrap_or_default()
 }
 
+/// A subscription that has something to send.
+#[derive(FromRow)]
+struct WithWork {
+    subscription_id: SubscriptionId,
+}
+
 /// Lists all subscriptions that have something to send.
 pub async fn with_work(
     connection: &Connection,
     paused_sources: &[String],
 ) -> Result<Vec<SubscriptionId>, Error> {
-    let rows = connection
-        .rows(WITH_WORK, params!(WITH_WORK { paused_sources }))
-        .await?;
-    Ok(rows.iter().map(|row| row.get("subscription_id")).collect())
+    let params = params!(WITH_WORK { paused_sources });
+    let rows: Vec<WithWork> = connection.poll_list(WITH_WORK, params).await?;
+    Ok(rows.into_iter().map(|row| row.subscription_id).collect())
 }
 
 /// Selects subscriptions with work, and locks their cursor rows.

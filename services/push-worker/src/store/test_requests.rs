@@ -22,7 +22,7 @@ pub struct Test {
 pub async fn start_tests(connection: &Connection, limit: usize) -> Result<Vec<Test>, Error> {
     let max_tests = limit as i64;
     connection
-        .list(START_TESTS, params!(START_TESTS { max_tests }))
+        .poll_list(START_TESTS, params!(START_TESTS { max_tests }))
         .await
 }
 

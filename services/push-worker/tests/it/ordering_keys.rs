@@ -97,7 +97,9 @@ impl KeyedSubscription {
 
     /// Reads the next events, runs `meanwhile`, and creates their deliveries.
     async fn create_after(&self, events: i64, meanwhile: impl Future<Output = ()>) {
-        let mut all = store::filtered(&self.worker, PROTOCOL_VERSION, &[], &[])
+        // A poll would end a transaction that the test has begun on `worker`.
+        let polling = self.rig.connection().await;
+        let mut all = store::filtered(&polling, PROTOCOL_VERSION, &[], &[])
             .await
             .expect("subscriptions");
         let Some(store::FilteredSubscription {

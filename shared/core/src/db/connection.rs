@@ -205,8 +205,8 @@ impl Connection {
 
     /// Plans all statements again if the last one, which took `elapsed`, was slow.
     ///
-    /// This is for connections that plan only once: a plan that was made while a table was almost
-    /// empty can read all of it.
+    /// This is for statements that are planned only once: a plan that was made while a table was
+    /// almost empty can read all of it.
     pub async fn replan_after(&self, elapsed: Duration) {
         let replanned_at = *self.replanned_at.lock();
         let has_recent_plans = replanned_at.is_some_and(|at| at.elapsed() < REPLAN_INTERVAL);

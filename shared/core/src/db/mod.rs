@@ -11,6 +11,7 @@ mod notify;
 mod options;
 mod parameters;
 mod pipeline;
+mod poll;
 mod pool;
 mod probes;
 mod schema;

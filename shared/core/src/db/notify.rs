@@ -3,14 +3,16 @@
 use super::CHANNEL;
 use super::connection::Connection;
 
+crate::statements! {
+    NOTIFY = "select pg_notify($1, $2)";
+}
+
 /// Sends `payload` on the channel.
 ///
 /// # Errors
 /// If the connection is lost or read-only.
 pub async fn notify(connection: &Connection, payload: &str) -> Result<(), tokio_postgres::Error> {
-    connection
-        .query("select pg_notify($1, $2)", &[&CHANNEL, &payload])
-        .await?;
+    connection.run(NOTIFY, &[&CHANNEL, &payload]).await?;
     Ok(())
 }
 

@@ -4,7 +4,7 @@
 use super::bursts::BurstDetector;
 use super::postings::{Postings, block_end};
 use crate::events::search;
-use crate::events::store::index::{self, SourceSelection};
+use crate::events::store::index;
 use crate::sources;
 use crate::state::State;
 use hooks_core::db::{Connection, ConnectionOptions, StoreError, Target, connect, transaction};
@@ -13,7 +13,6 @@ use hooks_core::timing::backoff::ReconnectBackoff;
 use hooks_filter::EventParts;
 use hooks_verify::Locations;
 use std::time::{Duration, Instant};
-use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 /// How many events are read at a time.
@@ -21,25 +20,19 @@ const PAGE_EVENTS: i64 = 64;
 /// How many entries are collected before they are written, even if their block is not complete.
 /// Each takes 8 bytes of memory. A block of GitHub's events has about 600,000.
 const MAX_ENTRIES: usize = 1 << 20;
-/// How often to look for events without a notification.
+/// How often to look for new events. The indexer ignores notifications: a round for every few
+/// events would compete with their delivery.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// While the indexer is behind, it pauses for this multiple of the time that it has worked. So
 /// under load, ingest keeps nine tenths of two processors.
 const REST_FACTOR: u32 = 4;
-/// After a notification, more events are awaited for this long, and indexed together.
-const GATHER_TIME: Duration = Duration::from_millis(100);
 
-/// Runs until shutdown. `hint` changes when there may be new events.
-pub async fn run(
-    state: State,
-    target: Target,
-    mut hint: watch::Receiver<u64>,
-    shutdown: CancellationToken,
-) {
+/// Runs until shutdown.
+pub async fn run(state: State, target: Target, shutdown: CancellationToken) {
     let mut pause = ReconnectBackoff::default();
     loop {
         let result = tokio::select! {
-            result = keep_indexing(&state, &target, &mut hint) => result,
+            result = keep_indexing(&state, &target) => result,
             () = shutdown.cancelled() => return,
         };
         if let Err(error) = result {
@@ -56,29 +49,12 @@ pub async fn run(
 }
 
 /// Connects, and indexes new events until a statement fails.
-async fn keep_indexing(
-    state: &State,
-    target: &Target,
-    hint: &mut watch::Receiver<u64>,
-) -> Result<(), StoreError> {
+async fn keep_indexing(state: &State, target: &Target) -> Result<(), StoreError> {
     let db = connect(target, &ConnectionOptions::service("hooks-inspector index")).await?;
-    let mut has_more = true;
-    let mut saw_all_at = Instant::now();
     let mut bursts = BurstDetector::new(Instant::now());
 
     loop {
-        hint.mark_unchanged();
-
-        // Notifications cause ten rounds per second, whose cost must not grow with the number of
-        // idle sources.
-        let selection = if has_more || saw_all_at.elapsed() >= LOOK_EVERY {
-            saw_all_at = Instant::now();
-            SourceSelection::All
-        } else {
-            SourceSelection::Active
-        };
-        has_more = false;
-        let backlogs = index::behind(&db, selection).await?;
+        let backlogs = index::backlogs(&db).await?;
 
         let heads = backlogs
             .iter()
@@ -89,6 +65,7 @@ async fn keep_indexing(
         }
 
         // One block per source in turn, so that a busy source does not delay the others.
+        let mut has_more = false;
         for backlog in backlogs {
             let started_at = Instant::now();
             if transaction(&db, index_block(state, &db, &backlog.source)).await? {
@@ -99,8 +76,7 @@ async fn keep_indexing(
 
         if !has_more {
             bursts.caught_up();
-            let _ = tokio::time::timeout(LOOK_EVERY, hint.changed()).await;
-            tokio::time::sleep(GATHER_TIME).await;
+            tokio::time::sleep(LOOK_EVERY).await;
         }
     }
 }
@@ -113,7 +89,7 @@ async fn index_block(state: &State, db: &Connection, source: &str) -> Result<boo
     }
 
     // Another process may have indexed events before this one got the lock.
-    let Some(backlog) = index::behind(db, SourceSelection::One(source)).await?.pop() else {
+    let Some(backlog) = index::backlog(db, source).await? else {
         return Ok(false);
     };
 
@@ -127,7 +103,7 @@ async fn index_block(state: &State, db: &Connection, source: &str) -> Result<boo
     let mut end = None;
     let mut postings = Postings::default();
     let mut is_full = false;
-    while !is_full {
+    while !is_full && last < backlog.newest {
         let mut rows = index::page(db, source, last, PAGE_EVENTS).await?;
         if let Some(first) = rows.first() {
             end.get_or_insert(block_end(first.sequence));

@@ -130,31 +130,15 @@ pub struct IndexBacklog {
     pub newest: i64,
 }
 
-/// The sources to look at. Each costs two index look-ups.
-#[derive(Debug, Clone, Copy)]
-pub enum SourceSelection<'a> {
-    All,
-    /// Those with an event in the last seconds.
-    Active,
-    One(&'a str),
+/// The sources whose index is behind. Each source costs two index look-ups.
+pub async fn backlogs(db: &Connection) -> Result<Vec<IndexBacklog>, StoreError> {
+    let source: Option<&str> = None;
+    Ok(db.poll_list(BEHIND, params!(BEHIND { source })).await?)
 }
 
-/// The sources whose index is behind.
-pub async fn behind(
-    db: &Connection,
-    selection: SourceSelection<'_>,
-) -> Result<Vec<IndexBacklog>, StoreError> {
-    let source = match selection {
-        SourceSelection::One(source) => Some(source),
-        SourceSelection::All | SourceSelection::Active => None,
-    };
-    let only_active = matches!(selection, SourceSelection::Active);
-
-    let params = params!(BEHIND {
-        source,
-        only_active
-    });
-    Ok(db.list(BEHIND, params).await?)
+/// How far the index of one source is behind. None if it is complete.
+pub async fn backlog(db: &Connection, source: &str) -> Result<Option<IndexBacklog>, StoreError> {
+    Ok(db.find(BEHIND, params!(BEHIND { source })).await?)
 }
 
 /// The data of an event that the index needs.

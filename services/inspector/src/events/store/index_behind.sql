@@ -15,5 +15,3 @@ left join lateral (
 where head.last_sequence > coalesce(progress.last_sequence, 0)
     and ($source::text is null or head.source = $source)
     and head.last_sequence > 0
-    and (not $only_active or head.last_received_at > now() - interval '10 seconds')
-order by head.source

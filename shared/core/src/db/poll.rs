@@ -1,0 +1,54 @@
+//! Polls: statements that a timer repeats, and that mostly find nothing. Planning one takes about
+//! ten times as long as running it, so they keep their plans.
+
+use super::{Connection, FromRow, Parameter, Sql};
+use futures_util::future::join3;
+use std::time::Instant;
+use tokio_postgres::Error;
+
+/// The settings end with the transaction, so that they reach neither the session's other statements
+/// (ADR 4) nor a pooler's next client.
+///
+/// Without sorting, `order by` follows an index even if the plan was made for an empty table. Other
+/// scans stay allowed, because some polls read all subscriptions in one pass.
+const BEGIN: &str = "start transaction; \
+    set local plan_cache_mode = force_generic_plan; set local enable_sort = off";
+/// The same as `commit`. The other spelling tells polls from work, in statistics and in tests.
+const COMMIT: &str = "end";
+
+impl Connection {
+    /// As [`Self::list`], but plans the statement only once. It is planned again after PostgreSQL
+    /// has analyzed one of its tables, and after a slow run.
+    ///
+    /// This is a whole transaction, in one round trip, so the connection must not be in another, or
+    /// be shared between tasks. The statement must not read `events`, and must read large tables
+    /// with an `order by` that matches an index.
+    ///
+    /// # Errors
+    /// As [`Self::list`].
+    pub async fn poll_list<T: FromRow>(
+        &self,
+        sql: Sql,
+        params: &[Parameter<'_>],
+    ) -> Result<Vec<T>, Error> {
+        let statement = self.statement(sql).await?;
+        let started_at = Instant::now();
+
+        // `join3` sends all three at once and in this order, so a caller that stops waiting leaves
+        // no transaction open.
+        let (begun, rows, committed) = join3(
+            self.batch_execute(BEGIN),
+            self.query(&statement, params),
+            self.batch_execute(COMMIT),
+        )
+        .await;
+
+        // Also after a failure, because a bad plan may have caused a timeout.
+        self.replan_after(started_at.elapsed()).await;
+
+        begun?;
+        let rows = rows?;
+        committed?;
+        rows.iter().map(T::try_from_row).collect()
+    }
+}

@@ -1,0 +1,54 @@
+//! What a relay without events costs its database.
+
+use crate::support::KEY;
+use hooks_testkit::db::TestDb;
+use hooks_testkit::pg::{Cluster, ClusterOptions};
+use hooks_testkit::relay::{Program, Relay};
+use hooks_testkit::{TIMEOUT, until};
+
+/// Whether the worker has looked for tests four times, which takes about as many seconds.
+const HAS_POLLED: &str = "select sum(calls) >= 4 from public.pg_stat_statements
+    where query like '%update hooks_relay.subscription_tests%'";
+
+/// The statements on the relay's tables that ran repeatedly, and were planned every time.
+const ALWAYS_PLANNED: &str = "select query from public.pg_stat_statements
+    where userid <> current_user::text::regrole and query like '%hooks_relay.%'
+        and calls >= 3 and plans >= calls";
+
+#[tokio::test]
+async fn polls_keep_their_plans() {
+    let options = ClusterOptions::default()
+        .with("shared_preload_libraries", "pg_stat_statements")
+        .with("pg_stat_statements.track_planning", "on");
+    let db = TestDb::on(&Cluster::start(options).await).await;
+    db.execute("create extension pg_stat_statements schema public", &[])
+        .await;
+
+    let yaml = format!(
+        "push: {{allow_destinations: [loopback]}}\n\
+         sources: {{shop: {{verifier: generic_api_key, secret: {KEY}}}}}"
+    );
+    let builder = Relay::builder(&yaml).database(db).with_admin();
+    let relay = builder.start(&Program::ALL).await;
+    relay.push_add("shop", "plain", &[]).await;
+    relay
+        .push_add("shop", "filtered", &["--where", "type=paid"])
+        .await;
+
+    // New connections and slow runs also cause planning, so one good period is enough.
+    until(TIMEOUT, "a period in which polls keep plans", async || {
+        let db = &relay.db;
+        db.execute("select public.pg_stat_statements_reset()", &[])
+            .await;
+        db.wait_for(HAS_POLLED, "true").await;
+
+        let rows = db.query(ALWAYS_PLANNED, &[]).await;
+        let queries: Vec<String> = rows.iter().map(|row| row.get("query")).collect();
+        if queries.is_empty() {
+            Ok(())
+        } else {
+            Err(queries)
+        }
+    })
+    .await;
+}
