@@ -8,10 +8,11 @@
 -- Turns -------------------------------------------------------------------------------------------
 
 -- Withholds the due time if another delivery has the turn, or an earlier one waits. The caller has
--- locked the cursor row.
+-- locked the cursor row. It runs for each row, so it must not be planned each time.
 create or replace function hooks_relay.wait_for_turn()
     returns trigger
-    language plpgsql set enable_seqscan = off set enable_bitmapscan = off as $$
+    language plpgsql set enable_seqscan = off set enable_bitmapscan = off
+    set plan_cache_mode = force_generic_plan as $$
 begin
     if tg_op = 'INSERT' then
         -- A worker may have read the event before its erasure.
