@@ -37,6 +37,9 @@ const PAGE: PageLimit = PageLimit {
 };
 /// How many deliveries one statement creates, unless a single subscription has more.
 const MAX_CREATED: usize = 2_000;
+/// How many matches a subscription with a backlog collects before they are written. Each write
+/// competes with claims for the cursor row, and a subscription that was full has room for 500.
+const MAX_UNWRITTEN: usize = 400;
 /// How often to write cursors if nothing matches.
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 /// When to look again at subscriptions whose cursor was locked, or which had too many open
@@ -170,6 +173,11 @@ impl Filtering {
         round_duration: Duration,
         is_behind: bool,
     ) {
+        // A backlog fills every round anyway.
+        if is_behind && !self.is_contended {
+            return;
+        }
+
         let must_retry = self.is_contended || !self.full.is_empty();
         let poll_interval = if must_retry {
             RETRY_INTERVAL
@@ -364,7 +372,7 @@ impl Filtering {
             position = self.apply_page(connection, source, position, work).await?;
 
             let has_caught_up = position >= work.start_of_newest_page();
-            if has_caught_up || Instant::now() >= deadline || work.has_page_of_matches() {
+            if has_caught_up || Instant::now() >= deadline || work.has_many_matches() {
                 return Ok(());
             }
         }
@@ -525,10 +533,10 @@ impl SourceWork {
     }
 
     /// Whether a subscription has collected so many matches that they should be written first.
-    fn has_page_of_matches(&self) -> bool {
+    fn has_many_matches(&self) -> bool {
         self.subscriptions
             .iter()
-            .any(|progress| progress.matching.len() >= PAGE.events as usize)
+            .any(|progress| progress.matching.len() >= MAX_UNWRITTEN)
     }
 }
 
