@@ -159,6 +159,11 @@ impl Runner {
             .await
             .map_err(|_| Error::NoTurn)?;
 
+        let has_backlog = Arc::strong_count(&queue) > 1;
+        if has_backlog {
+            self.add_spare_child();
+        }
+
         let frame = make_frame().map_err(Error::Unavailable)?;
         let process = self.start(&frame).await.map_err(Error::Unavailable)?;
         drop(frame);
@@ -197,6 +202,23 @@ impl Runner {
         let queue = Arc::new(Semaphore::new(1));
         queues.insert(key.to_owned(), Arc::downgrade(&queue));
         queue
+    }
+
+    /// Starts another child if there are fewer than [`CHILDREN`]. The caller holds a permit, and has
+    /// not taken its child yet.
+    ///
+    /// Idle children take turns, so one replaces its runtime while the other runs a script.
+    fn add_spare_child(&self) {
+        let mut idle = self.0.idle.lock();
+        let is_only_caller = self.0.children.available_permits() == CHILDREN - 1;
+        if !is_only_caller || idle.len() >= CHILDREN {
+            return;
+        }
+
+        // Without it, scripts are only slower.
+        if let Ok(process) = Process::spawn() {
+            idle.push_back(process);
+        }
     }
 
     /// Sends a job to an idle or a new child. One that has died since its last job is replaced,
