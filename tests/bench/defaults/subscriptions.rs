@@ -66,6 +66,8 @@ pub async fn latency(relay: &Testbed, others: usize, state: OtherState, size: Ru
 
     let ingest = [relay.start("hooks-ingest").await];
     let worker = [relay.start("hooks-push-worker").await];
+    // Its search index competes with the delivery.
+    let inspector = relay.start("hooks-inspector").await;
     one_event(&ingest[0], &mut arrivals, 1).await;
 
     let meter = relay
@@ -80,7 +82,7 @@ pub async fn latency(relay: &Testbed, others: usize, state: OtherState, size: Ru
     let mut values = percentiles(&times);
     values.extend(meter.end_without_rate(times.len() as f64).await);
 
-    tokio::join!(stop(&ingest[0]), stop(&worker[0]));
+    tokio::join!(stop(&ingest[0]), stop(&worker[0]), stop(&inspector));
     values
 }
 

@@ -1,6 +1,5 @@
 -- Passes on the turn of each ordering key that has a note in `changed_keys` (L21). A delivery has
--- the turn if it has a due time. Returns a row if a delivery has lost the turn, which leaves a new
--- note.
+-- the turn if it has a due time. A delivery that loses the turn leaves a new note.
 --
 -- This transaction must have locked the subscriptions' cursor rows in an earlier statement, so that
 -- this one sees all their deliveries. Locks deliveries in the same order as the recorders.
@@ -35,18 +34,13 @@ turn_changes as materialized (
             limit 2
         ) first_two
     ) queue
-),
-
--- Gives each of them a due time, or removes the one that it has.
-changed_deliveries as (
-    update hooks_relay.deliveries
-    set next_attempt_at = case when next_attempt_at is null then statement_timestamp() end
-    where id = any(array(
-        select id from hooks_relay.deliveries
-        where id = any(array(select id from turn_changes))
-        order by id
-        for no key update))
-    returning next_attempt_at
 )
 
-select from changed_deliveries where next_attempt_at is null limit 1
+-- Gives each of them a due time, or removes the one that it has.
+update hooks_relay.deliveries
+set next_attempt_at = case when next_attempt_at is null then statement_timestamp() end
+where id = any(array(
+    select id from hooks_relay.deliveries
+    where id = any(array(select id from turn_changes))
+    order by id
+    for no key update))

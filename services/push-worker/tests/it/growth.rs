@@ -7,6 +7,7 @@ use hooks_core::event::delivery::SubscriptionId;
 use hooks_push_worker::claim::batch::ClaimRequest;
 use hooks_push_worker::store::{self, PickRequest, STATEMENTS};
 use hooks_testkit::db::TestDb;
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::receiver::Receiver;
@@ -81,8 +82,8 @@ async fn statements_use_only_one_of_400_partitions() {
             format!("10, '{{a}}', '{{1}}', '{{1}}', {lower}, {upper}"),
         ),
         (
-            "store::FETCH_NEW",
-            format!("10, '{{a}}', '{{1}}', '{{1}}', {lower}, {upper}"),
+            "store::FETCH_CLAIMED",
+            format!("10, '{{a}}', now(), 60, {lower}, {upper}"),
         ),
         (
             "store::PUT_FIRST",
@@ -327,9 +328,13 @@ async fn wk18_deliveries_of_a_slow_claim_are_checked_again_together() {
     rig.db
         .execute("update subscription_cursors set window_size = 50", &[])
         .await;
-    rig.events(50).await;
+    let old_event = NewEvent {
+        received_at: Some(time::OffsetDateTime::now_utc() - time::Duration::DAY),
+        ..NewEvent::of(SOURCE)
+    };
+    rig.db.append_copies(&old_event, 50).await;
 
-    // The events of returned claims are loaded after their subscriptions were confirmed.
+    // Old events of returned claims are loaded after their subscriptions were confirmed.
     let connection = rig.connection().await;
     give_back(&connection, &claim_up_to(&connection, 200).await).await;
     let url = rig.db.url_for("push_worker");

@@ -6,14 +6,18 @@ use futures_util::future::join_all;
 use hooks_actions::push::error::OperatorError;
 use hooks_actions::push::event_replay::replay_event;
 use hooks_actions::push::{deliveries, subscriptions};
-use hooks_core::db::{Connection, PROTOCOL_VERSION, Transaction};
+use hooks_core::db::{
+    Connection, ConnectionOptions, PROTOCOL_VERSION, Target, Transaction, connect,
+};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
 use hooks_push_api::{LagCause, OrderingKey};
+use hooks_push_worker::claim::batch::{self, ClaimRequest, Revisit};
 use hooks_push_worker::store::{self, ClaimedDelivery, CursorMove, MatchingEvent, PageLimit};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::http::get;
 use hooks_testkit::process::Signal;
+use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::receiver::{Receiver, Request, Script};
 use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, until};
@@ -678,4 +682,50 @@ async fn ids_of_new_deliveries_follow_the_order_of_their_events() {
     let in_place = "select count(*)
         from (select sequence, rank() over (order by id) from deliveries) d where sequence = rank";
     assert_eq!(keyed.count(in_place).await, 50);
+}
+
+/// The pick is one round trip. The turns cannot be passed here, so whatever is sent after them has
+/// not waited for a response.
+#[tokio::test]
+async fn next_event_of_a_key_needs_two_round_trips_and_one_pick() {
+    let keyed = KeyedSubscription::new(3, "1").await;
+    keyed.create(3).await;
+
+    let url = keyed.rig.db.url_for("push_worker");
+    let proxy = Proxy::to_database(&url).await;
+    let target = Target::parse(&proxy.url(&url).into()).expect("a URL");
+    let connection = connect(&target, &ConnectionOptions::without_limits("test"))
+        .await
+        .expect("a session");
+    let request = ClaimRequest {
+        subscriptions: vec![keyed.id.clone()],
+        ..claim_request(10)
+    };
+    let claim = || batch::claim(&connection, &request, |_| true);
+
+    // The first claim prepares the statements.
+    let first = only_claim(claim().await.expect("a claim"));
+    record(&keyed.worker, success(&first)).await;
+
+    let blocker = keyed.rig.db.client().await;
+    blocker
+        .batch_execute("begin; lock changed_keys in share mode")
+        .await
+        .expect("a lock");
+    let statements = proxy.count(At::sql(|_| true).always());
+    let release = async {
+        // begin and pick; two passes, claim, commit, event and confirmation.
+        until(TIMEOUT, "eight statements", async || {
+            statements.fired() == 8
+        })
+        .await;
+        blocker.batch_execute("commit").await.expect("commit");
+    };
+    let (batch, ()) = tokio::join!(claim(), release);
+    let batch = batch.expect("a claim");
+
+    assert_eq!(statements.fired(), 8);
+    assert_eq!(batch.events.len(), 1);
+    assert_eq!(batch.unfinished, [(keyed.id.clone(), Revisit::AfterResult)]);
+    assert_eq!(only_claim(batch).sequence, 2);
 }
