@@ -462,6 +462,8 @@ struct QuotaUsage {
     claims: usize,
     /// The number of its open requests after this claim, in all workers.
     in_flight: usize,
+    /// Whether one of its deliveries in this claim was tried or claimed before.
+    has_retry: bool,
 }
 
 fn usage_by_subscription(claims: &[ClaimedDelivery]) -> HashMap<&SubscriptionId, QuotaUsage> {
@@ -469,6 +471,7 @@ fn usage_by_subscription(claims: &[ClaimedDelivery]) -> HashMap<&SubscriptionId,
     for claim in claims {
         let usage = usages.entry(&claim.subscription).or_default();
         usage.claims += 1;
+        usage.has_retry |= claim.cycle_tries > 0 || claim.lost_claims > 0;
         usage.in_flight = usage.in_flight.max(claim.in_flight as usize);
     }
     usages
@@ -494,8 +497,10 @@ fn revisit_delay(quota: &Quota, usage: QuotaUsage, new_cursor: i64) -> Option<Du
         .rate
         .and_then(|rate| Duration::try_from_secs_f32(rate.recip()).ok());
     let is_within_rate = rate_interval.is_none() || usage.claims == MAX_PER_SUBSCRIPTION;
-    // A claim that has stayed below its quota has taken all due deliveries that may start.
-    let has_left_work = usage.claims >= quota.limit || subscription.has_events_after(new_cursor);
+    // Below its quota, a claim takes all due deliveries. But it keeps room for untried ones, which
+    // more retries may use next.
+    let has_left_work =
+        usage.claims >= quota.limit || usage.has_retry || subscription.has_events_after(new_cursor);
     if has_claimed && is_within_rate && has_left_work {
         return Some(Duration::ZERO);
     }

@@ -1,6 +1,6 @@
 //! The recorder. A single task stores all results that are ready in one transaction, and repeats.
-//! Results that arrive during a commit form the next batch, so no timer is needed. Each attempt is
-//! recorded as soon as it ends (L10). Only the results of a busy script wait a moment for more.
+//! Results that arrive during a commit form the next batch. Each attempt is recorded as soon as it
+//! ends (L10). Only the results of a busy script wait a moment for more.
 
 use crate::attempt::job::{FinishedAttempt, JobReport, SkipReason};
 use crate::limits::script_queue::ScriptQueue;

@@ -76,7 +76,7 @@ pub struct TakeRequest<'a> {
 pub struct CommittedClaim {
     pub claims: Vec<ClaimedDelivery>,
     pub loaded_subscriptions: Vec<StoredSubscription>,
-    /// The events of the claims. Those of due deliveries may be missing if they are not from today.
+    /// The events of the claims. Those of due deliveries are missing if they are from another day.
     pub events: Vec<FetchedEvent>,
     /// The subscriptions that were active after the commit (L8), with their cursors.
     pub active: HashMap<SubscriptionId, i64>,

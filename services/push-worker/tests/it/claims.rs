@@ -5,11 +5,13 @@ use hooks_core::config::{Service, parse};
 use hooks_core::db::PROTOCOL_VERSION;
 use hooks_core::event::delivery::DeliveryId;
 use hooks_push_api::settings::NewSubscription;
+use hooks_push_worker::claim::batch::Revisit;
 use hooks_push_worker::store::STATEMENTS;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::{TIMEOUT, until};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 #[tokio::test]
 async fn every_statement_prepares_for_its_role() {
@@ -516,4 +518,35 @@ async fn subscription_at_its_limit_continues_while_another_always_has_work() {
     })
     .await;
     worker.stop().await;
+}
+
+#[tokio::test]
+async fn retries_that_left_room_for_a_new_event_are_looked_at_again_at_once() {
+    let rig = Rig::new().await;
+    let id = rig.subscribe("one", "http://127.0.0.1:9/").await;
+    let connection = rig.connection().await;
+    rig.events(9).await;
+    give_back(&connection, &claim_up_to(&connection, 9).await).await;
+    rig.db
+        .execute(
+            "update deliveries set attempts = 1, cycle_attempts = 1",
+            &[],
+        )
+        .await;
+    rig.events(1).await;
+
+    let batch = claim(&connection, &claim_request(10))
+        .await
+        .expect("a claim");
+
+    assert_eq!(
+        batch.claims.len(),
+        6,
+        "half of the window, and the new event"
+    );
+    assert!(
+        batch
+            .unfinished
+            .contains(&(id, Revisit::After(Duration::ZERO)))
+    );
 }

@@ -164,8 +164,8 @@ impl Filtering {
         }
     }
 
-    /// Waits for new events. Pauses at least as long as the last round took, so that the next one
-    /// serves more events at once.
+    /// Waits for new events. Without a backlog, pauses at least as long as the last round took, so
+    /// that the next one serves more events at once.
     async fn wait(
         &self,
         new_events: &Notify,
