@@ -1,4 +1,5 @@
--- What retention, the renewal of signatures and `doctor` need to know. 1.0.0-rc.2 keeps working.
+-- What retention, the renewal of signatures, `doctor` and `latest_only` need to know. 1.0.0-rc.2
+-- keeps working.
 
 insert into hooks_relay.schema_versions (version, oldest_build) values (6, 5);
 
@@ -86,3 +87,20 @@ alter table hooks_relay.service_instances alter column role set default session_
 -- handed it over.
 select hooks_relay.lock_for_migration('hooks_relay.source_secrets');
 alter table hooks_relay.source_secrets add column rotated_at timestamptz;
+
+-- `latest_only` (L22, ADR 51).
+select hooks_relay.lock_for_migration('hooks_relay.push_subscriptions', 'hooks_relay.deliveries');
+
+alter table hooks_relay.push_subscriptions
+    add column latest_only interval check (latest_only between '1 second' and '1 hour'),
+    add constraint latest_only_is_not_ordered check (latest_only is null or not ordered);
+
+alter table hooks_relay.deliveries
+    -- When the wait for newer events ends. Null without `latest_only` or a key, and for a replay.
+    add column period_ends_at timestamptz,
+    -- The sequence of the newer event for which this delivery was cancelled.
+    add column replaced_by bigint,
+    -- How many deliveries its creation has replaced, for the worker's metric.
+    add column replaced_count int,
+    -- The first failure of the deliveries that it has replaced, directly or not.
+    add column key_failing_since timestamptz;

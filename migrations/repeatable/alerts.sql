@@ -436,7 +436,7 @@ blocked_subscriptions as (
         select *
         from hooks_relay.blocked_keys(next_due.subscription_id)
         where (
-            select subscription.ordering_key is not null
+            select hooks_relay.has_keys(subscription.ordering_key, subscription.latest_only)
             from hooks_relay.push_subscriptions subscription
             where subscription.id = next_due.subscription_id
         )

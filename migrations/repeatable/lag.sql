@@ -117,7 +117,9 @@ create or replace function hooks_relay.subscription_lag(
                             then case when subscription.ordered then 'order' else 'receiver' end
                         -- Deliveries wait behind their ordering keys, and workers claim all others
                         -- at once.
-                        when subscription.ordering_key is not null
+                        when hooks_relay.has_keys(
+                                subscription.ordering_key, subscription.latest_only
+                            )
                             and (
                                 select delivery.next_attempt_at is null
                                     or delivery.next_attempt_at > now() - interval '5 seconds'

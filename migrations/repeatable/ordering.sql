@@ -5,6 +5,163 @@
 -- With more conditions, or without the planner settings below, a plan for an empty table reads the
 -- whole backlog.
 
+-- Replacing (L22, ADR 51) -------------------------------------------------------------------------
+
+-- Makes the next claim look at a key. The caller has locked the cursor row, so no note disappears.
+create or replace function hooks_relay.note_key_once(of_id text, of_key uuid)
+    returns void
+    language plpgsql set enable_seqscan = off set enable_bitmapscan = off as $$
+begin
+    insert into hooks_relay.changed_keys (subscription_id, key_hash)
+    select of_id, of_key
+    where not exists (
+        select from hooks_relay.changed_keys where subscription_id = of_id and key_hash = of_key
+    );
+end
+$$;
+
+-- Cancels the pending deliveries of a key that come before an event, except replays. Returns their
+-- number, and the times that the event's delivery takes over. Skips locked ones. The caller has
+-- locked the cursor row.
+--
+-- Reads the delivery with the turn and at most 20 others. A key can have any number of replays, or a
+-- backlog from before the setting. The note makes claims replace the rest.
+create or replace function hooks_relay.replace_before(
+    of_id text, of_key uuid, newer_sequence bigint,
+    out total int, out due timestamptz, out failing_since timestamptz
+)
+    language plpgsql set enable_seqscan = off set enable_bitmapscan = off
+    set plan_cache_mode = force_generic_plan as $$
+declare
+    older record;
+begin
+    total := 0;
+    for older in
+        select locked.*
+        from (
+            select id, sequence, replayed
+            from hooks_relay.deliveries
+            where key_hash = of_key
+                and completed_at is null
+                and case when next_attempt_at is null then sequence else 0 end = 0
+            union all
+            select id, sequence, replayed from hooks_relay.last_waiting(of_key)
+        ) candidate
+        cross join lateral (
+            select * from hooks_relay.deliveries where id = candidate.id
+            for no key update skip locked
+        ) locked
+        where candidate.sequence < newer_sequence and not candidate.replayed
+    loop
+        continue when older.state <> 'pending';
+
+        update hooks_relay.deliveries
+        set state = 'cancelled', completed_at = clock_timestamp(), replaced_by = newer_sequence
+        where id = older.id;
+
+        total := total + 1;
+        due := least(due, coalesce(older.next_attempt_at, older.period_ends_at));
+        failing_since := least(failing_since, older.key_failing_since);
+        if older.attempts + older.unsent_total > 0 then
+            select least(failing_since, since)
+            into failing_since
+            from hooks_relay.first_failure(older.id, older.unsent_history);
+        end if;
+    end loop;
+
+    if total > 0 then
+        perform hooks_relay.note_key_once(of_id, of_key);
+    end if;
+end
+$$;
+
+-- Lets the newest waiting delivery of a key replace what its creation could not, such as a request
+-- that has failed since. Returns how many it has replaced. The caller has locked the cursor row.
+create or replace function hooks_relay.replace_by_newest(of_key uuid)
+    returns int
+    language plpgsql set enable_seqscan = off set enable_bitmapscan = off as $$
+declare
+    newest record;
+    replaced record;
+begin
+    select id, subscription_id, sequence
+    into newest
+    from hooks_relay.last_waiting(of_key)
+    where period_ends_at is not null
+    order by sequence desc
+    limit 1;
+    if not found then
+        return 0;
+    end if;
+
+    replaced := hooks_relay.replace_before(newest.subscription_id, of_key, newest.sequence);
+    if replaced.total > 0 then
+        update hooks_relay.deliveries
+        set
+            period_ends_at = least(period_ends_at, replaced.due),
+            key_failing_since = least(key_failing_since, replaced.failing_since)
+        where id = newest.id;
+    end if;
+
+    return replaced.total;
+end
+$$;
+
+-- A replay neither waits for a period nor counts as replaced, whoever requests it.
+create or replace function hooks_relay.exempt_replay() returns trigger language plpgsql as $$
+begin
+    new.period_ends_at := null;
+    new.replaced_by := null;
+    if old.completed_at is not null then
+        new.key_failing_since := null;
+    end if;
+
+    return new;
+end
+$$;
+
+create or replace trigger exempt_replay
+before update of replayed on hooks_relay.deliveries
+for each row when (new.replayed)
+execute function hooks_relay.exempt_replay();
+
+-- Ends all periods when the setting is removed, so that new events overtake nothing. The caller has
+-- locked the cursor row. Locks the open deliveries in the order of all recorders.
+create or replace function hooks_relay.end_periods()
+    returns trigger
+    language plpgsql security definer set search_path = pg_catalog, pg_temp
+    set enable_seqscan = off as $$
+begin
+    update hooks_relay.deliveries
+    set
+        period_ends_at = null,
+        next_attempt_at = case
+            when next_attempt_at = period_ends_at then least(next_attempt_at, now())
+            else next_attempt_at
+        end
+    where id = any(array(
+        select id
+        from hooks_relay.deliveries
+        where id = any(array(
+            select id
+            from hooks_relay.deliveries
+            where subscription_id = new.id
+                and state in ('pending', 'processing')
+                and period_ends_at is not null
+        ))
+        order by id
+        for no key update
+    ));
+    return null;
+end
+$$;
+revoke execute on function hooks_relay.end_periods from public;
+
+create or replace trigger end_periods
+after update of latest_only on hooks_relay.push_subscriptions
+for each row when (old.latest_only is not null and new.latest_only is null)
+execute function hooks_relay.end_periods();
+
 -- Turns -------------------------------------------------------------------------------------------
 
 -- Withholds the due time if another delivery has the turn, or an earlier one waits. The caller has
@@ -13,6 +170,8 @@ create or replace function hooks_relay.wait_for_turn()
     returns trigger
     language plpgsql set enable_seqscan = off set enable_bitmapscan = off
     set plan_cache_mode = force_generic_plan as $$
+declare
+    replaced record;
 begin
     if tg_op = 'INSERT' then
         -- A worker may have read the event before its erasure.
@@ -20,7 +179,7 @@ begin
         where source = new.source and sequence = new.sequence;
     elsif old.completed_at is not null then
         perform from hooks_relay.push_subscriptions
-        where id = new.subscription_id and ordering_key is null;
+        where id = new.subscription_id and not hooks_relay.has_keys(ordering_key, latest_only);
     end if;
 
     -- The delivery loses its key if its event was erased, or if the subscription no longer has an
@@ -28,6 +187,14 @@ begin
     if found or new.from_other_source then
         new.key_hash := null;
         return new;
+    end if;
+
+    if tg_op = 'INSERT' and new.period_ends_at is not null then
+        replaced := hooks_relay.replace_before(new.subscription_id, new.key_hash, new.sequence);
+        new.replaced_count := replaced.total;
+        new.key_failing_since := replaced.failing_since;
+        new.period_ends_at := least(new.period_ends_at, replaced.due);
+        new.next_attempt_at := new.period_ends_at;
     end if;
 
     perform from hooks_relay.deliveries
@@ -43,6 +210,11 @@ begin
         if new.replayed then
             insert into hooks_relay.changed_keys (subscription_id, key_hash)
             values (new.subscription_id, new.key_hash);
+        end if;
+
+        -- The delivery with the turn may have been locked, and so not replaced.
+        if tg_op = 'INSERT' and new.period_ends_at is not null then
+            perform hooks_relay.note_key_once(new.subscription_id, new.key_hash);
         end if;
     end if;
 
@@ -88,6 +260,8 @@ when (
     and old.completed_at is null
     and old.next_attempt_at is not null
     and new.state <> 'processing'
+    -- `replace_before` leaves one note for a whole burst.
+    and new.replaced_by is null
     and (
         new.state <> old.state
         or new.next_attempt_at is null
@@ -129,10 +303,12 @@ $$;
 revoke execute on function hooks_relay.remove_keys from public;
 
 create or replace trigger remove_keys
-after update of ordering_key, deleted_at on hooks_relay.push_subscriptions
+after update of ordering_key, latest_only, deleted_at on hooks_relay.push_subscriptions
 for each row
-when (old.ordering_key is not null and (new.ordering_key is null or new.deleted_at is not null))
-execute function hooks_relay.remove_keys();
+when (
+    hooks_relay.has_keys(old.ordering_key, old.latest_only)
+    and (not hooks_relay.has_keys(new.ordering_key, new.latest_only) or new.deleted_at is not null)
+) execute function hooks_relay.remove_keys();
 
 -- Who waits for whom ------------------------------------------------------------------------------
 
@@ -147,6 +323,19 @@ create or replace function hooks_relay.waiting_for_turn(of_key uuid, max_rows in
         and case when next_attempt_at is null then sequence else 0 end > 0
     order by case when next_attempt_at is null then sequence else 0 end
     limit max_rows
+$$;
+
+-- The last 20 deliveries of a key that wait for their turn.
+create or replace function hooks_relay.last_waiting(of_key uuid)
+    returns setof hooks_relay.deliveries
+    language sql stable as $$
+    select *
+    from hooks_relay.deliveries
+    where key_hash = of_key
+        and completed_at is null
+        and case when next_attempt_at is null then sequence else 0 end > 0
+    order by case when next_attempt_at is null then sequence else 0 end desc
+    limit 20
 $$;
 
 -- The first try of a delivery since its last success, or null. An operator's retry does not reset
@@ -197,7 +386,7 @@ create or replace function hooks_relay.turns(of_id text)
     ) delivery
     where delivery.key_hash is not null
         and (
-            select subscription.ordering_key is not null
+            select hooks_relay.has_keys(subscription.ordering_key, subscription.latest_only)
             from hooks_relay.push_subscriptions subscription
             where subscription.id = of_id
         )

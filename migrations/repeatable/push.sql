@@ -37,7 +37,8 @@ select
     -- A rotation with an overlap always leaves a second secret, which stays in the list after it
     -- has expired.
     coalesce(cardinality(secrets.signing) = 1, false) as has_first_secret,
-    subscription.ordering_key is not null as has_key
+    hooks_relay.has_keys(subscription.ordering_key, subscription.latest_only) as has_key,
+    subscription.latest_only is not null as is_latest_only
 from hooks_relay.push_subscriptions subscription
 left join hooks_relay.sources source_row on source_row.name = subscription.source
 left join hooks_relay.source_secrets secrets on secrets.source = subscription.source
@@ -234,7 +235,8 @@ begin
     update hooks_relay.subscription_cursors
     set
         filter_id = case
-            when new.filter is not null or new.ordering_key is not null then gen_random_uuid()
+            when new.filter is not null or hooks_relay.has_keys(new.ordering_key, new.latest_only)
+                then gen_random_uuid()
         end,
         caught_up_at = null,
         unmatched = 0
@@ -245,10 +247,13 @@ $$;
 revoke execute on function hooks_relay.change_filter from public;
 
 create or replace trigger change_filter
-after update of filter, ordering_key on hooks_relay.push_subscriptions
+after update of filter, ordering_key, latest_only on hooks_relay.push_subscriptions
 for each row
-when (old.filter is distinct from new.filter or old.ordering_key is distinct from new.ordering_key)
-execute function hooks_relay.change_filter();
+when (
+    old.filter is distinct from new.filter
+    or old.ordering_key is distinct from new.ordering_key
+    or (old.latest_only is null) <> (new.latest_only is null)
+) execute function hooks_relay.change_filter();
 
 -- Deletes the credentials of a deleted subscription, and keeps them from following a new URL
 -- unchecked. The inspector encrypts them again with every edit, so an unchanged value means that
@@ -325,7 +330,10 @@ create or replace function hooks_relay.stop_ordered_subscription(id text)
     )
     from hooks_relay.push_subscriptions subscription
     where subscription.id = $1
-        and (subscription.ordered or subscription.ordering_key is not null)
+        and (
+            subscription.ordered
+            or hooks_relay.has_keys(subscription.ordering_key, subscription.latest_only)
+        )
         and subscription.on_failure = 'stop'
 $$;
 
@@ -553,7 +561,8 @@ begin
         failure = null,
         lost_claims = 0,
         replayed = true
-    where delivery.state <> 'processing';
+    -- A replaced event would bring back older state (L22).
+    where delivery.state <> 'processing' and delivery.replaced_by is null;
     get diagnostics pushed = row_count;
 
     -- Send it again to the connected listeners.
