@@ -72,7 +72,9 @@ create table hooks_relay.counted_batches (
     added_at timestamptz not null
 );
 
+-- All at once, because a claim that waited for one of these tables would keep the others locked.
 select hooks_relay.lock_for_migration(
+    'hooks_relay.deliveries', 'hooks_relay.push_subscriptions', 'hooks_relay.source_secrets',
     'hooks_relay.last_maintenance', 'hooks_relay.service_instances'
 );
 
@@ -85,12 +87,9 @@ alter table hooks_relay.service_instances alter column role set default session_
 
 -- When a managed source last got a new secret with an overlap. Push-workers wait until ingest has
 -- handed it over.
-select hooks_relay.lock_for_migration('hooks_relay.source_secrets');
 alter table hooks_relay.source_secrets add column rotated_at timestamptz;
 
 -- `latest_only` (L22, ADR 51).
-select hooks_relay.lock_for_migration('hooks_relay.push_subscriptions', 'hooks_relay.deliveries');
-
 alter table hooks_relay.push_subscriptions
     add column latest_only interval check (latest_only between '1 second' and '1 hour'),
     add constraint latest_only_is_not_ordered check (latest_only is null or not ordered);

@@ -24,8 +24,8 @@ $$;
 -- number, and the times that the event's delivery takes over. Skips locked ones. The caller has
 -- locked the cursor row.
 --
--- Reads the delivery with the turn and at most 20 others. A key can have any number of replays, or a
--- backlog from before the setting. The note makes claims replace the rest.
+-- Reads the delivery with the turn and at most 20 others. A key can have any number of replays, or
+-- a backlog from before the setting. The note makes claims replace the rest.
 create or replace function hooks_relay.replace_before(
     of_id text, of_key uuid, newer_sequence bigint,
     out total int, out due timestamptz, out failing_since timestamptz
@@ -39,20 +39,23 @@ begin
     for older in
         select locked.*
         from (
-            select id, sequence, replayed
+            select id, sequence, replayed, claim_token
             from hooks_relay.deliveries
             where key_hash = of_key
                 and completed_at is null
                 and case when next_attempt_at is null then sequence else 0 end = 0
             union all
-            select id, sequence, replayed from hooks_relay.last_waiting(of_key)
+            select id, sequence, replayed, claim_token from hooks_relay.last_waiting(of_key)
         ) candidate
         cross join lateral (
             select * from hooks_relay.deliveries where id = candidate.id
             for no key update skip locked
         ) locked
-        where candidate.sequence < newer_sequence and not candidate.replayed
+        where candidate.sequence < newer_sequence
+            and not candidate.replayed
+            and candidate.claim_token is null
     loop
+        -- It may have ended before it was locked.
         continue when older.state <> 'pending';
 
         update hooks_relay.deliveries
@@ -93,6 +96,14 @@ begin
     if not found then
         return 0;
     end if;
+
+    -- Waits for whoever has locked the delivery with the turn, because no further note may follow.
+    perform from hooks_relay.deliveries
+    where key_hash = of_key
+        and completed_at is null
+        and case when next_attempt_at is null then sequence else 0 end = 0
+        and claim_token is null
+    for no key update;
 
     replaced := hooks_relay.replace_before(newest.subscription_id, of_key, newest.sequence);
     if replaced.total > 0 then

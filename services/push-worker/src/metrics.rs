@@ -11,8 +11,13 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+
+/// How many subscriptions a counter names. All others share one label.
+const MAX_LABELS: usize = 1_000;
+const LABEL_OF_OTHERS: &str = "(others)";
 
 /// The label `outcome`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -103,6 +108,51 @@ impl hooks_core::telemetry::admin::Sample for OptionalGauge {
     }
 }
 
+/// A counter for each subscription, with a bounded number of labels.
+#[derive(Debug, Default, Clone)]
+pub struct SubscriptionCounter {
+    counters: Family<SubscriptionLabel, Counter>,
+    names: Arc<Mutex<HashSet<String>>>,
+}
+
+impl SubscriptionCounter {
+    /// Adds to the counter of the subscription with this name.
+    pub fn add(&self, name: &str, count: u64) {
+        let mut names = self.names.lock();
+        if names.len() < MAX_LABELS {
+            names.insert(name.to_owned());
+        }
+        let name = if names.contains(name) {
+            name
+        } else {
+            LABEL_OF_OTHERS
+        };
+
+        let label = SubscriptionLabel::new(name.to_owned());
+        self.counters.get_or_create(&label).inc_by(count);
+    }
+}
+
+impl EncodeMetric for SubscriptionCounter {
+    fn encode(&self, encoder: MetricEncoder<'_>) -> std::fmt::Result {
+        self.counters.encode(encoder)
+    }
+
+    fn metric_type(&self) -> MetricType {
+        MetricType::Counter
+    }
+
+    fn is_empty(&self) -> bool {
+        self.names.lock().is_empty()
+    }
+}
+
+impl hooks_core::telemetry::admin::Sample for SubscriptionCounter {
+    fn add_sample(&self) {
+        self.add("", 0);
+    }
+}
+
 hooks_core::metrics! {
     /// All metrics of the worker. Cheap to clone.
     Metrics in "hooks_push" {
@@ -144,10 +194,12 @@ hooks_core::metrics! {
         attempts: Family<OutcomeLabel, Counter> = every_outcome();
 
         "Events that the filter of a subscription excluded"
-        filtered_out: Family<SubscriptionLabel, Counter>;
+        filtered_out: SubscriptionCounter;
         "Events that are sent in no order, because they have no value or several for the \
          `ordering_key`"
-        without_key: Family<SubscriptionLabel, Counter>;
+        without_key: SubscriptionCounter;
+        "Deliveries that a newer event replaced, with `latest_only`"
+        replaced: SubscriptionCounter;
         "Bodies that a filter needed and could not parse"
         broken_bodies: Counter;
 
@@ -179,18 +231,6 @@ fn every_outcome() -> Family<OutcomeLabel, Counter> {
 }
 
 impl Metrics {
-    /// Counts events that the filter of a subscription excluded.
-    pub fn count_filtered_out(&self, subscription: &str, events: u64) {
-        let label = SubscriptionLabel::new(subscription.to_owned());
-        self.filtered_out.get_or_create(&label).inc_by(events);
-    }
-
-    /// Counts events that have no ordering key.
-    pub fn count_without_key(&self, subscription: &str, events: u64) {
-        let label = SubscriptionLabel::new(subscription.to_owned());
-        self.without_key.get_or_create(&label).inc_by(events);
-    }
-
     /// Counts the result of an attempt.
     pub fn attempt(&self, outcome: Outcome) {
         self.attempts.get_or_create(&OutcomeLabel(outcome)).inc();

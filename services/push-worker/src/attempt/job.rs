@@ -59,7 +59,7 @@ impl JobReport {
     /// (L21).
     pub fn may_leave_work(&self) -> bool {
         match self {
-            Self::Finished(finished) => finished.subscription.settings.ordering_key.is_some(),
+            Self::Finished(finished) => finished.subscription.settings.has_keys(),
             Self::Skipped(..) => true,
         }
     }

@@ -59,6 +59,7 @@ impl RequestTemplate {
             rate: _,
             ordered: _,
             ordering_key: _,
+            latest_only: _,
             on_failure: _,
             record_response: _,
             retry: _,

@@ -7,7 +7,7 @@ use crate::limits::slots::Capacity;
 use crate::limits::window::Windows;
 use crate::store::{
     self, ClaimedDelivery, EventKey, FetchedEvent, Lease, LockedSubscription, PickRequest, Quota,
-    ReclaimOutcome, Selection, StoredSubscription, TakeRequest, TurnPass,
+    ReclaimOutcome, Replacements, Selection, StoredSubscription, TakeRequest, TurnPass,
 };
 use hooks_core::db::{Connection, Transaction};
 use hooks_core::event::delivery::SubscriptionId;
@@ -73,6 +73,7 @@ pub struct Batch {
     pub unfinished: Vec<(SubscriptionId, Revisit)>,
     /// A delivery that failed because it lost too many claims.
     pub failed: Option<ClaimedDelivery>,
+    pub replacements: Vec<Replacements>,
 }
 
 /// When to look at a subscription again.
@@ -187,7 +188,7 @@ impl OpenClaim<'_> {
         let pass_turns = async {
             match &turn_pass {
                 Some(turn_pass) => turn_pass.run(connection, protocol).await,
-                None => Ok(()),
+                None => Ok(Vec::new()),
             }
         };
         let claim = async {
@@ -199,7 +200,7 @@ impl OpenClaim<'_> {
         // The server passes the turns before it claims anything (L21). If that fails, so does the
         // rest of the transaction.
         let (passed, claimed) = tokio::join!(biased; pass_turns, claim);
-        passed?;
+        self.batch.replacements = passed?;
         claimed?;
 
         self.fetch_missing_events().await
@@ -410,6 +411,7 @@ impl Batch {
             confirmed_at: Instant::now(),
             unfinished: Vec::new(),
             failed: None,
+            replacements: Vec::new(),
         }
     }
 
@@ -432,6 +434,12 @@ impl Batch {
 
     /// Notes which subscriptions may have more to send, and when to look at them again.
     fn schedule_revisits(&mut self, quotas: &[Quota]) {
+        // A long backlog of a key is replaced over several claims.
+        for replaced in &self.replacements {
+            let id = replaced.subscription_id.clone();
+            self.unfinished.push((id, Revisit::After(Duration::ZERO)));
+        }
+
         let usages = usage_by_subscription(&self.claims);
 
         for quota in quotas {

@@ -41,6 +41,10 @@ impl Starter {
         metrics.claims.inc_by(batch.claims.len() as u64);
         metrics.reclaims.inc_by(reclaims.count() as u64);
 
+        for replaced in &batch.replacements {
+            metrics.replaced.add(&replaced.name, replaced.count as u64);
+        }
+
         let recheck = Arc::new(Recheck::new(
             self.deliverer.pool.clone(),
             batch.active.keys().cloned().collect(),

@@ -370,11 +370,21 @@ fn new_tokens(used_tokens: &mut Vec<Uuid>, count: usize) -> Vec<Uuid> {
     tokens
 }
 
-/// `pass_turns.sql` with its parameter, ready to be sent.
+/// How many deliveries of a subscription were replaced while its turns were passed (L22).
+#[derive(Debug, FromRow)]
+pub struct Replacements {
+    pub subscription_id: SubscriptionId,
+    /// The name of the subscription.
+    pub name: String,
+    pub count: i64,
+}
+
+/// `pass_turns.sql` with its parameters, ready to be sent.
 #[derive(Debug)]
 pub struct TurnPass {
     statement: Statement,
     subscription_ids: Vec<SubscriptionId>,
+    latest_only_ids: Vec<SubscriptionId>,
 }
 
 impl TurnPass {
@@ -391,31 +401,40 @@ impl TurnPass {
             return Ok(None);
         }
 
+        let latest_only_ids = quotas
+            .iter()
+            .filter(|quota| quota.subscription.is_latest_only)
+            .map(|quota| quota.subscription.id.clone())
+            .collect();
         let statement = connection.statement(PASS_TURNS).await?;
         Ok(Some(Self {
             statement,
             subscription_ids,
+            latest_only_ids,
         }))
     }
 
     /// Gives the turn to the next delivery of each ordering key that has a note (L21). Sends
     /// everything when it is first polled.
-    pub async fn run(&self, connection: &Connection, protocol: i32) -> Result<(), Error> {
+    pub async fn run(
+        &self,
+        connection: &Connection,
+        protocol: i32,
+    ) -> Result<Vec<Replacements>, Error> {
         let params = params!(PASS_TURNS {
             protocol,
-            subscription_ids: self.subscription_ids
+            subscription_ids: self.subscription_ids,
+            latest_only_ids: self.latest_only_ids,
         });
 
-        // If the first pass takes a turn away, the second gives it to the earlier event. Asking
+        // If the first pass takes a turn away, the second gives it to another delivery. Asking
         // whether it is needed would cost more than running it.
         let (first, second) = tokio::join!(
             biased;
-            connection.execute(&self.statement, params),
-            connection.execute(&self.statement, params),
+            connection.query(&self.statement, params),
+            connection.query(&self.statement, params),
         );
-        first?;
-        second?;
-        Ok(())
+        read_rows([first, second])
     }
 }
 

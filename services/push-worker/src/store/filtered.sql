@@ -10,7 +10,7 @@ select cursor_row.subscription_id, cursor_row.source, cursor_row.cursor, cursor_
         where untried.subscription_id = cursor_row.subscription_id
             and untried.state = 'pending'
             and untried.cycle_attempts + untried.unsent = 0
-            and untried.next_attempt_at is not null
+            and untried.next_attempt_at <= statement_timestamp()
         order by untried.next_attempt_at
         offset 500
     ) as is_full

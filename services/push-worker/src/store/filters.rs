@@ -60,6 +60,7 @@ pub struct StoredFilter {
     pub subscription_id: SubscriptionId,
     pub filter: Option<String>,
     pub ordering_key: Option<Vec<String>>,
+    pub is_latest_only: bool,
 }
 
 /// Loads the filters and ordering keys of subscriptions.
@@ -253,6 +254,8 @@ pub struct MovedCursor {
     pub cursor: i64,
     /// Whether some matching events did not fit.
     pub is_full: bool,
+    /// How many deliveries the new ones have replaced (L22). None without `latest_only`.
+    pub replaced: Option<i64>,
 }
 
 /// Creates the deliveries of matching events and moves the cursors. Omits subscriptions whose

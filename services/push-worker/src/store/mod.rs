@@ -22,8 +22,8 @@ mod unsent;
 
 pub use claimed::{ClaimedDelivery, EventKey};
 pub use claims::{
-    CommittedClaim, Lease, Quota, ReclaimOutcome, TakeRequest, TurnPass, put_newest_first, reclaim,
-    take,
+    CommittedClaim, Lease, Quota, ReclaimOutcome, Replacements, TakeRequest, TurnPass,
+    put_newest_first, reclaim, take,
 };
 pub use events::{FetchedEvent, fetch_events, find_erased};
 pub use filters::{
@@ -103,7 +103,8 @@ hooks_core::statements! {
     /// Loads the filters and ordering keys of subscriptions.
     FILTERS =
         "select cursor_row.filter_id, cursor_row.subscription_id,
-             subscription.filter::text as filter, subscription.ordering_key
+             subscription.filter::text as filter, subscription.ordering_key,
+             subscription.latest_only is not null as is_latest_only
          from hooks_relay.subscription_cursors cursor_row
          join hooks_relay.push_subscriptions subscription
              on subscription.id = cursor_row.subscription_id

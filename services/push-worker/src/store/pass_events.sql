@@ -1,5 +1,6 @@
 -- Moves cursors past the events to which the worker has applied the subscriptions' filters. Creates
--- deliveries for the events that match, due at once. Locks the cursor rows, and skips locked ones.
+-- deliveries for the events that match, due at once or after `latest_only`. Locks the cursor rows,
+-- and skips locked ones.
 --
 -- Changes nothing for a subscription whose cursor or filter has changed since the worker read them.
 -- So every event is decided once, by the filter that applies when the cursor passes it (L15).
@@ -7,13 +8,14 @@ with
 -- Locks the subscriptions whose cursor and filter are unchanged.
 locked as materialized (
     select cursor_row.subscription_id, cursor_row.source, cursor_row.filter_id,
-        requested.new_cursor, requested.is_caught_up
+        subscription.name, subscription.latest_only, requested.new_cursor, requested.is_caught_up
     from unnest(
         $subscription_ids::text[], $filter_ids::uuid[], $old_cursors::bigint[],
         $new_cursors::bigint[], $is_caught_up::bool[]
     ) as requested (subscription_id, filter_id, old_cursor, new_cursor, is_caught_up)
     join hooks_relay.subscription_cursors cursor_row
         on cursor_row.subscription_id = requested.subscription_id
+    join hooks_relay.push_subscriptions subscription on subscription.id = cursor_row.subscription_id
     where cursor_row.filter_id = requested.filter_id
         and cursor_row.cursor = requested.old_cursor
         and cursor_row.state = 'active'
@@ -27,6 +29,9 @@ locked as materialized (
 matching as materialized (
     select event.delivery_id, event.subscription_id, locked.source, locked.filter_id,
         event.sequence, event.received_at, event.key_hash,
+        case
+            when event.key_hash is not null then clock_timestamp() + locked.latest_only
+        end as period_ends_at,
         row_number() over (partition by event.subscription_id order by event.sequence) as ordinal
     from unnest(
         $delivery_ids::text[], $match_subscription_ids::text[], $match_sequences::bigint[],
@@ -45,8 +50,8 @@ allowance as materialized (
                     and delivery.state = 'pending'
                     -- Untried in its current retry cycle.
                     and delivery.cycle_attempts + delivery.unsent = 0
-                    -- Not those that wait for an earlier delivery of their ordering key.
-                    and delivery.next_attempt_at is not null
+                    -- Not those that wait for their turn or for their period.
+                    and delivery.next_attempt_at <= statement_timestamp()
                 order by delivery.next_attempt_at
                 limit 1000
             ) untried
@@ -55,18 +60,21 @@ allowance as materialized (
 ),
 
 -- Creates the deliveries that fit. Their order matters, because a trigger lets only the first
--- delivery of each ordering key keep its due time (L21).
+-- delivery of each ordering key keep its due time (L21), or only the last remain (L22).
 new_deliveries as (
     insert into hooks_relay.deliveries (
         id, subscription_id, source, sequence,
-        received_at, state, next_attempt_at, matched_filter_id, key_hash)
+        received_at, state, next_attempt_at,
+        matched_filter_id, key_hash, period_ends_at)
     select matching.delivery_id, matching.subscription_id, matching.source, matching.sequence,
-        matching.received_at, 'pending', clock_timestamp(), matching.filter_id, matching.key_hash
+        matching.received_at, 'pending', coalesce(matching.period_ends_at, clock_timestamp()),
+        matching.filter_id, matching.key_hash, matching.period_ends_at
     from matching
     join allowance on allowance.subscription_id = matching.subscription_id
     where matching.ordinal <= allowance.capacity
     order by matching.sequence
     on conflict (subscription_id, source, sequence) do nothing
+    returning subscription_id, replaced_count
 ),
 
 -- The first matching event of each subscription that does not fit.
@@ -99,10 +107,15 @@ moved_cursor as (
         select subscription_id, max(sequence) as sequence from matching group by subscription_id
     ) last_match on last_match.subscription_id = locked.subscription_id
     where cursor_row.subscription_id = locked.subscription_id
-    returning cursor_row.subscription_id, cursor_row.cursor,
+    returning cursor_row.subscription_id, locked.name, cursor_row.cursor,
         overflow.sequence is not null as is_full
 )
 
-select moved_cursor.subscription_id, subscription.name, moved_cursor.cursor, moved_cursor.is_full
+select subscription_id, name, cursor, is_full, replaced
 from moved_cursor
-join hooks_relay.push_subscriptions subscription on subscription.id = moved_cursor.subscription_id
+left join (
+    select subscription_id, sum(replaced_count) as replaced
+    from new_deliveries
+    where replaced_count is not null
+    group by subscription_id
+) replacements using (subscription_id)

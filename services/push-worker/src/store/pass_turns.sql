@@ -1,5 +1,6 @@
 -- Passes on the turn of each ordering key that has a note in `changed_keys` (L21). A delivery has
 -- the turn if it has a due time. A delivery that loses the turn leaves a new note.
+-- Returns the subscriptions of which it has replaced deliveries (L22).
 --
 -- This transaction must have locked the subscriptions' cursor rows in an earlier statement, so that
 -- this one sees all their deliveries. Locks deliveries in the same order as the recorders.
@@ -10,18 +11,26 @@ notes as (
     where subscription_id = any($subscription_ids::text[])
         -- A worker that is too old for the database must do nothing (L12).
         and exists (select from hooks_relay.claim_protocol where version <= $protocol)
-    returning key_hash
+    returning subscription_id, key_hash
 ),
 
--- The delivery of each key that gets or loses the turn. If none has it, the earliest gets it. If a
--- pending one has it while an earlier event waits, it loses the turn.
-turn_changes as materialized (
-    select case
-        when queue.is_waiting[1]
-            or queue.states[1] = 'pending' and queue.sequences[2] < queue.sequences[1]
-        then queue.ids[1]
-    end as id
-    from (select distinct key_hash from notes) changed_key
+-- For each key: how many deliveries its newest has replaced, and which gets or loses the turn.
+key_changes as materialized (
+    select changed_key.subscription_id,
+        case
+            when cardinality(queue.ids) > 1
+                and changed_key.subscription_id = any($latest_only_ids::text[])
+            then hooks_relay.replace_by_newest(changed_key.key_hash)
+            else 0
+        end as replaced,
+        -- If none has the turn, the earliest gets it. If a pending one has it while an earlier
+        -- event waits, it loses the turn.
+        case
+            when queue.is_waiting[1]
+                or queue.states[1] = 'pending' and queue.sequences[2] < queue.sequences[1]
+            then queue.ids[1]
+        end as id
+    from (select distinct subscription_id, key_hash from notes) changed_key
     cross join lateral (
         select array_agg(id) as ids, array_agg(state) as states, array_agg(sequence) as sequences,
             array_agg(next_attempt_at is null) as is_waiting
@@ -34,13 +43,25 @@ turn_changes as materialized (
             limit 2
         ) first_two
     ) queue
+),
+
+-- Gives each of those a due time, or removes the one that it has. Replacing leaves a note, so the
+-- next pass decides about that key.
+changed_deliveries as (
+    update hooks_relay.deliveries
+    set next_attempt_at = case
+        when next_attempt_at is null then greatest(statement_timestamp(), period_ends_at)
+    end
+    where id = any(array(
+        select id from hooks_relay.deliveries
+        where id = any(array(select id from key_changes where replaced = 0))
+        order by id
+        for no key update))
 )
 
--- Gives each of them a due time, or removes the one that it has.
-update hooks_relay.deliveries
-set next_attempt_at = case when next_attempt_at is null then statement_timestamp() end
-where id = any(array(
-    select id from hooks_relay.deliveries
-    where id = any(array(select id from turn_changes))
-    order by id
-    for no key update))
+select subscription_id,
+    (select name from hooks_relay.push_subscriptions where id = subscription_id),
+    sum(replaced) as count
+from key_changes
+where replaced > 0
+group by subscription_id

@@ -99,6 +99,7 @@ left join (
         locked.cursor, locked.newest, locked.has_due, locked.has_more, settings.has_script,
         locked.last_attempt_succeeded, locked.failing_since is not null as failing,
         locked.window_size, locked.window_reason, locked.window_version, settings.has_key,
+        settings.is_latest_only,
         locked.baseline_seconds, locked.baseline_failures, locked.backoff_seconds,
         extract(epoch from locked.baseline_until - statement_timestamp())::float8 as baseline_left,
         -- A delivery has lost its claim at least twice in a row, so it needs reclaim.sql.
@@ -126,7 +127,7 @@ left join (
         ) end as day
     from locked
     cross join lateral (
-        select id, source, version, max_in_flight, ordered, rate, read_at, has_key,
+        select id, source, version, max_in_flight, ordered, rate, read_at, has_key, is_latest_only,
             'transform' = any(encrypted_names) as has_script
         from hooks_relay.subscription_settings
         where id = locked.subscription_id

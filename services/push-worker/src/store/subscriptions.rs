@@ -78,8 +78,9 @@ pub struct LockedSubscription {
     pub version: String,
     pub max_in_flight: i32,
     pub ordered: bool,
-    /// Whether it has an ordering key.
+    /// Whether it has an ordering key or `latest_only`.
     pub has_key: bool,
+    pub is_latest_only: bool,
     pub has_script: bool,
     /// The rate limit, in requests per second.
     pub rate: Option<f32>,

@@ -16,7 +16,7 @@ use hooks_core::db::{Connection, ListenState, Pool, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use hooks_filter::Filter;
-use hooks_push_api::OrderingKey;
+use hooks_push_api::{KeyRule, OrderingKey};
 use pages::Pages;
 use progress::{Progress, Rules};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -51,9 +51,7 @@ const MAX_ROUND: Duration = Duration::from_millis(250);
 /// How long a round works on backlogs. Beginning a round reads all cursors, which costs more than a
 /// page.
 const CATCH_UP_TIME: Duration = Duration::from_millis(50);
-/// How many subscriptions the metrics name. All others share one label.
-const MAX_LABELS: usize = 1_000;
-const LABEL_OF_OTHERS: &str = "(others)";
+
 /// How many compiled filters stay in memory.
 const MAX_FILTERS: usize = 10_000;
 
@@ -91,8 +89,6 @@ pub struct Filtering {
     is_contended: bool,
     /// Counts the rounds, so that the subscriptions with a backlog take turns to catch up.
     round_number: usize,
-    /// The subscriptions that the metrics name.
-    labels: HashSet<String>,
 }
 
 impl Filtering {
@@ -119,7 +115,6 @@ impl Filtering {
             full: HashSet::new(),
             is_contended: false,
             round_number: 0,
-            labels: HashSet::new(),
         }
     }
 
@@ -315,6 +310,7 @@ impl Filtering {
             } else if key.as_ref().is_some_and(|key| key.check().is_err()) {
                 store::disable_unusable(connection, id, "ordering_key").await?;
             } else {
+                let key = KeyRule::new(key, stored.is_latest_only);
                 let rules = Arc::new(Rules { filter, key });
                 self.filters.insert(stored.filter_id, rules);
             }
@@ -484,21 +480,18 @@ impl Filtering {
         Ok(())
     }
 
-    /// Counts the events up to the new cursor that were excluded, or that have no ordering key.
-    fn update_metrics(&mut self, progress: &Progress, moved: &MovedCursor) {
-        if self.labels.len() < MAX_LABELS {
-            self.labels.insert(moved.name.clone());
-        }
-        let label = if self.labels.contains(&moved.name) {
-            moved.name.as_str()
-        } else {
-            LABEL_OF_OTHERS
-        };
+    /// Counts the events up to the new cursor that were excluded, replaced, or have no key.
+    fn update_metrics(&self, progress: &Progress, moved: &MovedCursor) {
+        let name = &moved.name;
 
         self.metrics
-            .count_filtered_out(label, progress.excluded_until(moved.cursor));
+            .filtered_out
+            .add(name, progress.excluded_until(moved.cursor));
         if let Some(events) = progress.without_key_until(moved.cursor) {
-            self.metrics.count_without_key(label, events);
+            self.metrics.without_key.add(name, events);
+        }
+        if let Some(deliveries) = moved.replaced {
+            self.metrics.replaced.add(name, deliveries as u64);
         }
     }
 }

@@ -3,7 +3,7 @@
 use crate::store::{CursorMove, FilteredSubscription, MatchingEvent, Page};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_filter::Filter;
-use hooks_push_api::OrderingKey;
+use hooks_push_api::KeyRule;
 use std::sync::Arc;
 use uuid::Uuid;
 
@@ -11,7 +11,7 @@ use uuid::Uuid;
 #[derive(Debug)]
 pub struct Rules {
     pub filter: Option<Filter>,
-    pub key: Option<OrderingKey>,
+    pub key: Option<KeyRule>,
 }
 
 /// The events after a subscription's cursor to which its filter was applied.
