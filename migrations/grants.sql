@@ -196,7 +196,8 @@ grant select (source, at, verdict, status, body_bytes)
     on hooks_relay.rejected_requests
     to PREFIX_reports;
 grant select (
-    id, name, source, signing, max_in_flight, rate, ordered, on_failure, created_at, deleted_at
+    id, name, source, signing, max_in_flight, rate, ordered, latest_only, on_failure, created_at,
+    deleted_at
 ) on hooks_relay.push_subscriptions
     to PREFIX_reports;
 grant select (
@@ -207,7 +208,7 @@ grant select (
     to PREFIX_reports;
 grant select (
     id, subscription_id, source, sequence, received_at, state, attempts, next_attempt_at, replayed,
-    failure, created_at, completed_at, erased
+    failure, created_at, completed_at, erased, replaced_by
 ) on hooks_relay.deliveries
     to PREFIX_reports;
 grant select (delivery_id, number, started_at, duration_ms, outcome, status, late)

@@ -3,12 +3,19 @@
 
 -- Subscriptions -----------------------------------------------------------------------------------
 
+-- Writes an interval as settings do. What `to_jsonb` writes depends on `IntervalStyle`.
+create or replace function hooks_relay.duration_text(duration interval)
+    returns text
+    language sql stable
+    return (extract(epoch from duration) * 1000)::bigint::text || 'ms';
+
 -- What a worker needs to send a request. `version` changes with everything else, so that workers
 -- can cache what they have read and decrypted.
 create or replace view hooks_relay.subscription_settings as
 select
     subscription.id, subscription.source,
     to_jsonb(subscription) - '{secret, previous_secret, encrypted_settings, filter}'::text[]
+        || jsonb_build_object('latest_only', hooks_relay.duration_text(subscription.latest_only))
         as settings,
     subscription.secret,
     case

@@ -35,7 +35,14 @@ export default async function subscription({ relay, admin, step, picture }) {
   await picture(ada, "subscription-errors");
   step("two mistakes stand at their fields, the input stays, and the first has the focus");
 
+  await concurrent.fill("256");
+  await schedule.fill("100ms, 200ms");
+  await ada.getByLabel(/^Latest only/).fill("30s");
+  await press(ada, "Save");
   await tab("Overview").click();
+  await see(ada, "Waits 30 s, then sends the newest event.");
+  step("the form sets a wait for newer events, and the overview explains it");
+
   await see(ada, "After 100ms, 200ms (3 attempts)");
   await picture(ada, "subscription-overview");
   await hand.click(tab("Deliveries"));

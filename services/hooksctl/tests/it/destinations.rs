@@ -391,6 +391,53 @@ async fn export_applies_without_changes_and_neither_prints_a_secret() {
 }
 
 #[tokio::test]
+async fn latest_only_is_set_exported_applied_and_removed() {
+    let relay = whole_relay("").await;
+    let push = async |args: &[&str]| as_admin(&relay).run(&[&["push"], args].concat()).await;
+    // With a header, `apply` also sends the settings that have not changed.
+    let options = ["--latest-only=30s", "--ordering-key=id", "--header=X-A: b"];
+    add_subscription(&relay, "site", "http://127.0.0.1:9/", &options).await;
+
+    let shown = push(&["show", "site"]).await;
+    assert_prints(
+        &shown,
+        0,
+        &["Waits 30 s, then sends the newest event of each key."],
+    );
+
+    for (option, advice) in [
+        ("--latest-only=30", "from 1s to 1h"),
+        ("--latest-only=2h", "from 1s to 1h"),
+        ("--ordered", "choose `ordered`"),
+    ] {
+        let output = push(&["update", "site", option]).await;
+        assert!(
+            output.code() != 0 && output.stderr.contains(advice),
+            "{output:?}"
+        );
+    }
+
+    let export = push(&["export"]).await.stdout;
+    for (setting, plan) in [
+        ("latest_only: 30000ms", "nothing to do"),
+        ("", r#"latest_only "30s" → null"#),
+        ("latest_only: 60s", r#"latest_only null → "1m""#),
+    ] {
+        let path = file(
+            &relay,
+            "export.yaml",
+            &export.replace("latest_only: 30s", setting),
+        );
+        assert_prints(&push(&["apply", &path, "--yes"]).await, 0, &[plan]);
+    }
+
+    push(&["update", "site", "--no-latest-only"])
+        .await
+        .expect_success();
+    assert!(!push(&["export"]).await.stdout.contains("latest_only"));
+}
+
+#[tokio::test]
 async fn doctor_warns_of_an_expired_certificate() {
     let relay = whole_relay("").await;
     let valid = file(

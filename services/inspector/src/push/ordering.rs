@@ -1,15 +1,15 @@
-//! Tries an ordering key on the newest events.
+//! Tries `ordering_key` and `latest_only` on the newest events.
 
 use super::filter::{DEFAULT_EVENTS, fold_newest};
 use crate::event_log::filter_input;
 use crate::http::RequestContext;
-use hooks_actions::push::ordering::visible_key;
+use hooks_actions::push::ordering::{fit_into_sentence, visible_key};
 use hooks_core::event::Event;
 use hooks_filter::{Document, Filter};
 use hooks_push_api::settings::SubscriptionSettings;
-use hooks_push_api::{KeyPreview, OrderingKey};
+use hooks_push_api::{KeyPreview, KeyRule, OrderingKey};
 use hooks_verify::Locations;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::ops::ControlFlow;
 use std::time::Duration;
 use uuid::Uuid;
@@ -17,14 +17,44 @@ use uuid::Uuid;
 /// The response to a saved subscription waits this long for its preview.
 const PREVIEW_TIME: Duration = Duration::from_secs(5);
 
-/// Counts the keys of the newest events that match the filter. None without a key, or if the events
-/// cannot be read: the secret of a new subscription must still be shown.
-pub async fn preview(
+/// What the keys of a subscription do with the newest events.
+#[derive(Debug, Default)]
+pub struct KeyFindings {
+    /// Set if it has an `ordering_key`.
+    pub preview: Option<KeyPreview>,
+    /// What is probably a mistake.
+    pub warnings: Vec<String>,
+}
+
+/// Tries the keys on the newest events that match the filter. Finds nothing without keys, or if the
+/// events cannot be read: the secret of a new subscription must still be shown.
+pub async fn try_keys(
     context: &RequestContext,
     source: &str,
     settings: &SubscriptionSettings,
-) -> Option<KeyPreview> {
-    let key = settings.ordering_key.clone()?;
+) -> KeyFindings {
+    let Some(counter) = count_keys(context, source, settings).await else {
+        return KeyFindings::default();
+    };
+
+    let mut findings = KeyFindings::default();
+    findings.warnings.extend(counter.preview.warnings());
+    if settings.latest_only.is_some() {
+        findings.warnings.extend(counter.types.warning);
+    }
+    if settings.ordering_key.is_some() {
+        findings.preview = Some(counter.preview);
+    }
+    findings
+}
+
+async fn count_keys(
+    context: &RequestContext,
+    source: &str,
+    settings: &SubscriptionSettings,
+) -> Option<KeyCounter> {
+    let key = settings.ordering_key.clone();
+    let rule = KeyRule::new(key.clone(), settings.latest_only.is_some())?;
     let filter = match &settings.r#where {
         Some(filter) => Some(Filter::try_from(filter).ok()?),
         None => None,
@@ -34,11 +64,12 @@ pub async fn preview(
             checked: 0,
             with_key: 0,
             different: Some(0),
-            missing: key.names().to_vec(),
+            missing: key.map(Vec::from).unwrap_or_default(),
         },
         hashes: HashSet::new(),
         locations: context.state.schemes.locations(source),
-        key,
+        types: MixedTypes::default(),
+        rule,
         filter,
     };
 
@@ -55,17 +86,18 @@ pub async fn preview(
     let Ok(Ok(counter)) = tokio::time::timeout(PREVIEW_TIME, scan).await else {
         return None;
     };
-    Some(counter.preview)
+    Some(counter)
 }
 
 /// Builds a [`KeyPreview`] event by event.
 struct KeyCounter {
-    key: OrderingKey,
+    rule: KeyRule,
     filter: Option<Filter>,
     /// Where the source has its credentials.
     locations: Locations,
     /// The hashes of the keys so far.
     hashes: HashSet<Uuid>,
+    types: MixedTypes,
     preview: KeyPreview,
 }
 
@@ -84,18 +116,53 @@ impl KeyCounter {
             field.find(&document).is_none()
         });
 
-        let Some(hash) = self.key.hash("", &document) else {
+        let Some(hash) = self.rule.hash("", &document) else {
             return;
         };
         self.preview.with_key += 1;
         self.hashes.insert(hash);
 
-        // If a key is a credential, the number of different keys stays hidden. It would tell
-        // whether a guess in one event equals the credential in another.
-        if visible_key(&self.key, event, &document, &self.locations).is_none() {
+        // If a key is a credential, it stays hidden which keys differ. That would tell whether a
+        // guess in one event equals the credential in another.
+        if let KeyRule::Fields(key) = &self.rule
+            && visible_key(key, event, &document, &self.locations).is_none()
+        {
             self.preview.different = None;
-        } else if let Some(different) = &mut self.preview.different {
+            return;
+        }
+
+        if let Some(different) = &mut self.preview.different {
             *different = self.hashes.len() as i64;
         }
+        if let Some(event_type) = &event.event_type {
+            self.types.add(hash, event_type);
+        }
+    }
+}
+
+/// Finds a key with events of several types, which `latest_only` would replace by each other.
+#[derive(Default)]
+struct MixedTypes {
+    /// The type of the newest event of each key.
+    newest: HashMap<Uuid, String>,
+    warning: Option<String>,
+}
+
+impl MixedTypes {
+    /// Takes the events from the newest to the oldest.
+    fn add(&mut self, key_hash: Uuid, event_type: &str) {
+        let newest = self
+            .newest
+            .entry(key_hash)
+            .or_insert_with(|| event_type.to_owned());
+        if newest.as_str() == event_type || self.warning.is_some() {
+            return;
+        }
+
+        self.warning = Some(format!(
+            "`{}` can be replaced by `{}`; use a filter (`--where`) to select one kind of event",
+            fit_into_sentence(event_type),
+            fit_into_sentence(newest)
+        ));
     }
 }

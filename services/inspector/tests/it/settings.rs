@@ -132,8 +132,9 @@ async fn every_setting_is_stored_and_returned() {
         max_in_flight: 3,
         rate: Some(2.5),
         ordered: true,
-        // It conflicts with `ordered`. `ordering.rs` stores it.
+        // These conflict with `ordered`. `ordering.rs` and `latest_only_setting.rs` store them.
         ordering_key: None,
+        latest_only: None,
         on_failure: OnFailure::Stop,
         preserve_method: true,
         forward_credentials: true,
@@ -168,7 +169,11 @@ async fn every_setting_is_stored_and_returned() {
     assert_eq!(updated.status, 200, "{}", updated.text());
 
     let stored = app.get(As::Token(&admin), &path).await.json();
-    for (name, value) in changed.iter().filter(|(name, _)| *name != "ordering_key") {
+    let conflicting = ["ordering_key", "latest_only"];
+    for (name, value) in changed
+        .iter()
+        .filter(|(name, _)| !conflicting.contains(&name.as_str()))
+    {
         assert_ne!(
             &created[name], value,
             "{name} needs a value other than its default"

@@ -8,6 +8,7 @@ pub mod declared;
 pub mod encrypted;
 pub mod encrypted_settings;
 mod lag;
+mod latest_only;
 pub mod oauth2;
 mod ordering;
 pub mod retention;
@@ -17,7 +18,8 @@ mod signing;
 mod states;
 
 pub use lag::{Lag, LagCause};
-pub use ordering::{BlockedKey, KeyPreview, OrderingKey};
+pub use latest_only::LatestOnly;
+pub use ordering::{BlockedKey, KeyPreview, KeyRule, OrderingKey};
 pub use retry::RetrySchedule;
 pub use signing::SigningScheme;
 pub use states::*;

@@ -121,12 +121,46 @@ impl OrderingKey {
     /// masked.
     pub fn hash(&self, subscription_id: &str, event: &Document) -> Option<Uuid> {
         let (_, value) = self.find(event)?;
-        let digest = Sha256::new()
-            .chain_update(subscription_id)
-            .chain_update([0])
-            .chain_update(value.as_bytes())
-            .finalize();
-        Uuid::from_slice(&digest[..size_of::<Uuid>()]).ok()
+        hash_value(subscription_id, &value)
+    }
+}
+
+fn hash_value(subscription_id: &str, value: &str) -> Option<Uuid> {
+    let digest = Sha256::new()
+        .chain_update(subscription_id)
+        .chain_update([0])
+        .chain_update(value.as_bytes())
+        .finalize();
+    Uuid::from_slice(&digest[..size_of::<Uuid>()]).ok()
+}
+
+/// How the deliveries of a subscription get their keys.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum KeyRule {
+    /// Each event has its key in the fields of `ordering_key`.
+    Fields(OrderingKey),
+    /// With `latest_only` alone, all events have the same key.
+    SameForAll,
+}
+
+impl KeyRule {
+    /// Returns the rule for these settings, or None if deliveries have no keys.
+    pub fn new(ordering_key: Option<OrderingKey>, is_latest_only: bool) -> Option<Self> {
+        match ordering_key {
+            Some(key) => Some(Self::Fields(key)),
+            None if is_latest_only => Some(Self::SameForAll),
+            None => None,
+        }
+    }
+
+    /// Returns the `key_hash` of the event's delivery to a subscription. `event` must not be
+    /// masked.
+    pub fn hash(&self, subscription_id: &str, event: &Document) -> Option<Uuid> {
+        match self {
+            Self::Fields(key) => key.hash(subscription_id, event),
+            // No field gives an empty key, so a change of the rule cannot mix up two keys.
+            Self::SameForAll => hash_value(subscription_id, ""),
+        }
     }
 }
 

@@ -6,7 +6,7 @@
 
 use super::alerts::AlertFormat;
 use super::encrypted::{BasicAuth, EncryptedSetting, EncryptedSettings, Headers, OAuth2, Tls};
-use super::{OrderingKey, RetrySchedule};
+use super::{LatestOnly, OrderingKey, RetrySchedule};
 use crate::{OnFailure, SigningScheme};
 use hooks_core::FieldError;
 use hooks_core::api::body;
@@ -54,8 +54,13 @@ pub struct SubscriptionSettings {
     /// Events with the same value of this field are sent one at a time, in the order of the log.
     #[schema(schema_with = ordering_key_schema, required = false)]
     pub ordering_key: Option<OrderingKey>,
-    /// With `ordered` or `ordering_key`, after a final failure: `park` continues with the next
-    /// event, `stop` disables the subscription.
+    /// A delivery waits this long, from `1s` to `1h`, and a newer event with the same key replaces
+    /// it. Replaced events are not sent. Without `ordering_key`, all events have one key. Not with
+    /// `ordered`.
+    #[schema(value_type = Option<String>)]
+    pub latest_only: Option<LatestOnly>,
+    /// With `ordered`, `ordering_key` or `latest_only`, after a final failure: `park` continues
+    /// with the next event, `stop` disables the subscription.
     pub on_failure: OnFailure,
     /// Send the stored method instead of `POST`.
     pub preserve_method: bool,
@@ -107,6 +112,7 @@ impl Default for SubscriptionSettings {
             rate: None,
             ordered: false,
             ordering_key: None,
+            latest_only: None,
             on_failure: OnFailure::Park,
             preserve_method: false,
             forward_credentials: false,
@@ -340,7 +346,12 @@ impl SubscriptionSettings {
 
     /// Whether an event may have to wait for an earlier one.
     pub fn keeps_order(&self) -> bool {
-        self.ordered || self.ordering_key.is_some()
+        self.ordered || self.has_keys()
+    }
+
+    /// Whether its deliveries have keys: see [`crate::KeyRule`].
+    pub fn has_keys(&self) -> bool {
+        self.ordering_key.is_some() || self.latest_only.is_some()
     }
 
     /// Returns everything that is invalid, except for addresses, the content of `tls` and the
@@ -357,6 +368,7 @@ impl SubscriptionSettings {
             retry,
             ordered,
             ordering_key,
+            latest_only,
             // Checked by `has_valid_rate`.
             rate: _,
             // Every value is valid.
@@ -402,6 +414,17 @@ impl SubscriptionSettings {
             if *ordered {
                 let message = "cannot be combined with `ordered`: turn off one of them";
                 reject("ordering_key", message.into());
+            }
+        }
+
+        if let Some(period) = latest_only {
+            if let Err(error) = period.check() {
+                reject("latest_only", error);
+            }
+            if *ordered {
+                let message = "cannot be combined with `ordered`: choose `ordered` to send every \
+                               event, or `latest_only` to send only the newest";
+                reject("latest_only", message.into());
             }
         }
 

@@ -148,6 +148,9 @@ pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
         printable(&subscription.settings.url)
     ));
     report_alert_format(subscription);
+    if let Some(period) = subscription.settings.latest_only {
+        note(&period.describe(subscription.settings.ordering_key.is_some()));
+    }
 
     if let Some(filter) = filter {
         report_matches(&inspector, &source, &filter).await;
@@ -243,6 +246,9 @@ pub struct UpdateArgs {
     /// Remove the ordering key; events that wait for their turn are sent
     #[arg(long, conflicts_with = "ordering_key", hide_short_help = true)]
     no_ordering_key: bool,
+    /// Send every event again; those that wait for a newer one are sent now
+    #[arg(long, conflicts_with = "latest_only", hide_short_help = true)]
+    no_latest_only: bool,
     /// Use the default retry schedule
     #[arg(long, conflicts_with = "retry", hide_short_help = true)]
     no_retry: bool,
@@ -272,6 +278,9 @@ pub async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
     }
     if args.no_ordering_key {
         patch.ordering_key = Some(None);
+    }
+    if args.no_latest_only {
+        patch.latest_only = Some(None);
     }
     if args.no_retry {
         patch.retry = Some(None);

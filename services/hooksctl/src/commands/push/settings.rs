@@ -6,7 +6,7 @@ use hooks_core::FieldError;
 use hooks_filter::{Filter, FilterErrors};
 use hooks_inspector_api::push::SettingsChange;
 use hooks_push_api::alerts::AlertFormat;
-use hooks_push_api::{OnFailure, RetrySchedule, SigningScheme};
+use hooks_push_api::{LatestOnly, OnFailure, RetrySchedule, SigningScheme};
 use serde_json::Value;
 
 /// How a subscription is served.
@@ -45,7 +45,7 @@ pub struct SubscriptionOptions {
     /// Most concurrent requests [default: 256]
     ///
     /// The relay starts with 10, and sends more only if the receiver keeps up.
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     max_in_flight: Option<i32>,
     /// Rate limit, in requests per second
     #[arg(long, value_name = "N")]
@@ -66,7 +66,14 @@ pub struct SubscriptionOptions {
     /// without a value is not ordered.
     #[arg(long, value_name = "FIELD")]
     ordering_key: Option<Vec<String>>,
-    /// With --ordered or --ordering-key: park or stop after a failure
+    /// Wait, then send only the newest event: 30s
+    ///
+    /// Debounces a burst of events. A delivery waits this long, from 1s to 1h, and a newer event
+    /// with the same --ordering-key replaces it. Without that option, all events have one key.
+    /// Replaced events are not sent.
+    #[arg(long, value_name = "DURATION")]
+    latest_only: Option<LatestOnly>,
+    /// With --ordered, --ordering-key or --latest-only: park or stop after a failure
     ///
     /// `park` continues with the next event, `stop` disables the subscription until you resume it.
     #[arg(long, value_name = "WHAT", hide_short_help = true)]
@@ -175,6 +182,7 @@ impl SubscriptionOptions {
             rate: self.rate.map(Some),
             ordered: self.ordered,
             ordering_key: self.ordering_key.map(|fields| Some(fields.into())),
+            latest_only: self.latest_only.map(Some),
             on_failure: self.on_failure,
             preserve_method: self.preserve_method,
             preserve_path: self.preserve_path,

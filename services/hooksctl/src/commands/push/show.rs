@@ -352,6 +352,7 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
         rate,
         ordered,
         ordering_key,
+        latest_only,
         on_failure,
         preserve_method,
         forward_credentials,
@@ -382,8 +383,11 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
     let renewal = text_if(!resign, "does not renew the provider's signature");
     let describe = |setting| describe_encrypted(subscription, setting);
 
+    let has_one_key = latest_only.is_some() && ordering_key.is_none();
     let concurrency = if *ordered {
         format!("one at a time, in order (on failure: {on_failure})")
+    } else if has_one_key {
+        format!("one at a time (on failure: {on_failure})")
     } else {
         format!("up to {max_in_flight} concurrent requests")
     };
@@ -394,6 +398,7 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
     let ordering = ordering_key
         .as_ref()
         .map(|key| printable(&format!("{key} (on failure: {on_failure})")));
+    let waiting = latest_only.map(|period| period.describe(ordering_key.is_some()));
 
     let statuses: Vec<String> = success_statuses.iter().map(u16::to_string).collect();
 
@@ -417,7 +422,8 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
         ("Renewal", renewal),
         ("Limits", format!("{concurrency}{rate}")),
         ("Ordering key", ordering.unwrap_or_default()),
-        ("Currently", text_if(!ordered, &window)),
+        ("Latest only", waiting.unwrap_or_default()),
+        ("Currently", text_if(!ordered && !has_one_key, &window)),
         ("Success", text_if(!statuses.is_empty(), &success)),
         ("Retries", retry.as_ref().map(waits).unwrap_or_default()),
         ("Responses", text_if(*record_response > 0, &responses)),

@@ -60,6 +60,7 @@ valid:
           preserve_path: true
           success_statuses: [302, 409]
           ordering_key: [data.customer, data.id]
+          latest_only: 30s
           transform_file: billing.js
         e:
           source: demo

@@ -580,6 +580,11 @@ sections:
         about: >-
           Events with the same value of this field, such as `data.object.customer`, are sent one at a time, in
           [order](../concepts/ordering.md). Of up to four fields, the first that has a value decides. Not with `ordered`.
+      latest_only:
+        type: duration
+        about: >-
+          A delivery waits this long, from `1s` to `1h`, and a newer event with the same key replaces it. **Replaced events
+          are not sent.** Without `ordering_key`, all events have one key. Not with `ordered`.
       start:
         type: start
         about: >-

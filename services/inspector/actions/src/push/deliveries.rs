@@ -737,7 +737,7 @@ impl NewKeyHashes {
     ) -> Result<(), OperatorError> {
         if let Some(recipient) = &self.recipient
             && delivery.needs_recheck(recipient)
-            && recipient.ordering_key.is_some()
+            && recipient.key_rule().is_some()
         {
             let hash = recipient
                 .key_hash(db, &delivery.source, delivery.sequence)
@@ -751,7 +751,7 @@ impl NewKeyHashes {
     /// Fails if the key has changed meanwhile. Requires the lock.
     async fn check(&self, db: &Connection) -> Result<(), OperatorError> {
         if let Some(recipient) = &self.recipient
-            && Recipient::find(db, &recipient.id).await?.ordering_key != recipient.ordering_key
+            && Recipient::find(db, &recipient.id).await?.key_rule() != recipient.key_rule()
         {
             return Err(FieldError::new(
                 "subscription",

@@ -65,8 +65,9 @@ pub async fn key_of_delivery(
     Ok(value.as_deref().map(fit_into_sentence))
 }
 
-/// Shortens a key, and escapes invisible characters and the backticks that would end a quotation.
-fn fit_into_sentence(value: &str) -> String {
+/// Shortens a part of an event, and escapes invisible characters and the backticks that would end a
+/// quotation.
+pub fn fit_into_sentence(value: &str) -> String {
     let mut characters = value.chars();
     let mut text = String::new();
     for character in characters.by_ref().take(MAX_KEY_CHARS) {

@@ -8,7 +8,7 @@ use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::body_memory;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_filter::{Document, Filter};
-use hooks_push_api::OrderingKey;
+use hooks_push_api::{KeyRule, OrderingKey};
 use serde_json::Value;
 use uuid::Uuid;
 
@@ -17,11 +17,12 @@ use uuid::Uuid;
 pub struct Recipient {
     /// Id of the push subscription.
     pub id: SubscriptionId,
-    /// Changes whenever the filter or the ordering key does.
+    /// Changes whenever the filter or the rule for keys does.
     pub filter_id: Option<Uuid>,
     filter: Option<Value>,
     /// The paths of the fields that make up the ordering key.
-    pub ordering_key: Option<Vec<String>>,
+    ordering_key: Option<Vec<String>>,
+    is_latest_only: bool,
 }
 
 impl Recipient {
@@ -37,7 +38,7 @@ impl Recipient {
         Ok(db.list(RECIPIENTS, &[&source]).await?)
     }
 
-    /// Whether it has a filter or a key, which need an event's headers and body.
+    /// Whether it has a filter or an ordering key, which need an event's headers and body.
     pub fn reads_events(&self) -> bool {
         self.filter.is_some() || self.ordering_key.is_some()
     }
@@ -47,9 +48,15 @@ impl Recipient {
         accepts(self.filter.as_ref(), document)
     }
 
+    /// How its deliveries get their keys, if they have any.
+    pub(super) fn key_rule(&self) -> Option<KeyRule> {
+        let ordering_key = self.ordering_key.clone().map(OrderingKey::from);
+        KeyRule::new(ordering_key, self.is_latest_only)
+    }
+
     /// The `key_hash` for a delivery of a parsed event.
     pub fn key_hash_of(&self, document: &Document) -> Option<Uuid> {
-        OrderingKey::from(self.ordering_key.clone()?).hash(&self.id, document)
+        self.key_rule()?.hash(&self.id, document)
     }
 
     /// Computes the `key_hash` for a delivery of the event.
@@ -59,7 +66,7 @@ impl Recipient {
         source: &str,
         sequence: i64,
     ) -> Result<Option<Uuid>, OperatorError> {
-        let Some(key) = self.ordering_key.clone().map(OrderingKey::from) else {
+        let Some(key) = self.key_rule() else {
             return Ok(None);
         };
 

@@ -3,7 +3,7 @@
 use hooks_push_api::alerts::AlertFormat;
 use hooks_push_api::encrypted::{BasicAuth, Headers, OAuth2, Tls};
 use hooks_push_api::settings::{NewSubscription, StartPosition, SubscriptionSettings};
-use hooks_push_api::{OnFailure, OrderingKey, SigningScheme};
+use hooks_push_api::{LatestOnly, OnFailure, OrderingKey, SigningScheme};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -67,6 +67,7 @@ settings_change! {
     rate: Option<f32>,
     ordered: bool,
     ordering_key: Option<OrderingKey>,
+    latest_only: Option<LatestOnly>,
     on_failure: OnFailure,
     preserve_method: bool,
     forward_credentials: bool,
@@ -125,7 +126,11 @@ impl From<NewSubscription> for CreateSubscriptionRequest {
             start,
             secret,
             declared,
-            settings: settings.into(),
+            settings: SettingsChange {
+                // 1.0.0-rc.2 rejects this member, even if it is null.
+                latest_only: settings.latest_only.map(Some),
+                ..SettingsChange::from(settings)
+            },
         }
     }
 }
@@ -152,6 +157,17 @@ mod tests {
 
         assert_eq!(change, json!({"where": null, "max_in_flight": 2}));
         assert!(SettingsChange::between(&old, &old).is_empty());
+    }
+
+    #[test]
+    fn creation_names_latest_only_only_if_it_is_set() {
+        let mut new = NewSubscription::new("n", "s", "https://example.com");
+        let plain = json!(CreateSubscriptionRequest::from(new.clone()));
+        assert_eq!(plain.get("latest_only"), None);
+
+        new.settings.latest_only = "60s".parse().ok();
+        let waiting = json!(CreateSubscriptionRequest::from(new));
+        assert_eq!(waiting["latest_only"], "1m");
     }
 
     #[test]

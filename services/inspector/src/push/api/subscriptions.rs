@@ -77,6 +77,17 @@ fn late_events_note(context: &RequestContext, subscription: &Subscription) -> Op
     ))
 }
 
+/// Warns if the provider's signature ages during the wait of `latest_only`, and is not renewed.
+fn ageing_warning(context: &RequestContext, subscription: &Subscription) -> Option<String> {
+    let period = subscription.settings.latest_only?;
+    late_events_note(context, subscription)?;
+
+    Some(format!(
+        "events wait {period}, and the provider's signature is not renewed; if it gets too old, \
+         {OLD_SIGNATURE_ADVICE}"
+    ))
+}
+
 const OLD_SIGNATURE_ADVICE: &str =
     "let the handler check X-Hooks-Signature instead, or turn off its check of the time";
 
@@ -303,10 +314,11 @@ pub async fn try_new(
     context: &RequestContext,
     subscription: &Subscription,
 ) -> (Option<KeyPreview>, Vec<String>) {
-    let preview = ordering::preview(context, &subscription.source, &subscription.settings).await;
+    let keys = ordering::try_keys(context, &subscription.source, &subscription.settings).await;
     let mut warnings = script_preview::warnings(context, subscription).await;
-    warnings.extend(preview.iter().flat_map(KeyPreview::warnings));
-    (preview, warnings)
+    warnings.extend(keys.warnings);
+    warnings.extend(ageing_warning(context, subscription));
+    (keys.preview, warnings)
 }
 
 fn with_secret(
@@ -363,7 +375,8 @@ async fn change_or_check(
     settings: &Map<String, Value>,
     query: &UpdateSubscriptionQuery,
 ) -> Result<UpdatedSubscription, Error> {
-    let sent_settings = SubscriptionSettings::default().with(settings)?;
+    // Reject unknown members and wrong types before anything is read.
+    SubscriptionSettings::default().with(settings)?;
     let id = find(context).await?.id;
 
     let db = context.connection().await?;
@@ -384,19 +397,21 @@ async fn change_or_check(
         updated.warnings = script_preview::warnings(context, &updated.subscription).await;
     }
 
-    if has_changed("ordering_key") {
-        // Preview what was sent, because after a dry run the subscription still has its old
-        // settings.
-        let mut new_settings = sent_settings;
-        if !settings.contains_key("where") {
-            new_settings.r#where = updated.subscription.settings.r#where.clone();
-        }
+    // Try what was sent, because after a dry run the subscription still has its old settings.
+    let mut edited = updated.subscription.clone();
+    edited.settings = edited.settings.with(settings)?;
 
-        let source = &updated.subscription.source;
-        updated.key_preview = ordering::preview(context, source, &new_settings).await;
-        if let Some(preview) = &updated.key_preview {
-            updated.warnings.extend(preview.warnings());
+    let replaces_other_events = edited.settings.latest_only.is_some()
+        && (has_changed("latest_only") || has_changed("where"));
+    if has_changed("ordering_key") || replaces_other_events {
+        let keys = ordering::try_keys(context, &edited.source, &edited.settings).await;
+        updated.warnings.extend(keys.warnings);
+        if has_changed("ordering_key") {
+            updated.key_preview = keys.preview;
         }
+    }
+    if has_changed("latest_only") || has_changed("resign") {
+        updated.warnings.extend(ageing_warning(context, &edited));
     }
 
     Ok(updated)

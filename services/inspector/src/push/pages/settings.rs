@@ -12,8 +12,8 @@ use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{saved_warnings, sentence};
 use hooks_filter::Filter;
 use hooks_inspector_api::push::Subscription;
+use hooks_push_api::SubscriptionState;
 use hooks_push_api::settings::SubscriptionSettings;
-use hooks_push_api::{KeyPreview, SubscriptionState};
 use maud::{Markup, html};
 use serde_json::{Map, Value};
 
@@ -146,12 +146,12 @@ async fn previews(
     }
 
     let matches = filter::preview(context, source, filter, DEFAULT_EVENTS).await?;
-    let keys = ordering::preview(context, source, entered).await;
+    let keys = ordering::try_keys(context, source, entered).await;
     Ok(html! {
         (filter_preview::show(source, &matches))
-        (filter_preview::keys(keys.as_ref()))
-        @for warning in keys.iter().flat_map(KeyPreview::warnings) {
-            p.note.wait { (sentence(&warning)) }
+        (filter_preview::keys(keys.preview.as_ref()))
+        @for warning in &keys.warnings {
+            p.note.wait { (sentence(warning)) }
         }
     })
 }

@@ -10,9 +10,9 @@ use crate::ui::layout::csrf;
 use crate::ui::words::grouped;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::push::Subscription;
-use hooks_push_api::SubscriptionState;
 use hooks_push_api::encrypted::EncryptedSetting;
 use hooks_push_api::settings::SubscriptionSettings;
+use hooks_push_api::{LatestOnly, SubscriptionState};
 use maud::{Markup, html};
 use serde_json::{Map, Value};
 
@@ -134,6 +134,7 @@ impl<'a> SettingsForm<'a> {
             rate: _,
             ordered: _,
             ordering_key: _,
+            latest_only: _,
             on_failure: _,
             preserve_method: _,
             forward_credentials: _,
@@ -208,7 +209,13 @@ impl<'a> SettingsForm<'a> {
 
     fn event_fields(&self) -> Markup {
         let filter = self.settings.r#where.as_ref().map(filter_text);
-        filter_field(&filter.unwrap_or_default(), self.errors)
+        let stored_period = self.settings.latest_only.map(String::from);
+        let period = self.typed_or("latest_only", stored_period.unwrap_or_default());
+
+        html! {
+            (filter_field(&filter.unwrap_or_default(), self.errors))
+            (latest_only_field(&period, self.errors))
+        }
     }
 
     fn speed_fields(&self) -> Markup {
@@ -263,7 +270,7 @@ impl<'a> SettingsForm<'a> {
         html! {
             (retry_field(context, &schedule, self.errors))
             (Field::new("on_failure", "After the last attempt")
-                .hint("Only if events are sent in order.")
+                .hint("Only if events are sent in order, or with “Latest only”.")
                 .value(settings.on_failure.as_str())
                 .select(&reactions, self.errors))
             (Field::new("success_statuses", "Other successful statuses")
@@ -380,6 +387,31 @@ pub fn read_ordering_key(text: &str) -> Value {
     }
 }
 
+pub fn latest_only_field(text: &str, errors: &FormErrors) -> Markup {
+    let hint = "Waits this long, 1s to 1h, then sends only the newest event, or the newest of \
+                each key. The others are not sent. Leave empty to send every event.";
+
+    Field::new("latest_only", "Latest only")
+        .hint(hint)
+        .value(text)
+        .placeholder("e.g. 30s")
+        .short()
+        .input(errors)
+}
+
+/// The setting for the text of [`latest_only_field`]. Text that is not a duration counts as 0, as
+/// in [`read_whole_number`].
+pub fn read_latest_only(text: &str) -> Value {
+    if text.trim().is_empty() {
+        return Value::Null;
+    }
+
+    match text.parse::<LatestOnly>() {
+        Ok(period) => period.to_string().into(),
+        Err(_) => "0s".into(),
+    }
+}
+
 /// The settings that a form changes, as the API takes them.
 pub fn changes(form: &Pairs, stored: &SubscriptionSettings) -> Result<Map<String, Value>, Error> {
     let mut changes = plain_changes(form, stored);
@@ -436,6 +468,7 @@ fn read_setting(name: &str, stored: &Value, text: &str) -> Value {
     match (name, stored) {
         ("where", _) => read_filter(text),
         ("ordering_key", _) => read_ordering_key(text),
+        ("latest_only", _) => read_latest_only(text),
         ("max_in_flight", _) => read_whole_number(text),
         ("rate", _) if !text.is_empty() => text.parse().map_or(0.into(), Value::Number),
         (_, Value::Bool(_)) => Value::from(text == "true"),

@@ -191,6 +191,7 @@ fn facts(context: &RequestContext, subscription: &Subscription, notes: &[String]
         r#where,
         ordered,
         ordering_key,
+        latest_only,
         preserve_path,
         retry,
         max_in_flight,
@@ -247,6 +248,9 @@ fn facts(context: &RequestContext, subscription: &Subscription, notes: &[String]
             }
         }
         @if let Some(key) = ordering_key { dt { "Ordering key" } dd { code { (key) } } }
+        @if let Some(period) = latest_only {
+            dt { "Latest only" } dd { (period.describe(ordering_key.is_some())) }
+        }
         @if !ordered {
             dt { "Concurrent requests" }
             dd {

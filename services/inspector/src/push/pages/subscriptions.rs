@@ -1,7 +1,9 @@
 //! Push subscriptions: the list, creating one, and actions on one.
 
 use super::outcome::{full_text, preview};
-use super::settings_form::{ordering_key_field, read_ordering_key};
+use super::settings_form::{
+    latest_only_field, ordering_key_field, read_latest_only, read_ordering_key,
+};
 use super::status_list::{PAGE_ROWS, StatusList};
 use super::{alerts, destination, filter_preview};
 use crate::http::error::Error;
@@ -115,6 +117,7 @@ fn create_form(context: &RequestContext, values: &Pairs, error: Option<&Error>) 
             @if value("source") == SYSTEM_SOURCE { (alerts::format_field(value("format"), errors)) }
             (filter_field(value("where"), errors))
             (ordering_key_field(value("ordering_key"), errors))
+            (latest_only_field(value("latest_only"), errors))
             (Field::new("start", "Start with").value(value("start")).select(&starts, errors))
             (Field::new("signing", "Signature")
                 .hint(SIGNATURE_HINT)
@@ -182,6 +185,8 @@ async fn try_create(
     fields.insert("where".to_owned(), filter);
     let ordering_key = read_ordering_key(form.get("ordering_key").unwrap_or_default());
     fields.insert("ordering_key".to_owned(), ordering_key);
+    let latest_only = read_latest_only(form.get("latest_only").unwrap_or_default());
+    fields.insert("latest_only".to_owned(), latest_only);
 
     create_subscription(context, &parse_new_subscription(context, fields)?).await
 }

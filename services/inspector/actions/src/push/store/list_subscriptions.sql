@@ -19,6 +19,7 @@ lag as materialized (
 )
 select subscription.id, subscription.source,
     to_jsonb(subscription) - '{secret, previous_secret, encrypted_settings, filter}'::text[]
+        || jsonb_build_object('latest_only', hooks_relay.duration_text(subscription.latest_only))
         || jsonb_build_object('where', subscription.filter) as settings,
     subscription.encrypted_names, subscription.created_at, subscription.created_by,
     subscription.declared, subscription.updated_at,

@@ -18,7 +18,8 @@ where not exists (
     select from hooks_relay.push_subscriptions subscription
     join hooks_relay.subscription_cursors cursor_row on cursor_row.subscription_id = subscription.id
     where subscription.id = $subscription_id
-        and (subscription.ordered or subscription.ordering_key is not null)
+        and (subscription.ordered
+            or hooks_relay.has_keys(subscription.ordering_key, subscription.latest_only))
         and cursor_row.source = $source and cursor_row.cursor < event.sequence)
 order by event.sequence
 on conflict (subscription_id, source, sequence) do update

@@ -101,7 +101,7 @@ hooks_core::statements! {
     /// The filter and the ordering key of a subscription, unless it is deleted.
     pub(crate) RECIPIENT =
         "select subscription.id, subscription.ordering_key, subscription.filter,
-             cursor_row.filter_id
+             subscription.latest_only is not null as is_latest_only, cursor_row.filter_id
          from hooks_relay.push_subscriptions subscription
          join hooks_relay.subscription_cursors cursor_row
              on cursor_row.subscription_id = subscription.id
@@ -109,7 +109,7 @@ hooks_core::statements! {
 
     /// As [`RECIPIENT`], for all subscriptions of a source.
     pub(crate) RECIPIENTS =
-        "select id, ordering_key, filter, (
+        "select id, ordering_key, filter, latest_only is not null as is_latest_only, (
                  select filter_id from hooks_relay.subscription_cursors
                  where subscription_id = subscription.id
              ) as filter_id

@@ -7,7 +7,7 @@ set (
     name, url, filter, signing, resign,
     max_in_flight, rate, ordered, on_failure, preserve_method,
     forward_credentials, keep_proxy_headers, record_response, retry,
-    preserve_path, success_statuses, ordering_key,
+    preserve_path, success_statuses, ordering_key, latest_only,
     encrypted_settings, encrypted_names, format,
     previous_secret, previous_secret_until, updated_at
 ) = (
@@ -15,7 +15,7 @@ set (
         edit.resign,
         edit.max_in_flight, edit.rate, edit.ordered, edit.on_failure, edit.preserve_method,
         edit.forward_credentials, edit.keep_proxy_headers, edit.record_response, edit.retry,
-        edit.preserve_path, edit.success_statuses, edit.ordering_key,
+        edit.preserve_path, edit.success_statuses, edit.ordering_key, edit.latest_only,
         $encrypted_settings::bytea, $encrypted_names::text[], edit.format,
         -- A new signing scheme ends the overlap of a rotated secret. The old secret may not fit the
         -- scheme, and the receiver must be reconfigured anyway.

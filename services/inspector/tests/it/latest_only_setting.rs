@@ -1,0 +1,185 @@
+//! Tests `latest_only` without a worker: the setting, its warning, and the keys of replays.
+
+use crate::test_app::{As, Stored, TestApp};
+use serde_json::{Value, json};
+
+const SUBSCRIPTIONS: &str = "/api/push-subscriptions";
+const RANGE: &str = "must be a duration from 1s to 1h";
+
+/// An inspector with two events of different types, and a subscription that waits 30 seconds.
+struct Site {
+    app: TestApp,
+    admin: String,
+    id: String,
+    created: Value,
+}
+
+impl Site {
+    async fn open() -> Self {
+        let app = TestApp::open_with("push: {allow_destinations: [loopback]}").await;
+        for (kind, body) in [
+            ("saved", r#"{"id": 1, "site": 7, "password": "hunter2"}"#),
+            ("moved`", r#"{"id": 2, "site": 7, "password": "hunter2"}"#),
+        ] {
+            let event = Stored {
+                kind: Some(kind),
+                ..Stored::with_body(body.as_bytes())
+            };
+            app.store("alpha", "1 hour", &[event]).await;
+        }
+
+        let admin = app.admin_token().await;
+        let new = json!({"source": "alpha", "url": "http://127.0.0.1:9/", "latest_only": "30s"});
+        let created = app
+            .call(As::Token(&admin), "POST", SUBSCRIPTIONS, new)
+            .await
+            .json();
+        let id = created["id"].as_str().expect("an id").to_owned();
+        Self {
+            app,
+            admin,
+            id,
+            created,
+        }
+    }
+
+    async fn patch(&self, query: &str, change: Value) -> Value {
+        let path = format!("{SUBSCRIPTIONS}/{}{query}", self.id);
+        self.app
+            .call(As::Token(&self.admin), "PATCH", &path, change)
+            .await
+            .json()
+    }
+
+    /// Returns the status of the response.
+    async fn replay(&self, sequence: i64) -> u16 {
+        let path = format!("/api/events/alpha/{sequence}/replay");
+        let to = json!({"push": [self.id]});
+        self.app
+            .call(As::Token(&self.admin), "POST", &path, to)
+            .await
+            .status
+    }
+
+    async fn count(&self, sql: &str) -> i64 {
+        self.app.db.query_one(sql, &[]).await.get(0)
+    }
+}
+
+#[tokio::test]
+async fn period_is_checked_stored_and_removed() {
+    let site = Site::open().await;
+    let filtered = "select count(filter_id) from subscription_cursors";
+    assert_eq!(site.count(filtered).await, 1);
+
+    for period in [
+        json!("999ms"),
+        json!("61m"),
+        json!(""),
+        json!(30),
+        json!(true),
+    ] {
+        let error = site.patch("", json!({"latest_only": period})).await;
+        assert!(error.to_string().contains(RANGE), "{period}: {error}");
+    }
+    let error = site.patch("", json!({"ordered": true})).await;
+    assert!(error.to_string().contains("choose `ordered`"), "{error}");
+
+    // A client that does not know the setting keeps it.
+    assert_eq!(
+        site.patch("", json!({"rate": 5})).await["latest_only"],
+        "30s"
+    );
+
+    for period in ["1s", "1500ms", "90s", "5m", "1h"] {
+        let updated = site.patch("", json!({"latest_only": period})).await;
+        assert_eq!(updated["latest_only"], period);
+    }
+    let audited = "select count(*) from audit where details ? 'latest_only'";
+    assert_eq!(site.count(audited).await, 5);
+
+    site.patch("", json!({"latest_only": null})).await;
+    assert_eq!(site.count(filtered).await, 0);
+}
+
+#[tokio::test]
+async fn several_types_for_one_key_get_a_warning() {
+    let site = Site::open().await;
+    let warning = site.created["warnings"][0].as_str().expect("a warning");
+    assert!(
+        warning.starts_with(r"`saved` can be replaced by `moved\u{60}`"),
+        "{warning}"
+    );
+    assert!(site.created["key_preview"].is_null());
+
+    for (change, warns) in [
+        (json!({"latest_only": "1m"}), true),
+        (json!({"where": "site=7"}), true),
+        (json!({"where": "type=saved"}), false),
+        (json!({"ordering_key": "site"}), true),
+        (json!({"ordering_key": "body.id"}), false),
+        (json!({"ordering_key": "site", "latest_only": null}), false),
+        // The warning would reveal that two credentials are equal.
+        (json!({"ordering_key": "password"}), false),
+    ] {
+        let tried = site.patch("?dry_run=true", change.clone()).await;
+        assert_eq!(tried["latest_only"], "30s", "{tried}");
+
+        let warnings = tried["warnings"].to_string();
+        assert_eq!(warnings.contains("can be replaced"), warns, "{change}");
+    }
+}
+
+#[tokio::test]
+async fn forms_set_and_remove_the_period() {
+    let site = Site::open().await;
+    let ada = site.app.user("admin", "ada@example.com", &[]).await;
+    let change = format!("/push/{}/change", site.id);
+    let with_period = "select count(latest_only) from push_subscriptions";
+
+    for (path, text, says, count) in [
+        (change.as_str(), "soon", RANGE, 1),
+        (change.as_str(), "5m", "can be replaced", 1),
+        (change.as_str(), " ", "", 0),
+        ("/push", "soon", r#"value="soon""#, 0),
+        ("/push", "5m", "can be replaced", 1),
+    ] {
+        let fields = [
+            ("source", "alpha"),
+            ("url", "http://127.0.0.1:9/"),
+            ("latest_only", text),
+        ];
+        let page = site.app.form(Some(&ada), path, &fields).await.text();
+
+        assert!(page.contains(says), "{page}");
+        assert_eq!(site.count(with_period).await, count, "{path} {text}");
+    }
+}
+
+#[tokio::test]
+async fn replays_and_retries_share_one_key_and_replace_nothing() {
+    let site = Site::open().await;
+    site.patch("", json!({"latest_only": null})).await;
+    site.replay(1).await;
+    let fail =
+        "update deliveries set state = 'failed', failure = 'exhausted', completed_at = now()";
+    site.app.db.execute(fail, &[]).await;
+
+    site.patch("", json!({"latest_only": "1h"})).await;
+    let all = json!({"subscription": site.id});
+    site.app
+        .call(As::Token(&site.admin), "POST", "/api/deliveries/retry", all)
+        .await;
+    site.replay(2).await;
+
+    let with_same_key = "select count(*) from deliveries
+        where state = 'pending' and period_ends_at is null group by key_hash
+        having key_hash is not null";
+    assert_eq!(site.count(with_same_key).await, 2);
+
+    // It would overtake the events that the subscription has not reached.
+    site.app
+        .store("alpha", "1 hour", &[Stored::default()])
+        .await;
+    assert_eq!(site.replay(3).await, 409);
+}

@@ -1,0 +1,75 @@
+//! The setting `latest_only`: one request for a burst of events (ADR 51).
+
+use hooks_core::FieldError;
+use hooks_core::timing::duration::{self, ExactDuration};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::fmt;
+use std::ops::RangeInclusive;
+use std::str::FromStr;
+use std::time::Duration;
+
+/// The periods that the column's check allows.
+const PERIODS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_hours(1);
+const EXPECTED: &str = "must be a duration from 1s to 1h, such as 30s or 5m";
+
+/// How long a delivery waits for a newer event with its key.
+///
+/// It is written like `30s`, which PostgreSQL also reads as an interval.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "Value", into = "String")]
+pub struct LatestOnly(pub Duration);
+
+impl LatestOnly {
+    /// Checks the setting.
+    ///
+    /// # Errors
+    /// If the period is too short or too long.
+    pub fn check(self) -> Result<(), FieldError> {
+        if !PERIODS.contains(&self.0) {
+            return Err(EXPECTED.into());
+        }
+        Ok(())
+    }
+
+    /// Says in a sentence what the setting does.
+    pub fn describe(self, has_ordering_key: bool) -> String {
+        let period = if self.0.as_millis().is_multiple_of(60_000) {
+            format!("{} min", self.0.as_secs() / 60)
+        } else {
+            format!("{} s", self.0.as_millis() as f64 / 1000.0)
+        };
+        let scope = if has_ordering_key { " of each key" } else { "" };
+
+        format!("Waits {period}, then sends the newest event{scope}.")
+    }
+}
+
+impl FromStr for LatestOnly {
+    type Err = FieldError;
+
+    fn from_str(text: &str) -> Result<Self, FieldError> {
+        duration::parse(text).map(Self).map_err(|_| EXPECTED.into())
+    }
+}
+
+/// Takes any value, so that the error for `true` or `30` also says what to write.
+impl TryFrom<Value> for LatestOnly {
+    type Error = FieldError;
+
+    fn try_from(value: Value) -> Result<Self, FieldError> {
+        value.as_str().unwrap_or_default().parse()
+    }
+}
+
+impl fmt::Display for LatestOnly {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", ExactDuration::from(self.0))
+    }
+}
+
+impl From<LatestOnly> for String {
+    fn from(setting: LatestOnly) -> Self {
+        setting.to_string()
+    }
+}
