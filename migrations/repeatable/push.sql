@@ -68,6 +68,15 @@ join hooks_relay.sources source_row
 left join hooks_relay.source_secrets secrets on secrets.source = subscription.source
 where subscription.resign and subscription.signing = 'hooks' and subscription.deleted_at is null;
 
+-- Whether a pending delivery with these times waits only for the end of its period (L22). That is
+-- no retry.
+create or replace function hooks_relay.waits_for_period(
+    next_attempt_at timestamptz, period_ends_at timestamptz
+)
+    returns bool
+    language sql stable
+    return (next_attempt_at = period_ends_at and period_ends_at > now()) is true;
+
 -- `cause` says why a delivery has failed or waits for a retry: a status or a kind of error. It is
 -- null for all others, and for replays from another source, which a subscription's pages do not
 -- list. Only reading it costs a look-up.
@@ -89,7 +98,8 @@ select
             from hooks_relay.attempts attempt
             where attempt.delivery_id = delivery.id and attempt.number = delivery.attempts
         )
-    end as cause
+    end as cause,
+    delivery.period_ends_at
 from hooks_relay.deliveries delivery;
 
 -- The subscriptions with open deliveries, and when the first is due. Reads one index entry for

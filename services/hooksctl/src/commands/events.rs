@@ -633,7 +633,7 @@ fn page_cells(event: &events::EventSummary) -> Vec<String> {
             &format!("{}/{}", printable(&event.source), event.sequence),
         ),
         paint.paint(Colour::Strong, &optional(event.summary.as_deref())),
-        push_state(paint, &event.push),
+        push_state(paint, &event.source, &event.push),
         paint.paint(Colour::Faint, &time(event.received_at)),
     ]
 }
@@ -693,7 +693,7 @@ async fn show_text(
     ))?;
     line("")?;
 
-    print_facts(message, detail)?;
+    print_facts(event, message, detail)?;
     line("")?;
 
     let lines = request_lines(endpoint, message).await?;
@@ -709,7 +709,7 @@ async fn show_text(
     Ok(())
 }
 
-fn print_facts(message: &Message, detail: &EventDetail) -> Result<()> {
+fn print_facts(event: &EventName, message: &Message, detail: &EventDetail) -> Result<()> {
     let EventDetail {
         event: stored,
         duplicates,
@@ -732,7 +732,20 @@ fn print_facts(message: &Message, detail: &EventDetail) -> Result<()> {
         ("SHA-256", printable(&stored.body_sha256)),
         ("Duplicates", received_again),
         ("Redelivered", times(&duplicates.redelivered_at)),
+        ("Not sent", replacements(&event.source, detail)),
     ])
+}
+
+/// Says for which subscriptions a newer event has replaced this one: `Replaced by cms/57 for site`.
+fn replacements(source: &str, detail: &EventDetail) -> String {
+    let mut texts = Vec::new();
+    for delivery in &detail.push {
+        if let Some(sequence) = delivery.replaced_by {
+            let name = &delivery.subscription;
+            texts.push(format!("Replaced by {source}/{sequence} for {name}"));
+        }
+    }
+    printable(&texts.join(". "))
 }
 
 fn times(timestamps: &[Timestamp]) -> String {

@@ -160,6 +160,9 @@ fn show_changes(
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Progress {
     Nothing,
+    /// It waits for the period of `latest_only`.
+    Waiting,
+    Replaced,
     Delivered,
     /// Only the first failure of a cycle gets a line.
     Retrying,
@@ -171,6 +174,8 @@ impl From<&Delivery> for Progress {
         match delivery.state {
             DeliveryState::Delivered => Progress::Delivered,
             DeliveryState::Failed => Progress::Failed,
+            DeliveryState::Cancelled if delivery.replaced_by.is_some() => Progress::Replaced,
+            DeliveryState::Pending if delivery.waits_for_period => Progress::Waiting,
             DeliveryState::Pending | DeliveryState::Processing
                 if last_problem(delivery).is_some() =>
             {
@@ -203,6 +208,16 @@ fn show_delivery(console: Console, delivery: &Delivery, progress: Progress, now:
 
     match progress {
         Progress::Nothing => {}
+        Progress::Waiting => {
+            let seconds = time_to_next_attempt(delivery, now).as_secs_f64().ceil();
+            let result = format!("waits {} for newer events", duration(seconds));
+            lines::print(console, &event, &target, Mark::Neutral, &result, None)
+        }
+        Progress::Replaced => {
+            let newer = printable(&delivery.replacement().unwrap_or_default());
+            let result = format!("replaced by {newer}");
+            lines::print(console, &event, &target, Mark::Neutral, &result, None)
+        }
         Progress::Delivered => {
             lines::print(console, &event, &target, Mark::Good, "delivered", None)
         }

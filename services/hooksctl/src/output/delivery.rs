@@ -140,7 +140,7 @@ pub fn is_stopped(state: SubscriptionState) -> bool {
 
 /// The state with its symbol: `✓ Delivered`.
 pub fn state(paint: Paint, delivery: &Delivery) -> String {
-    let label = delivery.state_label();
+    let label = printable(&delivery.state_label());
     let mark = match delivery.state {
         DeliveryState::Delivered => Mark::Good,
         DeliveryState::Failed => Mark::Bad,
@@ -157,7 +157,7 @@ pub fn state(paint: Paint, delivery: &Delivery) -> String {
 }
 
 /// The state of all deliveries of an event: `✕ Failed: shop`.
-pub fn push_state(paint: Paint, push: &PushState) -> String {
+pub fn push_state(paint: Paint, source: &str, push: &PushState) -> String {
     let name = optional(push.subscription_label().as_deref());
     let status = push
         .last_status
@@ -181,6 +181,8 @@ pub fn push_state(paint: Paint, push: &PushState) -> String {
         "Cancelled".to_owned()
     } else if push.delivered > 0 {
         marked(Mark::Good, "Delivered")
+    } else if let Some(sequence) = push.replaced_by {
+        format!("Replaced by {}/{sequence}", printable(source))
     } else if push.cancelled > 0 {
         "Skipped by a script".to_owned()
     } else {

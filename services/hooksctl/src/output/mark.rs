@@ -11,6 +11,8 @@ pub enum Mark {
     /// It failed and is tried again.
     Retry,
     Warning,
+    /// Neither a success nor a problem.
+    Neutral,
 }
 
 impl Mark {
@@ -25,6 +27,7 @@ impl Mark {
             (Mark::Retry, false) => "retry",
             (Mark::Warning, true) => "!",
             (Mark::Warning, false) => "warn",
+            (Mark::Neutral, _) => "-",
         }
     }
 
@@ -33,6 +36,7 @@ impl Mark {
             Mark::Good => Colour::Good,
             Mark::Bad => Colour::Bad,
             Mark::Retry | Mark::Warning => Colour::Warning,
+            Mark::Neutral => Colour::Faint,
         };
         paint.paint(colour, self.text(unicode))
     }

@@ -95,6 +95,53 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
 }
 
 #[tokio::test]
+async fn replaced_and_waiting_deliveries_are_explained_and_can_be_sent() {
+    let relay = whole_relay("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/a", Script::status(200));
+    add_subscription(&relay, "a", &receiver.url("/a"), &["--latest-only", "1h"]).await;
+    store_demo(&relay, "id-1", b"{}").await;
+    wait_for_deliveries(&relay, "a", "pending", 1, 0).await;
+    store_demo(&relay, "id-2", b"{}").await;
+    wait_for_deliveries(&relay, "a", "cancelled", 1, 0).await;
+
+    let run = async |command: &str| {
+        let arguments: Vec<_> = command.split(' ').collect();
+        as_admin(&relay).run(&arguments).await
+    };
+    for (command, says) in [
+        ("deliveries list", "Replaced by demo/2"),
+        ("deliveries list", "Waiting for newer events"),
+        ("deliveries show demo/1", "Replaced by demo/2"),
+        ("deliveries show demo/1", "show demo/2 --subscription a"),
+        ("deliveries show demo/2", "unless a newer event replaces it"),
+        ("events list --subscription a", "Replaced by demo/2"),
+    ] {
+        let text = run(command).await.expect_success().stdout;
+        assert!(text.contains(says), "{command}: {text}");
+    }
+
+    let event = as_listener(&relay).run(&["events", "show", "demo/1"]).await;
+    assert!(
+        event.stdout.contains("Replaced by demo/2 for a"),
+        "{event:?}"
+    );
+
+    let output = run("deliveries retry --all --yes").await;
+    assert_says(&output, 3, &["no failed or waiting deliveries"]);
+
+    let replay = "replay demo/1 --subscription a";
+    let output = run("deliveries retry demo/1").await;
+    assert_says(&output, 4, &["replaced by demo/2", replay]);
+
+    run(replay).await.expect_success();
+    wait_for_deliveries(&relay, "a", "delivered", 1, 1).await;
+
+    run("deliveries retry demo/2").await.expect_success();
+    wait_for_deliveries(&relay, "a", "delivered", 2, 1).await;
+}
+
+#[tokio::test]
 async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
     let relay = whole_relay("  retry: {schedule: [1h]}\n").await;
     let receiver = Receiver::start().await;

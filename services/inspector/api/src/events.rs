@@ -122,7 +122,7 @@ text_enum! {
         Failed = "failed",
         /// At least one is pending or being sent.
         Pending = "pending",
-        /// A user has cancelled at least one. What a script has cancelled does not count.
+        /// A user has cancelled at least one. Scripts and `latest_only` do not count.
         Cancelled = "cancelled",
         /// Any of `failed`, `pending` and `cancelled`.
         Undelivered = "undelivered",
@@ -199,11 +199,17 @@ pub struct PushState {
     /// event.
     #[from_row(rename = "open")]
     pub pending: i64,
-    /// Number of cancelled deliveries, including those of a cancelled backlog.
+    /// Number of cancelled deliveries, including those of a cancelled backlog, but no replaced
+    /// ones.
     pub cancelled: i64,
     /// How many of those a script has cancelled.
     #[serde(default)]
     pub cancelled_by_script: i64,
+    /// Number of deliveries that a newer event has replaced, with `latest_only`.
+    #[serde(default)]
+    pub replaced: i64,
+    /// The sequence of that event. If there are several, the lowest.
+    pub replaced_by: Option<i64>,
     /// Name of the subscription that has not received the event. If there are several, a failed one
     /// comes first.
     pub subscription: Option<String>,
@@ -223,7 +229,7 @@ pub struct PushState {
 impl PushState {
     /// The number of deliveries in any state.
     pub fn total(&self) -> i64 {
-        self.delivered + self.failed + self.pending + self.cancelled
+        self.delivered + self.failed + self.pending + self.cancelled + self.replaced
     }
 
     /// Whether a user has cancelled the event for a subscription.
@@ -231,7 +237,8 @@ impl PushState {
         self.cancelled > self.cancelled_by_script
     }
 
-    /// Whether a subscription lacks the event, although no filter or script has excluded it.
+    /// Whether a subscription lacks the event, although no filter or script has excluded it, and no
+    /// newer event has replaced it.
     pub fn is_undelivered(&self) -> bool {
         self.failed > 0 || self.pending > 0 || self.is_cancelled()
     }

@@ -23,7 +23,7 @@ impl From<OperatorError> for Error {
             OperatorError::Invalid { errors } => errors.into(),
             OperatorError::Forbidden(reason) => Error::Forbidden(reason),
             OperatorError::NameTaken => Error::conflict(ErrorCode::NameTaken, message),
-            OperatorError::NotRetryable { .. } => {
+            OperatorError::NotRetryable { .. } | OperatorError::Replaced { .. } => {
                 Error::conflict(ErrorCode::DeliveryNotRetryable, message)
             }
             OperatorError::NotActive { .. } => {

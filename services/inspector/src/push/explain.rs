@@ -143,6 +143,10 @@ fn sending_message(subscription: &Subscription, activity: &Activity) -> String {
     }
 
     let seconds_until_due = -activity.due_seconds.unwrap_or_default();
+    if !is_sending && activity.waits_for_period {
+        let wait = duration(seconds_until_due.ceil().max(1.0));
+        return format!("Waiting for newer events. Next request in {wait}.");
+    }
     if !is_sending && seconds_until_due > 0.0 {
         return format!(
             "Retrying.{}",

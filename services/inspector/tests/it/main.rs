@@ -28,6 +28,7 @@ mod plans;
 mod problems;
 mod push;
 mod rejected;
+mod replaced;
 mod script_preview;
 mod search;
 mod settings;

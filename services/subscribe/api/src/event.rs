@@ -165,6 +165,8 @@ pub struct EventDelivery {
     pub completed_at: Option<Timestamp>,
     /// Only for a failed delivery.
     pub failure: Option<FailureReason>,
+    /// With `latest_only`: the sequence of the newer event for which the delivery was cancelled.
+    pub replaced_by: Option<i64>,
 }
 
 /// An event without its headers and body.

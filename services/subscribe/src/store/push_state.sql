@@ -3,7 +3,8 @@
 select subscription.id as subscription_id, subscription.name as subscription,
     delivery.id, delivery.state, delivery.attempts,
     case when delivery.state = 'pending' then delivery.next_attempt_at end as next_attempt_at,
-    delivery.completed_at, delivery.failure
+    delivery.completed_at, delivery.failure,
+    case when delivery.state = 'cancelled' then delivery.replaced_by end as replaced_by
 from hooks_relay.push_subscriptions subscription
 join hooks_relay.deliveries delivery
     on delivery.subscription_id = subscription.id

@@ -148,7 +148,7 @@ async fn fetched_event_includes_push_deliveries_and_duplicates() {
         serde_json::json!([{
             "id": "dlv_1", "subscription_id": "sub_1", "subscription": "billing",
             "state": "pending", "attempts": 2, "next_attempt_at": "2026-05-09T12:00:00Z",
-            "completed_at": null, "failure": null
+            "completed_at": null, "failure": null, "replaced_by": null
         }])
     );
 

@@ -26,6 +26,10 @@ pub async fn report(inspector: &Inspector, id: &DeliveryId, earlier_tries: i32) 
     let status = printable(&detail.status_message);
 
     let Some(next) = try_after(&detail, earlier_tries) else {
+        if detail.delivery.replaced_by.is_some() {
+            return prose(&format!("{route}    {status}"));
+        }
+
         let show = hooksctl!("deliveries show {}", event_name(&detail.delivery));
         note(&with_commands(
             &format!("{route} has no response yet. {status}"),
@@ -50,7 +54,7 @@ pub async fn report(inspector: &Inspector, id: &DeliveryId, earlier_tries: i32) 
     Err(CommandError::silent(Exit::Failure).into())
 }
 
-/// Polls the delivery until it has a new try, its subscription stops, or the time is up.
+/// Polls the delivery until it has a new try or is replaced, its subscription stops, or time is up.
 async fn wait_for_try(
     inspector: &Inspector,
     id: &DeliveryId,
@@ -61,6 +65,7 @@ async fn wait_for_try(
         let detail = inspector.delivery(id).await?;
         let has_new_try = try_after(&detail, earlier_tries).is_some();
         if has_new_try
+            || detail.delivery.replaced_by.is_some()
             || is_stopped(detail.delivery.subscription_state)
             || Instant::now() > deadline
         {

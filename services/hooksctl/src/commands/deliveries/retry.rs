@@ -24,7 +24,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(700);
 ///
 /// Each delivery begins its retry schedule again; its earlier attempts stay in the history. Without
 /// names, retries all failed and waiting deliveries that match the options: it shows how many, and
-/// asks. To send an event again that was delivered, use `hooksctl replay`.
+/// asks. A delivery that waits only because of `--latest-only` must be named. To send an event that
+/// was delivered or replaced, use `hooksctl replay`.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]

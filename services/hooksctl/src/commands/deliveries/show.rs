@@ -72,7 +72,7 @@ fn print_overview(global: &Global, deliveries: &[Delivery]) -> Result<()> {
 
     let worst = deliveries
         .iter()
-        .find(|delivery| delivery.state != DeliveryState::Delivered)
+        .find(|delivery| needs_explanation(delivery))
         .unwrap_or(&deliveries[0]);
     let name = quoted(&printable(&worst.subscription_name));
     let command = hooksctl!(
@@ -80,6 +80,11 @@ fn print_overview(global: &Global, deliveries: &[Delivery]) -> Result<()> {
         event_name(worst)
     );
     line(&step("Details", &command))
+}
+
+/// Whether the event has neither arrived nor been replaced.
+fn needs_explanation(delivery: &Delivery) -> bool {
+    delivery.state != DeliveryState::Delivered && delivery.replaced_by.is_none()
 }
 
 /// Repeats the user's arguments that name the delivery, for a suggested command.
@@ -104,7 +109,7 @@ async fn print(inspector: &Inspector, detail: &DeliveryDetail, arguments: &str) 
         route(delivery),
         state(Paint::stdout(), delivery)
     ))?;
-    if delivery.state != DeliveryState::Delivered {
+    if needs_explanation(delivery) {
         prose(&explanation(detail, last))?;
     }
     if let Some(next) = next_step(inspector, detail, arguments).await? {
@@ -150,7 +155,7 @@ async fn would_recording_help(
     Ok(subscription.settings.record_response == 0)
 }
 
-/// Returns the command that gets the event delivered, if one is needed.
+/// Returns the command that gets the event delivered or shows its replacement, if one is needed.
 async fn next_step(
     inspector: &Inspector,
     detail: &DeliveryDetail,
@@ -158,6 +163,15 @@ async fn next_step(
 ) -> Result<Option<String>> {
     let retry = hooksctl!("deliveries retry {arguments}").needs(Role::Operator);
     let delivery = &detail.delivery;
+
+    if let Some(event) = delivery.replacement() {
+        let name = quoted(&printable(&delivery.subscription_name));
+        let show = hooksctl!(
+            "deliveries show {} --subscription {name}",
+            printable(&event)
+        );
+        return Ok(Some(step("See the newer event", &show)));
+    }
 
     let next = match delivery.state {
         DeliveryState::Pending | DeliveryState::Failed

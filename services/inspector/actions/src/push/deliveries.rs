@@ -4,7 +4,7 @@ use super::cause::Cause;
 use super::error::OperatorError;
 use super::recipients::Recipient;
 use super::rights::{Action, authorize};
-use super::store::deliveries::CancelScope;
+use super::store::deliveries::{CancelScope, by_ids};
 use super::store::statements::*;
 use super::transaction::{lock, lock_live};
 use hooks_core::db::{Connection, FromRow, notify_or_log, transaction};
@@ -94,8 +94,8 @@ impl RetrySummary {
 ///
 /// # Errors
 /// [`OperatorError::NotActive`] unless the subscription is active, [`OperatorError::NotRetryable`]
-/// in any other state of the delivery, and [`OperatorError::EventExpired`] if retention has deleted
-/// its event.
+/// or [`OperatorError::Replaced`] in any other state of the delivery, and
+/// [`OperatorError::EventExpired`] if retention has deleted its event.
 pub async fn retry(db: &Connection, actor: &Actor, id: &DeliveryId) -> Result<(), OperatorError> {
     let delivery = find(db, id).await?;
     let mut keys = NewKeyHashes::of(db, &delivery.subscription_id).await?;
@@ -139,7 +139,14 @@ pub async fn retry(db: &Connection, actor: &Actor, id: &DeliveryId) -> Result<()
         }
 
         // Read the state again under the lock: it explains why nothing changed.
-        match find(db, id).await?.state {
+        let Some(current) = by_ids(db, std::slice::from_ref(id)).await?.pop() else {
+            return Err(OperatorError::NoDelivery(id.to_owned()));
+        };
+        if let Some(event) = current.replacement() {
+            return Err(OperatorError::Replaced { event });
+        }
+
+        match current.state {
             DeliveryState::Pending => Ok(()),
             DeliveryState::Failed => Err(OperatorError::EventExpired),
             state @ (DeliveryState::Processing
@@ -246,6 +253,8 @@ async fn retry_groups(
 /// Retries every failed or waiting delivery that matches the filter, as [`retry`] does, in batches.
 /// Each batch has its own audit row, so everything is audited even if the action breaks off. If
 /// nothing matches, there is one audit row, too.
+///
+/// Leaves out deliveries that wait only for their period (L22).
 ///
 /// # Errors
 /// If the actor lacks the rights, or an ordering key changes meanwhile. Earlier batches stay.

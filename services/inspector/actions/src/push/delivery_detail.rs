@@ -30,6 +30,7 @@ struct SendConditions {
     now: OffsetDateTime,
     signing: SigningScheme,
     ordered: bool,
+    has_ordering_key: bool,
     /// The sequence of the delivery with the same key for which this one waits.
     blocker_sequence: Option<i64>,
     /// How often that delivery has failed in its retry cycle.
@@ -175,6 +176,10 @@ impl SendConditions {
         schedule: &RetrySchedule,
         key: Option<&str>,
     ) -> String {
+        if let Some(event) = delivery.replacement() {
+            return format!("Replaced by {event}.");
+        }
+
         match delivery.state {
             DeliveryState::Delivered => "Delivered.".to_owned(),
             DeliveryState::Cancelled if delivery.cancelled_by_script => {
@@ -248,6 +253,9 @@ impl SendConditions {
 
         if due > self.now {
             let wait = duration((due - self.now).as_seconds_f64().max(1.0));
+            if delivery.waits_for_period {
+                return format!("It is sent in {wait}, unless a newer event replaces it.");
+            }
             if delivery.due_reason == DueReason::RetryAfter {
                 return format!("Next attempt in {wait}, as the receiver asked (Retry-After).");
             }
@@ -284,6 +292,11 @@ impl SendConditions {
         };
 
         let key = key.map(|key| format!(" ({key})")).unwrap_or_default();
+        let reason = if self.has_ordering_key {
+            format!("has the same key{key}")
+        } else {
+            "is sent first".to_owned()
+        };
         let failed = match self.blocker_failures.unwrap_or_default() {
             0 => String::new(),
             1 => " and has failed once".to_owned(),
@@ -291,7 +304,7 @@ impl SendConditions {
         };
 
         format!(
-            "Waiting for {}/{sequence}, which has the same key{key}{failed}.",
+            "Waiting for {}/{sequence}, which {reason}{failed}.",
             delivery.source
         )
     }

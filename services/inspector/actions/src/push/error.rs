@@ -49,6 +49,12 @@ pub enum OperatorError {
         /// The state of the delivery.
         state: DeliveryState,
     },
+    /// The delivery cannot be retried, because a newer event has replaced it (L22).
+    #[error("the delivery was replaced by {event}; replay it to send the older event anyway")]
+    Replaced {
+        /// The newer event, such as `cms/57`.
+        event: String,
+    },
     /// The action needs an active subscription.
     #[error("the subscription is {state}; resume it first")]
     NotActive {

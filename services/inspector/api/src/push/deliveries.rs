@@ -82,6 +82,11 @@ pub struct Delivery {
     pub failure: Option<FailureReason>,
     /// Whether the subscription's script cancelled it.
     pub cancelled_by_script: bool,
+    /// With `latest_only`: the sequence of the newer event for which it was cancelled.
+    pub replaced_by: Option<i64>,
+    /// With `latest_only`: whether it only waits for newer events, until `next_attempt_at`.
+    #[serde(default)]
+    pub waits_for_period: bool,
     /// When it was created.
     pub created_at: Timestamp,
     /// When it was delivered, failed or was cancelled.
@@ -97,13 +102,24 @@ pub struct Delivery {
 }
 
 impl Delivery {
+    /// The event that has replaced it, such as `cms/57`.
+    pub fn replacement(&self) -> Option<String> {
+        let sequence = self.replaced_by?;
+        Some(format!("{}/{sequence}", self.source))
+    }
+
     /// The state as pages and the command line show it, such as `Retrying` or
     /// `Pending, subscription paused`.
     pub fn state_label(&self) -> String {
+        if let Some(event) = self.replacement() {
+            return format!("Replaced by {event}");
+        }
+
         let label = match self.state {
             DeliveryState::Pending if self.subscription_state != SubscriptionState::Active => {
                 return format!("Pending, subscription {}", self.subscription_state);
             }
+            DeliveryState::Pending if self.waits_for_period => "Waiting for newer events",
             DeliveryState::Pending if self.tries > 0 => "Retrying",
             DeliveryState::Pending => "Pending",
             DeliveryState::Processing => "Sending",

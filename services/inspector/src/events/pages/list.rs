@@ -406,7 +406,9 @@ pub fn marked_row(
             @if event.erased_at.is_some() { span.fact.faint { " · erased" } }
         } }
         td.source { (source) "/" (sequence) }
-        td.result { @if is_new { span.faint { "–" } } @else { (outcome::event_summary(push)) } }
+        td.result {
+            @if is_new { span.faint { "–" } } @else { (outcome::event_summary(source, push)) }
+        }
         td.num { (size(event.body_bytes.unsigned_abs())) }
         td.when { (time_ago(event.received_at)) }
     } }

@@ -54,7 +54,8 @@ fn subscription_lines(context: &RequestContext, data: &EventData) -> Vec<Markup>
         .enumerate()
         .map(|(index, detail)| {
             let delivery = &detail.delivery;
-            if delivery.state == DeliveryState::Cancelled && !delivery.cancelled_by_script {
+            let is_left_out = delivery.cancelled_by_script || delivery.replaced_by.is_some();
+            if delivery.state == DeliveryState::Cancelled && !is_left_out {
                 return line_with(
                     detail,
                     offer_replay(context, data, &delivery.subscription_id),

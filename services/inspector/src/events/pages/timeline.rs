@@ -3,7 +3,7 @@
 use super::detail_data::EventData;
 use crate::audit::store::entries::AuditRow;
 use crate::http::RequestContext;
-use crate::push::pages::outcome::{earlier_text, offer_to_record, response};
+use crate::push::pages::outcome::{earlier_text, offer_to_record, replaced_by, response};
 use crate::push::pages::tries::{self, same_result, time_of};
 use crate::ui::phrases::{counted, status_text};
 use crate::ui::words::{Tone, duration, sign, time_ago, to_the_second, took};
@@ -139,8 +139,11 @@ fn delivery_steps(detail: &DeliveryDetail, actions: &[AuditRow]) -> Vec<Step> {
     let mut steps: Vec<Step> = runs.map(|run| run_step(detail, run)).collect();
 
     let end = match delivery.state {
-        DeliveryState::Failed => "Gave up on ",
-        DeliveryState::Cancelled => "Cancelled for ",
+        DeliveryState::Failed => html! { "Gave up on " },
+        DeliveryState::Cancelled => match delivery.replaced_by {
+            Some(sequence) => html! { (replaced_by(&delivery.source, sequence)) " for " },
+            None => html! { "Cancelled for " },
+        },
         DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Delivered => {
             return steps;
         }

@@ -4,7 +4,7 @@ use crate::http::RequestContext;
 use crate::push::rights::may_change;
 use crate::ui::fields::button;
 use crate::ui::layout::finding;
-use crate::ui::links::{DELIVERY_LIST, EVENT_FILTERS};
+use crate::ui::links::{DELIVERY_LIST, EVENT_FILTERS, event_path};
 use crate::ui::words::{Tone, sign, time_ago, took};
 use hooks_core::event::delivery::{DeliveryState, FailureReason};
 use hooks_inspector_api::events::PushState;
@@ -56,10 +56,15 @@ pub fn response(
     Some(description.to_owned())
 }
 
+/// Renders "Replaced by cms/57", with a link to that event.
+pub fn replaced_by(source: &str, sequence: i64) -> Markup {
+    html! { "Replaced by " a href=(event_path(source, sequence, "")) { (source) "/" (sequence) } }
+}
+
 /// The deliveries of an event in a list: the worst state, and why.
-pub fn event_summary(push: &PushState) -> Markup {
+pub fn event_summary(source: &str, push: &PushState) -> Markup {
     if push.failed == 0 && push.pending == 0 {
-        return finished_summary(push);
+        return finished_summary(source, push);
     }
 
     let description = response(push.last_status, push.last_outcome, push.last_error_kind);
@@ -85,10 +90,16 @@ pub fn event_summary(push: &PushState) -> Markup {
 }
 
 /// The summary of an event without failed or pending deliveries.
-fn finished_summary(push: &PushState) -> Markup {
+fn finished_summary(source: &str, push: &PushState) -> Markup {
     if push.is_cancelled() {
         let name = push.subscription_label().unwrap_or_default();
         return html! { (sign(Tone::Idle)) " Cancelled: " (name) };
+    }
+
+    if push.delivered == 0
+        && let Some(sequence) = push.replaced_by
+    {
+        return html! { (sign(Tone::Idle)) " " (replaced_by(source, sequence)) };
     }
 
     match push.delivered {
@@ -102,6 +113,10 @@ fn finished_summary(push: &PushState) -> Markup {
 
 /// The state of one delivery in a list, with its last response.
 pub fn delivery_summary(row: &Delivery) -> Markup {
+    if let Some(sequence) = row.replaced_by {
+        return html! { (sign(Tone::Idle)) " " (replaced_by(&row.source, sequence)) };
+    }
+
     let description = response(row.last_status, row.last_outcome, row.last_error_kind);
     // Like the list of events and the filters, this counts a request in progress as pending.
     let state = match row.state {
@@ -119,7 +134,7 @@ pub fn delivery_summary(row: &Delivery) -> Markup {
             && row.subscription_state == SubscriptionState::Active
             && let Some(due) = row.next_attempt_at.filter(|due| due.0 > OffsetDateTime::now_utc())
         {
-            span.faint { ", due again " (time_ago(due)) }
+            span.faint { ", due " @if !row.waits_for_period { "again " } (time_ago(due)) }
         }
     }
 }
@@ -154,7 +169,10 @@ pub fn line_with(detail: &DeliveryDetail, buttons: Markup) -> Markup {
             "."
         }
         DeliveryState::Cancelled => {
-            strong { "Not sent to " (name) "." } " " (detail.status_message)
+            strong { "Not sent to " (name) "." } " "
+            @if let Some(sequence) = delivery.replaced_by {
+                (replaced_by(&delivery.source, sequence)) "."
+            } @else { (detail.status_message) }
         }
         DeliveryState::Processing => {
             strong { "Sending to " (name) "." }
@@ -322,7 +340,16 @@ pub fn buttons(context: &RequestContext, detail: &DeliveryDetail, is_first: bool
             delivery.state,
             DeliveryState::Failed | DeliveryState::Pending
         );
-    let class = if is_first { "first" } else { "" };
+    let class = if is_first && !delivery.waits_for_period {
+        "first"
+    } else {
+        ""
+    };
+    let label = if delivery.waits_for_period {
+        "Send now"
+    } else {
+        "Retry now"
+    };
 
     html! { @if has_actions {
         @if detail.retry_needs_admin {
@@ -330,7 +357,7 @@ pub fn buttons(context: &RequestContext, detail: &DeliveryDetail, is_first: bool
         }
         @else if delivery.subscription_state == SubscriptionState::Active {
             @if delivery.state == DeliveryState::Failed || delivery.next_attempt_at.is_some() {
-                (button(context, &action("retry"), "Retry now", class, None))
+                (button(context, &action("retry"), label, class, None))
             }
         }
         @else { (resume_hint(context)) }
@@ -345,7 +372,7 @@ mod tests {
     use super::*;
 
     fn text_in(push: PushState) -> String {
-        let html = event_summary(&push).into_string();
+        let html = event_summary("shop", &push).into_string();
         let text: String = html
             .split('<')
             .filter_map(|part| Some(part.split_once('>')?.1))

@@ -114,7 +114,7 @@ impl StatusPanel {
         };
 
         let has_due = activity.due_seconds.is_some_and(|seconds| seconds > 0.0);
-        let is_idle = !has_due && activity.in_flight == 0;
+        let is_idle = !has_due && activity.in_flight == 0 && !activity.waits_for_period;
         let last_try_failed = subscription.failing_since.is_some();
         let is_waiting = is_active && subscription.open > 0 && (last_try_failed || is_idle);
         let retry = format!("/deliveries/retry?subscription={}", subscription.id);

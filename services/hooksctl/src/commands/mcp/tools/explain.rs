@@ -76,7 +76,7 @@ impl Tool for ListDeliveries {
 }
 
 fn delivery(delivery: &Delivery) -> Value {
-    json!({
+    let mut object = json!({
         "id": delivery.id,
         "event": format!("{}/{}", delivery.source, delivery.sequence),
         "subscription": delivery.subscription_name,
@@ -85,7 +85,15 @@ fn delivery(delivery: &Delivery) -> Value {
         "last_status": delivery.last_status,
         "last_outcome": delivery.last_outcome,
         "untrusted": {"last_error": delivery.last_error.as_deref().map(short)},
-    })
+    });
+
+    if let Some(event) = delivery.replacement() {
+        object["replaced_by"] = event.into();
+    }
+    if delivery.waits_for_period {
+        object["waits_for_newer_events_until"] = json!(delivery.next_attempt_at);
+    }
+    object
 }
 
 /// Explains what happened to an event. Returns its headers with credentials masked, its

@@ -4,8 +4,10 @@
 --
 -- Without a delivery, an event is open until the subscription reaches it, and cancelled if it was
 -- in a cancelled backlog. Filters are not applied, because they need the body.
+--
+-- A replaced delivery (L22) counts neither as cancelled nor as delivered.
 select event.source, event.sequence, event.delivered, event.failed, event.open, event.cancelled,
-    event.cancelled_by_script,
+    event.cancelled_by_script, event.replaced, event.replaced_by,
     event.undelivered[1][1] as subscription,
     coalesce(event.undelivered[1][5]::bool, false) as filter_unchecked,
     attempt.status as last_status,
@@ -20,6 +22,8 @@ from (
         count(*) filter (where result.state in ('pending', 'processing')) as open,
         count(*) filter (where result.state = 'cancelled') as cancelled,
         count(*) filter (where delivery.cancelled_by_script) as cancelled_by_script,
+        count(*) filter (where result.state = 'replaced') as replaced,
+        min(delivery.replaced_by) filter (where result.state = 'replaced') as replaced_by,
         -- An array for each subscription that lacks the event. `undelivered[1]` is the most urgent:
         -- [1] its name, [2] the delivery, [3] the attempts, [4] why nothing was sent, [5] whether
         -- its filter may exclude the event.
@@ -29,7 +33,8 @@ from (
             order by result.state = 'failed' desc, result.state = 'cancelled',
                 result.filter_unchecked, coalesce(delivery.attempts, 0) desc, subscription.name
         ) filter (
-            where result.state <> 'delivered' and delivery.cancelled_by_script is not true
+            where result.state not in ('delivered', 'replaced')
+                and delivery.cancelled_by_script is not true
         ) as undelivered
     from (
         select source, array_agg(sequence) as sequences
@@ -59,7 +64,7 @@ from (
         offset 0
     ) requested
     left join lateral (
-        select id, state, attempts, unsent_reason,
+        select id, state, attempts, unsent_reason, replaced_by,
             script_cancelled_at = completed_at as cancelled_by_script
         from hooks_relay.deliveries
         where subscription_id = subscription.id
@@ -69,6 +74,8 @@ from (
     cross join lateral (
         select
             case
+                when delivery.state = 'cancelled' and delivery.replaced_by is not null
+                    then 'replaced'
                 when delivery.id is not null then delivery.state
                 when cursor_row.cursor < requested.sequence then 'pending'
                 when requested.is_skipped then 'cancelled'

@@ -3,11 +3,14 @@
 select subscription.id, subscription.name, subscription.state, subscription.is_failing,
     (
         with due as materialized (
-            select key_hash from hooks_relay.deliveries
-            where subscription_id = subscription.id and state = 'pending'
-                and cycle_attempts + unsent = 0 and next_attempt_at is not null
-            order by next_attempt_at
-            limit 1000
+            select key_hash from (
+                select key_hash, next_attempt_at, period_ends_at from hooks_relay.deliveries
+                where subscription_id = subscription.id and state = 'pending'
+                    and cycle_attempts + unsent = 0 and next_attempt_at is not null
+                order by next_attempt_at
+                limit 1000
+            ) earliest
+            where not hooks_relay.waits_for_period(next_attempt_at, period_ends_at)
         ),
         keys as (
             select key_hash from due

@@ -7,6 +7,7 @@ where delivery.subscription_id = $subscription_id and delivery.state = 'pending'
     and case when $cause::text is null
         then greatest(delivery.next_attempt_at, cursor_row.backoff_until) > now()
         else delivery.cause = $cause end
+    and not hooks_relay.waits_for_period(delivery.next_attempt_at, delivery.period_ends_at)
     and coalesce(delivery.claim_expires_at, delivery.next_attempt_at) is not null
     and ($source::text is null or delivery.source = $source)
     and ($from::timestamptz is null or delivery.received_at >= $from)

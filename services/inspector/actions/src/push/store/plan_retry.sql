@@ -33,6 +33,7 @@ from (
         and case when $cause is null
             then greatest(pending.next_attempt_at, cursor_row.backoff_until) > now()
             else pending.cause = $cause end
+        and not hooks_relay.waits_for_period(pending.next_attempt_at, pending.period_ends_at)
         and coalesce(pending.claim_expires_at, pending.next_attempt_at) is not null
 ) candidate
 cross join lateral (

@@ -7,6 +7,7 @@ select delivery.id, delivery.lost_claims, delivery.unsent, delivery.unsent_reaso
     exists (
         select from hooks_relay.sources where sources.name = cursor_row.source and sources.paused
     ) as source_paused,
+    subscription.ordering_key is not null as has_ordering_key,
     same_key.sequence as blocker_sequence,
     same_key.failures as blocker_failures,
 

@@ -37,6 +37,8 @@ pub struct Activity {
     pub next_due: Option<OffsetDateTime>,
     /// Seconds since then by the database's clock; negative if the time has not come yet.
     pub due_seconds: Option<f64>,
+    /// Whether that delivery waits only for the period of `latest_only`.
+    pub waits_for_period: bool,
     /// How many of the newest deliveries were tried.
     pub tried: i64,
     /// How many of them were delivered.

@@ -2,6 +2,7 @@
 -- the newest $limit deliveries of each. It reads only the ends of indexes.
 select slots.subscription_id, slots.in_flight, slots.capacity, first_open.due as next_due,
     extract(epoch from clock_timestamp() - first_open.due)::float8 as due_seconds,
+    first_open.waits_for_period is true as waits_for_period,
     results.tried, results.delivered, results.attempts, results.succeeded, results.median_ms,
     results.p95_ms, blocker.id as blocked_by, blocker.sequence as blocked_by_sequence
 from unnest($ids::text[]) as requested (id)
@@ -18,7 +19,8 @@ left join lateral (
          join hooks_relay.subscription_cursors cursor_row
              on cursor_row.subscription_id = failed.subscription_id
          where (slots.ordered or (
-                 select subscription.ordering_key is not null and subscription.on_failure = 'stop'
+                 select hooks_relay.has_keys(subscription.ordering_key, subscription.latest_only)
+                     and subscription.on_failure = 'stop'
                  from hooks_relay.push_subscriptions subscription
                  where subscription.id = requested.id))
              and failed.subscription_id = requested.id and failed.state = 'failed'
@@ -35,11 +37,15 @@ left join lateral (
     order by rank
     limit 1
 ) blocker on true
-cross join lateral (
-    select min(coalesce(claim_expires_at, next_attempt_at)) as due
+left join lateral (
+    select coalesce(claim_expires_at, next_attempt_at) as due,
+        hooks_relay.waits_for_period(next_attempt_at, period_ends_at) as waits_for_period
     from hooks_relay.deliveries
     where subscription_id = requested.id and state in ('pending', 'processing')
-) first_open
+        and coalesce(claim_expires_at, next_attempt_at) is not null
+    order by coalesce(claim_expires_at, next_attempt_at)
+    limit 1
+) first_open on true
 cross join lateral (
     select count(distinct newest.id) filter (where newest.is_tried) as tried,
         count(distinct newest.id) filter (where newest.state = 'delivered') as delivered,

@@ -1,0 +1,140 @@
+//! Tests how replaced and waiting deliveries appear, and what operators can do to them (L22). No
+//! worker runs.
+
+use crate::test_app::{As, Stored, TestApp};
+use serde_json::{Value, json};
+
+/// An inspector in which `dlv_2` has replaced `dlv_1`, and waits for its period.
+struct Burst {
+    app: TestApp,
+    admin: String,
+    subscription: String,
+}
+
+impl Burst {
+    async fn start() -> Self {
+        let app = TestApp::open_with("push: {allow_destinations: [loopback]}").await;
+        for _ in 0..2 {
+            app.store("alpha", "1 hour", &[Stored::with_body(b"{}")])
+                .await;
+        }
+
+        let admin = app.admin_token().await;
+        let new = json!({"source": "alpha", "url": "http://127.0.0.1:9/", "latest_only": "1h"});
+        let created = app
+            .call(As::Token(&admin), "POST", "/api/push-subscriptions", new)
+            .await
+            .json();
+        let subscription = created["id"].as_str().expect("an id").to_owned();
+
+        let insert = "insert into deliveries (id, subscription_id, source, sequence, received_at,
+                state, next_attempt_at, period_ends_at, key_hash)
+            select 'dlv_' || sequence, $1::text, source, sequence, received_at,
+                'pending', now(), now() + interval '1 hour', md5('key')::uuid
+            from events where source = 'alpha' order by sequence";
+        app.db.execute(insert, &[&subscription]).await;
+
+        Self {
+            app,
+            admin,
+            subscription,
+        }
+    }
+
+    async fn get(&self, path: &str) -> Value {
+        self.app.get(As::Token(&self.admin), path).await.json()
+    }
+
+    /// Sends a request that must succeed, and returns the text of its response.
+    async fn post(&self, path: &str, body: Value) -> String {
+        let response = self
+            .app
+            .call(As::Token(&self.admin), "POST", path, body)
+            .await;
+        assert!(response.status < 300, "{path}: {}", response.text());
+        response.text()
+    }
+
+    async fn is_in_period(&self) -> bool {
+        self.get("/api/deliveries/dlv_2").await["waits_for_period"] == true
+    }
+}
+
+#[tokio::test]
+async fn replaced_event_links_to_the_newer_one_and_is_neither_missing_nor_delivered() {
+    let burst = Burst::start().await;
+    let delivery = burst.get("/api/deliveries/dlv_1").await;
+    assert_eq!(delivery["replaced_by"], 2);
+    assert_eq!(delivery["status_message"], "Replaced by alpha/2.");
+
+    let ada = burst.app.user("admin", "ada@example.com", &[]).await;
+    let link = r#"Replaced by <a href="/events/alpha/2">alpha/2</a>"#;
+    for (path, is_shown) in [
+        ("/deliveries", true),
+        ("/deliveries/dlv_1", true),
+        ("/events", true),
+        ("/events/alpha/1", true),
+        ("/events?push=cancelled", false),
+        ("/events?push=undelivered", false),
+        ("/events?push=delivered", false),
+        ("/events?push=none", false),
+    ] {
+        let response = burst.app.get(As::Browser(&ada), path).await;
+        assert_eq!(response.status, 200, "{path}");
+        assert_eq!(response.text().contains(link), is_shown, "{path}");
+    }
+
+    let to = json!({"push": [burst.subscription]});
+    burst.post("/api/events/alpha/1/replay", to).await;
+    let delivery = burst.get("/api/deliveries/dlv_1").await;
+    assert_eq!(delivery["state"], "pending");
+    assert_eq!(delivery["replaced_by"], Value::Null);
+}
+
+#[tokio::test]
+async fn only_a_retry_of_the_delivery_itself_ends_its_period() {
+    let burst = Burst::start().await;
+
+    let all = json!({"subscription": burst.subscription});
+    let result = burst.post("/api/deliveries/retry", all).await;
+    assert!(result.contains(r#""count":0"#), "{result}");
+
+    for action in ["pause", "resume"] {
+        let path = format!("/api/push-subscriptions/{}/{action}", burst.subscription);
+        burst.post(&path, json!({})).await;
+    }
+    assert!(burst.is_in_period().await);
+
+    burst.post("/api/deliveries/dlv_2/retry", json!({})).await;
+    assert!(!burst.is_in_period().await);
+}
+
+#[tokio::test]
+async fn retry_behind_another_delivery_ends_the_period_and_keeps_the_order() {
+    let burst = Burst::start().await;
+    for pass_turn in [
+        "update deliveries set next_attempt_at = null where id = 'dlv_2'",
+        "update deliveries
+         set state = 'pending', completed_at = null, next_attempt_at = now(), replayed = true
+         where id = 'dlv_1'",
+    ] {
+        burst.app.db.execute(pass_turn, &[]).await;
+    }
+
+    burst.post("/api/deliveries/dlv_2/retry", json!({})).await;
+
+    let delivery = burst.get("/api/deliveries/dlv_2").await;
+    assert_eq!(
+        delivery["status_message"],
+        "Waiting for alpha/1, which is sent first."
+    );
+    let has_ended = "select period_ends_at <= now() from deliveries where id = 'dlv_2'";
+    assert!(
+        burst
+            .app
+            .db
+            .query_one(has_ended, &[])
+            .await
+            .get::<_, bool>(0)
+    );
+}
