@@ -93,6 +93,8 @@ alter table hooks_relay.source_secrets add column rotated_at timestamptz;
 alter table hooks_relay.push_subscriptions
     add column latest_only interval check (latest_only between '1 second' and '1 hour'),
     add constraint latest_only_is_not_ordered check (latest_only is null or not ordered);
+create index push_subscriptions_latest_only on hooks_relay.push_subscriptions (id)
+    where latest_only is not null and deleted_at is null;
 
 alter table hooks_relay.deliveries
     -- When the wait for newer events ends. Null without `latest_only` or a key, and for a replay.

@@ -127,8 +127,14 @@ create or replace function hooks_relay.system_event_text(
             when 'subscription.caught_up'
                 then format('Subscription %s has caught up after %s.', name, span)
             when 'subscription.blocked' then format(
-                case data->'blocked_keys'
-                    when '1' then
+                case
+                    when data ? 'latest_only' and data->'blocked_keys' = '1' then
+                        'Subscription %s has %s: requests for the key of %s/%s have been failing '
+                        'for %s, although newer events have arrived.'
+                    when data ? 'latest_only' then
+                        'Subscription %s has %s. Requests for the key of %s/%s have been failing '
+                        'longest, for %s. This alert stays open while any key remains stuck.'
+                    when data->'blocked_keys' = '1' then
                         'Subscription %s has %s: %s/%s has been failing for %s. '
                         '%s%s waiting for it.'
                     else
@@ -416,7 +422,11 @@ where cursor_row.state = 'active'
         cursor_row.last_failure_at
             > greatest(now(), cursor_row.failing_since + interval '10 minutes')
             - interval '5 minutes'
-        or exists (select from hooks_relay.oldest_open_delivery(cursor_row.subscription_id))
+        or case
+            when subscription.latest_only is null then
+                exists (select from hooks_relay.oldest_open_delivery(cursor_row.subscription_id))
+            else exists (select from hooks_relay.overdue_deliveries(cursor_row.subscription_id))
+        end
     );
 
 -- The incidents that must be opened or closed now, with the type and the data of their event.
@@ -638,6 +648,10 @@ begin
             from hooks_relay.blocked_keys(change.subject);
             -- The last key was freed just now.
             continue when change.data->'blocked_keys' = '0';
+
+            if change.subject in (select hooks_relay.latest_only_subscriptions()) then
+                change.data := change.data || '{"latest_only": true}';
+            end if;
         elsif change.type in ('subscription.recovered', 'subscription.unblocked') then
             change.data := change.data || hooks_relay.count_stuck(change.subject);
         end if;

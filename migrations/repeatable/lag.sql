@@ -47,7 +47,8 @@ $$;
 -- - `open`: the unfinished deliveries. 10,001 means more than 10,000.
 -- - `events`: the sum of `behind` and `open`.
 -- - `is_upper_bound`: a filter has yet to be applied, or `open` is incomplete.
--- - `oldest_at`: when the oldest of these events arrived.
+-- - `oldest_at`: when the oldest of these events arrived. With `latest_only`, when its period ended
+--   or its key began to fail. It is null if all only wait for their period, which is no lag.
 -- - `untried_since`: the same for those that wait for their first try; for a replay, when it was
 --   requested. Waiting behind a failing delivery of the same key does not count.
 -- - `should_send`: the subscription is active, its source is not paused, and it has not been
@@ -81,10 +82,25 @@ create or replace function hooks_relay.subscription_lag(
         -- `oldest_at`
         least(
             log.first_at,
-            (
-                select delivery.received_at
-                from hooks_relay.oldest_open_delivery(cursor_row.subscription_id) delivery
-            )
+            case
+                when cursor_row.filter_id is not null
+                    and cursor_row.subscription_id in (
+                        select hooks_relay.latest_only_subscriptions()
+                    )
+                    then (
+                        -- A delivery can be sent before the end of its period.
+                        select min(least(
+                            coalesce(delivery.period_ends_at, delivery.received_at),
+                            delivery.key_failing_since,
+                            now()
+                        ))
+                        from hooks_relay.overdue_deliveries(cursor_row.subscription_id) delivery
+                    )
+                else (
+                    select delivery.received_at
+                    from hooks_relay.oldest_open_delivery(cursor_row.subscription_id) delivery
+                )
+            end
         ),
         backlog.untried_since, backlog.should_send, lagging.since,
         -- `limited_by`: the first cause that applies.
@@ -132,6 +148,11 @@ create or replace function hooks_relay.subscription_lag(
                                 limit 1
                             )
                             and backlog.due < limits.window_size
+                            -- They may only wait for their period.
+                            and (
+                                subscription.latest_only is null
+                                or hooks_relay.waiting_for_turn_since(subscription.id) <= now()
+                            )
                             then 'order'
                         when 'transform' = any(subscription.encrypted_names) then 'script'
                         else 'workers'
@@ -297,7 +318,7 @@ create or replace function hooks_relay.subscription_lag(
                         case
                             when delivery.replayed or delivery.attempts > 0
                                 then delivery.next_attempt_at
-                            else delivery.received_at
+                            else coalesce(delivery.period_ends_at, delivery.received_at)
                         end
                     from hooks_relay.deliveries delivery
                     where delivery.subscription_id = cursor_row.subscription_id

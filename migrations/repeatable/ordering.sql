@@ -382,6 +382,7 @@ create or replace function hooks_relay.turns(of_id text)
         delivery.id, delivery.source, delivery.sequence, delivery.received_at, delivery.key_hash,
         delivery.attempts + delivery.unsent_total,
         case
+            when delivery.key_failing_since is not null then delivery.key_failing_since
             when delivery.attempts + delivery.unsent_total > 0 then (
                 select since from hooks_relay.first_failure(delivery.id, delivery.unsent_history)
             )
@@ -396,15 +397,88 @@ create or replace function hooks_relay.turns(of_id text)
         limit 3000
     ) delivery
     where delivery.key_hash is not null
-        and (
-            select hooks_relay.has_keys(subscription.ordering_key, subscription.latest_only)
-            from hooks_relay.push_subscriptions subscription
-            where subscription.id = of_id
+$$;
+
+-- The ids of the subscriptions with `latest_only`. A statement reads them once, so that the others
+-- cost no look-up.
+create or replace function hooks_relay.latest_only_subscriptions()
+    returns setof text
+    language plpgsql stable rows 10 set enable_seqscan = off set enable_bitmapscan = off as $$
+begin
+    return query
+    select id from hooks_relay.push_subscriptions
+    where latest_only is not null and deleted_at is null;
+end
+$$;
+
+-- The open deliveries of a subscription with `latest_only`, except those that only wait for their
+-- period. No index has them, so this reads where they gather. A replacement of a late or failing
+-- delivery is among the 10,000 that are due first. A delivery that keeps failing without being
+-- replaced ends up among the 3,000 that are due last, or the oldest.
+create or replace function hooks_relay.overdue_deliveries(of_id text)
+    returns setof hooks_relay.deliveries
+    language plpgsql stable rows 20 set enable_seqscan = off set enable_bitmapscan = off
+    set jit = off as $$
+begin
+    return query
+    select distinct on (id) *
+    from (
+        (
+            select *
+            from hooks_relay.deliveries
+            where subscription_id = of_id and state in ('pending', 'processing')
+            order by coalesce(claim_expires_at, next_attempt_at)
+            limit 10000
         )
+        union all
+        (
+            select *
+            from hooks_relay.deliveries
+            where subscription_id = of_id
+                and state in ('pending', 'processing')
+                and coalesce(claim_expires_at, next_attempt_at) is not null
+            order by coalesce(claim_expires_at, next_attempt_at) desc
+            limit 3000
+        )
+        union all
+        select * from hooks_relay.oldest_open_delivery(of_id)
+    ) delivery
+    where period_ends_at is null
+        or least(period_ends_at, next_attempt_at) <= now()
+        or attempts + unsent_total > 0
+        or key_failing_since is not null;
+end
+$$;
+
+-- The blocked keys of a subscription with `latest_only`: a failing delivery was replaced, or others
+-- wait for it. The replacement also counts while a replay has the turn.
+create or replace function hooks_relay.blocked_latest_keys(of_id text)
+    returns table (
+        delivery_id text, source text, sequence bigint, received_at timestamptz, key_hash uuid,
+        tries int, failing_since timestamptz
+    )
+    language sql stable as $$
+    select distinct on (delivery.key_hash)
+        delivery.id, delivery.source, delivery.sequence, delivery.received_at, delivery.key_hash,
+        delivery.attempts + delivery.unsent_total,
+        coalesce(
+            delivery.key_failing_since,
+            (select since from hooks_relay.first_failure(delivery.id, delivery.unsent_history))
+        ) as failing_since
+    from hooks_relay.overdue_deliveries(of_id) delivery
+    where delivery.key_hash is not null
+        and (
+            delivery.key_failing_since is not null
+            or delivery.attempts + delivery.unsent_total > 0
+                and delivery.next_attempt_at is not null
+                and exists (select from hooks_relay.waiting_for_turn(delivery.key_hash, 1))
+        )
+    order by delivery.key_hash, failing_since
 $$;
 
 -- Up to 20 failing deliveries for which others wait, oldest failure first. `waiting` counts those
--- up to 1,000.
+-- up to 1,000. With `latest_only`, `since` is the key's first failure, and `tries` and `waiting`
+-- can be 0.
 create or replace function hooks_relay.blocked_keys(of_id text)
     returns table (
         delivery_id text, source text, sequence bigint, received_at timestamptz, tries int,
@@ -412,7 +486,17 @@ create or replace function hooks_relay.blocked_keys(of_id text)
     )
     language plpgsql stable rows 20 set enable_seqscan = off set enable_bitmapscan = off
     set jit = off as $$
+declare
+    is_latest_only bool;
 begin
+    select latest_only is not null
+    into is_latest_only
+    from hooks_relay.push_subscriptions
+    where id = of_id and hooks_relay.has_keys(ordering_key, latest_only);
+    if not found then
+        return;
+    end if;
+
     return query
     select
         blocker.delivery_id, blocker.source, blocker.sequence, blocker.received_at, blocker.tries,
@@ -421,8 +505,10 @@ begin
     from (
         select turn.*
         from hooks_relay.turns(of_id) turn, hooks_relay.waiting_for_turn(turn.key_hash, 1)
-        where turn.tries > 0
-        order by turn.failing_since, turn.sequence
+        where not is_latest_only and turn.tries > 0
+        union all
+        select * from hooks_relay.blocked_latest_keys(of_id) where is_latest_only
+        order by failing_since, sequence
         limit 20
     ) blocker
     where blocker.failing_since is not null
@@ -432,7 +518,7 @@ $$;
 
 -- When the oldest untried event arrived that waits for its turn, for the lag. Leaves out waits that
 -- are too short to matter, and keys that have been failing for five minutes: a brief failure must
--- not end `subscription.lagging`.
+-- not end `subscription.lagging`. With `latest_only`, the wait counts from the end of the period.
 create or replace function hooks_relay.waiting_for_turn_since(of_id text)
     returns timestamptz
     language plpgsql stable set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
@@ -443,7 +529,7 @@ begin
             from hooks_relay.turns(of_id) any_turn
             where any_turn.received_at <= now() - interval '5 minutes'
         )
-        select min(waiter.received_at)
+        select min(coalesce(waiter.period_ends_at, waiter.received_at))
         from (
             select key_hash
             from old_turns

@@ -32,6 +32,10 @@ pub fn failed(subscription: &Subscription) -> String {
 
 /// Describes a blocked key: `demo/2 blocks 3 events with the key “cus_1”, failing since …`.
 pub fn describe_blocked_key(subscription: &Subscription, key: &BlockedKey) -> String {
+    if subscription.settings.latest_only.is_some() {
+        return describe_failing_key(subscription, key);
+    }
+
     let more = if key.waiting >= MAX_COUNTED {
         "at least "
     } else {
@@ -49,6 +53,19 @@ pub fn describe_blocked_key(subscription: &Subscription, key: &BlockedKey) -> St
         "{source}/{} blocks {more}{events} with {which_key}, failing since {since}",
         key.sequence
     )
+}
+
+/// Describes a blocked key with `latest_only`. Its delivery may be untried, and block no other.
+fn describe_failing_key(subscription: &Subscription, key: &BlockedKey) -> String {
+    let event = format!("{}/{}", printable(&subscription.source), key.sequence);
+    let since = time(key.failing_since);
+    let requests = match (&key.key, &subscription.settings.ordering_key) {
+        (Some(value), _) => format!("Requests for its key “{}”", printable(value)),
+        (None, Some(_)) => "Requests for its key".to_owned(),
+        (None, None) => "Requests".to_owned(),
+    };
+
+    format!("{event} is pending. {requests} have been failing since {since}")
 }
 
 /// The filter as it was written: in the short form or as JSON.

@@ -56,12 +56,20 @@ impl Rules<'_> {
 
     /// The problems of a subscription that should be sending. One cause is reported once.
     fn sending_problems(&self) -> Vec<Draft> {
+        if self.only_waits_for_period() {
+            return Vec::new();
+        }
+
         let mut drafts = Vec::from_iter(self.blocked());
 
         // Each retry of a blocked key is a brief failure, until another key succeeds.
         if let Some(failing) = self.failing()
             && (drafts.is_empty() || failing.severity == Severity::Error)
         {
+            // With one key for all events, both would say the same.
+            if !self.facts.has_ordering_key {
+                drafts.clear();
+            }
             drafts.push(failing);
         }
         if drafts.is_empty() {
@@ -73,6 +81,10 @@ impl Rules<'_> {
         drafts.extend(self.no_worker());
         drafts.extend(self.no_matches());
         drafts
+    }
+
+    fn only_waits_for_period(&self) -> bool {
+        self.facts.is_latest_only && self.facts.lag.only_waits_for_period()
     }
 
     fn age(&self, since: OffsetDateTime) -> String {
@@ -104,7 +116,7 @@ impl Rules<'_> {
                     .advice("Resume it."),
             );
         }
-        if facts.open + facts.failed == 0 {
+        if facts.failed == 0 && (facts.open == 0 || self.only_waits_for_period()) {
             return None;
         }
 
@@ -215,6 +227,7 @@ impl Rules<'_> {
         let age = self.age(since);
         let count = facts.blockers.len();
         let mut message = match count {
+            1 if !facts.has_ordering_key => format!("Its requests have been failing for {age}"),
             1 => format!("1 key has been blocked for {age}"),
             MAX_BLOCKED_KEYS.. => {
                 format!("At least {count} keys have been blocked for up to {age}")
@@ -230,8 +243,19 @@ impl Rules<'_> {
             message += &format!("{lead} `{}`", self.key_values.join("`, `"));
         }
 
-        let draft = Draft::new(ProblemKind::Blocked, severity, message + ".")
-            .since(since)
+        let example = facts.blocked_example.as_ref();
+        if example.is_some() {
+            message += &format!(". Last failure{}", cause_of(example));
+        }
+
+        let draft = Draft::new(ProblemKind::Blocked, severity, message + ".").since(since);
+        if facts.is_latest_only {
+            let advice = "Look at the receiver's log. Newer events replace a failing delivery, \
+                          unless it is a replay.";
+            return Some(with_example(draft.advice(advice), example));
+        }
+
+        let draft = draft
             .delivery(facts.blockers.first())
             .advice("Later events wait until the failing delivery succeeds or is cancelled.");
         Some(draft)

@@ -13,6 +13,9 @@ fn failing_message(subscription: &Subscription, now: OffsetDateTime) -> Option<S
     if subscription.open <= 0 {
         return None;
     }
+    if subscription.settings.latest_only.is_some() && subscription.lag.only_waits_for_period() {
+        return None;
+    }
 
     let cause =
         phrases::failure_cause(subscription.last_status, subscription.last_error.as_deref());

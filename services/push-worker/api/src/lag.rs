@@ -13,7 +13,8 @@ pub struct Lag {
     /// Whether there may be fewer: a filter has yet to be applied, or over 10,000 deliveries are
     /// open.
     pub is_upper_bound: bool,
-    /// Seconds since the oldest of them arrived.
+    /// Seconds since the oldest of them arrived. With `latest_only`, since its period ended; null
+    /// if all only wait for their period.
     pub oldest_seconds: Option<f64>,
     /// Set while the subscription is lagging: an event has waited 15 minutes for its first try.
     /// Null in a sum.
@@ -21,6 +22,12 @@ pub struct Lag {
 }
 
 impl Lag {
+    /// For a subscription with `latest_only`: whether events are pending, but none is due or has a
+    /// failing key.
+    pub fn only_waits_for_period(&self) -> bool {
+        self.events > 0 && self.oldest_seconds.is_none()
+    }
+
     /// Returns what must precede the number of events: `at most `, or nothing.
     pub fn qualifier(&self) -> &'static str {
         if self.is_upper_bound { "at most " } else { "" }

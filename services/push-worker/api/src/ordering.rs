@@ -216,16 +216,17 @@ impl std::fmt::Display for KeyPreview {
     }
 }
 
-/// A failing delivery for which others with the same ordering key wait.
+/// A failing delivery for which others with the same ordering key wait. With `latest_only`, also
+/// one that has replaced a failing delivery, and may soon be replaced itself.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
 pub struct BlockedKey {
     /// Retrying it successfully or cancelling it frees the key.
     pub delivery_id: DeliveryId,
     /// The sequence of its event.
     pub sequence: i64,
-    /// Since when the delivery has been failing.
+    /// Since when the delivery, or those that it has replaced, have been failing.
     pub failing_since: Timestamp,
-    /// The deliveries that wait for it, counted up to 1,000.
+    /// The deliveries that wait for it, counted up to 1,000. Usually 0 with `latest_only`.
     pub waiting: i64,
     /// The value of the key, read from the event and shortened. Null if it is a credential, or if
     /// the event cannot be read.

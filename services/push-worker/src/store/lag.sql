@@ -9,8 +9,17 @@ from (
     select subscription_id, events, oldest_at, limited_by,
         (sum(events) over ())::bigint as all_events,
         (sum(claimable) over ())::bigint as all_claimable
-    from hooks_relay.subscription_lag()
-    where state = 'active' and behind + open > 0
+    from (
+        select subscription_id, oldest_at, lagging_since, limited_by, claimable,
+            -- A delivery that only waits for its period is pending, but no lag.
+            case
+                when subscription_id in (select hooks_relay.latest_only_subscriptions()) then
+                    behind + (select count(*) from hooks_relay.overdue_deliveries(subscription_id))
+                else events
+            end as events
+        from hooks_relay.subscription_lag()
+        where state = 'active' and behind + open > 0
+    ) lag
     order by lagging_since is null, oldest_at
     limit 100
 ) worst_lag

@@ -15,6 +15,7 @@ mod maintenance;
 mod maintenance_of_push;
 mod ordering_keys;
 mod outcomes;
+mod period_health;
 mod probes;
 mod processes;
 mod receivers;

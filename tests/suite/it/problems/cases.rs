@@ -5,6 +5,8 @@ use hooks_testkit::relay::Program::{self, Ingest, Inspector, PushWorker};
 
 pub struct Case {
     pub kind: &'static str,
+    /// Tells a further case of the same kind from the first.
+    pub prefix: &'static str,
     /// The subject's name, if it is not [`Self::name`].
     pub subject: Option<&'static str>,
     /// The settings of the case's source in hooks.yaml, if it has one there.
@@ -20,7 +22,7 @@ pub struct Case {
 
 impl Case {
     pub fn name(&self) -> String {
-        self.kind.replace('_', "-")
+        format!("{}{}", self.prefix, self.kind.replace('_', "-"))
     }
 
     pub fn subject(&self) -> String {
@@ -30,6 +32,7 @@ impl Case {
 
 const PLAIN: Case = Case {
     kind: "",
+    prefix: "",
     subject: None,
     source: Some("verifier: generic_api_key, secret: KEY"),
     cause: &[],
@@ -50,6 +53,10 @@ const RETRY_FAILED: Step = Run("deliveries retry --subscription NAME --state fai
 const RESUME: Step = Run("push resume NAME");
 const UNTIL_FAILING: Step =
     Await("select failing_since is not null from subscription_cursors where source = 'NAME'");
+const UNTIL_NEWEST_IS_TRIED: Step = Await(
+    "select count(*) > 0 from deliveries join source_heads using (source)
+    where source = 'NAME' and sequence = last_sequence and attempts > 0",
+);
 const AGE_ATTEMPTS: Step = Sql(
     "update attempts set started_at = now() - interval '16 minutes'
     where delivery_id in (select id from deliveries where source = 'NAME')",
@@ -86,6 +93,54 @@ pub const INDEPENDENT: &[Case] = &[
         repair: &[RETRY],
         alert: Some("subscription.blocked"),
         all_clear: Some("subscription.unblocked"),
+        ..PLAIN
+    },
+    // A busy key that always fails. Each of its events replaces the one before.
+    Case {
+        kind: "blocked",
+        prefix: "busy-",
+        cause: &[
+            Respond(400),
+            Subscribe("--retry 1h --ordering-key customer --latest-only 1s"),
+            Store(3, STUCK_CUSTOMER),
+            UNTIL_NEWEST_IS_TRIED,
+            Store(3, STUCK_CUSTOMER),
+            UNTIL_NEWEST_IS_TRIED,
+            Respond(200),
+            EVENT,
+        ],
+        delay: &[
+            Sql(
+                "update deliveries set key_failing_since = key_failing_since - interval '16 minutes'
+                where source = 'NAME'",
+            ),
+            AGE_STATE,
+        ],
+        repair: &[Store(1, STUCK_CUSTOMER)],
+        alert: Some("subscription.blocked"),
+        all_clear: Some("subscription.unblocked"),
+        ..PLAIN
+    },
+    // One key for all events. Its only open delivery is untried.
+    Case {
+        kind: "blocked",
+        prefix: "one-",
+        cause: &[
+            Respond(400),
+            Subscribe("--retry 1h --latest-only 1s"),
+            EVENT,
+            UNTIL_NEWEST_IS_TRIED,
+            Run("push update NAME --latest-only 1h"),
+            EVENT,
+        ],
+        // The last event waits for its period until the test ends, which is no problem.
+        repair: &[
+            Respond(200),
+            Sql("update deliveries set next_attempt_at = now()
+                where source = 'NAME' and state = 'pending'"),
+            Await("select bool_or(state = 'delivered') from deliveries where source = 'NAME'"),
+            EVENT,
+        ],
         ..PLAIN
     },
     Case {

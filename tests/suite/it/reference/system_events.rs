@@ -59,7 +59,9 @@ const EVENTS: &[SystemEvent] = &[
         when: "A delivery has been failing for 15 minutes, and events with the same [ordering \
             key](../concepts/ordering.md) wait for it. `data` names the one that has been failing \
             longest; `pending` counts up to 1,000, and `blocked_keys` up to 20. The event never \
-            contains a key's value. It is not sent during `subscription.failing`.",
+            contains a key's value. It is not sent during `subscription.failing`. With \
+            `latest_only`, it is enough that a key keeps failing while its events are replaced. \
+            Then `data.latest_only` is true, and the delivery may already have been replaced.",
         subject: SUBSCRIPTION,
         count: 1,
         data: r#"{"delivery_id": "dlv_01kdy3v5g0c8w2m6q9t4x7z1bh", "source": "github",

@@ -43,6 +43,8 @@ pub struct SubscriptionFacts {
     /// The database's time, with which the other times are compared.
     pub read_at: OffsetDateTime,
     pub has_script: bool,
+    pub has_ordering_key: bool,
+    pub is_latest_only: bool,
     /// The encrypted settings, if they contain certificates.
     pub sealed_certificates: Option<Vec<u8>>,
     pub source_paused: bool,
@@ -71,6 +73,8 @@ pub struct SubscriptionFacts {
     pub blocked_since: Option<OffsetDateTime>,
     /// The deliveries that block their keys, oldest failure first.
     pub blockers: Vec<DeliveryId>,
+    /// With `latest_only`: the last delivery that was tried for the first blocker's key.
+    pub blocked_example: Option<Json<LastTry>>,
     pub retrying_since: Option<OffsetDateTime>,
     /// The open delivery that has been failing longest.
     pub open_example: Option<Json<LastTry>>,

@@ -17,7 +17,8 @@ lag as materialized (
 ),
 subscriptions as (
     select subscription.id, subscription.name, subscription.source,
-        subscription.ordering_key is not null as has_key,
+        subscription.ordering_key is not null as has_ordering_key,
+        subscription.latest_only is not null as is_latest_only,
         'transform' = any(subscription.encrypted_names) as has_script,
         case when 'tls' = any(subscription.encrypted_names)
             then subscription.encrypted_settings end as sealed_certificates,
@@ -52,7 +53,8 @@ select subscription.*, now() as read_at,
     failures.total as failed, failures.since as failed_since,
     blocked.since as blocked_since, coalesce(blocked.ids, '{}') as blockers,
     retrying.since as retrying_since,
-    examples.failed as failed_example, examples.open as open_example
+    examples.failed as failed_example, examples.open as open_example,
+    examples.blocked as blocked_example
 from subscriptions subscription
 cross join lateral (
     select count(*) as total, min(completed_at) as since,
@@ -70,10 +72,30 @@ cross join lateral (
 cross join lateral (
     select min(since) as since, array_agg(delivery_id order by since, sequence) as ids
     from hooks_relay.blocked_keys(subscription.id)
-    where subscription.has_key and subscription.open > 1
+    where subscription.has_ordering_key and subscription.open > 1
+        or subscription.is_latest_only and subscription.open > 0
 ) blocked
+-- With `latest_only`, the first blocker may be untried. The last delivery of its key that was tried
+-- shows the failure.
+left join lateral (
+    select earlier.id
+    from hooks_relay.deliveries blocker
+    cross join lateral (
+        select id, sequence, key_hash, attempts + unsent_total as tries
+        from hooks_relay.deliveries
+        where subscription_id = blocker.subscription_id and source = blocker.source
+            and sequence <= blocker.sequence
+        order by sequence desc
+        limit (select 1000)
+    ) earlier
+    where subscription.is_latest_only and blocker.id = blocked.ids[1]
+        and earlier.key_hash = blocker.key_hash and earlier.tries > 0
+    order by earlier.sequence desc
+    limit 1
+) last_tried on true
 -- The open delivery that has been failing longest. No index has that, so this reads where it can
--- be: among the oldest, among those that are due last, or in flight.
+-- be: among the oldest, among those that are due last, in flight, or between those that wait for
+-- their period.
 left join lateral (
     select candidate.id, failure.since
     from (
@@ -95,16 +117,23 @@ left join lateral (
          where subscription_id = subscription.id and state = 'processing'
          order by claim_expires_at
          limit (select 1000))
+        union
+        (select id, attempts + unsent_total, unsent_history
+         from hooks_relay.overdue_deliveries(subscription.id)
+         where subscription.is_latest_only and attempts + unsent_total > 0
+         order by period_ends_at
+         limit 10)
     ) candidate
     cross join lateral hooks_relay.first_failure(candidate.id, candidate.unsent_history) failure
     where subscription.open > 0 and candidate.tries > 0 and failure.since is not null
     order by failure.since
     limit 1
 ) retrying on true
--- The last tries of those two deliveries. Events of other sources are not for every caller.
+-- The last tries of those three deliveries. Events of other sources are not for every caller.
 cross join lateral (
     select (array_agg(example) filter (where id = failures.newest_id))[1] as failed,
-        (array_agg(example) filter (where id = retrying.id))[1] as open
+        (array_agg(example) filter (where id = retrying.id))[1] as open,
+        (array_agg(example) filter (where id = last_tried.id))[1] as blocked
     from (
         select delivery.id,
             jsonb_build_object(
@@ -119,8 +148,9 @@ cross join lateral (
         left join hooks_relay.attempts attempt
             on attempt.delivery_id = delivery.id and attempt.number = delivery.attempts
                 and attempt.outcome <> 'succeeded'
-        where coalesce(failures.newest_id, retrying.id) is not null
-            and delivery.id in (failures.newest_id, retrying.id) and not delivery.from_other_source
+        where coalesce(failures.newest_id, retrying.id, last_tried.id) is not null
+            and delivery.id in (failures.newest_id, retrying.id, last_tried.id)
+            and not delivery.from_other_source
     ) last_try
 ) examples
 where subscription.events > 0 or subscription.may_have_failed or subscription.state <> 'active'

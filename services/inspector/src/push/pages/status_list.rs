@@ -177,6 +177,9 @@ impl StatusRow {
         let name = &self.subscription.settings.name;
         let badge = match &self.problem {
             Some(problem) => view::badge(problem),
+            None if self.lag.only_waits_for_period() => {
+                view::plain_badge(name, self.tone(), "Waiting")
+            }
             None if self.lag.events > 0 => view::plain_badge(name, self.tone(), "Sending"),
             None => view::plain_badge(name, self.tone(), "Up to date"),
         };

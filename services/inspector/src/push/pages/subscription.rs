@@ -112,7 +112,7 @@ async fn overview(context: &RequestContext, subscription: &Subscription) -> Resu
         section id="status" data-fresh="5" {
             (status.tiles(context, &attempts))
             (failures)
-            (blocked_keys(&subscription.source, &blocked))
+            (blocked_keys(subscription, &blocked))
             (recent_deliveries(&newest, &titles))
         }
 
@@ -129,10 +129,23 @@ async fn overview(context: &RequestContext, subscription: &Subscription) -> Resu
     })
 }
 
-fn blocked_keys(source: &str, keys: &[BlockedKey]) -> Markup {
+fn blocked_keys(subscription: &Subscription, keys: &[BlockedKey]) -> Markup {
+    let source = &subscription.source;
+    let settings = &subscription.settings;
+    let explanation = if settings.latest_only.is_some() {
+        "Requests for the keys of these events keep failing, although newer events have arrived."
+    } else {
+        "Later events with the same key wait for these deliveries. Retry or cancel them."
+    };
+    let without_value = if settings.ordering_key.is_some() {
+        "not shown"
+    } else {
+        "all events"
+    };
+
     html! { @if !keys.is_empty() {
         h2 { "Blocked keys" }
-        p { "Later events with the same key wait for these deliveries. Retry or cancel them." }
+        p { (explanation) }
         div.card.scroll { table.rows {
             thead { tr {
                 th { "Event" } th { "Key" } th { "Failing since" } th.num { "Waiting" }
@@ -145,11 +158,12 @@ fn blocked_keys(source: &str, keys: &[BlockedKey]) -> Markup {
                 }
                 td.wrap data-l="key" { @match &key.key {
                     Some(value) => code { (value) },
-                    None => span.faint { "not shown" },
+                    None => span.faint { (without_value) },
                 } }
                 td { (time_ago(key.failing_since)) }
                 td.num data-l="waiting" {
-                    (grouped(key.waiting)) @if key.waiting >= MAX_COUNTED { "+" }
+                    @if key.waiting > 0 { (grouped(key.waiting)) } @else { "only this event" }
+                    @if key.waiting >= MAX_COUNTED { "+" }
                 }
             } } }
         } }

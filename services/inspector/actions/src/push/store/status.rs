@@ -129,7 +129,7 @@ pub(crate) async fn keyed_delivery(
     Ok(db.find(KEYED_DELIVERY, &[id]).await?)
 }
 
-/// Lists up to 20 failing deliveries for which others with the same key wait.
+/// Lists up to 20 blocked keys, without their values.
 ///
 /// # Errors
 /// If a statement fails.
@@ -137,7 +137,7 @@ pub(crate) async fn blocked_keys(
     db: &Connection,
     subscription: &Subscription,
 ) -> Result<Vec<BlockedKey>, StoreError> {
-    if subscription.settings.ordering_key.is_none() {
+    if !subscription.settings.has_keys() {
         return Ok(Vec::new());
     }
     Ok(db.list(BLOCKED_KEYS, &[&subscription.id]).await?)
