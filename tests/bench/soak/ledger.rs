@@ -95,6 +95,8 @@ pub enum Promise {
     InOrder,
     InOrderOnce,
     InOrderPerCustomer,
+    /// The same, but a newer event of the customer may arrive instead of an event.
+    LatestPerCustomer,
 }
 
 impl Promise {
@@ -108,7 +110,7 @@ impl Promise {
         let mut overtaken = Vec::new();
         for &(event, sequence) in arrivals {
             let key = match self {
-                Self::InOrderPerCustomer => Some(event.customer()),
+                Self::InOrderPerCustomer | Self::LatestPerCustomer => Some(event.customer()),
                 _ => None,
             };
             if let Some(previous) = last_sequences.insert(key, sequence)
@@ -190,8 +192,27 @@ impl Ledger {
             .collect()
     }
 
-    /// How many accepted events the consumer still lacks, if it got no others.
+    /// Keeps the events that are newer than the last one that has arrived for their customer.
+    fn retain_awaited(&self, events: &mut Vec<(SoakEvent, i64)>) {
+        // Later arrivals overwrite earlier ones. Their order is judged separately.
+        let mut newest = HashMap::new();
+        for &(event, sequence) in &self.arrivals.lock().first {
+            newest.insert(event.customer(), sequence);
+        }
+
+        events.retain(|(event, sequence)| newest.get(&event.customer()) < Some(sequence));
+    }
+
+    /// How many accepted events the consumer still lacks, if it got no others. A replaced event
+    /// counts until its replacement arrives.
     pub fn behind(&self, run: &Run) -> usize {
+        if self.promise == Promise::LatestPerCustomer {
+            let mut events = run.accepted.arrivals.lock().first.clone();
+            events.retain(|(event, _)| (self.wants)(*event));
+            self.retain_awaited(&mut events);
+            return events.len();
+        }
+
         let expected = run
             .accepted
             .arrivals
@@ -209,7 +230,16 @@ impl Ledger {
         let expected = HashSet::from_iter(self.expected(run));
         let got = HashSet::from_iter(first.clone());
 
-        let lost = difference(&expected, &got);
+        let mut lost = difference(&expected, &got);
+        let missing = lost.len();
+        if self.promise == Promise::LatestPerCustomer {
+            self.retain_awaited(&mut lost);
+            if lost.len() == missing {
+                run.fail(format!("{}: no event was replaced", self.name));
+            }
+        }
+        let replaced = missing - lost.len();
+
         let unexpected = difference(&got, &expected);
         let disordered = self.promise.overtaken(&first);
         for (what, events) in [
@@ -235,12 +265,13 @@ impl Ledger {
         let name = &self.name;
         let events = first.len();
         println!(
-            "  {name:<28}{events:>9} events{:>7} lost{duplicates:>7} duplicates",
+            "  {name:<28}{events:>9} events{:>7} lost{duplicates:>7} duplicates\
+             {replaced:>8} replaced",
             lost.len()
         );
         json!({
             "name": name, "events": events, "lost": lost.len(), "unexpected": unexpected.len(),
-            "out_of_order": disordered.len(), "duplicates": duplicates,
+            "out_of_order": disordered.len(), "duplicates": duplicates, "replaced": replaced,
         })
     }
 }

@@ -30,6 +30,7 @@ enum SubscriptionKind {
     /// Filters create deliveries in another way, so order is checked for both.
     OrderedWithFilter,
     Keyed,
+    LatestOnly,
 }
 
 impl SubscriptionKind {
@@ -42,6 +43,7 @@ impl SubscriptionKind {
             Self::Ordered => "ordered",
             Self::OrderedWithFilter => "ordered-filtered",
             Self::Keyed => "keyed",
+            Self::LatestOnly => "latest-only",
         }
     }
 
@@ -53,6 +55,10 @@ impl SubscriptionKind {
             Self::Ordered => (BILLING, vec!["--ordered"]),
             Self::OrderedWithFilter => (SHOP, vec!["--where", "type=order.refunded", "--ordered"]),
             Self::Keyed => (SHOP, vec!["--ordering-key", "customer"]),
+            Self::LatestOnly => (
+                SHOP,
+                vec!["--ordering-key", "customer", "--latest-only", "2s"],
+            ),
         }
     }
 
@@ -67,6 +73,7 @@ impl SubscriptionKind {
             Self::Ordered => new(Promise::InOrder, |event| event.source() == BILLING),
             Self::OrderedWithFilter => new(Promise::InOrder, SoakEvent::is_refund),
             Self::Keyed => new(Promise::InOrderPerCustomer, shop),
+            Self::LatestOnly => new(Promise::LatestPerCustomer, shop),
         }
     }
 
@@ -75,6 +82,7 @@ impl SubscriptionKind {
         match self {
             Self::Failing => is_outage || request % 20 == 19,
             Self::Ordered | Self::OrderedWithFilter | Self::Keyed => request % 100 == 19,
+            Self::LatestOnly => request % 20 == 19,
             Self::All | Self::Slow | Self::Scripted => false,
         }
     }
@@ -114,6 +122,7 @@ pub async fn create(run: &Arc<Run>, relay: &Deployment) -> Vec<Arc<Subscription>
         SubscriptionKind::Ordered,
         SubscriptionKind::OrderedWithFilter,
         SubscriptionKind::Keyed,
+        SubscriptionKind::LatestOnly,
     ] {
         let subscription = Arc::new(Subscription {
             ledger: Arc::new(kind.ledger()),

@@ -1,27 +1,23 @@
 //! Conformance: ordering keys (services/push-worker/README.md, L21).
 
-use crate::credentials::{delivered, subscribe};
+use crate::credentials::delivered;
+use crate::keyed::{KeyedSubscription, WorkerProcesses, number, sequence_and_attempt};
 use crate::rig::*;
 use futures_util::future::join_all;
 use hooks_actions::push::error::OperatorError;
 use hooks_actions::push::event_replay::replay_event;
 use hooks_actions::push::{deliveries, subscriptions};
-use hooks_core::db::{
-    Connection, ConnectionOptions, PROTOCOL_VERSION, Target, Transaction, connect,
-};
-use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
+use hooks_core::db::{ConnectionOptions, Target, Transaction, connect};
+use hooks_core::event::delivery::DeliveryId;
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
-use hooks_push_api::{LagCause, OrderingKey};
+use hooks_push_api::LagCause;
 use hooks_push_worker::claim::batch::{self, ClaimRequest, Revisit};
-use hooks_push_worker::store::{self, ClaimedDelivery, CursorMove, MatchingEvent, PageLimit};
-use hooks_testkit::config::ConfigFile;
+use hooks_push_worker::store;
 use hooks_testkit::http::get;
-use hooks_testkit::process::Signal;
 use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::receiver::{Receiver, Request, Script};
-use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, until};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::cell::Cell;
 use std::time::Duration;
 
@@ -31,156 +27,6 @@ const FORGOTTEN: &str = "select count(*) from (
     having count(next_attempt_at) = 0 and key_hash not in (select key_hash from changed_keys)) k";
 const OPEN: &str = "select count(*) from deliveries where completed_at is null";
 const NOTES: &str = "select count(*) from changed_keys";
-
-/// A subscription with an ordering key, and the sessions of a worker and an operator.
-struct KeyedSubscription {
-    rig: Rig,
-    id: SubscriptionId,
-    worker: Connection,
-    operator: Connection,
-}
-
-impl KeyedSubscription {
-    /// `key` is SQL that computes an event's key from its `sequence`.
-    async fn new(events: i32, key: &str) -> Self {
-        let rig = Rig::new().await;
-        let id = subscribe(
-            &rig,
-            "one",
-            "http://127.0.0.1:9/",
-            json!({"ordering_key": "key"}),
-        )
-        .await;
-        rig.many_events(events).await;
-        let keyed = Self {
-            id,
-            worker: rig.claiming_session().await,
-            operator: rig.operator().await,
-            rig,
-        };
-        keyed
-            .run(&format!(
-                "update events set body = convert_to(json_build_object('key', {key})::text,
-                 'UTF8')"
-            ))
-            .await;
-        keyed
-    }
-
-    async fn run(&self, sql: &str) {
-        self.rig
-            .db
-            .client()
-            .await
-            .batch_execute(sql)
-            .await
-            .expect(sql);
-    }
-
-    async fn count(&self, sql: &str) -> i64 {
-        self.rig.db.query_one(sql, &[]).await.get(0)
-    }
-
-    async fn change(&self, settings: Value) {
-        let changes = serde_json::from_value(settings).expect("settings");
-        subscriptions::update(&self.operator, &settings_context(), &self.id, &changes)
-            .await
-            .expect("changed");
-    }
-
-    async fn erase(&self, sequence: i64) {
-        self.run(&format!(
-            "select erase_events('{{{SOURCE}}}', '{{{sequence}}}')"
-        ))
-        .await;
-    }
-
-    async fn create(&self, events: i64) {
-        self.create_after(events, async {}).await;
-    }
-
-    /// Reads the next events, runs `meanwhile`, and creates their deliveries.
-    async fn create_after(&self, events: i64, meanwhile: impl Future<Output = ()>) {
-        // A poll would end a transaction that the test has begun on `worker`.
-        let polling = self.rig.connection().await;
-        let mut all = store::filtered(&polling, PROTOCOL_VERSION, &[], &[])
-            .await
-            .expect("subscriptions");
-        let Some(store::FilteredSubscription {
-            filter_id,
-            cursor: began,
-            newest,
-            ..
-        }) = all.pop()
-        else {
-            return;
-        };
-
-        let limit = PageLimit {
-            events,
-            bytes: 1 << 20,
-        };
-        let page = store::next_events(&self.worker, SOURCE, began, newest, limit)
-            .await
-            .expect("events");
-        let key = OrderingKey::from(vec!["key".to_owned()]);
-        let matching = page.events.iter().map(|event| MatchingEvent {
-            sequence: event.sequence,
-            received_at: event.received_at,
-            key_hash: key.hash(&self.id, &event.document),
-        });
-        let matching = &matching.collect::<Vec<_>>();
-
-        meanwhile.await;
-        let passing = CursorMove {
-            subscription: &self.id,
-            filter_id,
-            began,
-            reached: page.last,
-            is_newest: false,
-            matching,
-        };
-        store::pass_events(&self.worker, PROTOCOL_VERSION, &[passing])
-            .await
-            .expect("passed");
-    }
-
-    /// Claims, and expects exactly these events.
-    async fn claims<const N: usize>(&self, expected: [i64; N]) -> [ClaimedDelivery; N] {
-        let mut claims = claim_up_to(&self.worker, 10).await;
-        claims.sort_by_key(|claim| claim.sequence);
-        assert_eq!(
-            claims
-                .iter()
-                .map(|claim| claim.sequence)
-                .collect::<Vec<_>>(),
-            expected
-        );
-        claims.try_into().expect("as many as expected")
-    }
-
-    async fn reported(&self) -> String {
-        let reported = store::report_incidents(&self.rig.connection().await, None)
-            .await
-            .expect("reported");
-        reported.concat().replace(&format!(" {}", self.id), "")
-    }
-}
-
-fn number(request: &Request, header: &str) -> u64 {
-    request
-        .header(header)
-        .and_then(|text| text.parse().ok())
-        .expect(header)
-}
-
-/// The sequence of a request's event, and the number of its attempt.
-fn sequence_and_attempt(request: &Request) -> (u64, u64) {
-    (
-        number(request, "X-Hooks-Sequence"),
-        number(request, "X-Hooks-Attempt"),
-    )
-}
 
 #[tokio::test]
 async fn ok1_each_key_arrives_in_order_despite_failures_and_kills() {
@@ -196,38 +42,13 @@ async fn ok1_each_key_arrives_in_order_despite_failures_and_kills() {
         .change(json!({"url": receiver.url("/"), "retry": {"schedule": ["10ms", "10ms"]}}))
         .await;
 
-    let file = ConfigFile::write(&keyed.rig.yaml(""));
-    let launch = Program::PushWorker.launch(&file);
-    let mut workers = Vec::new();
-    let mut names = Vec::<String>::new();
-    let mut killed = Vec::new();
-    keyed
-        .run("update subscription_cursors set state = 'paused'")
-        .await;
-    for _ in 0..4 {
-        workers.push(launch.start());
-        let new = "select id::text from service_instances where id::text <> all($1)";
-        let row = until(TIMEOUT, "the worker's name", async || {
-            keyed.rig.db.query(new, &[&names]).await.pop()
-        })
-        .await;
-        names.push(row.get(0));
-    }
-    keyed
-        .run("update subscription_cursors set state = 'active'")
-        .await;
-
-    for (worker, requests) in workers.iter_mut().zip([100, 200, 300, 400]) {
+    let mut workers = WorkerProcesses::start(&keyed).await;
+    for requests in [100, 200, 300, 400] {
         receiver.wait_for(requests, TIMEOUT).await;
-        killed.push(names.remove(0));
-        worker.signal(Signal::Kill);
-        worker.wait_exit(TIMEOUT).await;
-        *worker = launch.start();
-        end_leases(&keyed.rig, &killed).await;
+        workers.kill_next(&keyed.rig).await;
     }
     until(TIMEOUT, "all delivered", async || {
-        // A claim can commit after its worker has died.
-        end_leases(&keyed.rig, &killed).await;
+        workers.end_lost_leases(&keyed.rig).await;
         keyed.rig.count("delivered").await == 1_000
     })
     .await;
@@ -254,13 +75,6 @@ async fn ok1_each_key_arrives_in_order_despite_failures_and_kills() {
         receiver.peak_in_flight() > 1,
         "different keys are sent in parallel"
     );
-}
-
-/// Ends the leases of these workers.
-async fn end_leases(rig: &Rig, workers: &[String]) {
-    let sql = "update deliveries set claim_expires_at = now()
-        where claim_expires_at > now() and claimed_by = any($1)";
-    rig.db.execute(sql, &[&workers]).await;
 }
 
 #[tokio::test]

@@ -197,13 +197,14 @@ impl Rig {
         claim_one(connection).await
     }
 
-    /// Simulates the passing of time by moving leases and due times into the past.
+    /// Simulates the passing of time by moving leases, due times and periods into the past.
     pub async fn advance(&self, seconds: f64) {
         self.db
             .execute(
                 "update deliveries set claim_expires_at = claim_expires_at - $1::float8 * interval
                  '1 second',
-                     next_attempt_at = next_attempt_at - $1::float8 * interval '1 second'
+                     next_attempt_at = next_attempt_at - $1::float8 * interval '1 second',
+                     period_ends_at = period_ends_at - $1::float8 * interval '1 second'
                  where state in ('pending', 'processing')",
                 &[&seconds],
             )

@@ -1,0 +1,400 @@
+//! Conformance: `latest_only` (services/push-worker/README.md, L22).
+
+use crate::credentials::delivered;
+use crate::keyed::{KeyedSubscription, WorkerProcesses, sequence_and_attempt};
+use crate::rig::*;
+use hooks_actions::push::event_replay::replay_event;
+use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_push_api::{DueReason, Outcome};
+use hooks_push_worker::store::ClaimedDelivery;
+use hooks_push_worker::work::verdict::Verdict;
+use hooks_testkit::events::NewEvent;
+use hooks_testkit::http::get;
+use hooks_testkit::receiver::{Receiver, Script};
+use hooks_testkit::{TIMEOUT, until};
+use serde_json::json;
+use std::time::Duration;
+
+/// The period in seconds. It is so long that only [`Rig::advance`] ends it.
+const PERIOD: f64 = 3600.0;
+/// Waits for a retry in seconds: one ends before a period, and one after it.
+const EARLY_RETRY: f64 = PERIOD / 4.0;
+const LATE_RETRY: f64 = PERIOD * 4.0;
+
+/// As [`KeyedSubscription::new`], with a period of [`PERIOD`].
+async fn latest_only(events: i32, key: &str) -> KeyedSubscription {
+    let keyed = KeyedSubscription::new(events, key).await;
+    keyed.change(json!({"latest_only": "1h"})).await;
+    keyed
+}
+
+/// Starts a receiver that accepts the subscription's requests.
+async fn start_receiver(keyed: &KeyedSubscription) -> Receiver {
+    let receiver = Receiver::start().await;
+    receiver.respond("/", Script::status(200));
+    keyed.change(json!({"url": receiver.url("/")})).await;
+    receiver
+}
+
+/// The sequences of the received events, in the order of their arrival.
+fn received(receiver: &Receiver) -> Vec<u64> {
+    let mut requests = receiver.requests();
+    requests.retain(|request| request.complete);
+    requests.sort_by_key(|request| request.arrived);
+    requests
+        .iter()
+        .map(|request| sequence_and_attempt(request).0)
+        .collect()
+}
+
+/// Creates the first delivery, ends its period, and claims it.
+async fn claim_first(keyed: &KeyedSubscription) -> ClaimedDelivery {
+    keyed.create(1).await;
+    keyed.rig.advance(PERIOD).await;
+    let [first] = keyed.claims([1]).await;
+    first
+}
+
+async fn fail(keyed: &KeyedSubscription, claim: &ClaimedDelivery, retry_seconds: f64) {
+    let verdict = Verdict::Retry(Duration::from_secs_f64(retry_seconds), DueReason::Schedule);
+    record(&keyed.worker, result(claim, Outcome::HttpError, verdict)).await;
+}
+
+/// Expects nothing to be due after half of this time, and only this event after all of it.
+async fn claim_after(keyed: &KeyedSubscription, seconds: f64, sequence: i64) -> ClaimedDelivery {
+    keyed.rig.advance(seconds / 2.0).await;
+    keyed.claims([]).await;
+
+    keyed.rig.advance(seconds / 2.0).await;
+    let [claim] = keyed.claims([sequence]).await;
+    claim
+}
+
+/// The sequence of each replaced event, with that of its replacement.
+async fn replacements(keyed: &KeyedSubscription) -> Vec<(i64, i64)> {
+    let sql = "select sequence, replaced_by from deliveries
+        where replaced_by is not null order by sequence";
+    let rows = keyed.rig.db.query(sql, &[]).await;
+    rows.iter().map(|row| (row.get(0), row.get(1))).collect()
+}
+
+/// Waits until the worker has replaced this many deliveries, and has counted them.
+async fn wait_for_replaced(keyed: &KeyedSubscription, worker: &Worker, count: i64) {
+    let line = format!("hooks_push_replaced_total{{subscription=\"one\"}} {count}\n");
+    until(TIMEOUT, &line, async || {
+        let cancelled = keyed.rig.count("cancelled").await;
+        let metrics = get(worker.0.skeleton.admin_address, "/metrics", &[]).await;
+        if cancelled == count && metrics.text().contains(&line) {
+            Ok(())
+        } else {
+            Err(format!("{cancelled} cancelled deliveries"))
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn lo1_burst_causes_one_request_for_each_key() {
+    let keyed = latest_only(1_000, "sequence % 10").await;
+    let receiver = start_receiver(&keyed).await;
+
+    let worker = keyed.rig.worker(LONG_WAIT).await;
+    wait_for_replaced(&keyed, &worker, 990).await;
+    assert!(receiver.requests().is_empty());
+
+    keyed.rig.advance(PERIOD).await;
+    delivered(&keyed.rig, 10).await;
+
+    let mut sequences = received(&receiver);
+    sequences.sort_unstable();
+    assert_eq!(sequences, (991..=1_000).collect::<Vec<u64>>());
+}
+
+#[tokio::test]
+async fn lo2_steady_stream_gets_a_request_in_every_period() {
+    let keyed = latest_only(100, "7").await;
+
+    let mut sent = Vec::new();
+    for _ in 0..100 {
+        keyed.create(1).await;
+        keyed.rig.advance(PERIOD / 10.0).await;
+        for claim in claim_up_to(&keyed.worker, 10).await {
+            record(&keyed.worker, success(&claim)).await;
+            sent.push(claim.sequence);
+        }
+    }
+
+    assert_eq!(sent, [10, 20, 30, 40, 50, 60, 70, 80, 90, 100]);
+}
+
+#[tokio::test]
+async fn lo3_newest_event_of_each_key_arrives_last_despite_failures_and_kills() {
+    const KEYS: u64 = 13;
+    const HANDLER: Duration = Duration::from_millis(200);
+    let keyed = KeyedSubscription::new(2 * KEYS as i32, &format!("sequence % {KEYS}")).await;
+    let receiver = Receiver::start().await;
+    receiver.respond_with("/", |request| {
+        let (sequence, attempt) = sequence_and_attempt(request);
+        let fails = sequence.is_multiple_of(4) && attempt == 1;
+        Script::status(if fails { 500 } else { 200 }).delay(HANDLER)
+    });
+    let retry = json!({"schedule": ["10ms", "10ms"]});
+    keyed
+        .change(json!({"url": receiver.url("/"), "latest_only": "1s", "retry": retry}))
+        .await;
+
+    // One event for each key, so that a key remains the remainder of the sequence.
+    let event = NewEvent::of(SOURCE);
+    let bodies: Vec<String> = (1..=KEYS)
+        .map(|n| json!({"key": n % KEYS}).to_string())
+        .collect();
+
+    let mut workers = WorkerProcesses::start(&keyed).await;
+    for requests in [5, 20, 35, 50] {
+        until(TIMEOUT, "requests while events arrive", async || {
+            keyed.rig.db.append_bodies(&event, &bodies).await;
+            workers.end_lost_leases(&keyed.rig).await;
+            receiver.requests().len() >= requests
+        })
+        .await;
+        workers.kill_next(&keyed.rig).await;
+    }
+
+    let last = keyed.rig.db.append_bodies(&event, &bodies).await;
+    let ended = "select count(*) from deliveries
+        where state = 'delivered' or replaced_by > sequence";
+    until(TIMEOUT, "all to be delivered or replaced", async || {
+        workers.end_lost_leases(&keyed.rig).await;
+        keyed.count(ended).await == last
+    })
+    .await;
+
+    for newest in (0..KEYS).map(|offset| last as u64 - offset) {
+        let mut of_key = received(&receiver);
+        of_key.retain(|sequence| sequence % KEYS == newest % KEYS);
+        assert!(of_key.is_sorted(), "{of_key:?}");
+        assert_eq!(of_key.last(), Some(&newest));
+    }
+    assert!(keyed.rig.count("cancelled").await > 0);
+}
+
+#[tokio::test]
+async fn lo4_event_waits_for_an_open_request_and_for_its_own_period() {
+    let keyed = latest_only(4, "7").await;
+    let first = claim_first(&keyed).await;
+
+    // The request ends before the period.
+    keyed.create(2).await;
+    keyed.claims([]).await;
+    record(&keyed.worker, success(&first)).await;
+    let third = claim_after(&keyed, PERIOD, 3).await;
+
+    // The period ends before the request. `advance` would also end the lease.
+    keyed.create(1).await;
+    keyed
+        .run("update deliveries set period_ends_at = now() where sequence = 4")
+        .await;
+    keyed.claims([]).await;
+    record(&keyed.worker, success(&third)).await;
+    keyed.claims([4]).await;
+
+    assert_eq!(replacements(&keyed).await, [(2, 3)]);
+}
+
+#[tokio::test]
+async fn lo4_event_replaces_a_waiting_retry_and_is_due_at_the_earlier_time() {
+    for retry in [EARLY_RETRY, LATE_RETRY] {
+        let keyed = latest_only(2, "7").await;
+        let first = claim_first(&keyed).await;
+        fail(&keyed, &first, retry).await;
+
+        keyed.create(1).await;
+
+        assert_eq!(replacements(&keyed).await, [(1, 2)]);
+        claim_after(&keyed, retry.min(PERIOD), 2).await;
+    }
+}
+
+#[tokio::test]
+async fn lo5_all_keys_arrive_after_one_period_at_any_size() {
+    // Always more than the 1,000 untried deliveries that a subscription may have.
+    let keys = (backlog_size() / 40).max(1_210);
+    let keyed = latest_only(keys, "sequence").await;
+    let receiver = start_receiver(&keyed).await;
+
+    let _worker = keyed.rig.worker(LONG_WAIT).await;
+    until(TIMEOUT, "the period of every key to begin", async || {
+        keyed.rig.count("pending").await == i64::from(keys)
+    })
+    .await;
+    assert!(receiver.requests().is_empty());
+
+    keyed.rig.advance(PERIOD).await;
+    delivered(&keyed.rig, i64::from(keys)).await;
+}
+
+#[tokio::test]
+async fn lo6_replay_of_a_replaced_event_neither_waits_nor_is_replaced() {
+    let keyed = latest_only(4, "7").await;
+    keyed.create(2).await;
+    let targets = ReplayTargets {
+        push: PushTargets::All,
+        ..ReplayTargets::default()
+    };
+
+    replay_event(&keyed.operator, &tester(), SOURCE, 1, &targets)
+        .await
+        .expect("replayed");
+    let [replay] = keyed.claims([1]).await;
+    fail(&keyed, &replay, EARLY_RETRY).await;
+    keyed.create(2).await;
+
+    let replay = claim_after(&keyed, EARLY_RETRY, 1).await;
+    record(&keyed.worker, success(&replay)).await;
+    claim_after(&keyed, PERIOD - EARLY_RETRY, 4).await;
+    assert_eq!(replacements(&keyed).await, [(2, 3), (3, 4)]);
+}
+
+#[tokio::test]
+async fn lo7_waiting_event_replaces_a_request_that_fails() {
+    for retry in [EARLY_RETRY, LATE_RETRY] {
+        let keyed = latest_only(2, "7").await;
+        let first = claim_first(&keyed).await;
+        keyed.create(1).await;
+        keyed.claims([]).await;
+
+        fail(&keyed, &first, retry).await;
+
+        claim_after(&keyed, retry.min(PERIOD), 2).await;
+        assert_eq!(replacements(&keyed).await, [(1, 2)]);
+    }
+}
+
+#[tokio::test]
+async fn lo8_all_events_have_one_key_without_an_ordering_key() {
+    let keyed = latest_only(11, "sequence").await;
+    keyed.change(json!({"ordering_key": null})).await;
+    keyed.rig.event(b"\xff not JSON", &[]).await;
+    let receiver = start_receiver(&keyed).await;
+
+    let worker = keyed.rig.worker(LONG_WAIT).await;
+    wait_for_replaced(&keyed, &worker, 11).await;
+    keyed.rig.advance(PERIOD).await;
+    delivered(&keyed.rig, 1).await;
+
+    assert_eq!(received(&receiver), [12]);
+}
+
+#[tokio::test]
+async fn lo9_events_without_a_key_are_sent_at_once() {
+    let keyed = latest_only(3, "case when sequence = 1 then 7 end").await;
+    keyed.create(3).await;
+
+    keyed.claims([2, 3]).await;
+    assert_eq!(keyed.rig.count("pending").await, 1);
+}
+
+#[tokio::test]
+async fn lo10_redelivery_by_the_provider_revives_no_replaced_event() {
+    let keyed = latest_only(2, "7").await;
+    keyed.create(2).await;
+
+    // Only a late duplicate counts as a redelivery.
+    let age = "set role hooks_owner;
+        select create_events_partition(day - 1) from event_days;
+        reset role;
+        update events set received_at = received_at - interval '24 hours';
+        update deliveries set received_at = received_at - interval '24 hours';
+        update event_days set day = day - 1";
+    keyed.run(age).await;
+    let redeliver = "select record_duplicate($1, 1, 'github')";
+    let is_redelivery: bool = keyed.rig.db.query_one(redeliver, &[&SOURCE]).await.get(0);
+    assert!(is_redelivery);
+
+    claim_after(&keyed, PERIOD, 2).await;
+    assert_eq!(replacements(&keyed).await, [(1, 2)]);
+}
+
+#[tokio::test]
+async fn lo11_removing_the_setting_ends_periods_but_keeps_the_order_of_a_key() {
+    let keyed = latest_only(3, "sequence % 2").await;
+    let first = claim_first(&keyed).await;
+    keyed.create(2).await;
+
+    keyed.change(json!({"latest_only": null})).await;
+
+    keyed.claims([2]).await;
+    record(&keyed.worker, success(&first)).await;
+    keyed.claims([3]).await;
+}
+
+#[tokio::test]
+async fn lo11_removing_the_setting_ends_the_period_without_an_ordering_key() {
+    let keyed = latest_only(2, "sequence").await;
+    keyed.change(json!({"ordering_key": null})).await;
+    keyed.create(2).await;
+    keyed.claims([]).await;
+
+    keyed.change(json!({"latest_only": null})).await;
+
+    keyed.claims([2]).await;
+}
+
+#[tokio::test]
+async fn lo12_changing_the_setting_leaves_due_times() {
+    let keyed = latest_only(2, "sequence").await;
+    keyed.create(1).await;
+
+    keyed.change(json!({"latest_only": "30m"})).await;
+    keyed.create(1).await;
+
+    let second = claim_after(&keyed, PERIOD / 2.0, 2).await;
+    record(&keyed.worker, success(&second)).await;
+    claim_after(&keyed, PERIOD / 2.0, 1).await;
+}
+
+/// The event's creation replaces the first few, and claims the rest. The metric must count both.
+#[tokio::test]
+async fn lo13_next_event_replaces_a_backlog_from_before_the_setting() {
+    let keyed = KeyedSubscription::new(301, "7").await;
+    let receiver = start_receiver(&keyed).await;
+    keyed.create(300).await;
+    let [first] = keyed.claims([1]).await;
+    fail(&keyed, &first, LATE_RETRY).await;
+
+    keyed.change(json!({"latest_only": "1h"})).await;
+    let worker = keyed.rig.worker(LONG_WAIT).await;
+    wait_for_replaced(&keyed, &worker, 300).await;
+
+    keyed.rig.advance(PERIOD).await;
+    delivered(&keyed.rig, 1).await;
+    assert_eq!(received(&receiver), [301]);
+}
+
+#[tokio::test]
+async fn lo14_event_that_is_erased_before_its_delivery_exists_replaces_nothing() {
+    let keyed = latest_only(2, "7").await;
+    keyed.create(1).await;
+
+    keyed.create_after(1, keyed.erase(2)).await;
+
+    keyed.rig.advance(PERIOD).await;
+    keyed.claims([1, 2]).await;
+}
+
+#[tokio::test]
+async fn lo15_locked_delivery_is_skipped_and_replaced_by_the_next_claim() {
+    let keyed = latest_only(2, "7").await;
+    keyed.create(1).await;
+    keyed.rig.advance(PERIOD).await;
+
+    let blocker = keyed.rig.db.client().await;
+    let lock = "begin; select from deliveries for no key update";
+    blocker.batch_execute(lock).await.expect("locked");
+    keyed.create(1).await;
+    assert_eq!(keyed.rig.count("pending").await, 2);
+    blocker.batch_execute("commit").await.expect("committed");
+
+    keyed.claims([2]).await;
+    assert_eq!(replacements(&keyed).await, [(1, 2)]);
+}
