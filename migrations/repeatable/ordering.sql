@@ -136,8 +136,57 @@ before update of replayed on hooks_relay.deliveries
 for each row when (new.replayed)
 execute function hooks_relay.exempt_replay();
 
--- Ends all periods when the setting is removed, so that new events overtake nothing. The caller has
--- locked the cursor row. Locks the open deliveries in the order of all recorders.
+-- Keeps a delivery pending after its last attempt if a newer one waits, so that the next claim
+-- replaces it. A failure would raise an alert about obsolete state, and could stop the
+-- subscription before the newest event. The caller has locked the cursor row.
+create or replace function hooks_relay.await_replacement()
+    returns trigger
+    language plpgsql set enable_seqscan = off set enable_bitmapscan = off as $$
+declare
+    newer_due timestamptz;
+begin
+    select min(period_ends_at)
+    into newer_due
+    from hooks_relay.last_waiting(new.key_hash)
+    where sequence > new.sequence;
+
+    if newer_due is not null then
+        new.state := 'pending';
+        new.next_attempt_at := newer_due;
+        new.completed_at := null;
+        new.failure := null;
+    end if;
+
+    return new;
+end
+$$;
+
+create or replace trigger await_replacement
+before update of failure on hooks_relay.deliveries
+for each row
+when (new.failure = 'exhausted' and new.key_hash is not null and not new.replayed)
+execute function hooks_relay.await_replacement();
+
+-- Locks the open deliveries of a subscription that have a key, in the order of all recorders, and
+-- returns their ids.
+create or replace function hooks_relay.lock_keyed_deliveries(of_id text)
+    returns setof text
+    language sql set enable_seqscan = off as $$
+    select id
+    from hooks_relay.deliveries
+    where id = any(array(
+        select id
+        from hooks_relay.deliveries
+        where subscription_id = of_id
+            and state in ('pending', 'processing')
+            and key_hash is not null
+    ))
+    order by id
+    for no key update
+$$;
+
+-- Ends all periods when the setting is removed or the key changes. New events would otherwise
+-- overtake deliveries that they no longer replace. The caller has locked the cursor row.
 create or replace function hooks_relay.end_periods()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp
@@ -150,28 +199,19 @@ begin
             when next_attempt_at = period_ends_at then least(next_attempt_at, now())
             else next_attempt_at
         end
-    where id = any(array(
-        select id
-        from hooks_relay.deliveries
-        where id = any(array(
-            select id
-            from hooks_relay.deliveries
-            where subscription_id = new.id
-                and state in ('pending', 'processing')
-                and period_ends_at is not null
-        ))
-        order by id
-        for no key update
-    ));
+    where id = any(array(select hooks_relay.lock_keyed_deliveries(new.id)));
     return null;
 end
 $$;
 revoke execute on function hooks_relay.end_periods from public;
 
 create or replace trigger end_periods
-after update of latest_only on hooks_relay.push_subscriptions
-for each row when (old.latest_only is not null and new.latest_only is null)
-execute function hooks_relay.end_periods();
+after update of latest_only, ordering_key on hooks_relay.push_subscriptions
+for each row
+when (
+    old.latest_only is not null
+    and (new.latest_only is null or new.ordering_key is distinct from old.ordering_key)
+) execute function hooks_relay.end_periods();
 
 -- Turns -------------------------------------------------------------------------------------------
 
@@ -281,7 +321,7 @@ when (
 ) execute function hooks_relay.note_key();
 
 -- Ends all waiting when the setting is removed or the subscription is deleted. The caller has
--- locked the cursor row. Locks the open deliveries in the order of all recorders.
+-- locked the cursor row.
 create or replace function hooks_relay.remove_keys()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp
@@ -293,19 +333,7 @@ begin
         next_attempt_at = coalesce(
             next_attempt_at, least(now(), case when not replayed then received_at end)
         )
-    where id = any(array(
-        select id
-        from hooks_relay.deliveries
-        where id = any(array(
-            select id
-            from hooks_relay.deliveries
-            where subscription_id = new.id
-                and state in ('pending', 'processing')
-                and key_hash is not null
-        ))
-        order by id
-        for no key update
-    ));
+    where id = any(array(select hooks_relay.lock_keyed_deliveries(new.id)));
 
     delete from hooks_relay.changed_keys where subscription_id = new.id;
     return null;

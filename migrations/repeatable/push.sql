@@ -577,7 +577,8 @@ begin
         completed_at = null,
         failure = null,
         lost_claims = 0,
-        replayed = true
+        -- An event that has not arrived yet can still be replaced (L22).
+        replayed = delivery.state <> 'pending' or delivery.period_ends_at is null
     -- A replaced event would bring back older state (L22).
     where delivery.state <> 'processing' and delivery.replaced_by is null;
     get diagnostics pushed = row_count;

@@ -4,7 +4,7 @@
 
 use crate::attempt::config::LiveConfig;
 use crate::attempt::job::FinishedAttempt;
-use crate::store::{self, ClaimedDelivery, Health, LastFailure};
+use crate::store::{self, ClaimedDelivery, Health, LastFailure, Receipt};
 use crate::work::list::WorkList;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{Connection, Pool, StoreError, notify_or_log};
@@ -46,7 +46,7 @@ pub struct HealthUpdate {
 impl HealthUpdate {
     /// Creates the update for an attempt. Returns None if nothing changes, because a healthy
     /// receiver accepted the event.
-    pub fn new(attempt: &FinishedAttempt) -> Option<Self> {
+    pub fn new(attempt: &FinishedAttempt, receipt: &Receipt) -> Option<Self> {
         let claim = &attempt.claim;
         let result = &attempt.record.result;
         if result.is_success() && attempt.was_healthy {
@@ -65,12 +65,17 @@ impl HealthUpdate {
         } else {
             Some(result.outcome)
         };
+        let failure_details = if receipt.has_failed {
+            failure_details(attempt, error.as_deref())
+        } else {
+            None
+        };
 
         Some(Self {
             subscription: claim.subscription.clone(),
             source: claim.source.clone(),
             outcome,
-            failure_details: failure_details(attempt, error.as_deref()),
+            failure_details,
             last_failure: LastFailure {
                 status: result.status,
                 error,

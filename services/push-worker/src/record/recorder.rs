@@ -196,7 +196,7 @@ impl Recorder {
                 Some(receipt) => {
                     self.log_owned(attempt, &receipt);
                     attempt.update_window();
-                    health_updates.extend(HealthUpdate::new(attempt));
+                    health_updates.extend(HealthUpdate::new(attempt, &receipt));
                 }
             }
         }
@@ -376,7 +376,7 @@ impl Recorder {
             delivery = attempt.claim.id.as_str(),
             attempt = receipt.number,
             outcome = attempt.record.result.outcome.as_str(),
-            failed = attempt.record.verdict.is_failure();
+            failed = receipt.has_failed;
             "recorded"
         );
     }

@@ -110,6 +110,10 @@ updated_deliveries as (
     where delivery.id = gain.id
 )
 
-select id, token, number::int as number, owner, false as again, erased as is_erased from numbered
+select id, token, number::int as number, owner, false as again, erased as is_erased,
+    owner and state = 'failed' as has_failed
+from numbered
 union all
-select id, token, number, not late, true, false from known
+select id, token, number, not late, true, false,
+    (select state = 'failed' from hooks_relay.deliveries where id = known.id) is true
+from known

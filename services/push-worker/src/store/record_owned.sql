@@ -62,7 +62,7 @@ owned as (
     from result
     -- This is the fence. An update compares the token with the newest version of the row.
     where delivery.id = result.id and delivery.claim_token = result.token
-    returning delivery.id, result.token,
+    returning delivery.id, result.token, delivery.state = 'failed' as has_failed,
         case when result.sent then delivery.attempts else 0 end as number,
         result.age_ms, result.duration_ms, result.outcome, result.status, result.error, result.url,
         result.response, result.sent, result.signature, result.error_kind
@@ -79,4 +79,4 @@ new_attempts as (
     where sent
 )
 
-select id, token, number, true as owner, false as again, false as is_erased from owned
+select id, token, number, true as owner, false as again, false as is_erased, has_failed from owned

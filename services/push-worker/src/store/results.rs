@@ -44,6 +44,9 @@ pub struct Receipt {
     pub is_duplicate: bool,
     /// Whether the event was erased during the attempt, which has ended the claim.
     pub is_erased: bool,
+    /// Whether the delivery has failed permanently. Despite such a verdict, it stays pending if a
+    /// newer event is about to replace it (L22).
+    pub has_failed: bool,
 }
 
 /// Passes [`Columns`] to `RECORD_OWNED` or `RECORD_LATE`, which have the same parameters.

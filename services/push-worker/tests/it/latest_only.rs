@@ -4,6 +4,7 @@ use crate::credentials::delivered;
 use crate::keyed::{KeyedSubscription, WorkerProcesses, sequence_and_attempt};
 use crate::rig::*;
 use hooks_actions::push::event_replay::replay_event;
+use hooks_core::event::delivery::FailureReason;
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
 use hooks_push_api::{DueReason, Outcome};
 use hooks_push_worker::store::ClaimedDelivery;
@@ -68,6 +69,21 @@ async fn claim_after(keyed: &KeyedSubscription, seconds: f64, sequence: i64) -> 
     keyed.rig.advance(seconds / 2.0).await;
     let [claim] = keyed.claims([sequence]).await;
     claim
+}
+
+/// Lets the provider send the first event again.
+async fn redeliver_first(keyed: &KeyedSubscription) {
+    // Only a late duplicate counts as a redelivery.
+    let age = "set role hooks_owner;
+        select create_events_partition(day - 1) from event_days;
+        reset role;
+        update events set received_at = received_at - interval '24 hours';
+        update deliveries set received_at = received_at - interval '24 hours';
+        update event_days set day = day - 1";
+    keyed.run(age).await;
+    let redeliver = "select record_duplicate($1, 1, 'github')";
+    let is_redelivery: bool = keyed.rig.db.query_one(redeliver, &[&SOURCE]).await.get(0);
+    assert!(is_redelivery);
 }
 
 /// The sequence of each replaced event, with that of its replacement.
@@ -271,6 +287,26 @@ async fn lo7_waiting_event_replaces_a_request_that_fails() {
 }
 
 #[tokio::test]
+async fn lo7_last_attempt_fails_the_delivery_only_if_no_newer_event_waits() {
+    let keyed = latest_only(2, "7").await;
+    keyed.change(json!({"on_failure": "stop"})).await;
+    let fail_last_attempt = async |claim: &ClaimedDelivery| {
+        let verdict = Verdict::Failed(FailureReason::Exhausted);
+        record(&keyed.worker, result(claim, Outcome::HttpError, verdict)).await
+    };
+    let first = claim_first(&keyed).await;
+    keyed.create(1).await;
+    keyed.claims([]).await;
+
+    assert!(!fail_last_attempt(&first).await.has_failed);
+    let second = claim_after(&keyed, PERIOD, 2).await;
+    assert_eq!(replacements(&keyed).await, [(1, 2)]);
+
+    assert!(fail_last_attempt(&second).await.has_failed);
+    assert_eq!(keyed.rig.count("failed").await, 1);
+}
+
+#[tokio::test]
 async fn lo8_all_events_have_one_key_without_an_ordering_key() {
     let keyed = latest_only(11, "sequence").await;
     keyed.change(json!({"ordering_key": null})).await;
@@ -299,20 +335,35 @@ async fn lo10_redelivery_by_the_provider_revives_no_replaced_event() {
     let keyed = latest_only(2, "7").await;
     keyed.create(2).await;
 
-    // Only a late duplicate counts as a redelivery.
-    let age = "set role hooks_owner;
-        select create_events_partition(day - 1) from event_days;
-        reset role;
-        update events set received_at = received_at - interval '24 hours';
-        update deliveries set received_at = received_at - interval '24 hours';
-        update event_days set day = day - 1";
-    keyed.run(age).await;
-    let redeliver = "select record_duplicate($1, 1, 'github')";
-    let is_redelivery: bool = keyed.rig.db.query_one(redeliver, &[&SOURCE]).await.get(0);
-    assert!(is_redelivery);
+    redeliver_first(&keyed).await;
 
     claim_after(&keyed, PERIOD, 2).await;
     assert_eq!(replacements(&keyed).await, [(1, 2)]);
+}
+
+#[tokio::test]
+async fn lo10_pending_event_is_still_replaced_after_its_redelivery() {
+    let keyed = latest_only(2, "7").await;
+    keyed.create(1).await;
+    redeliver_first(&keyed).await;
+    let [first] = keyed.claims([1]).await;
+    fail(&keyed, &first, LATE_RETRY).await;
+
+    keyed.create(1).await;
+
+    claim_after(&keyed, PERIOD, 2).await;
+    assert_eq!(replacements(&keyed).await, [(1, 2)]);
+}
+
+#[tokio::test]
+async fn lo11_changing_the_key_ends_periods() {
+    let keyed = latest_only(1, "7").await;
+    keyed.create(1).await;
+    keyed.claims([]).await;
+
+    keyed.change(json!({"ordering_key": null})).await;
+
+    keyed.claims([1]).await;
 }
 
 #[tokio::test]
