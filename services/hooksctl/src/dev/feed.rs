@@ -241,6 +241,9 @@ fn show_delivery(console: Console, delivery: &Delivery, progress: Progress, now:
             };
             let result = format!("{problem}, no more attempts");
             lines::print(console, &event, &target, Mark::Bad, &result, Some(&command));
+            if let Some(warning) = delivery.resend_warning() {
+                console.warn(warning);
+            }
         }
     }
 }

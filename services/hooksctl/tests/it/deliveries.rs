@@ -1,5 +1,6 @@
 //! `deliveries`, and `replay` by the relay.
 
+use hooks_push_api::LatestOnly;
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
@@ -133,12 +134,44 @@ async fn replaced_and_waiting_deliveries_are_explained_and_can_be_sent() {
     let replay = "replay demo/1 --subscription a";
     let output = run("deliveries retry demo/1").await;
     assert_says(&output, 4, &["replaced by demo/2", replay]);
+    assert_says(&output, 4, &[LatestOnly::RESEND_WARNING]);
 
     run(replay).await.expect_success();
     wait_for_deliveries(&relay, "a", "delivered", 1, 1).await;
 
     run("deliveries retry demo/2").await.expect_success();
     wait_for_deliveries(&relay, "a", "delivered", 2, 1).await;
+}
+
+#[tokio::test]
+async fn sending_a_failed_delivery_again_warns_only_with_latest_only() {
+    let relay = whole_relay("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/a", Script::status(500));
+    let url = receiver.url("/a");
+    let options = ["--retry", "none", "--latest-only", "1s"];
+    add_subscription(&relay, "latest", &url, &options).await;
+    add_subscription(&relay, "plain", &url, &["--retry", "none"]).await;
+    store_demo(&relay, "id-1", b"{}").await;
+
+    for (name, warns) in [("latest", true), ("plain", false)] {
+        wait_for_deliveries(&relay, name, "failed", 1, 1).await;
+
+        for command in [
+            "deliveries show demo/1",
+            "deliveries retry --dry-run",
+            "replay demo/1 --dry-run",
+            "deliveries retry demo/1",
+        ] {
+            let mut arguments: Vec<_> = command.split(' ').collect();
+            arguments.extend(["--subscription", name]);
+            let output = as_admin(&relay).run(&arguments).await.expect_success();
+
+            let text = format!("{}{}", output.stdout, output.stderr);
+            let has_warning = text.contains(LatestOnly::RESEND_WARNING);
+            assert_eq!(has_warning, warns, "{command}: {text}");
+        }
+    }
 }
 
 #[tokio::test]

@@ -209,6 +209,21 @@ async fn dev_starts_a_relay_in_an_empty_folder_and_stops_it() {
 }
 
 #[tokio::test]
+async fn feed_shows_waiting_and_replaced_deliveries() {
+    let project = Project::new();
+    let dev = project.start(&[]).await;
+    let url = "http://127.0.0.1:9/";
+    let add = ["push", "add", "demo", url, "--latest-only", "1h"];
+    project.run(&add).await.expect_success();
+
+    for line in ["for newer events", "replaced by demo/2"] {
+        project.run(&["send", "demo"]).await.expect_success();
+        dev.wait_log(line, TIMEOUT).await;
+    }
+    stop(dev).await;
+}
+
+#[tokio::test]
 async fn rebuilt_service_is_restarted() {
     let original = binary("hooksctl");
     let built = original.parent().expect("the folder of the programs");

@@ -4,6 +4,7 @@
 use std::io::Write as _;
 use std::process::Stdio;
 
+use hooks_push_api::LatestOnly;
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::process::{binary, run};
 use hooks_testkit::receiver::Receiver;
@@ -342,6 +343,34 @@ async fn bad_options_end_the_command_but_closed_input_is_no_error() {
 
     let output = mcp(&["--to", "3000", "--max-attempts", "2"]).await;
     assert_says(&output, 2, &["--max-attempts"]);
+}
+
+#[tokio::test]
+async fn replaced_delivery_names_the_newer_event_and_warns_of_a_replay() {
+    let relay = whole_relay("").await;
+    let receiver = Receiver::start().await;
+    add_subscription(&relay, "app", &receiver.url("/"), &["--latest-only", "1h"]).await;
+    store(&relay, 2).await;
+    wait_for_deliveries(&relay, "app", "cancelled", 1, 0).await;
+    let mut agent = Agent::as_admin(&relay, &["--allow-replay"]).await;
+
+    let explained = agent
+        .call("explain_event", json!({"event": "demo/1"}))
+        .await;
+    let replaced = &explained["deliveries"][0];
+    assert_eq!(replaced["replaced_by"], "demo/2");
+    assert_eq!(replaced["resend_warning"], LatestOnly::RESEND_WARNING);
+
+    let listed = agent
+        .call("list_deliveries", json!({"state": "pending"}))
+        .await;
+    let waiting = &listed["deliveries"][0];
+    assert!(waiting["waits_for_newer_events_until"].is_string());
+    assert!(waiting["resend_warning"].is_null());
+
+    let replay = json!({"event": "demo/1", "subscription": "app"});
+    let queued = agent.call("replay_event", replay).await;
+    assert_eq!(queued["resend_warning"], LatestOnly::RESEND_WARNING);
 }
 
 #[tokio::test]

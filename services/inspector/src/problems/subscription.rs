@@ -9,7 +9,9 @@ use hooks_core::secrets::sealed::Keyring;
 use hooks_http1::certificate_expiry;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject, SubjectKind};
 use hooks_inspector_api::push::{MIN_UNMATCHED, window};
-use hooks_push_api::{SignatureRenewal, SubscriptionState, WindowReason, encrypted_settings};
+use hooks_push_api::{
+    LatestOnly, SignatureRenewal, SubscriptionState, WindowReason, encrypted_settings,
+};
 use time::{Duration, OffsetDateTime};
 use tokio_postgres::types::Json;
 
@@ -355,7 +357,11 @@ impl Rules<'_> {
         let draft = Draft::new(ProblemKind::FailedDeliveries, Severity::Error, message)
             .since(facts.failed_since)
             .advice("Failed deliveries stay until you retry or cancel them.");
-        Some(with_example(draft, example))
+        let mut draft = with_example(draft, example);
+        if facts.is_latest_only {
+            draft.next_step.advice += &format!(" {}", LatestOnly::RESEND_WARNING);
+        }
+        Some(draft)
     }
 
     fn certificates(&self) -> Vec<Draft> {

@@ -1,4 +1,4 @@
-//! Tries `ordering_key` and `latest_only` on the newest events.
+//! Tries `ordering_key` and `latest_only` on the newest events, and warns of risky changes.
 
 use super::filter::{DEFAULT_EVENTS, fold_newest};
 use crate::event_log::filter_input;
@@ -6,6 +6,7 @@ use crate::http::RequestContext;
 use hooks_actions::push::ordering::{fit_into_sentence, visible_key};
 use hooks_core::event::Event;
 use hooks_filter::{Document, Filter};
+use hooks_inspector_api::push::Subscription;
 use hooks_push_api::settings::SubscriptionSettings;
 use hooks_push_api::{KeyPreview, KeyRule, OrderingKey};
 use hooks_verify::Locations;
@@ -48,13 +49,36 @@ pub async fn try_keys(
     findings
 }
 
+/// Warns if a change that involves `latest_only` lets new events overtake open deliveries.
+///
+/// Those keep their old key or have none, so new events neither replace them nor wait for them.
+pub fn overtaking_warning(before: &Subscription, after: &SubscriptionSettings) -> Option<String> {
+    let involves_latest_only = before.settings.latest_only.is_some() || after.latest_only.is_some();
+    let keeps_order = after.ordered || key_rule(&before.settings) == key_rule(after);
+    if before.open == 0 || !involves_latest_only || keeps_order {
+        return None;
+    }
+
+    let warning = "newer events can overtake the deliveries that are pending at this change, so \
+                   older state can arrive last; when those have ended, replay the newest event of \
+                   each of their keys";
+    Some(warning.to_owned())
+}
+
+fn key_rule(settings: &SubscriptionSettings) -> Option<KeyRule> {
+    KeyRule::new(
+        settings.ordering_key.clone(),
+        settings.latest_only.is_some(),
+    )
+}
+
 async fn count_keys(
     context: &RequestContext,
     source: &str,
     settings: &SubscriptionSettings,
 ) -> Option<KeyCounter> {
     let key = settings.ordering_key.clone();
-    let rule = KeyRule::new(key.clone(), settings.latest_only.is_some())?;
+    let rule = key_rule(settings)?;
     let filter = match &settings.r#where {
         Some(filter) => Some(Filter::try_from(filter).ok()?),
         None => None,

@@ -16,7 +16,15 @@ struct Site {
 
 impl Site {
     async fn open() -> Self {
-        let app = TestApp::open_with("push: {allow_destinations: [loopback]}").await;
+        Self::with_verifier("github").await
+    }
+
+    async fn with_verifier(verifier: &str) -> Self {
+        let yaml = format!(
+            "push: {{allow_destinations: [loopback]}}\n\
+             sources:\n  alpha: {{verifier: {verifier}}}\n"
+        );
+        let app = TestApp::open_with(&yaml).await;
         for (kind, body) in [
             ("saved", r#"{"id": 1, "site": 7, "password": "hunter2"}"#),
             ("moved`", r#"{"id": 2, "site": 7, "password": "hunter2"}"#),
@@ -49,6 +57,13 @@ impl Site {
             .call(As::Token(&self.admin), "PATCH", &path, change)
             .await
             .json()
+    }
+
+    /// Makes a change that must succeed, and returns its warnings as one text.
+    async fn warnings(&self, query: &str, change: &Value) -> String {
+        let updated = self.patch(query, change.clone()).await;
+        assert!(updated["warnings"].is_array(), "{change}: {updated}");
+        updated["warnings"].to_string()
     }
 
     /// Returns the status of the response.
@@ -182,4 +197,48 @@ async fn replays_and_retries_share_one_key_and_replace_nothing() {
         .store("alpha", "1 hour", &[Stored::default()])
         .await;
     assert_eq!(site.replay(3).await, 409);
+}
+
+#[tokio::test]
+async fn change_warns_if_new_events_can_overtake_open_deliveries() {
+    let site = Site::open().await;
+    let remove = json!({"latest_only": null});
+    assert_eq!(site.warnings("?dry_run=true", &remove).await, "[]");
+
+    site.replay(1).await;
+    // Each change builds on the one before.
+    for (change, warns) in [
+        (json!({"latest_only": "1m"}), false),
+        (json!({"latest_only": null}), true),
+        (json!({"latest_only": "1m"}), true),
+        (json!({"ordering_key": "site"}), true),
+        (json!({"ordering_key": "body.id"}), true),
+        (json!({"latest_only": null}), false),
+        (json!({"ordering_key": "site"}), false),
+        (json!({"latest_only": "1m"}), false),
+        (json!({"ordering_key": null}), true),
+        (json!({"latest_only": null, "ordered": true}), false),
+        (json!({"latest_only": "1m", "ordered": false}), true),
+    ] {
+        for query in ["?dry_run=true", ""] {
+            let warnings = site.warnings(query, &change).await;
+            assert_eq!(warnings.contains("can overtake"), warns, "{change}{query}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn period_warns_if_the_signature_ages_and_is_not_renewed() {
+    let site = Site::with_verifier("stripe").await;
+
+    for (change, warns) in [
+        (json!({"latest_only": "5m"}), false),
+        (json!({"resign": false}), true),
+        (json!({"rate": 5}), false),
+        (json!({"latest_only": null}), false),
+        (json!({"latest_only": "10m"}), true),
+    ] {
+        let warnings = site.warnings("", &change).await;
+        assert_eq!(warnings.contains("is not renewed"), warns, "{change}");
+    }
 }

@@ -2,6 +2,7 @@
 //! worker runs.
 
 use crate::test_app::{As, Stored, TestApp};
+use hooks_push_api::LatestOnly;
 use serde_json::{Value, json};
 
 /// An inspector in which `dlv_2` has replaced `dlv_1`, and waits for its period.
@@ -137,4 +138,45 @@ async fn retry_behind_another_delivery_ends_the_period_and_keeps_the_order() {
             .await
             .get::<_, bool>(0)
     );
+}
+
+#[tokio::test]
+async fn offers_to_send_a_failed_delivery_again_warn_only_with_latest_only() {
+    let burst = Burst::start().await;
+    let ada = burst.app.user("admin", "ada@example.com", &[]).await;
+    let fail = "update deliveries set state = 'failed', failure = 'exhausted', replaced_by = null
+        where id = 'dlv_1'";
+    burst.app.db.execute(fail, &[]).await;
+    let has_warning = async |path: &str| {
+        let response = burst.app.get(As::Browser(&ada), path).await;
+        assert_eq!(response.status, 200, "{path}");
+        response.text().contains(LatestOnly::RESEND_WARNING)
+    };
+
+    let offers = [
+        "/deliveries",
+        "/deliveries/dlv_1",
+        "/deliveries/retry?state=failed",
+        "/events/alpha/2",
+        "/events/replay?id=alpha/1",
+        "/events/replay-all?source=alpha",
+    ];
+    for path in offers {
+        assert!(has_warning(path).await, "{path}");
+    }
+    assert!(!has_warning("/deliveries/dlv_2").await);
+    assert!(!has_warning("/deliveries?state=pending").await);
+
+    let problems = burst.get("/api/problems").await.to_string();
+    assert!(problems.contains(LatestOnly::RESEND_WARNING), "{problems}");
+
+    burst.post("/api/deliveries/dlv_2/cancel", json!({})).await;
+    let page = burst.app.get(As::Browser(&ada), "/events/alpha/2").await;
+    assert!(page.text().contains("/events/replay?id=alpha/2"));
+
+    let remove = "update push_subscriptions set latest_only = null";
+    burst.app.db.execute(remove, &[]).await;
+    for path in offers {
+        assert!(!has_warning(path).await, "{path}");
+    }
 }

@@ -21,6 +21,10 @@ const EXPECTED: &str = "must be a duration from 1s to 1h, such as 30s or 5m";
 pub struct LatestOnly(pub Duration);
 
 impl LatestOnly {
+    /// What to say wherever an ended delivery can be sent again, because nothing replaces a replay.
+    pub const RESEND_WARNING: &str = "With latest_only, a retry or replay can send older state \
+                                      last, so choose only the newest event of each key.";
+
     /// Checks the setting.
     ///
     /// # Errors

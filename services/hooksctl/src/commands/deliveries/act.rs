@@ -6,6 +6,7 @@ use crate::args::Global;
 use crate::client::Inspector;
 use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::output::delivery::{event_name, is_stopped, resume, route, waiting};
+use crate::output::fields::warn_about;
 use crate::output::{
     Hint, done, hooksctl, line, note, printable, quoted, stdout_is_terminal, with_commands,
 };
@@ -102,6 +103,12 @@ async fn act(
             return Err(CommandError::rejected(explain_backlog(&event, &subscription)).into());
         }
     };
+
+    if action == Action::Retry
+        && let Some(warning) = delivery.resend_warning()
+    {
+        warn_about(&delivery.subscription_name, &[warning.to_owned()]);
+    }
 
     let id = &delivery.id;
     let result = match action {
@@ -203,6 +210,7 @@ async fn suggest_resume(
 /// more.
 fn choose(mut deliveries: Vec<Delivery>, action: Action) -> Result<Delivery> {
     let event = deliveries.first().map(event_name).unwrap_or_default();
+    let resend_warning = deliveries.iter().find_map(Delivery::resend_warning);
     if deliveries.len() > 1 {
         deliveries.retain(|delivery| action.applies_to(delivery.state));
     }
@@ -213,13 +221,19 @@ fn choose(mut deliveries: Vec<Delivery>, action: Action) -> Result<Delivery> {
             .map(|delivery| command_for(action, &event, delivery))
             .collect();
         let commands: Vec<(&str, &Hint)> = hints.iter().map(|hint| ("", hint)).collect();
-        let text = format!("{event} goes to several subscriptions: choose one");
+        let mut text = format!("{event} goes to several subscriptions: choose one");
+        if let Some(warning) = deliveries.iter().find_map(Delivery::resend_warning) {
+            text += &format!(". {warning}");
+        }
         return Err(CommandError::usage(with_commands(&text, &commands)).into());
     }
 
     deliveries.pop().ok_or_else(|| {
         let replay = hooksctl!("replay {event} --subscription NAME").needs(Role::Operator);
-        let text = format!("nothing of {event} can be {}", action.past_tense());
+        let mut text = format!("nothing of {event} can be {}", action.past_tense());
+        if let Some(warning) = resend_warning {
+            text += &format!(". {warning}");
+        }
         CommandError::rejected(with_commands(&text, &[("send it again", &replay)])).into()
     })
 }

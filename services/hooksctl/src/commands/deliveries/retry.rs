@@ -180,7 +180,7 @@ fn summary(plan: &BulkRetryResult) -> String {
         (failed, pending) => format!("{failed} failed and {pending} pending deliveries"),
     };
 
-    let text = if let Some(oldest) = plan.oldest
+    let mut text = if let Some(oldest) = plan.oldest
         && let Some(newest) = plan.newest
     {
         format!(
@@ -192,10 +192,13 @@ fn summary(plan: &BulkRetryResult) -> String {
         count
     };
 
-    match plan.filter_warning() {
-        Some(warning) => format!("{text}\n{warning}"),
-        None => text,
+    if let Some(warning) = plan.filter_warning() {
+        text += &format!("\n{warning}");
     }
+    if let Some(warning) = &plan.resend_warning {
+        text += &format!("\n{}", printable(warning));
+    }
+    text
 }
 
 /// Retries the deliveries and shows the progress. If a request takes too long, another one

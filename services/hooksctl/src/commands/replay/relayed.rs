@@ -7,6 +7,7 @@ use crate::client::Inspector;
 use crate::error::{CommandError, Exit, ExitExt as _, is_erased};
 use crate::interrupt::unless_interrupted;
 use crate::output::delivery::{is_stopped, resume, waiting};
+use crate::output::fields::warn_about;
 use crate::output::{
     Screen, counted, done, hooksctl, line, note, printable, quoted, role, stdout_is_terminal, step,
     with_commands,
@@ -16,6 +17,7 @@ use anyhow::Result;
 use hooks_core::event::delivery::DeliveryId;
 use hooks_filter::Filter;
 use hooks_inspector_api::events::{EventQuery, PushTargets, ReplayResult, ReplayTargets};
+use hooks_push_api::LatestOnly;
 
 /// The most events that are replayed one by one. Each takes two requests.
 const MAX_EVENTS: usize = 1000;
@@ -40,6 +42,9 @@ pub async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()>
             make_plan(&inspector, source, &scope, filter, &request).await?,
         ),
     };
+    if !plan.events.is_empty() {
+        warn_of_older_state(&inspector, source, &request.push).await?;
+    }
     if args.dry_run {
         return plan.print(global, args);
     }
@@ -118,6 +123,32 @@ async fn push_targets(inspector: &Inspector, names: &[String]) -> Result<PushTar
         ids.push(inspector.subscription_id(name).await?);
     }
     Ok(PushTargets::Only(ids))
+}
+
+/// Prints a warning for each recipient that has `latest_only`.
+async fn warn_of_older_state(
+    inspector: &Inspector,
+    source: &str,
+    push: &PushTargets,
+) -> Result<()> {
+    let mut recipients = Vec::new();
+    match push {
+        PushTargets::None => {}
+        PushTargets::All => recipients = inspector.subscriptions(Some(source)).await?,
+        PushTargets::Only(ids) => {
+            for id in ids {
+                recipients.push(inspector.subscription(id).await?);
+            }
+        }
+    }
+
+    let warnings = [LatestOnly::RESEND_WARNING.to_owned()];
+    for recipient in recipients {
+        if recipient.settings.latest_only.is_some() {
+            warn_about(&recipient.settings.name, &warnings);
+        }
+    }
+    Ok(())
 }
 
 fn all_filtered_out(count: i64) -> CommandError {

@@ -12,7 +12,7 @@ use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_core::timing::day::Day;
 use hooks_core::{FieldError, params};
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
-use hooks_push_api::SubscriptionState;
+use hooks_push_api::{LatestOnly, SubscriptionState};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -70,6 +70,8 @@ pub struct RetrySummary {
     pub excluded: i64,
     /// How many more the filter may exclude. There was no time to read their events.
     pub unchecked: i64,
+    /// Set in a plan with failed deliveries of a subscription with `latest_only`.
+    pub resend_warning: Option<&'static str>,
     /// When the oldest of the events was received.
     pub oldest: Option<OffsetDateTime>,
     /// When the newest of the events was received.
@@ -179,6 +181,8 @@ pub async fn plan_retry(
         summary.extend_period(group.newest);
         if group.state == DeliveryState::Pending {
             summary.pending += group.count;
+        } else if group.is_latest_only {
+            summary.resend_warning = Some(LatestOnly::RESEND_WARNING);
         }
 
         if group.sources.is_empty() {
@@ -213,6 +217,7 @@ pub async fn plan_retry(
 #[derive(FromRow)]
 struct RetryGroup {
     subscription_id: SubscriptionId,
+    is_latest_only: bool,
     state: DeliveryState,
     count: i64,
     oldest: OffsetDateTime,

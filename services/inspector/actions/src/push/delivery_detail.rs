@@ -189,7 +189,13 @@ impl SendConditions {
                 "Cancelled, because the event was erased.".to_owned()
             }
             DeliveryState::Cancelled => "Cancelled by an operator.".to_owned(),
-            DeliveryState::Failed => self.failed_message(delivery),
+            DeliveryState::Failed => {
+                let message = self.failed_message(delivery);
+                match delivery.resend_warning() {
+                    Some(warning) => format!("{message} {warning}"),
+                    None => message,
+                }
+            }
             DeliveryState::Processing => self.processing_message(delivery),
             DeliveryState::Pending => self
                 .pause_reason(delivery)

@@ -4,7 +4,9 @@ use crate::query;
 use hooks_core::api::MAX_PAGE_SIZE;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason, SubscriptionId};
 use hooks_core::{Timestamp, text_enum};
-use hooks_push_api::{DueReason, ErrorKind, Outcome, SignatureRenewal, SubscriptionState};
+use hooks_push_api::{
+    DueReason, ErrorKind, LatestOnly, Outcome, SignatureRenewal, SubscriptionState,
+};
 use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use tokio_postgres::types::{FromSql, Type};
@@ -82,6 +84,9 @@ pub struct Delivery {
     pub failure: Option<FailureReason>,
     /// Whether the subscription's script cancelled it.
     pub cancelled_by_script: bool,
+    /// Whether its subscription has `latest_only`.
+    #[serde(default)]
+    pub is_latest_only: bool,
     /// With `latest_only`: the sequence of the newer event for which it was cancelled.
     pub replaced_by: Option<i64>,
     /// With `latest_only`: whether it only waits for newer events, until `next_attempt_at`.
@@ -102,6 +107,15 @@ pub struct Delivery {
 }
 
 impl Delivery {
+    /// What to know before it is sent again, if it has ended.
+    pub fn resend_warning(&self) -> Option<&'static str> {
+        let can_be_resent = self.state.is_final() && self.failure != Some(FailureReason::Expired);
+        if !self.is_latest_only || !can_be_resent {
+            return None;
+        }
+        Some(LatestOnly::RESEND_WARNING)
+    }
+
     /// The event that has replaced it, such as `cms/57`.
     pub fn replacement(&self) -> Option<String> {
         let sequence = self.replaced_by?;
@@ -358,6 +372,9 @@ pub struct BulkRetryResult {
     /// With `dry_run`: how many more it may exclude. They are older than the filter, and too many
     /// to check.
     pub unchecked: i64,
+    /// With `dry_run`: set if the retry can send older state last, because failed deliveries of a
+    /// subscription with `latest_only` are among them.
+    pub resend_warning: Option<String>,
     /// When the oldest of their events was received.
     pub oldest: Option<Timestamp>,
     /// When the newest of their events was received.

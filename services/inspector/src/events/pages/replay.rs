@@ -14,6 +14,7 @@ use crate::ui::words::date_time;
 use hooks_core::event::delivery::{DeliveryState, SubscriptionId};
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
 use hooks_inspector_api::push::Subscription;
+use hooks_push_api::LatestOnly;
 use maud::{Markup, html};
 use std::collections::{BTreeSet, HashMap};
 use std::time::{Duration, Instant};
@@ -121,7 +122,21 @@ fn target_fields(context: &RequestContext, choices: TargetChoices<'_>) -> Markup
                 input type="radio" name="to" value="all" checked[!choices.is_one_source];
                 (all_label) " (sends duplicates)"
             }
+            (resend_warning(subscriptions))
         }
+    } }
+}
+
+/// Names the subscriptions to which a replay can send older state last, if there are any.
+pub(super) fn resend_warning(subscriptions: &[Subscription]) -> Markup {
+    let names: Vec<&str> = subscriptions
+        .iter()
+        .filter(|subscription| subscription.settings.latest_only.is_some())
+        .map(|subscription| subscription.settings.name.as_str())
+        .collect();
+
+    html! { @if !names.is_empty() {
+        p.note.wait { strong { (names.join(", ")) ": " } (LatestOnly::RESEND_WARNING) }
     } }
 }
 

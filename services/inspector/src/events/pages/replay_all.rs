@@ -4,7 +4,7 @@
 //! for each batch.
 
 use super::list::parse_filter;
-use super::replay::{SEARCH_TIME, search_facts};
+use super::replay::{SEARCH_TIME, resend_warning, search_facts};
 use crate::events::bulk_replay::next_batch;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, paging};
@@ -181,6 +181,7 @@ async fn plan_page(
         (csrf(&context.caller))
         input type="hidden" name="first" value=(range.first);
         input type="hidden" name="last" value=(range.last);
+        (resend_warning(subscriptions))
         label for="replay-to" { "Send to" }
         select id="replay-to" name="to" required {
             option value="" { "Choose…" }

@@ -147,12 +147,22 @@ fn skipped_line(context: &RequestContext, data: &EventData, subscription: &Subsc
 
 /// The button that sends a cancelled event after all, if the subscription would still accept it.
 fn offer_replay(context: &RequestContext, data: &EventData, id: &SubscriptionId) -> Markup {
-    let exists = data
+    let subscription = data
         .subscriptions
         .iter()
-        .any(|subscription| subscription.id == *id);
-    if !context.caller.is_operator() || !exists || data.excluding_ids.contains(id) {
+        .find(|subscription| subscription.id == *id);
+    let Some(subscription) = subscription else {
         return html! {};
+    };
+    if !context.caller.is_operator() || data.excluding_ids.contains(id) {
+        return html! {};
+    }
+
+    // The plan warns that this can send older state last.
+    if subscription.settings.latest_only.is_some() {
+        let event = format!("{}/{}", encode(&data.event.source), data.event.sequence);
+        let plan = format!("/events/replay?id={event}&recipient={id}");
+        return html! { a.button href=(plan) { "Replay…" } };
     }
     replay_button(context, data, id, "Replay")
 }

@@ -321,6 +321,7 @@ pub async fn run_retry(
         failed: summary.count - summary.pending,
         excluded: summary.excluded,
         unchecked: summary.unchecked,
+        resend_warning: summary.resend_warning.map(str::to_owned),
         oldest: summary.oldest.map(Timestamp),
         newest: summary.newest.map(Timestamp),
         dry_run: mode == BulkMode::DryRun,

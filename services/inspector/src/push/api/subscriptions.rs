@@ -377,14 +377,14 @@ async fn change_or_check(
 ) -> Result<UpdatedSubscription, Error> {
     // Reject unknown members and wrong types before anything is read.
     SubscriptionSettings::default().with(settings)?;
-    let id = find(context).await?.id;
+    let before = find(context).await?;
 
     let db = context.connection().await?;
     let editor = settings_context(context)?;
     let mut updated = if query.dry_run {
-        subscriptions::dry_run(&db, &editor, &id, settings).await?
+        subscriptions::dry_run(&db, &editor, &before.id, settings).await?
     } else {
-        subscriptions::update(&db, &editor, &id, settings).await?
+        subscriptions::update(&db, &editor, &before.id, settings).await?
     };
     // If each request held two connections, the pool could deadlock.
     drop(db);
@@ -413,6 +413,9 @@ async fn change_or_check(
     if has_changed("latest_only") || has_changed("resign") {
         updated.warnings.extend(ageing_warning(context, &edited));
     }
+
+    let overtaking = ordering::overtaking_warning(&before, &edited.settings);
+    updated.warnings.extend(overtaking);
 
     Ok(updated)
 }

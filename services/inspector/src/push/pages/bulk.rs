@@ -86,6 +86,9 @@ pub async fn plan_retry(context: RequestContext) -> Result<Response, Error> {
         @if let Some(warning) = plan.filter_warning() {
             dt { "Filter" } dd { strong { (warning) } }
         }
+        @if let Some(warning) = &plan.resend_warning {
+            dt { "Order" } dd { strong { (warning) } }
+        }
     };
 
     let preview = BulkPreview {

@@ -346,6 +346,10 @@ fn table(context: &RequestContext, list: &DeliveryList, empty_hint: EmptyHint) -
         .iter()
         .filter(|row| is_selectable(context, row))
         .count();
+    let resend_warning = rows
+        .iter()
+        .filter(|row| is_selectable(context, row))
+        .find_map(Delivery::resend_warning);
 
     html! { form method="post" action="/deliveries/retry" {
         (csrf(&context.caller))
@@ -371,6 +375,7 @@ fn table(context: &RequestContext, list: &DeliveryList, empty_hint: EmptyHint) -
             }
         } }
 
+        @if let Some(warning) = resend_warning { p.note.wait { (warning) } }
         div.below {
             @if selectable_count > 0 { div.buttons data-chosen="id" {
                 button { "Retry selected" }

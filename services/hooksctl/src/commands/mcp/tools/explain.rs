@@ -90,6 +90,11 @@ fn delivery(delivery: &Delivery) -> Value {
     if let Some(event) = delivery.replacement() {
         object["replaced_by"] = event.into();
     }
+    if delivery.state != DeliveryState::Delivered
+        && let Some(warning) = delivery.resend_warning()
+    {
+        object["resend_warning"] = warning.into();
+    }
     if delivery.waits_for_period {
         object["waits_for_newer_events_until"] = json!(delivery.next_attempt_at);
     }

@@ -7,8 +7,9 @@ use crate::commands::mcp::arguments::EventArgument;
 use crate::commands::mcp::summary::short;
 use crate::forwarding::{AttemptResult, masked_headers};
 use anyhow::{Context as _, Result, anyhow, ensure};
-use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_inspector_api::push::Subscription;
+use hooks_push_api::LatestOnly;
 use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -50,7 +51,8 @@ async fn queue(context: &Context, event: &EventArgument, name: &str) -> Result<V
     );
 
     let inspector = context.global.inspector()?;
-    let push = PushTargets::Only(vec![recipient(&inspector, event, name).await?]);
+    let subscription = recipient(&inspector, event, name).await?;
+    let push = PushTargets::Only(vec![subscription.id]);
     let targets = ReplayTargets {
         push,
         ..ReplayTargets::default()
@@ -66,7 +68,13 @@ async fn queue(context: &Context, event: &EventArgument, name: &str) -> Result<V
     let delivery = result.deliveries.first().with_context(|| {
         format!("{name} is sending this event now or has not reached it yet: call explain_event")
     })?;
-    Ok(json!({"event": event.to_string(), "subscription": name, "delivery": delivery}))
+
+    let mut queued =
+        json!({"event": event.to_string(), "subscription": name, "delivery": delivery});
+    if subscription.settings.latest_only.is_some() {
+        queued["resend_warning"] = LatestOnly::RESEND_WARNING.into();
+    }
+    Ok(queued)
 }
 
 /// Finds the subscription with this name or id, and checks that it belongs to the event's source.
@@ -77,19 +85,20 @@ async fn recipient(
     inspector: &Inspector,
     event: &EventArgument,
     name: &str,
-) -> Result<SubscriptionId> {
+) -> Result<Subscription> {
     let id = inspector.subscription_id(name).await?;
     let subscriptions = inspector.subscriptions(Some(&event.source)).await?;
 
-    ensure!(
-        subscriptions
-            .iter()
-            .any(|subscription| subscription.id == id),
-        "{name} is not a subscription of the source {}: explain_event lists those that get this \
-         event",
-        event.source
-    );
-    Ok(id)
+    let found = subscriptions
+        .into_iter()
+        .find(|subscription| subscription.id == id);
+    found.with_context(|| {
+        format!(
+            "{name} is not a subscription of the source {}: explain_event lists those that get \
+             this event",
+            event.source
+        )
+    })
 }
 
 /// Sends the event to the handler of `--to`, and returns the response.

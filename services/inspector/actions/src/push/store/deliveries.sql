@@ -8,6 +8,7 @@ select delivery.id, delivery.subscription_id, subscription.name as subscription_
     delivery.completed_at,
     attempt.status as last_status,
     coalesce(delivery.script_cancelled_at = delivery.completed_at, false) as cancelled_by_script,
+    subscription.latest_only is not null as is_latest_only,
     case when delivery.state = 'cancelled' then delivery.replaced_by end as replaced_by,
     delivery.state = 'pending'
         and hooks_relay.waits_for_period(delivery.next_attempt_at, delivery.period_ends_at)

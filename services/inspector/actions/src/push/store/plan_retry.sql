@@ -9,6 +9,10 @@ select candidate.subscription_id, candidate.state, count(*) as count,
     max(candidate.received_at) as newest,
     count(*) filter (where is_unchecked) as unchecked,
     min(candidate.source) as source,
+    (
+        select latest_only is not null from hooks_relay.push_subscriptions
+        where id = candidate.subscription_id
+    ) as is_latest_only,
     coalesce((array_agg(candidate.source) filter (where is_unchecked))[:1000], '{}') as sources,
     coalesce((array_agg(candidate.sequence) filter (where is_unchecked))[:1000], '{}') as sequences
 from (
