@@ -55,6 +55,11 @@ pub fn pending_since(lag: &Lag) -> String {
     }
 }
 
+/// How long a problem has lasted, in whole seconds or larger units, and at least `1 s`.
+pub fn age(elapsed: time::Duration) -> String {
+    duration(elapsed.as_seconds_f64().max(1.0).floor())
+}
+
 /// The status of a subscription while its window pauses.
 pub fn backing_off(reason: Option<WindowReason>, wait: time::Duration) -> String {
     let wait = duration(wait.as_seconds_f64().max(1.0));

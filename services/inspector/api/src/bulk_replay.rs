@@ -72,9 +72,16 @@ pub struct ReplayBatch {
 
 impl ReplayBatch {
     /// The events that at least one subscription has in the given list.
-    pub fn events(&self, list: fn(&SubscriptionBatch) -> &Vec<i64>) -> BTreeSet<i64> {
-        self.subscriptions.iter().flat_map(list).copied().collect()
+    pub fn events(&self, list: EventList) -> BTreeSet<i64> {
+        distinct_events(&self.subscriptions, list)
     }
+}
+
+/// Picks one of the lists in a subscription's result, such as `queued`.
+pub type EventList = fn(&SubscriptionBatch) -> &Vec<i64>;
+
+fn distinct_events(results: &[SubscriptionBatch], list: EventList) -> BTreeSet<i64> {
+    results.iter().flat_map(list).copied().collect()
 }
 
 /// The numbers of a batch's events, by what happens to them for one subscription.
@@ -153,8 +160,8 @@ pub struct ReplayTotals {
 impl ReplayTotals {
     /// Adds the results of one batch.
     pub fn add(&mut self, results: &[SubscriptionBatch]) {
-        let add = |total: &mut u32, list: fn(&SubscriptionBatch) -> &Vec<i64>| {
-            let events: BTreeSet<_> = results.iter().flat_map(list).collect();
+        let add = |total: &mut u32, list: EventList| {
+            let events = distinct_events(results, list);
             *total = total.saturating_add(events.len() as u32);
         };
 

@@ -19,11 +19,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::time::Instant;
 
-/// The most events of a batch. New events can wait for as many requests.
+/// The maximum number of events in a batch. A new event may have to wait until all are sent.
 const BATCH_EVENTS: usize = 500;
-/// The most deliveries of a batch, so that a request for many subscriptions ends in time.
+/// The maximum number of deliveries in a batch, so that one for many subscriptions ends in time.
 const BATCH_DELIVERIES: usize = 10_000;
-/// A batch has mostly been tried when this many deliveries are left.
+/// The next batch waits while a subscription has more untried deliveries than this.
 const MAX_UNTRIED: i64 = 50;
 
 /// How far a replay is. It grants nothing, so it needs no signature.
@@ -58,6 +58,7 @@ pub async fn next_batch(
     let filter = event_filter(context, request)?;
 
     let db = context.connection().await?;
+    // Reject a filter by a subscription that the caller may not see.
     filter
         .find_subscription(&db, &context.caller.visible_sources())
         .await?;
@@ -71,8 +72,9 @@ pub async fn next_batch(
         ));
     }
 
+    let is_first_batch = request.cursor.is_none();
     let mut cursor = read_cursor(&db, request, newest).await?;
-    if request.cursor.is_none() {
+    if is_first_batch {
         cursor.reached = lagging_positions(&db, &recipients, source, cursor.last).await?;
     }
     let range = EventRange {
@@ -81,7 +83,7 @@ pub async fn next_batch(
     };
 
     let mut waiting_for = None;
-    if request.cursor.is_some() && !request.dry_run {
+    if !is_first_batch && !request.dry_run {
         waiting_for = find_busy(&db, &recipients, source, &mut cursor, newest).await?;
     }
 
@@ -91,11 +93,7 @@ pub async fn next_batch(
     {
         let scan = read(&db, &filter, &recipients, unread).await?;
         for (index, recipient) in recipients.iter().enumerate() {
-            let events: Vec<_> = scan
-                .events
-                .iter()
-                .map(|event| event.candidates[index])
-                .collect();
+            let events = scan.candidates_of(index);
             let reached = cursor.reached.get(recipient.id.as_str()).copied();
             let batch = replay_batch(&db, &actor, request, recipient, &events, reached).await?;
             subscriptions.push(batch);
@@ -104,10 +102,15 @@ pub async fn next_batch(
         cursor.newest = newest;
     }
 
+    let mut next_cursor = None;
+    if next_range(request, &cursor).is_some() {
+        next_cursor = Some(paging::encode(&cursor));
+    }
+
     Ok(ReplayBatch {
         range,
         next_sequence: cursor.after + 1,
-        cursor: next_range(request, &cursor).map(|_| paging::encode(&cursor)),
+        cursor: next_cursor,
         subscriptions,
         waiting_for,
     })
@@ -199,6 +202,9 @@ fn next_range(request: &BulkReplay, cursor: &Cursor) -> Option<SequenceRange> {
 ///
 /// A claim prefers due deliveries to new events. So the events that arrive during a batch must be
 /// claimed before the next one is queued, or they would wait for the whole replay.
+///
+/// While a batch is being sent, this moves `cursor.newest` along. It then stays, so that steady
+/// traffic cannot hold up the replay forever.
 async fn find_busy(
     db: &Connection,
     recipients: &[Recipient],
@@ -223,6 +229,16 @@ struct Scan {
     events: Vec<SelectedEvent>,
     /// The last sequence that the batch covers.
     last: i64,
+}
+
+impl Scan {
+    /// The events with the filter and the key of one recipient applied.
+    fn candidates_of(&self, recipient_index: usize) -> Vec<Candidate> {
+        self.events
+            .iter()
+            .map(|event| event.candidates[recipient_index])
+            .collect()
+    }
 }
 
 struct SelectedEvent {
@@ -257,6 +273,8 @@ async fn read(
 
     let limit = (BATCH_DELIVERIES / recipients.len()).clamp(1, BATCH_EVENTS) as i64;
     let hits = events::oldest(db, span.day, &range, limit, with_content).await?;
+
+    // If the limit on rows or on bytes has cut the result, the batch ends with its last event.
     let last = match hits.last() {
         Some(hit) if hit.found == limit || hit.found > hits.len() as i64 => hit.row.sequence,
         _ => range.last,
@@ -270,7 +288,7 @@ async fn read(
     });
     let mut scan = task.await.map_err(|_| Error::Internal)?;
 
-    if filter.push.is_some() || filter.subscription.is_some() {
+    if filter.needs_deliveries() {
         let rows: Vec<_> = scan.events.iter().map(|event| event.row.clone()).collect();
         let mut states = events::push_states(db, &rows, filter.subscription.as_ref()).await?;
         scan.events.retain(|event| {

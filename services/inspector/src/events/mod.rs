@@ -79,7 +79,12 @@ impl EventFilter {
 
     /// Whether it selects events by more than their source and time.
     pub fn has_conditions(&self) -> bool {
-        !self.search.is_empty() || self.push.is_some() || self.subscription.is_some()
+        !self.search.is_empty() || self.needs_deliveries()
+    }
+
+    /// Whether it selects events by their push deliveries.
+    fn needs_deliveries(&self) -> bool {
+        self.push.is_some() || self.subscription.is_some()
     }
 
     /// Reads the chosen subscription. One that the caller may not see is not found.

@@ -41,8 +41,9 @@ pub struct Problems {
 }
 
 impl Problems {
-    /// Examines the relay, these sources, and the subscriptions that match the query, if any.
+    /// Examines the relay, these sources, and the subscriptions that match the query.
     ///
+    /// Without a query it examines no subscription, and with an empty one all that are visible.
     /// The caller must be allowed to see `sources`.
     pub async fn read(
         context: &RequestContext,
@@ -97,6 +98,7 @@ impl Problems {
     }
 }
 
+/// The sort key of a problem. The most urgent has the lowest.
 fn urgency(problem: &Problem) -> impl Ord {
     (problem.severity, problem.kind, &problem.subject.name)
 }
@@ -120,10 +122,8 @@ impl Examiner<'_> {
         let configured: Vec<&String> = self.context.state.config.outboxes.iter().collect();
         for outbox in store::outboxes(self.db, &configured).await? {
             let drafts = Vec::from_iter(relay::stalled(&outbox));
-            problems.extend(
-                self.incidents
-                    .complete(&relay::subject(&outbox.name), drafts),
-            );
+            let subject = relay::subject(&outbox.name);
+            problems.extend(self.incidents.complete(&subject, drafts));
         }
         Ok(problems)
     }

@@ -2,7 +2,7 @@
 
 use super::draft::{Draft, with_cause};
 use super::store::SourceFacts;
-use crate::ui::phrases::{counted, duration};
+use crate::ui::phrases::{self, counted};
 use crate::ui::words::sentence_case;
 use hooks_ingest_api::HANDSHAKE_WINDOW;
 use hooks_inspector_api::overview::Rejections;
@@ -95,6 +95,7 @@ fn missed_handshake(facts: &SourceFacts) -> Option<Draft> {
     Some(draft)
 }
 
+/// Reports a source that rejects all requests, or else one that has recently rejected some.
 fn rejections(source: &Source, facts: &SourceFacts, recent: Option<&Rejections>) -> Option<Draft> {
     let summary = recent.map(|recent| {
         let requests = counted(recent.requests, "request");
@@ -130,12 +131,8 @@ fn rejections(source: &Source, facts: &SourceFacts, recent: Option<&Rejections>)
 
 fn silent(facts: &SourceFacts) -> Option<Draft> {
     let since = facts.silent_since?;
-    let span = duration(
-        (OffsetDateTime::now_utc() - since)
-            .as_seconds_f64()
-            .max(1.0),
-    );
-    let message = format!("No event has arrived for {span}.");
+    let age = phrases::age(OffsetDateTime::now_utc() - since);
+    let message = format!("No event has arrived for {age}.");
     let draft = Draft::new(ProblemKind::Silent, Severity::Warning, message)
         .since(since)
         .advice("Check the webhook at the provider, or raise `expect_every`.");

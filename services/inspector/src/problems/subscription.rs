@@ -3,7 +3,7 @@
 
 use super::draft::{Draft, with_cause};
 use super::store::{LastTry, SubscriptionFacts};
-use crate::ui::phrases::{self, capped, counted, duration, failure_cause, state_cause};
+use crate::ui::phrases::{self, capped, counted, failure_cause, state_cause};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_http1::certificate_expiry;
@@ -62,18 +62,7 @@ impl Rules<'_> {
             return Vec::new();
         }
 
-        let mut drafts = Vec::from_iter(self.blocked());
-
-        // Each retry of a blocked key is a brief failure, until another key succeeds.
-        if let Some(failing) = self.failing()
-            && (drafts.is_empty() || failing.severity == Severity::Error)
-        {
-            // With one key for all events, both would say the same.
-            if !self.facts.has_ordering_key {
-                drafts.clear();
-            }
-            drafts.push(failing);
-        }
+        let mut drafts = self.blocked_or_failing();
         if drafts.is_empty() {
             drafts.extend(self.retrying());
             drafts.extend(self.backing_off());
@@ -85,17 +74,32 @@ impl Rules<'_> {
         drafts
     }
 
+    /// Reports blocked keys and a failing receiver, but both only if they are separate problems.
+    fn blocked_or_failing(&self) -> Vec<Draft> {
+        let Some(blocked) = self.blocked() else {
+            return Vec::from_iter(self.failing());
+        };
+        let Some(failing) = self.failing() else {
+            return vec![blocked];
+        };
+
+        // Each retry of a blocked key is a brief failure, until another key succeeds.
+        if failing.severity != Severity::Error {
+            return vec![blocked];
+        }
+        // With one key for all events, both would say the same.
+        if !self.facts.has_ordering_key {
+            return vec![failing];
+        }
+        vec![blocked, failing]
+    }
+
     fn only_waits_for_period(&self) -> bool {
         self.facts.is_latest_only && self.facts.lag.only_waits_for_period()
     }
 
     fn age(&self, since: OffsetDateTime) -> String {
-        duration(
-            (self.facts.read_at - since)
-                .as_seconds_f64()
-                .max(1.0)
-                .floor(),
-        )
+        phrases::age(self.facts.read_at - since)
     }
 
     /// Reports why alerts do not arrive here. No alert can report that.
@@ -136,13 +140,12 @@ impl Rules<'_> {
     fn stopped(&self) -> Option<Draft> {
         let facts = self.facts;
         let cause = state_cause(facts.state_by.as_deref(), facts.state_reason.as_deref());
-        let (severity, backlog) = match facts.lag.events {
-            0 => (Severity::Notice, String::new()),
-            _ => (
-                Severity::Warning,
-                format!(" {}.", phrases::pending(&facts.lag)),
-            ),
-        };
+        let mut severity = Severity::Notice;
+        let mut backlog = String::new();
+        if facts.lag.events != 0 {
+            severity = Severity::Warning;
+            backlog = format!(" {}.", phrases::pending(&facts.lag));
+        }
 
         let draft = match facts.state {
             SubscriptionState::Active if facts.source_paused => {
@@ -169,6 +172,7 @@ impl Rules<'_> {
         )
     }
 
+    /// Reports that no request succeeds, as long as deliveries are open.
     fn failing(&self) -> Option<Draft> {
         let facts = self.facts;
         let since = facts.failing_since?;
@@ -217,6 +221,7 @@ impl Rules<'_> {
         }
     }
 
+    /// Reports keys whose events wait behind a failing delivery.
     fn blocked(&self) -> Option<Draft> {
         let facts = self.facts;
         let since = facts.blocked_since?;
@@ -263,6 +268,7 @@ impl Rules<'_> {
         Some(draft)
     }
 
+    /// Reports the delivery that has been failing longest, even if others succeed.
     fn retrying(&self) -> Option<Draft> {
         let facts = self.facts;
         let since = facts.retrying_since?;

@@ -35,7 +35,7 @@ pub fn plain_badge(name: &str, tone: Tone, label: &str) -> Markup {
     html! { span data-badge="none" data-subject=(name) { (words::badge(tone, label)) } }
 }
 
-/// Lists the problems that need attention, and folds all but the first. Empty if there are none.
+/// Lists the problems that need attention, and folds all but a few. Empty if there are none.
 pub fn attention_list<'a>(
     context: &RequestContext,
     problems: impl IntoIterator<Item = &'a Problem>,
@@ -64,7 +64,7 @@ pub fn attention_list<'a>(
 
 /// A problem on the page of its subject.
 pub fn line(context: &RequestContext, problem: &Problem) -> Markup {
-    let words = marked(problem, &text(problem));
+    let words = marked_text(problem);
     finding(
         tone(problem),
         words,
@@ -78,7 +78,7 @@ pub fn named_line(context: &RequestContext, problem: &Problem) -> Markup {
     let path = path(&problem.subject);
     let words = html! {
         strong { @if let Some(path) = &path { a href=(path) { (name) } } @else { (name) } }
-        " " (marked(problem, &text(problem)))
+        " " (marked_text(problem))
     };
 
     // A subscription's page has the causes, and the actions for all its deliveries.
@@ -90,8 +90,11 @@ pub fn named_line(context: &RequestContext, problem: &Problem) -> Markup {
     finding(tone(problem), words, action.unwrap_or_default())
 }
 
-fn marked(problem: &Problem, words: &Markup) -> Markup {
-    html! { span data-problem=(problem.kind) data-subject=(problem.subject.name) { (words) } }
+/// The [`text`] of a problem, with its kind and subject as attributes.
+fn marked_text(problem: &Problem) -> Markup {
+    html! { span data-problem=(problem.kind) data-subject=(problem.subject.name) {
+        (text(problem))
+    } }
 }
 
 /// What is wrong, and what to do.

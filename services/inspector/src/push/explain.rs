@@ -19,8 +19,8 @@ fn failing_message(subscription: &Subscription, now: OffsetDateTime) -> Option<S
 
     let cause =
         phrases::failure_cause(subscription.last_status, subscription.last_error.as_deref());
-    let seconds = (now - since.0).as_seconds_f64().max(1.0).floor();
-    Some(format!("Failing for {}{cause}.", duration(seconds)))
+    let age = phrases::age(now - since.0);
+    Some(format!("Failing for {age}{cause}."))
 }
 
 /// Says when a failing subscription tries again. Empty if it does not wait.

@@ -50,6 +50,7 @@ async fn newest_sample(db: &TestDb) -> OffsetDateTime {
 
 /// Whether a request has succeeded, or names something that its caller may not see.
 fn is_expected(path: &str, status: u16) -> bool {
+    // For the list of problems, 404 would tell hooksctl that the inspector is too old.
     let hidden = if path.starts_with("/api/problems?") {
         400
     } else {

@@ -19,7 +19,9 @@ use std::collections::HashMap;
 #[derive(FromRow)]
 struct EventStatus {
     sequence: i64,
+    /// Whether the subscription has yet to reach the event.
     is_ahead: bool,
+    /// Whether its delivery is pending or being sent.
     is_open: bool,
 }
 
@@ -142,6 +144,7 @@ async fn plan(
     let statuses: HashMap<_, _> = rows.iter().map(|row| (row.sequence, row)).collect();
 
     for event in events {
+        // An event without a status was erased or has expired.
         let Some(status) = statuses.get(&event.sequence) else {
             continue;
         };
@@ -163,7 +166,14 @@ async fn plan(
     Ok(result)
 }
 
-/// Reads the positions of the recipients that have not reached `last_sequence`, by their id.
+fn ids_of(recipients: &[Recipient]) -> Vec<&str> {
+    recipients
+        .iter()
+        .map(|recipient| recipient.id.as_str())
+        .collect()
+}
+
+/// Reads the positions of up to 20 recipients that have not reached `last_sequence`, by their id.
 ///
 /// # Errors
 /// If a statement fails.
@@ -173,10 +183,7 @@ pub async fn lagging_positions(
     source: &str,
     last_sequence: i64,
 ) -> Result<HashMap<String, i64>, OperatorError> {
-    let subscription_ids: Vec<_> = recipients
-        .iter()
-        .map(|recipient| recipient.id.as_str())
-        .collect();
+    let subscription_ids = ids_of(recipients);
     let params = params!(LAGGING_RECIPIENTS {
         subscription_ids,
         source,
@@ -197,10 +204,7 @@ pub async fn backlogs(
     source: &str,
     newest: i64,
 ) -> Result<Vec<BusySubscription>, OperatorError> {
-    let subscription_ids: Vec<_> = recipients
-        .iter()
-        .map(|recipient| recipient.id.as_str())
-        .collect();
+    let subscription_ids = ids_of(recipients);
     let params = params!(BUSY_SUBSCRIPTIONS {
         subscription_ids,
         source,

@@ -66,17 +66,15 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
 
     let filter = parse_filter(&context, &context.query, 0)?;
     let subscriptions = visible(&context, filter.source.as_deref()).await?;
-    let sources: BTreeSet<&str> = subscriptions
-        .iter()
-        .filter(|subscription| {
-            filter
-                .subscription
-                .as_ref()
-                .is_none_or(|id| *id == subscription.id)
-        })
-        .map(|subscription| subscription.source.as_str())
-        .filter(|source| filter.covers(source))
-        .collect();
+
+    let chosen_id = filter.subscription.as_ref();
+    let mut sources: BTreeSet<&str> = BTreeSet::new();
+    for subscription in &subscriptions {
+        let is_chosen = chosen_id.is_none_or(|id| *id == subscription.id);
+        if is_chosen && filter.covers(&subscription.source) {
+            sources.insert(subscription.source.as_str());
+        }
+    }
     let path_for = |source: &str| format!("{PATH}?{}", context.query.with("source", Some(source)));
 
     let Some(first_source) = sources.first() else {
@@ -106,6 +104,7 @@ struct Plan {
     uncounted_from: Option<i64>,
 }
 
+/// Counts the events with dry runs, for at most [`SEARCH_TIME`].
 async fn make_plan(context: &RequestContext) -> Result<Plan, Error> {
     let mut request = BulkReplay {
         from: context.query.period_start()?.map(hooks_core::Timestamp),
@@ -296,6 +295,8 @@ async fn progress_page(
     busy: Option<&BusySubscription>,
 ) -> Result<Response, Error> {
     let recipients = recipient_facts(context, progress).await?;
+
+    // The range in `progress` has replaced the period.
     let query = context
         .query
         .only(&["source", "q", "type", "subscription", "push"]);

@@ -52,33 +52,39 @@ fn subscription_lines(context: &RequestContext, data: &EventData) -> Vec<Markup>
     let mut lines: Vec<Markup> = deliveries
         .iter()
         .enumerate()
-        .map(|(index, detail)| {
-            let delivery = &detail.delivery;
-            let is_left_out = delivery.cancelled_by_script || delivery.replaced_by.is_some();
-            if delivery.state == DeliveryState::Cancelled && !is_left_out {
-                return line_with(
-                    detail,
-                    offer_replay(context, data, &delivery.subscription_id),
-                );
-            }
-            line(context, detail, index == 0)
-        })
+        .map(|(index, detail)| delivery_line(context, data, detail, index == 0))
         .collect();
 
-    // Subscriptions that have not reached the event follow the failed and unfinished deliveries.
+    // Subscriptions without a delivery follow the failed and unfinished deliveries.
     let urgent_count = deliveries
         .iter()
         .filter(|detail| matches!(tone(detail.delivery.state), Tone::Bad | Tone::Busy))
         .count();
-    for subscription in data.skipping_subscriptions.iter().rev() {
-        lines.insert(urgent_count, skipped_line(context, data, subscription));
+    let finished_lines = lines.split_off(urgent_count);
+    for (subscription, status) in &data.pending_subscriptions {
+        lines.push(pending_line(context, data, subscription, status));
     }
-    // Inserting them in reverse at one position keeps their order.
-    for (subscription, status) in data.pending_subscriptions.iter().rev() {
-        let line = pending_line(context, data, subscription, status);
-        lines.insert(urgent_count, line);
+    for subscription in &data.skipping_subscriptions {
+        lines.push(skipped_line(context, data, subscription));
     }
+    lines.extend(finished_lines);
     lines
+}
+
+/// The line of a delivery. If a user has cancelled it, the line offers a replay.
+fn delivery_line(
+    context: &RequestContext,
+    data: &EventData,
+    detail: &DeliveryDetail,
+    is_first: bool,
+) -> Markup {
+    let delivery = &detail.delivery;
+    let is_automatic = delivery.cancelled_by_script || delivery.replaced_by.is_some();
+    if delivery.state == DeliveryState::Cancelled && !is_automatic {
+        let button = offer_replay(context, data, &delivery.subscription_id);
+        return line_with(detail, button);
+    }
+    line(context, detail, is_first)
 }
 
 fn pending_line(

@@ -43,6 +43,11 @@ pub fn page(
             .map(|source| source.name.as_str())
     };
 
+    // A member whose only sources are unusable has access, and sees their problems instead.
+    let has_source_problem = sources
+        .iter()
+        .any(|source| problems.of_source(&source.name).next().is_some());
+
     let content = html! {
         (view::attention_list(context, &problems.all))
         @if let Some(source) = example_source {
@@ -51,7 +56,7 @@ pub fn page(
         } @else if context.caller.is_admin() {
             div.card { (connect_step(context)) }
             (alerts)
-        } @else if sources.iter().all(|source| problems.of_source(&source.name).count() == 0) {
+        } @else if !has_source_problem {
             div.card { p { "You do not have access to any source yet. Ask an administrator." } }
         }
     };

@@ -48,11 +48,13 @@ pub struct SubscriptionFacts {
     /// The encrypted settings, if they contain certificates.
     pub sealed_certificates: Option<Vec<u8>>,
     pub source_paused: bool,
+    /// Whether it renews signatures, but ingest has not handed over the secret.
     pub lacks_renewal_secret: bool,
     pub state: SubscriptionState,
     pub state_reason: Option<String>,
     pub state_by: Option<String>,
     pub state_at: OffsetDateTime,
+    /// How many events in a row its filter has excluded.
     pub unmatched: i64,
     pub failing_since: Option<OffsetDateTime>,
     pub last_status: Option<i32>,
@@ -60,9 +62,11 @@ pub struct SubscriptionFacts {
     pub window_size: i32,
     pub window_reason: Option<WindowReason>,
     pub backoff_until: Option<OffsetDateTime>,
+    /// Deliveries that are pending or being sent.
     pub open: i64,
     #[from_row(flatten)]
     pub lag: Lag,
+    /// Since when the oldest pending event has been waiting.
     pub oldest_at: Option<OffsetDateTime>,
     pub lagging_since: Option<OffsetDateTime>,
     /// Failed deliveries; 1001 means more than 1000.
@@ -75,8 +79,9 @@ pub struct SubscriptionFacts {
     pub blockers: Vec<DeliveryId>,
     /// With `latest_only`: the last delivery that was tried for the first blocker's key.
     pub blocked_example: Option<Json<LastTry>>,
+    /// The first failure of the open delivery that has been failing longest.
     pub retrying_since: Option<OffsetDateTime>,
-    /// The open delivery that has been failing longest.
+    /// That delivery, unless its event is from another source.
     pub open_example: Option<Json<LastTry>>,
 }
 
@@ -91,6 +96,8 @@ pub struct LastTry {
 }
 
 /// Reads the subscriptions of the `visible` sources, or of all, that match the query.
+///
+/// Leaves out idle ones to which no rule can apply, unless their id is in `with_incidents`.
 pub async fn subscriptions(
     db: &Connection,
     query: &ProblemQuery,

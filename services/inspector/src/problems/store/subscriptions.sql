@@ -56,6 +56,7 @@ select subscription.*, now() as read_at,
     examples.failed as failed_example, examples.open as open_example,
     examples.blocked as blocked_example
 from subscriptions subscription
+-- Its failed deliveries. A total of 1001 means more than 1000.
 cross join lateral (
     select count(*) as total, min(completed_at) as since,
         max(id) filter (where not from_other_source) as newest_id
@@ -69,6 +70,7 @@ cross join lateral (
         limit (select 1001)
     ) failure
 ) failures
+-- The deliveries that block their keys.
 cross join lateral (
     select min(since) as since, array_agg(delivery_id order by since, sequence) as ids
     from hooks_relay.blocked_keys(subscription.id)
@@ -129,7 +131,8 @@ left join lateral (
     order by failure.since
     limit 1
 ) retrying on true
--- The last tries of those three deliveries. Events of other sources are not for every caller.
+-- The last tries of the deliveries that `failures`, `retrying` and `last_tried` have found. It
+-- leaves out replays from other sources, which the caller may not be allowed to see.
 cross join lateral (
     select (array_agg(example) filter (where id = failures.newest_id))[1] as failed,
         (array_agg(example) filter (where id = retrying.id))[1] as open,
@@ -153,6 +156,7 @@ cross join lateral (
             and not delivery.from_other_source
     ) last_try
 ) examples
+-- Every rule in `../subscription.rs` needs a condition here that selects its subscriptions.
 where subscription.events > 0 or subscription.may_have_failed or subscription.state <> 'active'
     or subscription.source_paused or subscription.lacks_renewal_secret
     or subscription.sealed_certificates is not null or subscription.unmatched >= $min_unmatched

@@ -2,6 +2,7 @@
 -- and the events of $source up to $newest. Reads a limited number of rows, and takes no lock.
 select subscription.id, subscription.name, subscription.state, subscription.is_failing,
     (
+        -- Untried deliveries that wait neither for their turn nor for their period.
         with due as materialized (
             select key_hash from (
                 select key_hash, next_attempt_at, period_ends_at from hooks_relay.deliveries
@@ -12,20 +13,21 @@ select subscription.id, subscription.name, subscription.state, subscription.is_f
             ) earliest
             where not hooks_relay.waits_for_period(next_attempt_at, period_ends_at)
         ),
+        -- The keys behind which more deliveries may wait.
         keys as (
             select key_hash from due
             union (
                 select key_hash from hooks_relay.deliveries
                 where subscription_id = subscription.id and state = 'processing'
                 order by claim_expires_at)
-            -- Between a result and the next claim, nobody has the turn.
+            -- Between a result and the next claim, no delivery of a key is due or being sent.
             union (
                 select key_hash from hooks_relay.changed_keys
                 where subscription_id = subscription.id
                 order by key_hash
                 limit 1000)
         ),
-        -- A key is blocked if its first delivery has failed.
+        -- Those of the keys that are not blocked, because their first delivery has not failed.
         moving_keys as materialized (
             select key_hash from keys
             where key_hash is not null and (

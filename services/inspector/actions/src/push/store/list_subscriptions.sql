@@ -18,6 +18,7 @@ lag as materialized (
     from hooks_relay.subscription_lag($id::text, $source::text)
 )
 select subscription.id, subscription.source,
+    -- Keep this in step with `status_page.sql`.
     to_jsonb(subscription) - '{secret, previous_secret, encrypted_settings, filter}'::text[]
         || jsonb_build_object('latest_only', hooks_relay.duration_text(subscription.latest_only))
         || jsonb_build_object('where', subscription.filter) as settings,

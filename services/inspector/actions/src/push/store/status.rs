@@ -12,7 +12,9 @@ use uuid::Uuid;
 
 hooks_core::statements! {
     PAGE = include_str!("status_page.sql");
-    /// Whoever sees a subscription may not see an event that was replayed from another source.
+
+    /// A delivery with its subscription's ordering key. Finds no replay from another source,
+    /// because the caller may not be allowed to see that event.
     KEYED_DELIVERY =
         "select delivery.subscription_id, delivery.source, delivery.sequence, delivery.key_hash,
              subscription.ordering_key
@@ -20,6 +22,7 @@ hooks_core::statements! {
          join hooks_relay.push_subscriptions subscription
              on subscription.id = delivery.subscription_id and subscription.source = delivery.source
          where delivery.id = $1 and subscription.ordering_key is not null";
+
     ACTIVITY = include_str!("status.sql");
     BLOCKED_KEYS =
         "select delivery_id, sequence, since as failing_since, waiting, null::text as key

@@ -1,5 +1,5 @@
 -- One page of subscriptions: first those in $first_ids, in that order, then the others by name.
--- That order changes with the problems, so no key could continue it, and pages have an offset.
+-- That order changes with the problems, so it pages by offset instead of by key.
 with page as (
     select subscription.id, subscription.name, preferred.position, count(*) over () as total
     from hooks_relay.push_subscriptions subscription
@@ -12,6 +12,7 @@ with page as (
     limit $limit::bigint offset $offset::bigint
 )
 select subscription.id, subscription.source, page.total,
+    -- Keep this in step with `list_subscriptions.sql`.
     to_jsonb(subscription) - '{secret, previous_secret, encrypted_settings, filter}'::text[]
         || jsonb_build_object('latest_only', hooks_relay.duration_text(subscription.latest_only))
         || jsonb_build_object('where', subscription.filter) as settings
