@@ -124,9 +124,18 @@ pub async fn problems(
         let db = context.connection().await?;
         let found = subscription_choice(&db, id).await?;
         let visible = context.caller.visible_sources();
-        if !found.is_some_and(|subscription| visible.covers(&subscription.source)) {
+        let found = found.filter(|subscription| visible.covers(&subscription.source));
+        let Some(subscription) = found else {
             return Err(Error::invalid(
                 "subscription: no push subscription has this id",
+            ));
+        };
+
+        if let Some(source) = &query.source
+            && *source != subscription.source
+        {
+            return Err(Error::invalid(
+                "source: the subscription has another source; omit this parameter",
             ));
         }
     } else if query.source.is_some() && sources.is_empty() {

@@ -90,7 +90,11 @@ async fn member_sees_outages_and_only_their_own_incidents() {
 
     app.db.execute("delete from service_instances", &[]).await;
     app.db.execute("delete from incidents", &[]).await;
-    for query in ["source=alpha", "subscription=sub_alpha1"] {
+    for query in [
+        "source=alpha",
+        "subscription=sub_alpha1",
+        "subscription=sub_alpha1&source=alpha",
+    ] {
         assert_eq!(
             problems(&app, &member, query).await,
             "ingest service_down error, push-worker service_down error"
@@ -103,6 +107,7 @@ async fn member_sees_outages_and_only_their_own_incidents() {
         "subscription=%00",
         "subscription=sub_beta1",
         "subscription=alpha-1",
+        "subscription=sub_alpha1&source=alhpa",
     ] {
         let path = format!("/api/problems?{query}");
         assert_eq!(app.get(As::Browser(&member), &path).await.status, 400);

@@ -116,12 +116,7 @@ pub async fn subscriptions(
         min_unmatched: MIN_UNMATCHED,
         with_incidents
     });
-
-    let mut rows: Vec<SubscriptionFacts> = db.list(SUBSCRIPTION_FACTS, params).await?;
-    if let Some(source) = &query.source {
-        rows.retain(|row| row.source == *source);
-    }
-    Ok(rows)
+    Ok(db.list(SUBSCRIPTION_FACTS, params).await?)
 }
 
 /// Whether one of the `visible` sources, or any source, has a subscription.
