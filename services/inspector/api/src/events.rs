@@ -415,8 +415,8 @@ impl PartialSchema for PushTargets {
             .enum_values(Some(["all"]));
         let ids = ArrayBuilder::new().items(ObjectBuilder::new().schema_type(Type::String));
 
-        let description = "Push subscriptions that receive the event: `all` whose filter matches, \
-                           or a list of ids, whatever their filters.";
+        let description = "Push subscriptions that receive the event: `all`, or a list of ids. \
+                           Their filters apply, unless `ignore_filter` is set.";
 
         OneOfBuilder::new()
             .item(all)
