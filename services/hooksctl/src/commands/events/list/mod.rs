@@ -1,0 +1,315 @@
+//! `hooksctl events list`: lists events from the service that supports the given options.
+
+mod inspector;
+mod rows;
+mod subscribe;
+
+use super::plan;
+use crate::args::Global;
+use crate::args::search::{SearchArgs, Selection};
+use crate::args::when::{Bounds, Period};
+use crate::client::Endpoint;
+use crate::error::CommandError;
+use crate::output::fields::List;
+use crate::output::{hooksctl, note, printable, with_commands};
+use anyhow::Result;
+use hooks_core::Timestamp;
+use hooks_inspector_api::events::{EventQuery, PushFilter};
+use inspector::IndexMatches;
+use rows::{COLUMNS, ListedEvent, PAGE_COLUMNS, Remainder, cells, page_cells};
+
+/// The options that conflict with `--subscription` and `--state`.
+///
+/// Only the inspector knows deliveries, and its list lacks these options.
+const NOT_WITH_DELIVERIES: [&str; 3] = ["containing", "after", "before"];
+
+fn event_number(text: &str) -> Result<i64, String> {
+    text.parse().map_err(|_| match text {
+        "latest" => format!(
+            "expected an event number. The list starts with the latest event; \
+             `{}` waits for new ones",
+            hooksctl!("tail")
+        ),
+        _ => "expected an event number, such as 42. For a time, use --since or --until".to_owned(),
+    })
+}
+
+/// List or search events, newest first
+///
+/// A search has the syntax of the search box: whole values in any field or header, and conditions.
+/// All must match:
+///
+///   hooksctl events list demo ada@example.com type=order.paid headers.x-region=eu
+///
+/// Talks to: the subscribe service, which checks up to 20,000 events of each source and says how
+/// far it got. The list comes from the inspector instead if the token may, and the only options are
+/// a search, --since, --until, --limit and --asc. Its rows then have the summary and the delivery
+/// state. --subscription and --state always need the inspector.
+#[derive(Debug, clap::Args)]
+pub struct ListArgs {
+    #[command(flatten)]
+    search: SearchArgs,
+    /// Number of events
+    #[arg(
+        long,
+        short = 'n',
+        default_value = "20",
+        value_parser = clap::value_parser!(u64).range(1..)
+    )]
+    limit: u64,
+    /// Only events with a higher number
+    #[arg(long, value_name = "NUMBER", value_parser = event_number, conflicts_with = "containing")]
+    after: Option<i64>,
+    /// Only events with a lower number
+    #[arg(long, value_name = "NUMBER", value_parser = event_number, conflicts_with = "containing")]
+    before: Option<i64>,
+    #[command(flatten)]
+    period: Period,
+    /// Only with this provider's id
+    #[arg(long, value_name = "ID", conflicts_with = "containing")]
+    provider_id: Option<String>,
+    /// Only of this type
+    #[arg(long = "type", value_name = "TYPE", conflicts_with = "containing")]
+    event_type: Option<String>,
+    /// Only events for this push subscription (name or id)
+    #[arg(long, short = 's', value_name = "NAME", conflicts_with_all = NOT_WITH_DELIVERIES)]
+    subscription: Option<String>,
+    /// Only in this state, such as failed or undelivered
+    ///
+    /// One of `delivered`, `failed`, `pending` and `cancelled`, or `undelivered` for the last
+    /// three. `none` finds events without deliveries. With --subscription, only its state counts.
+    #[arg(long, conflicts_with_all = NOT_WITH_DELIVERIES)]
+    state: Option<PushFilter>,
+    /// Oldest first
+    #[arg(long)]
+    asc: bool,
+}
+
+impl ListArgs {
+    fn limit(&self) -> usize {
+        usize::try_from(self.limit).unwrap_or(usize::MAX)
+    }
+
+    /// Sorts events of several sources, and keeps those within the limit. Returns whether there
+    /// were more.
+    fn keep_first<T>(
+        &self,
+        events: &mut Vec<T>,
+        position: impl Fn(&T) -> (Timestamp, i64),
+    ) -> bool {
+        events.sort_by_key(position);
+        if !self.asc {
+            events.reverse();
+        }
+
+        let has_more = events.len() > self.limit();
+        events.truncate(self.limit());
+        has_more
+    }
+
+    fn has_delivery_condition(&self) -> bool {
+        self.subscription.is_some() || self.state.is_some()
+    }
+
+    /// Whether the inspector may replace the subscribe service for this list.
+    fn prefers_inspector(&self, global: &Global) -> bool {
+        !self.has_field_condition() && !may_be_other_relay(global)
+    }
+
+    /// The options as the inspector takes them, except for the subscription.
+    fn inspector_query(&self, global: &Global, selection: &Selection) -> Result<EventQuery> {
+        let Bounds { from, until } = self.period.bounds()?;
+        Ok(EventQuery {
+            source: selection.source.clone(),
+            q: selection.text.clone(),
+            event_type: self.event_type.clone(),
+            delivery_id: self.provider_id.clone(),
+            push: self.state,
+            summaries: if global.json { None } else { Some(true) },
+            from,
+            until,
+            ..EventQuery::default()
+        })
+    }
+
+    fn has_number_range(&self) -> bool {
+        self.after.is_some() || self.before.is_some()
+    }
+
+    /// Whether an option selects events by their number, provider's id or type.
+    fn has_field_condition(&self) -> bool {
+        self.has_number_range() || self.provider_id.is_some() || self.event_type.is_some()
+    }
+}
+
+/// Whether the default inspector may belong to another relay than the given server.
+fn may_be_other_relay(global: &Global) -> bool {
+    global.server.is_some() && global.inspector.is_none()
+}
+
+pub async fn run(global: &Global, args: ListArgs) -> Result<()> {
+    let selection = args.search.read()?;
+    if selection.source.is_none() && args.has_number_range() {
+        return Err(CommandError::usage(
+            "--after and --before need a source, because each has its own numbers",
+        )
+        .into());
+    }
+
+    if let Some(mut scan) = plan::scan(global, &selection, args.period).await? {
+        let has_more = args.keep_first(&mut scan.events, |event| {
+            (event.received_at, event.sequence)
+        });
+        List::new(global.json, &plan::COLUMNS).print(&scan.events, plan::cells)?;
+        if has_more {
+            note("There are more. Show them with --limit.");
+        }
+        return Ok(());
+    }
+
+    let result = print_events(global, &args, &selection).await;
+    let ListOutcome {
+        row_count,
+        remainder,
+    } = result.map_err(|error| selection.explain(error))?;
+
+    match remainder {
+        Remainder::Nothing if row_count == 0 && !global.json => {
+            note(&empty_message(&args, &selection))
+        }
+        Remainder::More if selection.source.is_some() && !args.has_delivery_condition() => {
+            note("There are more. Show them with --limit or --before.")
+        }
+        Remainder::More => note("There are more. Show them with --limit."),
+        Remainder::Nothing | Remainder::NotSearched => {}
+    }
+    if row_count == 0 {
+        selection.print_hint();
+    }
+    Ok(())
+}
+
+/// How many rows a list has printed, and what follows them.
+struct ListOutcome {
+    row_count: usize,
+    remainder: Remainder,
+}
+
+/// Prints the list from the service that supports the options.
+async fn print_events(
+    global: &Global,
+    args: &ListArgs,
+    selection: &Selection,
+) -> Result<ListOutcome> {
+    if args.has_delivery_condition() {
+        let matches = inspector::search_by_delivery(global, args, selection).await?;
+        return print_index_matches(global, matches);
+    }
+    if args.asc && !global.json && args.prefers_inspector(global) {
+        return list_oldest(global, args, selection).await;
+    }
+
+    match inspector::search_index(global, args, selection).await {
+        Some(matches) => print_index_matches(global, matches),
+        None => list_from_subscribe(global, &global.subscribe()?, args, selection).await,
+    }
+}
+
+/// Prints the oldest events. The subscribe service finds them, and the inspector describes them.
+async fn list_oldest(
+    global: &Global,
+    args: &ListArgs,
+    selection: &Selection,
+) -> Result<ListOutcome> {
+    let mut rows = Vec::new();
+    let remainder = subscribe::list_selection(&global.subscribe()?, args, selection, |page| {
+        rows.extend(page);
+        Ok(())
+    })
+    .await?;
+
+    let query = args.inspector_query(global, selection)?;
+    match inspector::look_up(global, query, &rows).await {
+        Some(events) => List::new(global.json, &PAGE_COLUMNS).print(&events, page_cells)?,
+        None => List::new(global.json, &COLUMNS).print(&rows, cells)?,
+    }
+    Ok(ListOutcome {
+        row_count: rows.len(),
+        remainder,
+    })
+}
+
+fn print_index_matches(global: &Global, matches: IndexMatches) -> Result<ListOutcome> {
+    let IndexMatches { events, remainder } = matches;
+    let row_count = events.len();
+
+    if global.json {
+        let rows: Vec<_> = events
+            .into_iter()
+            .map(|event| ListedEvent {
+                source: event.source.clone(),
+                event: event.into(),
+            })
+            .collect();
+        List::new(global.json, &COLUMNS).print(&rows, cells)?;
+    } else {
+        List::new(global.json, &PAGE_COLUMNS).print(&events, page_cells)?;
+    }
+
+    Ok(ListOutcome {
+        row_count,
+        remainder,
+    })
+}
+
+/// Prints the matching events that the subscribe service finds.
+async fn list_from_subscribe(
+    global: &Global,
+    endpoint: &Endpoint,
+    args: &ListArgs,
+    selection: &Selection,
+) -> Result<ListOutcome> {
+    let mut list = List::new(global.json, &COLUMNS);
+    let mut row_count = 0;
+    let print = |events: Vec<ListedEvent>| {
+        row_count += events.len();
+        list.print(&events, cells)
+    };
+
+    let remainder = subscribe::list_selection(endpoint, args, selection, print).await?;
+    Ok(ListOutcome {
+        row_count,
+        remainder,
+    })
+}
+
+fn empty_message(args: &ListArgs, selection: &Selection) -> String {
+    let source = selection.source.as_deref();
+    let no_events = match source {
+        Some(source) => format!("No events of {source}"),
+        None => "No events".to_owned(),
+    };
+
+    if let Some(search) = &selection.text
+        && !args.has_delivery_condition()
+    {
+        let list = |search: &str| hooksctl!("events list {} {search}", source.unwrap_or("--where"));
+        return with_commands(
+            &format!("{no_events} match `{}`. Search for", printable(search)),
+            &[
+                ("a whole value", &list("ada@example.com")),
+                ("one with spaces or =", &list("'\"Ada Lovelace\"'")),
+                ("a field of the body", &list("body.customer.id=42")),
+                ("a header", &list("headers.x-region=eu")),
+            ],
+        );
+    }
+
+    if args.has_field_condition() || args.has_delivery_condition() || args.period.is_given() {
+        return format!("{no_events} match these options.");
+    }
+    with_commands(
+        &format!("{no_events} yet. Send one:"),
+        &[("", &hooksctl!("send {}", source.unwrap_or("SOURCE")))],
+    )
+}

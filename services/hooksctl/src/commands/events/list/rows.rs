@@ -1,0 +1,68 @@
+//! The rows of the list, and the two tables that show them.
+
+use crate::output::delivery::push_state;
+use crate::output::fields::{optional, time};
+use crate::output::{Colour, Column, Paint, printable, size};
+use hooks_inspector_api::events;
+use hooks_subscribe_api::EventSummary;
+
+/// A row of the list.
+#[derive(serde::Serialize)]
+pub struct ListedEvent {
+    pub source: String,
+    #[serde(flatten)]
+    pub event: EventSummary,
+}
+
+/// What follows the events of a list. For several sources, the variant that is declared last wins.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Remainder {
+    Nothing,
+    /// The search stopped early, so more events may match.
+    NotSearched,
+    /// The limit has cut off the list.
+    More,
+}
+
+/// The columns of the list on the web page. Only the inspector knows summaries and deliveries.
+pub const PAGE_COLUMNS: [Column; 4] = [
+    Column::left("Event").keeping(12),
+    Column::left("Summary").at_most(64),
+    Column::left("Result").at_most(48),
+    Column::left("Received").keeping(16),
+];
+
+pub fn page_cells(event: &events::EventSummary) -> Vec<String> {
+    let paint = Paint::stdout();
+    vec![
+        paint.paint(
+            Colour::Faint,
+            &format!("{}/{}", printable(&event.source), event.sequence),
+        ),
+        paint.paint(Colour::Strong, &optional(event.summary.as_deref())),
+        push_state(paint, &event.source, &event.push),
+        paint.paint(Colour::Faint, &time(event.received_at)),
+    ]
+}
+
+pub const COLUMNS: [Column; 5] = [
+    Column::left("Event"),
+    Column::left("Type"),
+    Column::right("Size"),
+    Column::left("Received"),
+    Column::left("Provider's id"),
+];
+
+pub fn cells(ListedEvent { source, event }: &ListedEvent) -> Vec<String> {
+    let paint = Paint::stdout();
+    vec![
+        paint.paint(Colour::Faint, &format!("{source}/{}", event.sequence)),
+        paint.paint(
+            Colour::Strong,
+            &printable(event.event_type.as_deref().unwrap_or("(no type)")),
+        ),
+        size(event.body_bytes.unsigned_abs()),
+        paint.paint(Colour::Faint, &time(event.received_at)),
+        paint.paint(Colour::Faint, &printable(&event.delivery_id)),
+    ]
+}

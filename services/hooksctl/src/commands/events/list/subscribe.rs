@@ -1,0 +1,115 @@
+//! Finds events with the subscribe service, which scans each source.
+
+use super::ListArgs;
+use super::rows::{ListedEvent, Remainder};
+use crate::args::search::Selection;
+use crate::args::when::Bounds;
+use crate::client::Endpoint;
+use crate::output::note;
+use anyhow::Result;
+use hooks_subscribe_api::{EventQuery, Order};
+
+/// How many pages to request for a search. The server checks up to 1,000 events for each.
+const MAX_FILTERED_PAGES: u32 = 20;
+
+/// Passes on the matching events of the selected source, or of all sources.
+pub async fn list_selection(
+    endpoint: &Endpoint,
+    args: &ListArgs,
+    selection: &Selection,
+    on_page: impl FnMut(Vec<ListedEvent>) -> Result<()>,
+) -> Result<Remainder> {
+    let search = selection.text.as_deref();
+    match &selection.source {
+        Some(source) => list_source(endpoint, args, source, search, on_page).await,
+        None => list_all(endpoint, args, search, on_page).await,
+    }
+}
+
+/// Merges the lists of all sources.
+async fn list_all(
+    endpoint: &Endpoint,
+    args: &ListArgs,
+    search: Option<&str>,
+    print: impl FnOnce(Vec<ListedEvent>) -> Result<()>,
+) -> Result<Remainder> {
+    let mut rows = Vec::new();
+    let mut remainder = Remainder::Nothing;
+
+    for source in endpoint.searched_sources().await? {
+        let source_remainder = list_source(endpoint, args, &source, search, |page| {
+            rows.extend(page);
+            Ok(())
+        })
+        .await?;
+        remainder = remainder.max(source_remainder);
+
+        let has_more =
+            args.keep_first(&mut rows, |row| (row.event.received_at, row.event.sequence));
+        if has_more {
+            remainder = Remainder::More;
+        }
+    }
+
+    print(rows)?;
+    Ok(remainder)
+}
+
+/// Passes on the events of a source that match the options, page by page.
+async fn list_source(
+    endpoint: &Endpoint,
+    args: &ListArgs,
+    source: &str,
+    search: Option<&str>,
+    mut on_page: impl FnMut(Vec<ListedEvent>) -> Result<()>,
+) -> Result<Remainder> {
+    let Bounds { from, until } = args.period.bounds()?;
+    let query = EventQuery {
+        after: args.after,
+        before: args.before,
+        from,
+        until,
+        delivery_id: args.provider_id.clone(),
+        event_type: args.event_type.clone(),
+        filter: None,
+        q: search.map(str::to_owned),
+        order: args.asc.then_some(Order::OldestFirst),
+        limit: i64::try_from(args.limit).ok(),
+    };
+
+    let mut missing = args.limit();
+    let mut page_count = 0;
+    let mut pages = endpoint.event_pages(source, &query)?;
+    while let Some(page) = pages.next().await? {
+        let count = page.len();
+        let rows = page.into_iter().take(missing).map(|event| ListedEvent {
+            source: source.to_owned(),
+            event,
+        });
+        on_page(rows.collect())?;
+
+        if count >= missing {
+            return Ok(if count > missing || pages.has_next() {
+                Remainder::More
+            } else {
+                Remainder::Nothing
+            });
+        }
+        missing -= count;
+
+        page_count += 1;
+        let position = |next: EventQuery| if args.asc { next.after } else { next.before };
+        if query.q.is_some()
+            && page_count == MAX_FILTERED_PAGES
+            && let Some(number) = pages.next_query().and_then(position)
+        {
+            let option = if args.asc { "after" } else { "before" };
+            note(&format!(
+                "Searched up to {source}/{number}. Continue there with --{option} {number}."
+            ));
+            return Ok(Remainder::NotSearched);
+        }
+    }
+
+    Ok(Remainder::Nothing)
+}

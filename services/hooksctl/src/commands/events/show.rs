@@ -1,0 +1,162 @@
+//! `hooksctl events show`: prints one event.
+
+use crate::args::Global;
+use crate::args::event_name::{EventArg, EventName};
+use crate::client::Endpoint;
+use crate::client::stream::{Message, MessageBody};
+use crate::error::CommandError;
+use crate::output::fields::{facts, time};
+use crate::output::{
+    Colour, Paint, cut, cut_line, displayable, hooksctl, line, note, printable, raw, size,
+    stdout_is_terminal, step,
+};
+use anyhow::Result;
+use hooks_core::Timestamp;
+use hooks_subscribe_api::EventDetail;
+use hooks_verify::Header;
+use serde_json::Value;
+use std::borrow::Cow;
+
+/// Show the headers and the body of an event
+///
+/// Credentials in headers are masked; `--json` prints them if the token has the scope
+/// `credentials`.
+///
+/// Talks to: the subscribe service.
+#[derive(Debug, clap::Args)]
+pub struct ShowArgs {
+    #[command(flatten)]
+    event: EventArg,
+    /// Print only the body, byte for byte
+    #[arg(long)]
+    body: bool,
+}
+
+pub async fn run(global: &Global, args: ShowArgs) -> Result<()> {
+    let event = args.event.name()?;
+    let endpoint = global.subscribe()?;
+    if args.body && global.json {
+        return Err(
+            CommandError::usage("--body gives bytes and --json gives JSON: choose one").into(),
+        );
+    }
+
+    let (message, detail) = endpoint.event(&event.source, event.sequence).await?;
+    if args.body {
+        return raw(&endpoint.body(&message).await?);
+    }
+    if global.json {
+        return line(&message.to_json()?);
+    }
+    show_text(&endpoint, &event, &message, &detail).await
+}
+
+async fn show_text(
+    endpoint: &Endpoint,
+    event: &EventName,
+    message: &Message,
+    detail: &EventDetail,
+) -> Result<()> {
+    let paint = Paint::stdout();
+    let event_type = printable(message.event_type.as_deref().unwrap_or("(no type)"));
+    line(&format!(
+        "{event}  {}",
+        paint.paint(Colour::Strong, &event_type)
+    ))?;
+    line("")?;
+
+    print_facts(event, message, detail)?;
+    line("")?;
+
+    let lines = request_lines(endpoint, message).await?;
+    for text in &lines {
+        cut_line(text)?;
+    }
+
+    if stdout_is_terminal() && lines.iter().any(|text| cut(text) != displayable(text)) {
+        let show_all = hooksctl!("events show {event} | less");
+        let advice = step("Some lines are cut. See all", &show_all);
+        note(&format!("\n{advice}"));
+    }
+    Ok(())
+}
+
+fn print_facts(event: &EventName, message: &Message, detail: &EventDetail) -> Result<()> {
+    let EventDetail {
+        event: stored,
+        duplicates,
+        ..
+    } = detail;
+    let received_again = match duplicates.count {
+        0 => String::new(),
+        count => format!("{count}, received at {}", times(&duplicates.latest)),
+    };
+
+    facts(&[
+        ("Received", time(stored.received_at)),
+        (
+            "Request",
+            printable(&format!("{} {}", stored.method, stored.path)),
+        ),
+        ("Provider id", printable(&stored.delivery_id)),
+        ("Event id", printable(&stored.event_id)),
+        ("Body", size(message.body_bytes())),
+        ("SHA-256", printable(&stored.body_sha256)),
+        ("Duplicates", received_again),
+        ("Redelivered", times(&duplicates.redelivered_at)),
+        ("Not sent", replacements(&event.source, detail)),
+    ])
+}
+
+/// Says for which subscriptions a newer event has replaced this one: `Replaced by cms/57 for site`.
+fn replacements(source: &str, detail: &EventDetail) -> String {
+    let mut texts = Vec::new();
+    for delivery in &detail.push {
+        if let Some(sequence) = delivery.replaced_by {
+            let name = &delivery.subscription;
+            texts.push(format!("Replaced by {source}/{sequence} for {name}"));
+        }
+    }
+    printable(&texts.join(". "))
+}
+
+fn times(timestamps: &[Timestamp]) -> String {
+    let texts: Vec<_> = timestamps.iter().copied().map(time).collect();
+    texts.join(", ")
+}
+
+fn header_line((name, value): &Header) -> String {
+    let name = printable(&String::from_utf8_lossy(name));
+    let value = printable(&String::from_utf8_lossy(value));
+    let label = Paint::stdout().paint(Colour::Faint, &format!("{name}:"));
+    format!("{label} {value}")
+}
+
+/// Returns the masked headers of an event, an empty line, and its body.
+async fn request_lines(endpoint: &Endpoint, message: &Message) -> Result<Vec<String>> {
+    let masked = message
+        .locations
+        .masked_headers(message.path.as_bytes(), &message.headers);
+    let mut lines: Vec<String> = masked.iter().map(header_line).collect();
+    lines.push(String::new());
+
+    match &message.body {
+        MessageBody::Reference { .. } => lines.push("(a large body: --body prints it)".to_owned()),
+        MessageBody::Inline(_) => match std::str::from_utf8(&endpoint.body(message).await?) {
+            Ok(text) => lines.extend(pretty_print(text).lines().map(printable)),
+            Err(_) => lines.push("(not text: --body prints it)".to_owned()),
+        },
+    }
+    Ok(lines)
+}
+
+/// Pretty-prints JSON for a terminal. Everything else is unchanged.
+fn pretty_print(text: &str) -> Cow<'_, str> {
+    if stdout_is_terminal()
+        && let Ok(json) = serde_json::from_str::<Value>(text)
+        && let Ok(pretty) = serde_json::to_string_pretty(&json)
+    {
+        return pretty.into();
+    }
+    text.into()
+}
