@@ -20,6 +20,7 @@ variables() {
   echo "# Created by deploy/configure.sh. Keep this file private, and store a copy of HOOKS_SECRET_KEYS elsewhere."
   echo "COMPOSE_FILE=docker-compose.yml:deploy/docker-compose.production.yml"
 
+  # sed drops the example's opening comment. `|| exit` keeps a failure of openssl from leaving an empty secret.
   sed '1,/^$/d' .env.example | while IFS= read -r line; do
     case $line in
       '# HOOKS_ENVIRONMENT='*) line=HOOKS_ENVIRONMENT=production ;;
@@ -36,6 +37,7 @@ variables() {
 # Prints the template for production, with its example sources as comments. A proxy on this machine connects from the
 # gateway of a Docker network, which is in one of these two ranges by default.
 configuration() {
+  # Line 1 has the relative path of the schema. Lines 2 and 3 apply only to the template.
   sed -e '1s|\.\./||' -e '2,3d' \
     -e "s/hooks\.example\.com/$host/" \
     -e 's|^trusted_proxies: .*|trusted_proxies: [172.16.0.0/12, 192.168.0.0/16]|' \

@@ -108,6 +108,12 @@ impl ExitExt for anyhow::Error {
     }
 }
 
+/// Returns an error's message without the suggested commands that follow it.
+pub fn first_line(error: &anyhow::Error) -> String {
+    let message = format!("{error:#}");
+    message.lines().next().unwrap_or_default().to_owned()
+}
+
 /// True if the error needs no message.
 pub fn is_silent(error: &anyhow::Error) -> bool {
     error

@@ -12,4 +12,4 @@ pub use forwarder::{Attempt, CheckedScript, Forwarder, masked_headers, unchanged
 pub use report::AttemptPrinter;
 pub use result::AttemptResult;
 pub use rule::{NextStep, RetryRule};
-pub use sender::{Sender, not_delivered};
+pub use sender::{SendOutcome, Sender};

@@ -7,6 +7,18 @@ use anyhow::Result;
 use bytes::Bytes;
 use tokio::time::Instant;
 
+/// How sending an event has ended, after all retries.
+#[derive(Debug)]
+pub enum SendOutcome {
+    Delivered,
+    /// The script has cancelled the event.
+    Cancelled,
+    /// This event has failed, but the next one may succeed.
+    NotAccepted,
+    /// The target cannot be reached, so the command ends with this error.
+    Unreachable(CommandError),
+}
+
 /// Sends events to one target, and prints each attempt.
 #[derive(Debug)]
 pub struct Sender {
@@ -18,15 +30,15 @@ pub struct Sender {
 impl Sender {
     /// Sends one event, with the retries that the rule allows.
     ///
-    /// Returns the last attempt and what follows it, which is never to wait or to retry.
+    /// Returns the last attempt and the outcome.
     pub async fn send(
         &mut self,
         message: &Message,
         body: &Bytes,
         is_replay: bool,
-    ) -> Result<(Attempt, NextStep)> {
+    ) -> Result<(Attempt, SendOutcome)> {
         let started = Instant::now();
-        let mut number = 1;
+        let mut number: u32 = 1;
         loop {
             let attempt_started = Instant::now();
             let attempt = self
@@ -40,17 +52,26 @@ impl Sender {
             };
             self.report.attempt(message, &attempt, next)?;
 
-            let NextStep::Retry(pause) = next else {
-                return Ok((attempt, next));
+            let outcome = match next {
+                NextStep::Retry(pause) => {
+                    tokio::time::sleep_until(attempt_started + pause).await;
+                    number = number.saturating_add(1);
+                    continue;
+                }
+                NextStep::Done => SendOutcome::Delivered,
+                NextStep::Cancelled => SendOutcome::Cancelled,
+                NextStep::Skip => SendOutcome::NotAccepted,
+                NextStep::Wait | NextStep::Stop => {
+                    SendOutcome::Unreachable(not_delivered(message, &attempt))
+                }
             };
-            tokio::time::sleep_until(attempt_started + pause).await;
-            number = number.saturating_add(1);
+            return Ok((attempt, outcome));
         }
     }
 }
 
 /// The error for an attempt that has not reached the target.
-pub fn not_delivered(message: &Message, attempt: &Attempt) -> CommandError {
+fn not_delivered(message: &Message, attempt: &Attempt) -> CommandError {
     let event = format!("{}/{}", message.source, message.sequence);
     let why = attempt.outcome.explanation().unwrap_or_default();
     CommandError::unreachable(format!("{event} was not delivered: {why}"))

@@ -2,6 +2,7 @@
 
 use super::delivery::{resume, try_filter};
 use super::{Hint, Mark, Paint, hooksctl, is_unicode, line, note, printable, prose, quoted, step};
+use crate::error::first_line;
 use anyhow::Result;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::problems::{NextAction, Problem, Severity, SubjectKind};
@@ -83,9 +84,7 @@ impl Health {
 
 /// Says in one line that the list could not be read, and why.
 pub fn describe_missing_list(error: &anyhow::Error) -> String {
-    let message = error.to_string();
-    let reason = message.lines().next().unwrap_or_default();
-    format!("cannot check for problems: {reason}")
+    format!("cannot check for problems: {}", first_line(error))
 }
 
 /// Describes a problem with its subject and its advice.
@@ -112,7 +111,7 @@ pub fn badge(problem: &Problem) -> String {
 pub fn print(problem: &Problem, subscription: Option<&Subscription>) -> Result<()> {
     prose(&explain(problem))?;
 
-    // To review the subject is what the user is doing.
+    // `Review` would suggest the command that the user has just run.
     if problem.next_step.action != NextAction::Review
         && let Some(command) = next_command(problem, subscription)
     {

@@ -137,7 +137,7 @@ async fn examine_relay(
 
     let problems = store_problems(connection).await.map_err(failed)?;
     for problem in &problems {
-        services::cannot_store(*problem, report)?;
+        services::report_store_problem(*problem, report)?;
     }
     if problems.iter().any(|problem| problem.stops_all_writes()) {
         return Ok(DatabaseCoverage::Partial);

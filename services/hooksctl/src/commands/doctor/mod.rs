@@ -14,7 +14,7 @@ mod vacuum;
 
 use crate::args::Global;
 use crate::client::Inspector;
-use crate::error::{Exit, ExitExt as _};
+use crate::error::{Exit, ExitExt as _, first_line};
 use crate::interrupt::unless_interrupted;
 use crate::output::{Hint, counted, hooksctl};
 use crate::whole_config::WholeConfig;
@@ -128,7 +128,7 @@ async fn examine(global: &Global, args: Args) -> Result<()> {
 async fn check_sign_on(inspector: &Inspector, report: &mut DoctorReport) -> Result<()> {
     match sign_on::examine(inspector).await {
         Ok(findings) => report.add_all(findings),
-        Err(error) => report.add(Finding::skipped(sign_on::NAME, stream::first_line(&error))),
+        Err(error) => report.add(Finding::skipped(sign_on::NAME, first_line(&error))),
     }
 }
 

@@ -38,7 +38,7 @@ impl ProblemList {
         })
     }
 
-    /// Returns a finding for each problem and for what has none, grouped by section.
+    /// Returns the findings by section: one for each problem, and a summary of each healthy area.
     pub fn findings(&self) -> Vec<Finding> {
         let subscriptions: HashMap<_, _> = self
             .subscriptions

@@ -58,10 +58,10 @@ impl DoctorReport {
         self.style != ReportStyle::Summary
     }
 
-    /// Notes the inspector's list of problems.
+    /// Stores the inspector's list of problems, so that no problem is reported twice.
     ///
-    /// Some of them also show in the database, which helps while the inspector is down, or if the
-    /// token may not see them. Those checks leave out what the list has.
+    /// The checks of the database find some of the same problems. They are needed while the
+    /// inspector is down, or if the token may not see everything.
     pub fn set_listed(&mut self, problems: &[Problem]) {
         self.listed = Some(problems.to_vec());
     }

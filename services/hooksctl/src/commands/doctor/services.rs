@@ -54,7 +54,7 @@ pub async fn examine(
             }
             if let Some(name) = response.headers().get(StoreProblem::HEADER) {
                 let problem = StoreProblem::from_name(name.to_str().unwrap_or_default());
-                cannot_store(problem, report)?;
+                report_store_problem(problem, report)?;
             }
         }
 
@@ -99,7 +99,7 @@ async fn get(endpoint: &Endpoint, path: &[&str]) -> reqwest::Result<reqwest::Res
 }
 
 /// Reports that ingest cannot store events, unless the report already has that.
-pub fn cannot_store(problem: StoreProblem, report: &mut DoctorReport) -> Result<()> {
+pub fn report_store_problem(problem: StoreProblem, report: &mut DoctorReport) -> Result<()> {
     if report.lists(ProblemKind::CannotStore) {
         return Ok(());
     }

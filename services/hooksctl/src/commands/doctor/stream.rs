@@ -4,7 +4,7 @@ use super::finding::Finding;
 use super::report::DoctorReport;
 use crate::client::Endpoint;
 use crate::client::stream::{Comment, Link, LinkEnd, StreamPart};
-use crate::error::{Exit, ExitExt as _};
+use crate::error::{Exit, ExitExt as _, first_line};
 use crate::output::{duration, note};
 use anyhow::Result;
 use hooks_core::net::remote::is_loopback;
@@ -45,15 +45,6 @@ pub async fn examine(
         Err(error) => Finding::bad("stream", first_line(&error)),
     };
     report.add(finding)
-}
-
-/// Returns an error's message without the suggested commands that follow it.
-pub fn first_line(error: &anyhow::Error) -> String {
-    format!("{error:#}")
-        .lines()
-        .next()
-        .unwrap_or_default()
-        .to_owned()
 }
 
 /// Watches the stream until something new arrives: an event, or at the latest a keepalive.

@@ -101,9 +101,8 @@ async fn start_at(inspector: &Inspector, source: &str, since: Timestamp) -> Resu
         ..EventQuery::default()
     };
     let (events, _) = inspector.search_events(&query)?.take(1).await?;
-    Ok(StartPosition::After(
-        events.first().map_or(0, |event| event.sequence),
-    ))
+    let last_before = events.first().map_or(0, |event| event.sequence);
+    Ok(StartPosition::After(last_before))
 }
 
 pub async fn add(global: &Global, args: AddArgs) -> Result<()> {

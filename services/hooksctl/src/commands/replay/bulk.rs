@@ -25,7 +25,7 @@ const NOTICE_INTERVAL: Duration = Duration::from_secs(60);
 /// How long a subscription may send nothing. Probes find a repaired receiver within ten minutes.
 const STALL_LIMIT: Duration = Duration::from_secs(15 * 60);
 
-/// A replay whose end is fixed.
+/// A planned replay. It does not include events that arrive after the plan was made.
 pub struct Replay<'a> {
     inspector: &'a Inspector,
     args: &'a Args,
@@ -73,6 +73,8 @@ impl<'a> Replay<'a> {
             Err(error) if error.is_exit(Exit::NotFound) => return Ok(None),
             batch => batch?,
         };
+
+        // The first response fixes the end of the replay.
         let remaining = within(&numbers, batch.range.first, batch.range.last);
         request.ranges = Some(api_ranges(&remaining));
 
@@ -115,6 +117,7 @@ impl<'a> Replay<'a> {
             note(&with_commands(&text, &[("", &self.continuation())]));
         }
         result?;
+
         if global.json {
             return Ok(());
         }
@@ -122,10 +125,7 @@ impl<'a> Replay<'a> {
         let source = &self.request.source;
         let names = printable(&self.args.subscription.join(", "));
         done(&format!("{queued} of {source} queued for {names}"));
-        if self.totals.filtered_out > 0 {
-            let events = plan::events(self.totals.filtered_out.into());
-            note(&format!("A subscription's filter left out {events}."));
-        }
+        plan::report_filtered_out(&self.totals);
         if let Some(text) = self.totals.left_alone() {
             note(&text);
         }
@@ -184,12 +184,14 @@ impl<'a> Replay<'a> {
     }
 }
 
-/// The wait for one batch.
+/// The wait until a busy subscription has room for the next batch.
 struct Wait {
     began_at: Instant,
+    /// How long after `began_at` the wait is reported next.
     next_notice: Duration,
     /// When `pending` last fell.
-    moved_at: Instant,
+    progressed_at: Instant,
+    /// The subscription's backlog in the previous response.
     pending: i64,
 }
 
@@ -199,7 +201,7 @@ impl Wait {
         Self {
             began_at: now,
             next_notice: FIRST_NOTICE,
-            moved_at: now,
+            progressed_at: now,
             pending: 0,
         }
     }
@@ -207,16 +209,16 @@ impl Wait {
     /// Sleeps until the next request. Explains a long wait, and fails if nothing is being sent.
     async fn pause(&mut self, screen: &Screen, busy: &BusySubscription) -> Result<()> {
         if busy.pending() < self.pending {
-            self.moved_at = Instant::now();
+            self.progressed_at = Instant::now();
         }
         self.pending = busy.pending();
 
         let mut reason = printable(&busy.to_string());
-        if self.moved_at.elapsed() >= FIRST_NOTICE {
+        if self.progressed_at.elapsed() >= FIRST_NOTICE {
             let purpose = "check the receiver and the push-workers";
             reason = with_commands(&reason, &[(purpose, &hooksctl!("doctor"))]);
         }
-        if self.moved_at.elapsed() > STALL_LIMIT {
+        if self.progressed_at.elapsed() > STALL_LIMIT {
             return Err(CommandError::failed(format!("no progress: {reason}")).into());
         }
 
@@ -225,7 +227,10 @@ impl Wait {
             screen.note(&format!("Waiting: {reason}"));
             self.next_notice = waited + NOTICE_INTERVAL;
         }
-        tokio::time::sleep((waited / 10).clamp(MIN_PAUSE, MAX_PAUSE)).await;
+
+        // Short pauses keep a fast receiver busy. They grow, so that a long wait costs little.
+        let pause = (waited / 10).clamp(MIN_PAUSE, MAX_PAUSE);
+        tokio::time::sleep(pause).await;
         Ok(())
     }
 }

@@ -7,7 +7,7 @@ use crate::client::Endpoint;
 use crate::client::stream::Message;
 use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::forwarding::suggestion::FreshSignature;
-use crate::forwarding::{AttemptPrinter, NextStep, Sender, not_delivered};
+use crate::forwarding::{AttemptPrinter, SendOutcome, Sender};
 use crate::interrupt::unless_interrupted;
 use crate::output::Screen;
 use crate::ranges::Ranges;
@@ -155,20 +155,24 @@ impl Replay {
         let body = self.endpoint.body(message).await?;
 
         let is_replay = true;
-        let (attempt, next) = self.sender.send(message, &body, is_replay).await?;
-        if matches!(next, NextStep::Skip | NextStep::Stop) && self.signature.is_none() {
+        let (attempt, outcome) = self.sender.send(message, &body, is_replay).await?;
+        let has_failed = matches!(
+            outcome,
+            SendOutcome::NotAccepted | SendOutcome::Unreachable(_)
+        );
+        if has_failed && self.signature.is_none() {
             self.signature = FreshSignature::for_failed_attempt(&attempt, message);
         }
 
-        match next {
-            NextStep::Done => self.delivered += 1,
-            NextStep::Cancelled => self.cancelled += 1,
-            NextStep::Skip => self.not_accepted.push(sequence..=sequence),
-            _ => return Err(not_delivered(message, &attempt).into()),
+        match outcome {
+            SendOutcome::Delivered => self.delivered += 1,
+            SendOutcome::Cancelled => self.cancelled += 1,
+            SendOutcome::NotAccepted => self.not_accepted.push(sequence..=sequence),
+            SendOutcome::Unreachable(error) => return Err(error.into()),
         }
 
         self.sender.report.screen.advance(1);
-        if next == NextStep::Skip && self.exit_on_error {
+        if has_failed && self.exit_on_error {
             let stopped = format!("{event} was not accepted; stopped (--exit-on-error)");
             return Err(CommandError::failed(stopped).into());
         }

@@ -83,6 +83,14 @@ impl ReplayPlan {
     }
 }
 
+/// Says after a replay how many events a subscription's filter has excluded, if any.
+pub fn report_filtered_out(totals: &ReplayTotals) {
+    if totals.filtered_out > 0 {
+        let excluded = events(totals.filtered_out.into());
+        note(&format!("A subscription's filter left out {excluded}."));
+    }
+}
+
 pub fn events(count: i64) -> String {
     counted(count, "event")
 }

@@ -39,7 +39,7 @@ pub async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()>
         Some((batches, plan)) => (Some(batches), plan),
         None => (
             None,
-            make_plan(&inspector, source, &scope, filter, &request).await?,
+            plan_one_by_one(&inspector, source, &scope, filter, &request).await?,
         ),
     };
     if !plan.events.is_empty() {
@@ -67,20 +67,27 @@ pub async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()>
         return report_inactive_subscriptions(&inspector, args).await;
     }
 
+    replay_one_by_one(global, &inspector, args, &plan, &request).await
+}
+
+/// Replays each event of the plan with its own request, and prints a summary.
+async fn replay_one_by_one(
+    global: &Global,
+    inspector: &Inspector,
+    args: &Args,
+    plan: &ReplayPlan,
+    request: &ReplayTargets,
+) -> Result<()> {
+    let source = args.selection.source.as_str();
     let screen = match plan.events.count() {
         0 | 1 => Screen::plain(global.json),
         count => Screen::with_progress(global.json, count),
     };
     let outcome =
-        unless_interrupted(send(&inspector, source, &plan.events, &request, &screen)).await?;
+        unless_interrupted(send(inspector, source, &plan.events, request, &screen)).await?;
     screen.clear();
 
-    if plan.totals.filtered_out > 0 {
-        note(&format!(
-            "A subscription's filter left out {}.",
-            plan::events(plan.totals.filtered_out.into())
-        ));
-    }
+    plan::report_filtered_out(&plan.totals);
     if outcome.sent_events.is_empty() {
         return Err(CommandError::rejected(format!(
             "nothing was sent: check `{}`",
@@ -97,14 +104,8 @@ pub async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()>
         report_listeners(source, &outcome.sent_events, listeners.len());
     }
     if !outcome.queued_events.is_empty() {
-        report_deliveries(
-            &inspector,
-            args,
-            &outcome.queued_events,
-            &outcome.deliveries,
-        )
-        .await;
-        report_inactive_subscriptions(&inspector, args).await?;
+        report_deliveries(inspector, args, &outcome.queued_events, &outcome.deliveries).await;
+        report_inactive_subscriptions(inspector, args).await?;
     }
     Ok(())
 }
@@ -234,7 +235,7 @@ async fn numbers(
 }
 
 /// Asks the inspector who would get each event.
-async fn make_plan(
+async fn plan_one_by_one(
     inspector: &Inspector,
     source: &str,
     scope: &ReplayScope,

@@ -5,7 +5,7 @@ use super::sample::{Overrides, Template};
 use crate::args::Global;
 use crate::client::stream::{Message, MessageBody, SleepAwareInstant};
 use crate::error::{CommandError, Exit};
-use crate::forwarding::{NextStep, not_delivered};
+use crate::forwarding::SendOutcome;
 use anyhow::Result;
 use bytes::Bytes;
 use hooks_outgoing::Signing;
@@ -34,11 +34,11 @@ pub async fn run(global: &Global, args: &Args, to: &str) -> Result<()> {
     for number in 1..=args.count {
         let (message, body) = test_event(preset.name, number.try_into()?, &template, overrides);
         let is_replay = false;
-        let (attempt, next) = sender.send(&message, &body, is_replay).await?;
-        match next {
-            NextStep::Done | NextStep::Cancelled => {}
-            NextStep::Skip => return Err(CommandError::silent(Exit::Failure).into()),
-            _ => return Err(not_delivered(&message, &attempt).into()),
+        let (_, outcome) = sender.send(&message, &body, is_replay).await?;
+        match outcome {
+            SendOutcome::Delivered | SendOutcome::Cancelled => {}
+            SendOutcome::NotAccepted => return Err(CommandError::silent(Exit::Failure).into()),
+            SendOutcome::Unreachable(error) => return Err(error.into()),
         }
     }
     Ok(())

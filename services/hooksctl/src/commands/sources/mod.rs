@@ -110,7 +110,8 @@ async fn list(global: &Global, args: &ListArgs) -> Result<()> {
             .map(|source| health.of_source(&source.name, source))
             .collect();
         list.print(&rows, |row| {
-            cells(&health.of_source(&row.subject.name, &row.subject.into()))
+            let summary = SourceSummary::from(row.subject);
+            cells(&health.of_source(&summary.name, &summary))
         })?;
         sources.is_empty()
     };
@@ -126,7 +127,9 @@ async fn list(global: &Global, args: &ListArgs) -> Result<()> {
     Ok(())
 }
 
-/// Reads the problems for a list from the database, which has all sources whatever the token is.
+/// Reads the problems of all sources, and fails if the token may see only some.
+///
+/// The database lists every source, so those that the token cannot see would look healthy.
 async fn problems_of_all_sources(global: &Global) -> Result<Vec<Problem>> {
     let problems = global
         .inspector()?

@@ -6,7 +6,7 @@ use super::Args;
 use crate::args::Global;
 use crate::args::when::Bounds;
 use crate::error::{CommandError, Exit};
-use crate::forwarding::{NextStep, Sender, not_delivered};
+use crate::forwarding::{SendOutcome, Sender};
 use crate::output::{counted, line, note, printable};
 use anyhow::{Context as _, Result};
 use hooks_filter::{Document, EventParts};
@@ -98,7 +98,8 @@ impl FileReplay<'_> {
         let is_early = from.is_some_and(|from| message.received_at.0 < from.0);
         let is_late = until.is_some_and(|until| message.received_at.0 >= until.0);
         let wanted_id = self.args.provider_id.as_ref();
-        if is_early || is_late || wanted_id.is_some_and(|id| *id != message.delivery_id) {
+        let has_other_id = wanted_id.is_some_and(|id| *id != message.delivery_id);
+        if is_early || is_late || has_other_id {
             return false;
         }
 
@@ -117,15 +118,15 @@ impl FileReplay<'_> {
     async fn send(&mut self, event: &FileEvent) -> Result<()> {
         let FileEvent { message, body, .. } = event;
         let is_replay = true;
-        let (attempt, next) = self.sender.send(message, body, is_replay).await?;
-        match next {
-            NextStep::Done => self.counts.delivered += 1,
-            NextStep::Cancelled => self.counts.cancelled += 1,
-            NextStep::Skip => self.counts.not_accepted += 1,
-            _ => return Err(not_delivered(message, &attempt).into()),
+        let (_, outcome) = self.sender.send(message, body, is_replay).await?;
+        match outcome {
+            SendOutcome::Delivered => self.counts.delivered += 1,
+            SendOutcome::Cancelled => self.counts.cancelled += 1,
+            SendOutcome::NotAccepted => self.counts.not_accepted += 1,
+            SendOutcome::Unreachable(error) => return Err(error.into()),
         }
 
-        if next == NextStep::Skip && self.args.exit_on_error {
+        if self.counts.not_accepted > 0 && self.args.exit_on_error {
             return Err(CommandError::failed("not accepted; stopped (--exit-on-error)").into());
         }
         Ok(())
@@ -160,7 +161,7 @@ impl Counts {
 struct Warnings {
     /// The source and the sequence of the previous event.
     previous: Option<(String, i64)>,
-    has_descended: bool,
+    has_reported_order: bool,
     /// The masked headers that were reported, in lower case.
     masked: HashSet<Vec<u8>>,
 }
@@ -171,9 +172,9 @@ impl Warnings {
         if let Some((source, sequence)) = &self.previous
             && *source == message.source
             && *sequence > message.sequence
-            && !self.has_descended
+            && !self.has_reported_order
         {
-            self.has_descended = true;
+            self.has_reported_order = true;
             note(&format!(
                 "warning: the numbers descend in line {line_number}, so newer events are sent \
                  first. `tac` reverses a file"
