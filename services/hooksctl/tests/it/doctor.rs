@@ -167,6 +167,30 @@ async fn unreachable_server_exits_with_5_and_other_problems_with_1() {
 }
 
 #[tokio::test]
+async fn frozen_inspector_is_waited_for_only_once() {
+    // As for a frozen process, the kernel completes connections that nobody reads.
+    let frozen = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let inspector = format!("http://{}", frozen.local_addr().expect("an address"));
+    let nowhere = format!("http://127.0.0.1:{}", port::free());
+    let env = [
+        ("HOOKS_TOKEN", crate::support::TOKEN),
+        ("HOOKS_INSPECTOR", inspector.as_str()),
+        ("HOOKS_INGEST", nowhere.as_str()),
+        ("HOOKS_SERVER", nowhere.as_str()),
+    ];
+
+    let output = hooks_testkit::process::run("hooksctl", &["doctor", "--json"], &env, b"").await;
+
+    let by_check = findings(&output);
+    assert_eq!(by_check["inspector"].state, "away", "{output:?}");
+    assert_eq!(by_check["deliveries"].state, "away", "{output:?}");
+
+    frozen.set_nonblocking(true).expect("a non-blocking socket");
+    let connections = frozen.incoming().map_while(Result::ok).count();
+    assert_eq!(connections, 1, "only the health check is requested");
+}
+
+#[tokio::test]
 async fn read_only_database_and_promotion_are_reported() {
     let relay = stream_relay("").await;
     let database = relay.db.name();

@@ -23,6 +23,7 @@ use finding::{Finding, SERVICES_SECTION};
 use hooks_core::config::{self, SYSTEM_SOURCE, Service};
 use problems::ProblemList;
 use report::{DoctorReport, ReportStyle};
+use services::HealthCheck;
 use std::path::PathBuf;
 
 /// Check the installation and say how to fix problems
@@ -85,8 +86,14 @@ async fn examine(global: &Global, args: Args) -> Result<()> {
         return report.finish();
     }
 
+    let inspector_health = match global.inspector() {
+        Ok(inspector) => Some(HealthCheck::request(&inspector).await),
+        // The checks below report this error.
+        Err(_) => None,
+    };
+
     // The list comes first, so that the other checks can leave out what it has.
-    let list = ProblemList::read(global).await;
+    let list = ProblemList::read(global, inspector_health.as_ref()).await;
     let listed = match &list {
         Ok(list) => {
             report.set_listed(&list.problems);
@@ -105,7 +112,14 @@ async fn examine(global: &Global, args: Args) -> Result<()> {
     let endpoints = || Ok((global.ingest()?, global.subscribe()?, global.inspector()?));
     match endpoints() {
         Ok((ingest, subscribe, inspector)) => {
-            services::examine(&[&ingest, &subscribe, &inspector], coverage, &mut report).await?;
+            for endpoint in [&ingest, &subscribe] {
+                let health = HealthCheck::request(endpoint).await;
+                health.add_to(&mut report, coverage)?;
+            }
+            if let Some(health) = &inspector_health {
+                health.add_to(&mut report, coverage)?;
+            }
+
             stream::examine(&subscribe, source.as_deref(), &mut report).await?;
             report.add_all(about_events)?;
 

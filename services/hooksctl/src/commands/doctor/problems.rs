@@ -1,6 +1,7 @@
 //! Turns the inspector's list of problems into findings.
 
 use super::finding::{CheckState, Finding};
+use super::services::{HealthCheck, alive_check};
 use crate::args::Global;
 use crate::error::{Exit, ExitExt as _};
 use crate::output::delivery::pending;
@@ -24,13 +25,19 @@ pub struct ProblemList {
 }
 
 impl ProblemList {
-    pub async fn read(global: &Global) -> Result<Self> {
+    /// Reads the list, unless the inspector's health check has timed out.
+    ///
+    /// A frozen inspector would also use up the much longer time limit of the API.
+    pub async fn read(global: &Global, health: Option<&HealthCheck>) -> Result<Self> {
         let inspector = global.inspector()?;
         ensure!(
             inspector.has_token(),
             "no administrator token: set {}",
             inspector.token_variables()
         );
+        if let Some(health) = health {
+            health.expect_no_timeout()?;
+        }
 
         Ok(Self {
             problems: inspector.problems(&ProblemQuery::default()).await?,
@@ -85,7 +92,7 @@ pub fn missing_list(error: &anyhow::Error) -> Finding {
 fn check_name(problem: &Problem) -> &'static str {
     match problem.kind {
         ProblemKind::CannotStore => "store",
-        ProblemKind::ServiceDown => super::services::alive_check(&problem.subject.name),
+        ProblemKind::ServiceDown => alive_check(&problem.subject.name),
         ProblemKind::ConfigurationsDiffer => "same config",
         ProblemKind::OutboxStalled => "outbox",
         ProblemKind::AlertsUndelivered => "alerts",

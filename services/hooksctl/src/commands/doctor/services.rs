@@ -4,7 +4,7 @@
 use super::clock;
 use super::finding::{DatabaseCoverage, Finding};
 use super::report::DoctorReport;
-use crate::client::{Endpoint, ServiceKind, cause};
+use crate::client::{Endpoint, ServiceKind, cause, unreachable};
 use crate::database::{failed, store};
 use crate::discovery::DevFolder;
 use crate::output::{Hint, duration, printable};
@@ -34,23 +34,50 @@ const GATEWAY_ERRORS: [StatusCode; 3] = [
     StatusCode::GATEWAY_TIMEOUT,
 ];
 
-/// Requests `/healthz` from the services that clients connect to.
-pub async fn examine(
-    endpoints: &[&Endpoint],
-    coverage: DatabaseCoverage,
-    report: &mut DoctorReport,
-) -> Result<()> {
-    for endpoint in endpoints {
+/// The result of requesting `/healthz` from a service that clients connect to.
+pub struct HealthCheck {
+    endpoint: Endpoint,
+    response: reqwest::Result<reqwest::Response>,
+    sent_at: Instant,
+    took: Duration,
+}
+
+impl HealthCheck {
+    pub async fn request(endpoint: &Endpoint) -> Self {
         let sent_at = Instant::now();
         let response = request_health(endpoint).await;
+        Self {
+            endpoint: endpoint.clone(),
+            response,
+            sent_at,
+            took: sent_at.elapsed(),
+        }
+    }
+
+    /// Fails if the service has not responded in time.
+    pub fn expect_no_timeout(&self) -> Result<()> {
+        match &self.response {
+            Err(error) if error.is_timeout() => Err(unreachable(&self.endpoint, error).into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Adds the findings. For ingest, call this at once, because it compares the clocks.
+    pub fn add_to(&self, report: &mut DoctorReport, coverage: DatabaseCoverage) -> Result<()> {
+        let endpoint = &self.endpoint;
 
         let mut clock_finding = None;
-        if let Ok(response) = &response {
+        if let Ok(response) = &self.response {
             // Only ingest checks the time in signatures.
             if endpoint.service == ServiceKind::Ingest
                 && let Some(time) = server_time(response)
             {
-                clock_finding = Some(clock::compare("clock: ingest", "ingest's", time, sent_at));
+                clock_finding = Some(clock::compare(
+                    "clock: ingest",
+                    "ingest's",
+                    time,
+                    self.sent_at,
+                ));
             }
             if let Some(name) = response.headers().get(StoreProblem::HEADER) {
                 let problem = StoreProblem::from_name(name.to_str().unwrap_or_default());
@@ -58,9 +85,9 @@ pub async fn examine(
             }
         }
 
-        let health = match response {
-            Ok(response) => judge_response(endpoint, &response, sent_at.elapsed()),
-            Err(error) => judge_error(endpoint, &error),
+        let health = match &self.response {
+            Ok(response) => judge_response(endpoint, response, self.took),
+            Err(error) => judge_error(endpoint, error),
         };
         match coverage {
             // The summary already names the running services.
@@ -71,8 +98,8 @@ pub async fn examine(
         if let Some(finding) = clock_finding {
             report.add(finding)?;
         }
+        Ok(())
     }
-    Ok(())
 }
 
 /// Requests the health check of a service.
