@@ -5,7 +5,7 @@
 //! `HOOKS_SECRET_KEYS`, or the file in `HOOKS_SECRET_KEYS_FILE`, contains `id:base64` pairs,
 //! separated by commas or line breaks. Each key has 32 bytes. The first key encrypts, and all keys
 //! can decrypt. To rotate, insert a new pair at the beginning, run `hooksctl admin reencrypt`, and
-//! remove the old pair. Random text without a colon can take the place of a pair.
+//! remove the old pair. Random text without colons and spaces can take the place of a pair.
 
 use crate::config::Env;
 use crate::{ExposeSecret as _, FieldError, Secret};
@@ -77,6 +77,12 @@ impl Key {
     ///
     /// Changing this makes stored values unreadable.
     fn derive(text: &str, position: usize) -> Result<Self, FieldError> {
+        // Otherwise a comment in the file of keys would become a key that can be guessed.
+        if text.contains(char::is_whitespace) {
+            let message = format!("key {position} contains a space; remove spaces and comments");
+            return Err(message.into());
+        }
+
         let different_bytes: BTreeSet<u8> = text.bytes().collect();
         if text.len() < MIN_TEXT_BYTES || different_bytes.len() < MIN_DIFFERENT_BYTES {
             let message = format!(
@@ -434,6 +440,13 @@ mod tests {
         assert_eq!(opened(&keys(&[pair]), &sealed, HERE), Ok("x".to_owned()));
         assert!(Keyring::parse(&Secret::from(&text[1..])).is_err());
         assert!(Keyring::parse(&Secret::from("x".repeat(64))).is_err());
+    }
+
+    #[test]
+    fn comment_does_not_become_a_key() {
+        let file = "# The newest key comes first in this file\nq8Zr1vT0bN5xK2mW7cY4hL9dF3sJ6gPa";
+
+        assert!(Keyring::parse(&Secret::from(file)).is_err());
     }
 
     #[test]

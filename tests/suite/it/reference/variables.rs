@@ -96,8 +96,8 @@ const SECRETS: &[Variable] = &[
         read_by: "ingest, push-worker, inspector, hooksctl",
         meaning: "The keys that encrypt secrets in the database: `id:base64` pairs, separated by \
             commas, newest first. Create one with `echo k1:$(openssl rand -base64 32)`. Instead of \
-            a pair, you can use 32 or more random characters without commas and colons. The \
-            push-worker does not start without a key. See [Rotate \
+            a pair, you can use 32 or more random characters without spaces, commas and colons. \
+            The push-worker does not start without a key. See [Rotate \
             secrets](../guides/rotate-secrets.md).",
         ..PLAIN
     },
