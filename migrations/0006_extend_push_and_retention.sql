@@ -1,5 +1,5 @@
--- What retention, the renewal of signatures, `doctor` and `latest_only` need to know. 1.0.0-rc.2
--- keeps working.
+-- Adds `latest_only`, the totals of attempts, cancelled backlogs, and what retention and `doctor`
+-- record. 1.0.0-rc.2 keeps working.
 
 insert into hooks_relay.schema_versions (version, oldest_build) values (6, 5);
 
@@ -8,7 +8,7 @@ insert into hooks_relay.schema_versions (version, oldest_build) values (6, 5);
 create table hooks_relay.retention_settings (
     -- The key in hooks.yaml, such as `push.history`.
     name text primary key,
-    -- Null is forever.
+    -- Null means forever.
     retention interval
 );
 
@@ -16,7 +16,7 @@ create table hooks_relay.retention_settings (
 -- if there has been no other (ADR 49).
 create table hooks_relay.config_files (
     config_hash text primary key,
-    -- Whether it is the file of some release of that image.
+    -- Whether it is the built-in file of any release of that image.
     is_built_in bool not null default false
 );
 
@@ -24,6 +24,7 @@ create table hooks_relay.config_files (
 -- deliveries. Rows expire with `push.history`, as cancelled deliveries do.
 create table hooks_relay.cancelled_backlogs (
     subscription_id text collate "C" not null,
+    -- The range excludes `after_sequence` and includes `last_sequence`.
     after_sequence bigint not null,
     last_sequence bigint not null check (last_sequence > after_sequence),
     cancelled_at timestamptz not null default now(),
@@ -55,9 +56,9 @@ create table hooks_relay.attempt_totals (
     failed bigint not null,
     -- Tries that failed before a request was sent.
     unsent bigint not null,
-    -- The sum over the succeeded and failed attempts.
+    -- The total duration of the succeeded and failed attempts.
     seconds double precision not null,
-    -- Where the lists have these deliveries.
+    -- The bounds of the attempts' events and deliveries. A bar links to that part of a list.
     first_received_at timestamptz not null,
     last_received_at timestamptz not null,
     last_sequence bigint not null,
@@ -67,21 +68,25 @@ create table hooks_relay.attempt_totals (
 
 -- The last batch that each worker has added to `attempt_totals`, so that none is added twice.
 create table hooks_relay.counted_batches (
+    -- The name of the process, as in `deliveries.claimed_by`.
     worker text primary key,
+    -- Each process numbers its batches from 1.
     number bigint not null,
     added_at timestamptz not null
 );
 
--- All at once, because a claim that waited for one of these tables would keep the others locked.
+-- Locks all tables together, because a claim that waited for one would keep the others locked.
+-- Nothing below rewrites a table, and only `push_subscriptions` is scanned.
 select hooks_relay.lock_for_migration(
     'hooks_relay.deliveries', 'hooks_relay.push_subscriptions', 'hooks_relay.source_secrets',
     'hooks_relay.last_maintenance', 'hooks_relay.service_instances'
 );
 
--- What that run has left for an operator to do, in sentences.
+-- What an operator must do after the last run of maintenance, in sentences.
 alter table hooks_relay.last_maintenance add column warnings text[] not null default '{}';
 
 -- The role as which the process connects. Null if it started before this migration.
+-- The default is set separately, so that existing rows do not get the migrating user's role.
 alter table hooks_relay.service_instances add column role text;
 alter table hooks_relay.service_instances alter column role set default session_user;
 
@@ -89,7 +94,8 @@ alter table hooks_relay.service_instances alter column role set default session_
 -- handed it over.
 alter table hooks_relay.source_secrets add column rotated_at timestamptz;
 
--- `latest_only` (L22, ADR 51).
+-- How long a delivery waits for a newer event with the same key, which replaces it (L22, ADR 51).
+-- Null if every event is sent.
 alter table hooks_relay.push_subscriptions
     add column latest_only interval check (latest_only between '1 second' and '1 hour'),
     add constraint latest_only_is_not_ordered check (latest_only is null or not ordered);
@@ -101,7 +107,8 @@ alter table hooks_relay.deliveries
     add column period_ends_at timestamptz,
     -- The sequence of the newer event for which this delivery was cancelled.
     add column replaced_by bigint,
-    -- How many deliveries its creation has replaced, for the worker's metric.
+    -- How many deliveries this one replaced when it was created. A trigger sets it, so that the
+    -- insert can return it for the worker's metric. Later replacements are not added.
     add column replaced_count int,
-    -- The first failure of the deliveries that it has replaced, directly or not.
+    -- The earliest failure in the chain of deliveries that this one has replaced.
     add column key_failing_since timestamptz;
