@@ -126,6 +126,7 @@ create or replace function hooks_relay.system_event_text(
             )
             when 'subscription.caught_up'
                 then format('Subscription %s has caught up after %s.', name, span)
+            -- With `latest_only`, no events wait, so those texts omit the last two arguments.
             when 'subscription.blocked' then format(
                 case
                     when data ? 'latest_only' and data->'blocked_keys' = '1' then
@@ -562,6 +563,7 @@ from open_incidents
 join hooks_relay.source_heads head on head.source = subject
 where kind in ('source.rejecting', 'source.silent') and head.last_received_at > since
 union all
+-- The source is still silent, but `expect_every` was raised or removed.
 select
     kind, subject, since, 'source.recovered',
     jsonb_build_object('source', subject, 'after', kind, 'setting_changed', true)

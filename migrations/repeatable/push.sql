@@ -68,8 +68,8 @@ join hooks_relay.sources source_row
 left join hooks_relay.source_secrets secrets on secrets.source = subscription.source
 where subscription.resign and subscription.signing = 'hooks' and subscription.deleted_at is null;
 
--- Whether a pending delivery with these times waits only for the end of its period (L22). That is
--- no retry.
+-- Whether a pending delivery with these times waits only for the end of its period (L22). Such a
+-- wait does not count as a retry.
 create or replace function hooks_relay.waits_for_period(
     next_attempt_at timestamptz, period_ends_at timestamptz
 )

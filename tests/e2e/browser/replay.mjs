@@ -5,14 +5,14 @@ import { receiver, until } from "./relay.mjs";
 
 const EVENTS = Number(process.env.HOOKS_TEST_REPLAYS ?? 1100);
 const COUNT = `${EVENTS.toLocaleString("en").replace(",", ",?")} events`;
-const AT_ONCE = 50;
+const CONCURRENCY = 50;
 
 export default async function replay({ relay, admin, step, picture }) {
   // A live list would keep the browser busy.
   await go(admin, "/me");
-  for (let sent = 0; sent < EVENTS; sent += AT_ONCE) {
+  for (let sent = 0; sent < EVENTS; sent += CONCURRENCY) {
     const send = (_, n) => relay.send("github", "night.booked", { id: sent + n });
-    const statuses = await Promise.all(Array.from({ length: AT_ONCE }, send));
+    const statuses = await Promise.all(Array.from({ length: CONCURRENCY }, send));
     assert.ok(statuses.every((status) => status < 300), String(statuses));
   }
   const night = await receiver(200);

@@ -6,6 +6,7 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { close, go, newPage, open, password, press, see, signIn, signUp } from "../browser/browser.mjs";
+import { step } from "../kit/step.mjs";
 import { Container, PATIENCE_MS, PORT, containers, database, docker, publicUrl, sql, startDatabase, until, variables } from "./platform.mjs";
 import { application, arrival, github, pauseApplication, send, stall } from "./traffic.mjs";
 
@@ -272,10 +273,8 @@ const scenarios = [
 ];
 
 for (const scenario of scenarios) {
-  const started = Date.now();
   try {
-    await scenario();
-    console.log(`ok      ${scenario.name} (${((Date.now() - started) / 1000).toFixed(1)} s)`);
+    await step(scenario);
   } catch (error) {
     console.error(`FAILED  ${scenario.name}`, error);
     for (const { name } of containers) console.error(`\n${name}:\n${await docker("logs", "--tail=15", name)}`);

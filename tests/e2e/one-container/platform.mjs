@@ -16,6 +16,7 @@ export const variables = {
   HOOKS_PUBLIC_URL: publicUrl,
   PORT,
 };
+/** Every container that was launched, for the logs of a failed run. */
 export const containers = [];
 
 export async function docker(...args) {
@@ -51,7 +52,10 @@ export async function startDatabase() {
 }
 
 export class Container {
-  name = `${NETWORK}-${containers.push(this)}`;
+  constructor() {
+    containers.push(this);
+    this.name = `${NETWORK}-${containers.length}`;
+  }
 
   /** `changes` replace the usual variables. `options` are those of `docker run`. */
   static async launch(changes = {}, options = []) {

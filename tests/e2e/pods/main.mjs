@@ -5,14 +5,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { get, kubectl, startTraefik } from "../deploy/cluster.mjs";
 import { SECRET, shipped } from "../deploy/common.mjs";
 import { path, read, run, until, write } from "../kit/relay.mjs";
+import { step } from "../kit/step.mjs";
 import { AUTHORITY, crashDatabase, createDatabase, PASSWORD, sql, startDatabase } from "./database.mjs";
 import { TAGS } from "./images.mjs";
 import { GATEWAY, startNode } from "./node.mjs";
 import { SLOW, Traffic } from "./traffic.mjs";
 
 const OVERLAY = "deploy/kubernetes/my-overlay";
-/** Milliseconds. */
-const OUTAGE = 35_000;
+const OUTAGE_MS = 35_000;
 
 const edit = (name, from, to) => write(`${OVERLAY}/${name}`, read(`${OVERLAY}/${name}`).replaceAll(from, to));
 const componentOf = (pod) => pod.metadata.labels["app.kubernetes.io/component"];
@@ -92,7 +92,7 @@ async function updateReplacesEveryPod() {
 async function evictionDuringOutageLosesNothing() {
   const [{ metadata: { name }, status: { podIP } }] = await podsOf("ingest");
   await crashDatabase();
-  const outage = sleep(OUTAGE);
+  const outage = sleep(OUTAGE_MS);
 
   await until("the pod to hold webhooks", async () => {
     const metrics = await fetch(`http://${podIP}:9080/metrics`);
@@ -108,12 +108,6 @@ async function evictionDuringOutageLosesNothing() {
   const pods = await servicePods();
   assert(!namesOf(pods).includes(name), "the evicted pod is still there");
   assert.deepEqual(namesOf(pods.filter((pod) => containerOf(pod).restartCount > 0)), [], "the outage has restarted pods");
-}
-
-async function step(action) {
-  const started = Date.now();
-  await action();
-  console.log(`ok      ${action.name} (${((Date.now() - started) / 1000).toFixed(1)} s)`);
 }
 
 try {

@@ -1,5 +1,6 @@
 //! The plots count every attempt once (ADR 41).
 
+use crate::support::{PUSHING, shop_relay};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::events::NewEvent;
 use hooks_testkit::process::{Service, Signal};
@@ -8,11 +9,6 @@ use hooks_testkit::receiver::Script;
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::{TIMEOUT, until};
 use std::sync::atomic::{AtomicUsize, Ordering};
-
-const YAML: &str = "
-push: {allow_destinations: [loopback]}
-sources: {shop: {verifier: generic_api_key, secret: key-of-the-shop}}";
-const PROGRAMS: [Program; 3] = [Program::Ingest, Program::Inspector, Program::PushWorker];
 
 /// Waits until the totals of the relay have this many attempts.
 pub async fn wait_for_total(relay: &Relay, attempts: i64) {
@@ -66,8 +62,9 @@ async fn assert_plots_equal_attempts(relay: &Relay) {
 #[tokio::test]
 async fn totals_equal_the_attempts_at_any_size() {
     let deliveries: i64 = hooks_testkit::size("HOOKS_TEST_DELIVERIES", 2_000);
+    // Four subscriptions get the events, half before a worker restarts and half after.
     let events_per_half = deliveries / 8;
-    let relay = Relay::builder(YAML).with_admin().start(&PROGRAMS).await;
+    let relay = shop_relay().start(&PUSHING).await;
     let requests = AtomicUsize::new(0);
     relay.receiver.respond_elsewhere_with(move |_| {
         let fails = requests.fetch_add(1, Ordering::Relaxed) % 50 == 49;
@@ -76,6 +73,7 @@ async fn totals_equal_the_attempts_at_any_size() {
     for name in ["a", "b", "c", "d"] {
         relay.push_add("shop", name, &["--retry", "1s"]).await;
     }
+
     let launch = async || relay.launch(Program::PushWorker).start_ready(TIMEOUT).await;
     let second = launch().await;
     let third = launch().await;
@@ -95,10 +93,9 @@ async fn totals_equal_the_attempts_at_any_size() {
 async fn batch_with_an_unknown_outcome_counts_once() {
     let db = TestDb::create().await;
     let proxy = Proxy::to(db.cluster().address()).await;
-    let relay = Relay::builder(YAML)
+    let relay = shop_relay()
         .database_via(db, |url| proxy.url(url))
-        .with_admin()
-        .start(&PROGRAMS)
+        .start(&PUSHING)
         .await;
     relay.push_add("shop", "app", &[]).await;
 
@@ -116,7 +113,7 @@ async fn batch_with_an_unknown_outcome_counts_once() {
 
 #[tokio::test]
 async fn locked_totals_delay_no_delivery() {
-    let relay = Relay::builder(YAML).with_admin().start(&PROGRAMS).await;
+    let relay = shop_relay().start(&PUSHING).await;
     relay.push_add("shop", "app", &[]).await;
     let blocker = relay.db.client().await;
     blocker
@@ -138,7 +135,7 @@ async fn locked_totals_delay_no_delivery() {
 
 #[tokio::test]
 async fn bar_leads_to_its_delivery_behind_thousands_of_newer_ones() {
-    let relay = Relay::builder(YAML).with_admin().start(&PROGRAMS).await;
+    let relay = shop_relay().start(&PUSHING).await;
     relay.push_add("shop", "app", &[]).await;
     store(&relay, 1).await;
     wait_for_finished(&relay, 1).await;

@@ -1,28 +1,24 @@
 //! Replays of more events than one batch holds (ADR 48).
 
-use crate::support::{KEY, store_event};
+use crate::support::{database_with_statistics, shop_relay, store_event};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::events::NewEvent;
-use hooks_testkit::pg::{Cluster, ClusterOptions};
 use hooks_testkit::process::{Service, Signal};
 use hooks_testkit::receiver::Script;
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use serde_json::json;
 use std::time::{Duration, Instant};
 
+/// The most events that one request of a replay queues.
 const BATCH: usize = 500;
 const DELIVERED: &str = "select count(*) from deliveries where replayed and state = 'delivered'";
 
 /// Stores events, and then adds the subscription `ledger`. Starts no worker.
 async fn start(db: TestDb, events: usize, options: &[&str]) -> Relay {
-    let yaml = format!(
-        "push: {{allow_destinations: [loopback]}}\n\
-         sources: {{shop: {{verifier: generic_api_key, secret: {KEY}}}}}"
-    );
-    let builder = Relay::builder(&yaml).database(db).with_admin();
+    let builder = shop_relay().database(db);
     let relay = builder.start(&[Program::Ingest, Program::Inspector]).await;
 
     let body = |number| json!({"n": number, "key": number % 5}).to_string();
@@ -66,6 +62,17 @@ async fn send_new(relay: &Relay, index: usize) -> Instant {
     sent_at
 }
 
+async fn print_statements_per_event(db: &TestDb, events: usize) {
+    let sql = "select userid::regrole::text as role, sum(calls)::float8 as calls
+        from public.pg_stat_statements group by 1 order by 1";
+
+    for row in db.query(sql, &[]).await {
+        let role: &str = row.get("role");
+        let calls: f64 = row.get("calls");
+        println!("statements per event, {role}: {:.3}", calls / events as f64);
+    }
+}
+
 fn print_delays(label: &str, delays: &mut [Duration]) {
     delays.sort_unstable();
     let median = delays[delays.len() / 2];
@@ -78,21 +85,17 @@ fn print_delays(label: &str, delays: &mut [Duration]) {
 
 #[tokio::test]
 async fn new_events_pass_a_replay_at_any_size() {
-    const BEFORE: usize = 20;
-    let size = std::env::var("HOOKS_TEST_REPLAYS");
-    let size: usize = size.map_or(3000, |text| text.parse().expect("a number"));
-    let options = ClusterOptions::default().with("shared_preload_libraries", "pg_stat_statements");
-    let db = TestDb::on(&Cluster::start(options).await).await;
-    db.execute("create extension pg_stat_statements schema public", &[])
-        .await;
+    const BASELINE_EVENTS: usize = 20;
+    let size: usize = hooks_testkit::size("HOOKS_TEST_REPLAYS", 3_000);
+    let db = database_with_statistics().await;
     let mut relay = start(db, size, &[]).await;
     relay.start(&[Program::PushWorker]).await;
 
     let mut sent_at = Vec::new();
-    for index in 0..BEFORE {
+    for index in 0..BASELINE_EVENTS {
         sent_at.push(send_new(&relay, index).await);
     }
-    relay.receiver.wait_for(BEFORE, TIMEOUT).await;
+    relay.receiver.wait_for(BASELINE_EVENTS, TIMEOUT).await;
     relay
         .db
         .execute("select public.pg_stat_statements_reset()", &[])
@@ -107,15 +110,7 @@ async fn new_events_pass_a_replay_at_any_size() {
     relay.db.wait_for(DELIVERED, &size.to_string()).await;
     println!("{size} events replayed in {:.1?}", started_at.elapsed());
 
-    let calls = "select userid::regrole::text, sum(calls)::float8
-        from public.pg_stat_statements group by 1 order by 1";
-    for row in relay.db.query(calls, &[]).await {
-        let per_event = row.get::<_, f64>(1) / size as f64;
-        println!(
-            "statements per event, {}: {per_event:.3}",
-            row.get::<_, &str>(0)
-        );
-    }
+    print_statements_per_event(&relay.db, size).await;
 
     let requests = relay.receiver.wait_for(size + sent_at.len(), TIMEOUT).await;
     let mut delays = vec![Duration::ZERO; sent_at.len()];
@@ -124,8 +119,8 @@ async fn new_events_pass_a_replay_at_any_size() {
             delays[index as usize] = request.arrived - sent_at[index as usize];
         }
     }
-    print_delays("without the replay", &mut delays[..BEFORE]);
-    print_delays("during the replay", &mut delays[BEFORE..]);
+    print_delays("without the replay", &mut delays[..BASELINE_EVENTS]);
+    print_delays("during the replay", &mut delays[BASELINE_EVENTS..]);
 
     assert_eq!(received(&relay).len(), size);
     let audited = "select count(*) from audit where action = 'event.replay_many'";

@@ -1,9 +1,7 @@
 //! What a relay without events costs its database.
 
-use crate::support::KEY;
-use hooks_testkit::db::TestDb;
-use hooks_testkit::pg::{Cluster, ClusterOptions};
-use hooks_testkit::relay::{Program, Relay};
+use crate::support::{database_with_statistics, shop_relay};
+use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, until};
 
 /// Whether the worker has looked for tests four times, which takes about as many seconds.
@@ -17,19 +15,8 @@ const ALWAYS_PLANNED: &str = "select query from public.pg_stat_statements
 
 #[tokio::test]
 async fn polls_keep_their_plans() {
-    let options = ClusterOptions::default()
-        .with("shared_preload_libraries", "pg_stat_statements")
-        .with("pg_stat_statements.track_planning", "on");
-    let db = TestDb::on(&Cluster::start(options).await).await;
-    db.execute("create extension pg_stat_statements schema public", &[])
-        .await;
-
-    let yaml = format!(
-        "push: {{allow_destinations: [loopback]}}\n\
-         sources: {{shop: {{verifier: generic_api_key, secret: {KEY}}}}}"
-    );
-    let builder = Relay::builder(&yaml).database(db).with_admin();
-    let relay = builder.start(&Program::ALL).await;
+    let db = database_with_statistics().await;
+    let relay = shop_relay().database(db).start(&Program::ALL).await;
     relay.push_add("shop", "plain", &[]).await;
     relay
         .push_add("shop", "filtered", &["--where", "type=paid"])

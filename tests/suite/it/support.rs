@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::RawResponse;
 use hooks_testkit::load::Feed;
+use hooks_testkit::pg::{Cluster, ClusterOptions};
 use hooks_testkit::relay::{Builder, Program, Relay};
 use hooks_testkit::sign::{self, Headers};
 use hooks_testkit::sse::Stream;
@@ -63,6 +64,24 @@ pub const KEY: &str = "key-of-the-source";
 pub fn with_sources(sources: &str) -> String {
     let sources = sources.replace("KEY", KEY);
     format!("push: {{allow_destinations: [loopback]}}\nsources:\n{sources}")
+}
+
+/// Describes a relay with the source `shop`, whose secret is [`KEY`].
+pub fn shop_relay() -> Builder {
+    let yaml = with_sources("  shop: {verifier: generic_api_key, secret: KEY}");
+    Relay::builder(&yaml).with_admin()
+}
+
+/// Creates a database on its own server, with `pg_stat_statements` in the schema `public`.
+pub async fn database_with_statistics() -> TestDb {
+    let options = ClusterOptions::default()
+        .with("shared_preload_libraries", "pg_stat_statements")
+        .with("pg_stat_statements.track_planning", "on");
+    let db = TestDb::on(&Cluster::start(options).await).await;
+
+    db.execute("create extension pg_stat_statements schema public", &[])
+        .await;
+    db
 }
 
 /// Starts all services [`with_sources`], and otherwise with default settings.

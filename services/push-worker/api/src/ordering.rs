@@ -125,6 +125,7 @@ impl OrderingKey {
     }
 }
 
+/// Hashes a key together with its subscription, so that no two subscriptions share a hash.
 fn hash_value(subscription_id: &str, value: &str) -> Option<Uuid> {
     let digest = Sha256::new()
         .chain_update(subscription_id)

@@ -73,6 +73,7 @@ pub struct Batch {
     pub unfinished: Vec<(SubscriptionId, Revisit)>,
     /// A delivery that failed because it lost too many claims.
     pub failed: Option<ClaimedDelivery>,
+    /// The deliveries that newer events replaced during this claim, counted by subscription (L22).
     pub replacements: Vec<Replacements>,
 }
 
@@ -197,8 +198,8 @@ impl OpenClaim<'_> {
             self.take_and_commit(transaction, is_cached).await
         };
 
-        // The server passes the turns before it claims anything (L21). If that fails, so does the
-        // rest of the transaction.
+        // Both share a round trip. `biased` sends the turns first, so the claim sees them (L21). If
+        // passing them fails, so does the rest of the transaction.
         let (passed, claimed) = tokio::join!(biased; pass_turns, claim);
         self.batch.replacements = passed?;
         claimed?;
@@ -500,16 +501,18 @@ fn revisit_delay(quota: &Quota, usage: QuotaUsage, new_cursor: i64) -> Option<Du
         return None;
     }
 
-    // Neither the window nor a rate limit has stopped this claim, so the next can follow at once.
     let rate_interval = subscription
         .rate
         .and_then(|rate| Duration::try_from_secs_f32(rate.recip()).ok());
     let is_within_rate = rate_interval.is_none() || usage.claims == MAX_PER_SUBSCRIPTION;
-    // Below its quota, a claim takes all due deliveries. But it keeps room for untried ones, which
-    // more retries may use next.
-    let has_left_work =
+
+    // A claim that stays below its quota has taken all due deliveries. Retries are the exception:
+    // they leave room for untried deliveries, so more of them may be due.
+    let may_have_more =
         usage.claims >= quota.limit || usage.has_retry || subscription.has_events_after(new_cursor);
-    if has_claimed && is_within_rate && has_left_work {
+
+    // Neither the window nor a rate limit has stopped this claim, so the next can follow at once.
+    if has_claimed && is_within_rate && may_have_more {
         return Some(Duration::ZERO);
     }
 

@@ -104,11 +104,9 @@ impl Recorder {
     pub async fn run(mut self, mut reports: mpsc::Receiver<JobReport>, scripts: ScriptQueue) {
         let mut inbox = Vec::new();
         while reports.recv_many(&mut inbox, MAX_BATCH).await > 0 {
-            let _ = timeout(
-                SCRIPT_WAIT,
-                add_next_scripts(&mut inbox, &mut reports, &scripts),
-            )
-            .await;
+            let more_reports = collect_while_scripts_are_busy(&mut inbox, &mut reports, &scripts);
+            let _ = timeout(SCRIPT_WAIT, more_reports).await;
+
             self.write(std::mem::take(&mut inbox)).await;
         }
     }
@@ -415,9 +413,9 @@ impl Recorder {
 
 /// Adds reports to a batch while that delays no request.
 ///
-/// A script ends one delivery at a time, so each would get a commit of its own. A subscription does
-/// not need its results yet while even more of its deliveries wait for the script.
-async fn add_next_scripts(
+/// A script ends one delivery at a time, so each would get a commit of its own. Waiting is free
+/// while more deliveries are queued for the script than the batch has results.
+async fn collect_while_scripts_are_busy(
     batch: &mut Vec<JobReport>,
     reports: &mut mpsc::Receiver<JobReport>,
     scripts: &ScriptQueue,

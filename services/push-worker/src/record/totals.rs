@@ -11,9 +11,9 @@ use std::time::Duration;
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 
-/// How often counts are written. A killed worker loses those of this time.
+/// How often counts are written. A killed worker loses the counts since its last write.
 const WRITE_INTERVAL: Duration = Duration::from_secs(3);
-/// How often a stopping worker tries to write. A broken connection shows only when it is used.
+/// How many times a stopping worker tries to write. A broken connection shows only when it is used.
 const TRIES_AT_STOP: usize = 3;
 /// The most tallies in one statement, which keeps its locks short.
 const MAX_BATCH: usize = 1_000;
@@ -114,6 +114,7 @@ impl TotalsWriter {
         }
     }
 
+    /// Writes everything that has been counted so far.
     async fn write(&mut self) -> Result<(), StoreError> {
         // A batch that failed may have been committed, so it must be repeated without new counts.
         self.write_unconfirmed().await?;

@@ -279,13 +279,17 @@ impl<'a> EventLoad<'a> {
         })
     }
 
+    /// Loads the events of the deliveries that this transaction has claimed.
     async fn fetch(&self, connection: &Connection, request: &TakeRequest<'_>) -> QueryResult {
+        // One transaction has locked them all, so they have the same time.
+        let began_at = self.subscriptions[0].began_at;
+
         connection
             .query(
                 &self.statement,
                 params!(FETCH_CLAIMED {
                     subscription_ids: column(&self.subscriptions, |subscription| &subscription.id),
-                    began_at: self.subscriptions[0].began_at,
+                    began_at,
                     lease_seconds: request.lease.length.as_secs_f64(),
                     day_start: self.day.start(),
                     day_end: self.day.end(),
@@ -344,7 +348,7 @@ fn by_day_of_next_event(quotas: &[Quota]) -> BTreeMap<Day, Vec<&Quota>> {
     by_day
 }
 
-/// Groups the subscriptions that may claim by the day from which their events probably are.
+/// Groups the subscriptions that may claim by the day on which their events probably arrived.
 ///
 /// The day of new events is known. Most due deliveries are from today.
 fn by_day_to_load(quotas: &[Quota]) -> BTreeMap<Day, Vec<&LockedSubscription>> {
@@ -388,7 +392,7 @@ pub struct TurnPass {
 }
 
 impl TurnPass {
-    /// Prepares the statement. Returns None if no subscription has an ordering key.
+    /// Prepares the statement. Returns None if no subscription has keys.
     pub async fn prepare(connection: &Connection, quotas: &[Quota]) -> Result<Option<Self>, Error> {
         // This includes those for which `pick.sql` saw no note, because it looked before it had the
         // lock.

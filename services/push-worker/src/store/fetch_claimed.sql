@@ -21,7 +21,8 @@ from (
         from hooks_relay.deliveries delivery
         where delivery.subscription_id = requested.subscription_id
             and delivery.state = 'processing'
-            -- A range and its order select the index, also in a plan for an empty table.
+            -- This means `=`. Written as a sorted range, it uses the index even in a plan that was
+            -- made for an empty table.
             and delivery.claim_expires_at
                 between $began_at::timestamptz + $lease_seconds::float8 * interval '1 second'
                 and $began_at::timestamptz + $lease_seconds::float8 * interval '1 second'

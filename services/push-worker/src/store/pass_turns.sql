@@ -1,6 +1,6 @@
 -- Passes on the turn of each ordering key that has a note in `changed_keys` (L21). A delivery has
 -- the turn if it has a due time. A delivery that loses the turn leaves a new note.
--- Returns the subscriptions of which it has replaced deliveries (L22).
+-- Returns the number of replaced deliveries for each subscription that has any (L22).
 --
 -- This transaction must have locked the subscriptions' cursor rows in an earlier statement, so that
 -- this one sees all their deliveries. Locks deliveries in the same order as the recorders.
@@ -29,7 +29,7 @@ key_changes as materialized (
             when queue.is_waiting[1]
                 or queue.states[1] = 'pending' and queue.sequences[2] < queue.sequences[1]
             then queue.ids[1]
-        end as id
+        end as delivery_id
     from (select distinct subscription_id, key_hash from notes) changed_key
     cross join lateral (
         select array_agg(id) as ids, array_agg(state) as states, array_agg(sequence) as sequences,
@@ -54,7 +54,7 @@ changed_deliveries as (
     end
     where id = any(array(
         select id from hooks_relay.deliveries
-        where id = any(array(select id from key_changes where replaced = 0))
+        where id = any(array(select delivery_id from key_changes where replaced = 0))
         order by id
         for no key update))
 )

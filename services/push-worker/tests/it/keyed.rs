@@ -53,13 +53,7 @@ impl KeyedSubscription {
     }
 
     pub async fn run(&self, sql: &str) {
-        self.rig
-            .db
-            .client()
-            .await
-            .batch_execute(sql)
-            .await
-            .expect(sql);
+        self.rig.run(sql).await;
     }
 
     pub async fn count(&self, sql: &str) -> i64 {
@@ -80,6 +74,7 @@ impl KeyedSubscription {
         .await;
     }
 
+    /// Creates the deliveries of the next events.
     pub async fn create(&self, events: i64) {
         self.create_after(events, async {}).await;
     }
@@ -150,10 +145,7 @@ impl KeyedSubscription {
     }
 
     pub async fn reported(&self) -> String {
-        let reported = store::report_incidents(&self.rig.connection().await, None)
-            .await
-            .expect("reported");
-        reported.concat().replace(&format!(" {}", self.id), "")
+        self.rig.report_incidents(&self.id).await
     }
 }
 
@@ -218,6 +210,7 @@ impl WorkerProcesses {
     }
 }
 
+/// The value of a numeric header.
 pub fn number(request: &Request, header: &str) -> u64 {
     request
         .header(header)

@@ -25,14 +25,14 @@ impl Scenario {
         let prepare = "update subscription_cursors set state_at = now() - interval '1 day';
             insert into service_instances
                 values (gen_random_uuid(), 'push-worker', '', '', now(), 'infinity')";
-        scenario.run(prepare).await;
+        scenario.rig.run(prepare).await;
         scenario.add_events(keys).await;
         scenario
     }
 
     /// Creates a further delivery for each of the first `keys`, as if that were half an hour ago.
     async fn add_events(&self, keys: i64) {
-        self.run(&format!(
+        let sql = format!(
             "insert into deliveries (id, subscription_id, source, sequence, received_at, state,
                  next_attempt_at, period_ends_at, key_hash)
              select 'dlv_' || lpad((total + key)::text, 26, '0'), id, source, total + key,
@@ -40,23 +40,18 @@ impl Scenario {
                  now() + interval '30 minutes', md5(key::text)::uuid
              from push_subscriptions, generate_series(1, {keys}) key,
                  (select count(*) as total from deliveries) earlier"
-        ))
-        .await;
+        );
+        self.rig.run(&sql).await;
     }
 
     /// Changes the delivery that has the turn of the first key.
     async fn change_turn(&self, assignments: &str) {
-        self.run(&format!(
+        let sql = format!(
             "update deliveries set {assignments}
              where key_hash = md5('1')::uuid and completed_at is null
                  and next_attempt_at is not null"
-        ))
-        .await;
-    }
-
-    async fn run(&self, sql: &str) {
-        let client = self.rig.db.client().await;
-        client.batch_execute(sql).await.expect(sql);
+        );
+        self.rig.run(&sql).await;
     }
 
     async fn lag(&self) -> store::Lag {
@@ -65,10 +60,7 @@ impl Scenario {
     }
 
     async fn reported(&self) -> String {
-        let reported = store::report_incidents(&self.rig.connection().await, None)
-            .await
-            .expect("reported");
-        reported.concat().replace(&format!(" {}", self.id), "")
+        self.rig.report_incidents(&self.id).await
     }
 }
 
@@ -101,7 +93,7 @@ async fn old_failure_counts_only_if_a_waiting_delivery_has_inherited_it() {
     let old_failure = "update subscription_cursors
         set failing_since = now() - interval '10 minutes',
             last_failure_at = now() - interval '10 minutes'";
-    scenario.run(old_failure).await;
+    scenario.rig.run(old_failure).await;
     assert_eq!(scenario.reported().await, "");
 
     scenario

@@ -197,6 +197,20 @@ impl Rig {
         claim_one(connection).await
     }
 
+    /// Runs statements as the superuser, on a connection of their own.
+    pub async fn run(&self, sql: &str) {
+        let client = self.db.client().await;
+        client.batch_execute(sql).await.expect(sql);
+    }
+
+    /// Opens and closes incidents. Returns the types of their alerts, without this subject.
+    pub async fn report_incidents(&self, subject: &SubscriptionId) -> String {
+        let reported = store::report_incidents(&self.connection().await, None)
+            .await
+            .expect("reported");
+        reported.concat().replace(&format!(" {subject}"), "")
+    }
+
     /// Simulates the passing of time by moving leases, due times and periods into the past.
     pub async fn advance(&self, seconds: f64) {
         self.db

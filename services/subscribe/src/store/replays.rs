@@ -38,7 +38,7 @@ pub async fn replay_head(connection: &Connection) -> Result<i64, Error> {
 
 /// Reads the next requests after `number`, in order, at most 100.
 pub async fn replays(connection: &Connection, number: i64) -> Result<Vec<ReplayRow>, Error> {
-    // Mostly there is none. The head tells that without planning, because it needs no parameter.
+    // Usually there are none. Reading the head is cheaper: without parameters, it keeps its plan.
     if replay_head(connection).await? <= number {
         return Ok(Vec::new());
     }

@@ -203,7 +203,7 @@ impl Keyring {
     /// Parses a list of keys, each `id:base64` or random text.
     ///
     /// # Errors
-    /// If a pair is malformed. The message has its position and no key.
+    /// If a key is malformed. The message has only its position.
     pub fn parse(text: &Secret) -> Result<Self, FieldError> {
         let pairs = text
             .expose_secret()

@@ -50,7 +50,8 @@ pub(crate) struct Challenge {
 enum TokenCheck {
     /// The query parameter that must equal the source's `verify_token`.
     Parameter(String),
-    /// No parameter is named, so no request passes. It is no error, because 1.0.0-rc.2 loads it.
+    /// No parameter is named, so no request passes. This is only a warning, because 1.0.0-rc.2
+    /// accepts such a configuration.
     Incomplete,
 }
 

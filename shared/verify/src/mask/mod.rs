@@ -65,7 +65,7 @@ pub fn credentials(
     let source_secrets = settings.all_secrets();
     let mut secrets = Secrets::default();
     for secret in source_secrets.iter().chain(others) {
-        for text in usable_forms(secret.expose_secret()) {
+        for text in revealing_texts(secret.expose_secret()) {
             // Short texts also appear by chance. Masking them would reveal the secret.
             if text.len() >= MIN_SECRET_LENGTH {
                 secrets.add(&text);
@@ -76,7 +76,7 @@ pub fn credentials(
 }
 
 /// A configured secret, and the other texts that give it away.
-fn usable_forms(secret: &str) -> Vec<String> {
+fn revealing_texts(secret: &str) -> Vec<String> {
     let mut forms = vec![secret.to_owned()];
     if let Some(key) = secret.strip_prefix("whsec_") {
         forms.push(key.to_owned());

@@ -3,7 +3,9 @@
 use super::steps::Step::{self, *};
 use hooks_testkit::relay::Program::{self, Ingest, Inspector, PushWorker};
 
+/// One problem, with the steps that cause and repair it.
 pub struct Case {
+    /// The problem's `kind` in the API.
     pub kind: &'static str,
     /// Tells a further case of the same kind from the first.
     pub prefix: &'static str,
@@ -21,6 +23,7 @@ pub struct Case {
 }
 
 impl Case {
+    /// The name of the case's source and subscription.
     pub fn name(&self) -> String {
         format!("{}{}", self.prefix, self.kind.replace('_', "-"))
     }
@@ -186,7 +189,7 @@ pub const INDEPENDENT: &[Case] = &[
             Await("select count(*) > 0 from deliveries where source = 'NAME' and attempts = 1"),
             Sql(
                 "select ensure_events_partition((now() at time zone 'UTC')::date - 1);
-                 update events set received_at = now() - interval '1 hour' where source = 'NAME';
+                update events set received_at = now() - interval '1 hour' where source = 'NAME';
                 update deliveries set received_at = now() - interval '1 hour' where source = 'NAME';
                 delete from event_days where source = 'NAME';
                 insert into event_days (source, day, first_sequence)

@@ -114,12 +114,12 @@ impl Scenario {
                 continue;
             };
 
-            let count = format!(
+            let has_alert = format!(
                 "select count(*) > 0 from events
                  where event_type = '{alert_type}' and encode(body, 'escape') like '%: \"{}\"%'",
                 case.subject()
             );
-            self.relay.db.wait_for(&count, "true").await;
+            self.relay.db.wait_for(&has_alert, "true").await;
         }
     }
 }

@@ -91,7 +91,9 @@ impl Viewer<'_> {
             if !badges.contains(&(kind.to_owned(), name.to_owned())) {
                 return Err(format!("/{noun} lacks {kind} for {name}: {badges:?}"));
             }
-            if !cells.contains(&label) || cells.contains(" active ") != most_urgent.is_none() {
+
+            let is_shown_active = cells.contains(" active ");
+            if !cells.contains(&label) || is_shown_active != most_urgent.is_none() {
                 return Err(format!("`{noun} list` lacks {label}: {row}"));
             }
         }
@@ -113,8 +115,11 @@ impl Viewer<'_> {
             .iter()
             .any(|problem| problem.subject_kind == "subscription");
         let needs_attention = problems.iter().any(|problem| problem.severity != "notice");
-        if words.contains("ok Deliveries") == has_delivery_problem
-            || words.contains("No problems found") == needs_attention
+        let reports_delivery_problem = !words.contains("ok Deliveries");
+        let reports_any_problem = !words.contains("No problems found");
+
+        if reports_delivery_problem != has_delivery_problem
+            || reports_any_problem != needs_attention
         {
             return Err(format!("doctor disagrees with {problems:?}: {report}"));
         }

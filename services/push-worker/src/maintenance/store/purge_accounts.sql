@@ -1,4 +1,5 @@
--- Deletes old rows of the inspector. `ended` counts the sessions, pairings and invites among them.
+-- Deletes old rows of the inspector and its plots.
+-- `ended` counts the sessions, pairings and invites among them.
 with
 -- Sessions go as soon as they expire.
 ended_sessions as (
@@ -27,7 +28,7 @@ full_buckets as (
 old_responses as (
     delete from hooks_relay.idempotency_keys where created_at < now() - interval '1 day' returning 1
 ),
--- A plot has at most 31 bars. For the longest bars, 32 are eight days.
+-- Totals stay for 32 periods, because a plot has at most 31 bars. That is at most eight days.
 old_totals as (
     delete from hooks_relay.attempt_totals
     where starts_at < now() - 32 * make_interval(mins => minutes)
