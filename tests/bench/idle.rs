@@ -1,15 +1,11 @@
-//! `idle`: what services cost that have nothing to do, alone and as a whole relay, and what a
-//! push-worker without subscriptions costs while ingest stores events.
+//! `idle`: what a relay costs that has nothing to do.
 
-use crate::ingest::{FULL, accepted};
 use crate::options::Options;
-use crate::relay::{Testbed, postmaster, start_each, stop};
+use crate::relay::{Testbed, postmaster};
 use crate::report::{ScenarioResults, Values};
 use crate::{cpu, load, receiver, statements};
 use hooks_testkit::pg::Cluster;
 use hooks_testkit::process::Service;
-use hooks_testkit::until;
-use std::slice;
 use std::time::{Duration, Instant};
 
 const SERVICES: [&str; 4] = [
@@ -23,58 +19,18 @@ const SERVICES: [&str; 4] = [
 const SETTLING_TIME: Duration = Duration::from_secs(8);
 
 pub async fn run(options: &Options) {
-    let mut report = ScenarioResults::new(options);
-    each_service(&mut report, options).await;
-    whole_relay(&mut report, options).await;
-    beside_ingest(&mut report, options).await;
-    report.finish();
-}
-
-async fn each_service(report: &mut ScenarioResults, options: &Options) {
-    let relay = Testbed::new().await;
-    let postmaster = postmaster(&relay.client).await;
-
-    for name in SERVICES {
-        let case = format!("{name}, idle");
-        if !report.is_selected(&case) {
-            continue;
-        }
-
-        let service = relay.start(name).await;
-        // A service is not idle right after its start.
-        wait(options.seconds).await;
-
-        let service_before = service.cpu_seconds();
-        let database_before = cpu::process_tree_seconds(postmaster);
-        let time = 4 * options.seconds;
-        wait(time).await;
-        let service_seconds = service.cpu_seconds() - service_before;
-        let database_seconds = cpu::process_tree_seconds(postmaster) - database_before;
-
-        for (unit, share) in core_shares(service_seconds, database_seconds, time) {
-            report.add(&case, &unit, "this build", share);
-        }
-
-        stop(&service).await;
-    }
-}
-
-async fn whole_relay(report: &mut ScenarioResults, options: &Options) {
-    const CASE: &str = "an idle relay";
-    if !report.is_selected(CASE) {
-        return;
-    }
-
     let mut sides = Vec::new();
     for (name, folder) in options.builds() {
         sides.push((name, IdleRelay::start(&folder).await));
     }
     if options.rounds > 0 {
-        wait(SETTLING_TIME).await;
+        tokio::time::sleep(SETTLING_TIME).await;
     }
 
+    let mut report = ScenarioResults::new(options);
     let measure = async |relay: &IdleRelay| relay.measure(options.seconds).await;
-    report.compare(CASE, &sides, measure).await;
+    report.compare("an idle relay", &sides, measure).await;
+    report.finish();
 }
 
 /// All four services, with a plain and a filtered subscription that have had one event.
@@ -142,51 +98,4 @@ fn core_shares(service_seconds: f64, database_seconds: f64, time: Duration) -> V
             percent(database_seconds),
         ),
     ]
-}
-
-async fn beside_ingest(report: &mut ScenarioResults, options: &Options) {
-    const CASE: &str = "ingest beside a worker without subscriptions";
-    if !report.is_selected(CASE) {
-        return;
-    }
-
-    let relays = Testbed::per_build(options).await;
-    let ingests = start_each(&relays, "hooks-ingest").await;
-    let builds = options
-        .builds()
-        .into_iter()
-        .map(|(name, build)| (name, Some(build)));
-    let sides: Vec<_> = builds.chain([("no worker".to_owned(), None)]).collect();
-
-    let measure = async |build: &Option<String>| {
-        let mut workers = Vec::new();
-        let folder = build.as_deref().unwrap_or_default();
-        let relay = &relays[folder];
-        let ingest = &ingests[folder];
-        let address = ingest.address().await;
-        if build.is_some() {
-            workers.push(relay.start("hooks-push-worker").await);
-        }
-
-        let services = [("ingest", slice::from_ref(ingest)), ("worker", &workers)];
-        let meter = relay.meter(&services).await;
-        let values = meter
-            .end(accepted(&[address], FULL, &None, options.seconds).await)
-            .await;
-
-        for worker in &workers {
-            stop(worker).await;
-        }
-        values
-    };
-
-    report.compare(CASE, &sides, measure).await;
-}
-
-async fn wait(time: Duration) {
-    let started = Instant::now();
-    until(2 * time, "the measured time", async || {
-        started.elapsed() >= time
-    })
-    .await;
 }

@@ -1,9 +1,5 @@
 //! `ingest`: sends signed 1.5 KB webhooks. Ingest verifies and commits each one before it responds.
-//! Measures several numbers of connections, sources and processes.
-//!
-//! The limit inserts similar rows over one connection, as many per commit as ingest has
-//! connections. This is what PostgreSQL can store without HTTP, verification, sequence numbers and
-//! the search for duplicates.
+//! Measures one connection, 64 connections, and what a second process adds.
 
 use crate::load;
 use crate::options::{Options, Side};
@@ -12,7 +8,6 @@ use crate::report::{ScenarioResults, Values, counted};
 use hooks_testkit::until;
 use std::fmt;
 use std::net::SocketAddr;
-use std::slice;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -23,8 +18,6 @@ pub struct LoadProfile {
     pub connections: usize,
     pub sources: usize,
     processes: usize,
-    /// The percentage of requests that repeat the one before.
-    pub duplicates: u32,
 }
 
 const fn profile(connections: usize, sources: usize, processes: usize) -> LoadProfile {
@@ -32,41 +25,16 @@ const fn profile(connections: usize, sources: usize, processes: usize) -> LoadPr
         connections,
         sources,
         processes,
-        duplicates: 0,
     }
 }
 
-const PROFILES: [LoadProfile; 9] = [
-    profile(1, 1, 1),
-    profile(32, 1, 1),
-    profile(64, 1, 1),
-    profile(1, SOURCES, 1),
-    profile(32, SOURCES, 1),
-    profile(64, SOURCES, 1),
-    profile(64, SOURCES, 2),
-    profile(64, 1, 2),
-    RETRIED,
-];
+const PROFILES: [LoadProfile; 3] = [profile(1, 1, 1), ONE_SOURCE, profile(64, 1, 2)];
 /// For benchmarks that only need a full load.
 pub const FULL: LoadProfile = profile(64, SOURCES, 1);
 /// As much as one source can take.
 pub const ONE_SOURCE: LoadProfile = profile(64, 1, 1);
 /// A few providers at once.
 pub const SIXTEEN_CONNECTIONS: LoadProfile = profile(16, 1, 1);
-/// A provider that sends some events twice.
-const RETRIED: LoadProfile = LoadProfile {
-    duplicates: 5,
-    ..ONE_SOURCE
-};
-
-const INSERT: &str = "
-    insert into events (source, sequence, received_at, event_id, dedupe_key, provider_id,
-        event_type, provider_timestamp, method, target, headers, exact, remote_addr, body,
-        body_sha256)
-    select 'baseline', sequence, now(), event_id, dedupe_key, provider_id, 'deploy_ended', now(),
-        'POST', '/ingest/baseline', headers, true, '127.0.0.1', body, sha
-    from unnest($1::bigint[], $2::text[], $3::bytea[], $4::text[], $5::bytea[], $6::bytea[],
-        $7::bytea[]) as rows(sequence, event_id, dedupe_key, provider_id, headers, body, sha)";
 
 impl fmt::Display for LoadProfile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -76,9 +44,6 @@ impl fmt::Display for LoadProfile {
             counted(self.connections, "connection"),
             counted(self.sources, "source")
         )?;
-        if self.duplicates > 0 {
-            write!(f, ", {}% duplicates", self.duplicates)?;
-        }
         if self.processes == 1 {
             Ok(())
         } else {
@@ -89,7 +54,6 @@ impl fmt::Display for LoadProfile {
 
 pub async fn run(options: &Options) {
     let relays = Testbed::per_build(options).await;
-    let relay = &relays[""];
     let seconds = options.seconds;
     let mut report = ScenarioResults::new(options);
 
@@ -108,58 +72,7 @@ pub async fn run(options: &Options) {
             .await;
     }
 
-    // On a new database each time, so that no round inherits unindexed events.
-    let measure = async |folder: &String| {
-        with_all_services(&Testbed::from_build(folder).await, seconds).await
-    };
-    report
-        .compare("64 connections, all services", &options.builds(), measure)
-        .await;
-
-    let sides = [
-        ("8 sources".to_owned(), FULL),
-        ("1 source".to_owned(), ONE_SOURCE),
-    ];
-    let measure = async |profile: &LoadProfile| with_ingest(relay, *profile, seconds).await;
-    report
-        .compare("64 connections, 8 sources against 1", &sides, measure)
-        .await;
-
-    let sides = [
-        ("with".to_owned(), RETRIED),
-        ("without".to_owned(), ONE_SOURCE),
-    ];
-    report
-        .compare(
-            "64 connections, with and without duplicates",
-            &sides,
-            measure,
-        )
-        .await;
-
-    let mut sequence = 0;
-    for size in [1, 64] {
-        let sides = [
-            ("this build".to_owned(), true),
-            ("PostgreSQL alone".to_owned(), false),
-        ];
-        let measure = async |has_ingest: &bool| {
-            if *has_ingest {
-                with_ingest(relay, profile(size, 1, 1), seconds).await
-            } else {
-                without_ingest(relay, &mut sequence, size as i64, seconds).await
-            }
-        };
-        report
-            .compare(
-                &format!("{} against the limit", counted(size, "connection")),
-                &sides,
-                measure,
-            )
-            .await;
-    }
-
-    assert_no_gaps(relay).await;
+    assert_no_gaps(&relays[""]).await;
     report.finish();
 }
 
@@ -178,30 +91,6 @@ pub async fn with_ingest(relay: &Testbed, profile: LoadProfile, seconds: Duratio
         .await;
 
     for service in &services {
-        stop(service).await;
-    }
-    values
-}
-
-/// Measures ingest while all services run. The others have no listener, subscription or open page,
-/// so this shows what their background work costs.
-async fn with_all_services(relay: &Testbed, seconds: Duration) -> Values {
-    let mut services = Vec::new();
-    for name in ["ingest", "subscribe", "push-worker", "inspector"] {
-        services.push((name, relay.start(&format!("hooks-{name}")).await));
-    }
-    let address = services[0].1.address().await;
-
-    let measured: Vec<_> = services
-        .iter()
-        .map(|(name, service)| (*name, slice::from_ref(service)))
-        .collect();
-    let meter = relay.meter(&measured).await;
-    let values = meter
-        .end(accepted(&[address], ONE_SOURCE, &None, seconds).await)
-        .await;
-
-    for (_, service) in &services {
         stop(service).await;
     }
     values
@@ -250,59 +139,11 @@ pub async fn accepted_per_second(
     accepted(addresses, profile, &None, seconds).await / began.elapsed().as_secs_f64()
 }
 
-/// Inserts batches without ingest.
-async fn without_ingest(
-    relay: &Testbed,
-    sequence: &mut i64,
-    batch: i64,
-    seconds: Duration,
-) -> Values {
-    let statement = relay
-        .client
-        .prepare(INSERT)
-        .await
-        .expect("the baseline statement");
-    relay
-        .client
-        .batch_execute("set plan_cache_mode = force_generic_plan")
-        .await
-        .expect("a setting");
-    // As long as the real ones. PostgreSQL would compress a longer row, and write less.
-    let headers = vec![b'h'; 180];
-
-    let meter = relay.meter(&[]).await;
-    let began = Instant::now();
-    let mut stored = 0;
-    while began.elapsed() < seconds {
-        let numbers: Vec<i64> = (*sequence + 1..=*sequence + batch).collect();
-        *sequence += batch;
-
-        let ids: Vec<String> = numbers.iter().map(|n| format!("evt_{n:026}")).collect();
-        let keys: Vec<Vec<u8>> = numbers
-            .iter()
-            .map(|n| [&n.to_be_bytes()[..]; 4].concat())
-            .collect();
-        let bodies: Vec<Vec<u8>> = numbers.iter().map(|n| load::body(*n as u64)).collect();
-        let heads: Vec<&[u8]> = numbers.iter().map(|_| headers.as_slice()).collect();
-
-        let values: [&(dyn tokio_postgres::types::ToSql + Sync); 7] =
-            [&numbers, &ids, &keys, &ids, &heads, &bodies, &keys];
-        relay
-            .client
-            .execute(&statement, &values)
-            .await
-            .expect("the baseline insert");
-        stored += batch;
-    }
-
-    meter.end(stored as f64).await
-}
-
 /// Checks that the sequence numbers of every source have no gaps.
 async fn assert_no_gaps(relay: &Testbed) {
     let sql = "select count(*) as stored, count(distinct (source, sequence)) as numbers, \
         (select coalesce(sum(last_sequence), 0)::bigint from source_heads) as heads \
-        from events where source <> 'baseline'";
+        from events";
     let row = relay.database.query_one(sql, &[]).await;
     let stored: i64 = row.get("stored");
     let numbers: i64 = row.get("numbers");

@@ -1,7 +1,6 @@
 //! Sends signed webhooks of 1.5 KB, to the relay or to another server that accepts them.
 
 use crate::ingest::LoadProfile;
-use hooks_testkit::relay::ADMIN;
 use hooks_testkit::sign;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -145,7 +144,6 @@ pub async fn closed_loop(
     let LoadProfile {
         connections,
         sources,
-        duplicates,
         ..
     } = profile;
 
@@ -156,19 +154,15 @@ pub async fn closed_loop(
         tasks.spawn(async move {
             let mut link = Connection::open(address).await;
             let mut accepted = 0;
-            let mut bytes = Vec::new();
             while !stop.load(Ordering::Relaxed) {
                 let source = format!(
                     "s{}",
                     (connection + accepted as usize * connections) % sources
                 );
-                let is_duplicate = accepted > 0 && rand::random_ratio(duplicates, 100);
-                if !is_duplicate {
-                    bytes = match &template {
-                        Some(template) => request_from_template(template),
-                        None => request(&source).1,
-                    };
-                }
+                let bytes = match &template {
+                    Some(template) => request_from_template(template),
+                    None => request(&source).1,
+                };
 
                 link.send(&bytes).await;
                 accepted += 1;
@@ -204,16 +198,6 @@ fn take_one(counter: &AtomicU64) -> bool {
             left.checked_sub(1)
         })
         .is_ok()
-}
-
-/// Reads a page of the inspector several times.
-pub async fn fetch(address: SocketAddr, path: &str, times: usize) {
-    let request =
-        format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {ADMIN}\r\n\r\n");
-    let mut link = Connection::open(address).await;
-    for _ in 0..times {
-        link.send(request.as_bytes()).await;
-    }
 }
 
 /// Sends events to the source `s0` on a fixed schedule over 16 connections, however long the

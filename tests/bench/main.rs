@@ -1,6 +1,5 @@
-//! Benchmarks. All but `soak` compare the product with a baseline. The two are measured in turn,
-//! because other load on the machine then affects both. Rely on the ratios, not on the absolute
-//! numbers.
+//! Benchmarks. Where a scenario has a baseline, the two are measured in turn, because other load on
+//! the machine then affects both. Rely on the ratios, not on the absolute numbers.
 //!
 //! `cargo build --release --workspace && ./target/release/bench defaults`
 
@@ -11,12 +10,10 @@ mod cpu;
 mod defaults;
 mod distance;
 mod fanout;
-mod growth;
 mod idle;
 mod ingest;
 mod listener;
 mod load;
-mod managed_sources;
 mod meter;
 mod options;
 mod ordering;
@@ -66,10 +63,8 @@ async fn compare(options: &Options) {
         Scenario::Backlog => backlog::run(options).await,
         Scenario::Defaults => defaults::run(options).await,
         Scenario::Fanout => fanout::run(options).await,
-        Scenario::Growth => growth::run(options).await,
         Scenario::Idle => idle::run(options).await,
         Scenario::Ingest => ingest::run(options).await,
-        Scenario::ManagedSources => managed_sources::run(options).await,
         Scenario::Ordering => ordering::run(options).await,
         Scenario::Outbox => outbox::run(options).await,
         Scenario::Push => push::run(options).await,

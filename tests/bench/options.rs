@@ -13,10 +13,8 @@ pub enum Scenario {
     Backlog,
     Defaults,
     Fanout,
-    Growth,
     Idle,
     Ingest,
-    ManagedSources,
     Ordering,
     Outbox,
     Push,
@@ -36,9 +34,7 @@ impl Scenario {
     fn takes_builds(self) -> bool {
         !matches!(
             self,
-            Self::Growth
-                | Self::ManagedSources
-                | Self::Ordering
+            Self::Ordering
                 | Self::Outbox
                 | Self::PushFilter
                 | Self::Search

@@ -90,7 +90,7 @@ impl Testbed {
         Self {
             client: database.client().await,
             database,
-            config: config(""),
+            config: config(),
             folder: folder.to_owned(),
             database_port: cluster.port(),
             connect_port: cluster.port(),
@@ -201,7 +201,7 @@ pub async fn start_each(
     services
 }
 
-pub fn config(more: &str) -> ConfigFile {
+pub fn config() -> ConfigFile {
     let sources: String = (0..SOURCES)
         .map(|n| {
             format!(
@@ -211,7 +211,7 @@ pub fn config(more: &str) -> ConfigFile {
         })
         .collect();
     ConfigFile::write(&format!(
-        "sources:\n{sources}push:\n  allow_destinations: [loopback]\n{more}"
+        "sources:\n{sources}push:\n  allow_destinations: [loopback]\n"
     ))
 }
 

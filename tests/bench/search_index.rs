@@ -19,7 +19,7 @@ pub async fn run(options: &Options) {
 
     let cluster = Cluster::start(pg::ClusterOptions::durable()).await;
     let database = TestDb::on(&cluster).await;
-    let config = config("");
+    let config = config();
     let ingest = start("hooks-ingest", &database, &config).await;
     let address = ingest.address().await;
     let postmaster = postmaster(&database.client().await).await;
@@ -73,7 +73,7 @@ pub async fn run(options: &Options) {
 
 /// Returns the accepted and the indexed events per second while an inspector runs.
 async fn with_inspector(database: &TestDb, address: SocketAddr, seconds: Duration) -> (f64, f64) {
-    let inspector = start("hooks-inspector", database, &config("")).await;
+    let inspector = start("hooks-inspector", database, &config()).await;
 
     let before = indexed(database).await;
     let began = Instant::now();
@@ -99,7 +99,7 @@ async fn catch_up(
     postmaster: u32,
     seconds: Duration,
 ) {
-    let inspector = start("hooks-inspector", database, &config("")).await;
+    let inspector = start("hooks-inspector", database, &config()).await;
     let first = indexed(database).await;
     until(TIMEOUT, "the first block", async || {
         indexed(database).await > first

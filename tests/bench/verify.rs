@@ -2,9 +2,7 @@
 //! turn in one process.
 //!
 //! The bare HMAC sets the key and hashes the signed prefix and the body. The benchmark asserts that
-//! the result is the signature in the request. Two more variants show where the difference comes
-//! from: an HMAC whose key is already set, and a verifier that reads no id or event type from the
-//! body.
+//! the result is the signature in the request.
 
 use crate::options::Options;
 use crate::report::ScenarioResults;
@@ -13,7 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
 use hooks_core::Secret;
 use hooks_verify::{Message, OwnedRequest, Signer, Verdict, Verifier, VerifierSettings};
-use serde_json::{Value, json};
+use serde_json::Value;
 use sha2::Sha256;
 use std::hint::black_box;
 use std::time::Instant;
@@ -21,7 +19,7 @@ use time::OffsetDateTime;
 
 const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 /// Sizes of the body in bytes.
-const SIZES: [usize; 3] = [1 << 10, 64 << 10, 1 << 20];
+const SIZES: [usize; 2] = [1 << 10, 64 << 10];
 /// Schemes, and the prefix that they sign before the body. `{t}` stands for the time.
 const PRESETS: [(&str, &str); 4] = [
     ("standard_webhooks", "msg_1.{t}."),
@@ -29,8 +27,8 @@ const PRESETS: [(&str, &str); 4] = [
     ("slack", "v0:{t}:"),
     ("stripe", "{t}."),
 ];
-/// Samples per round. They are short and taken in turn, so that other load on the machine slows all
-/// variants equally.
+/// Samples per round. They are short and taken in turn, so that other load on the machine slows
+/// both sides equally.
 const SLICES: usize = 40;
 
 /// Measures each scheme and size.
@@ -49,15 +47,7 @@ fn compare(preset: &str, prefix: &str, size: usize, rounds: usize, report: &mut 
     let body = body(size);
     let parts = signed(preset, &body, now);
 
-    let full_verifier = verifier(preset.into());
-    // Standard Webhooks signs its id, so it keeps it. The other schemes take an id from a header:
-    // without any id, schemes with a time would hash the signed text again.
-    let header_only_table = if preset == "standard_webhooks" {
-        json!({"preset": preset, "event_type": null})
-    } else {
-        json!({"preset": preset, "id": "header:X-Request-Id", "event_type": null})
-    };
-    let header_only_verifier = verifier(header_only_table);
+    let verifier = verifier(preset.into());
     let request = parts.as_request();
 
     let prefix = prefix.replace("{t}", &now.unix_timestamp().to_string());
@@ -65,14 +55,14 @@ fn compare(preset: &str, prefix: &str, size: usize, rounds: usize, report: &mut 
         "standard_webhooks" => STANDARD.decode(&SECRET["whsec_".len()..]).expect("base64"),
         _ => SECRET.as_bytes().to_vec(),
     };
-    let prepared = Hmac::<Sha256>::new_from_slice(&key).expect("any key length");
-    let finish = |mut mac: Hmac<Sha256>| {
+    let bare_hmac = || {
+        let mut mac = Hmac::<Sha256>::new_from_slice(black_box(&key)).expect("any key length");
         mac.update(black_box(prefix.as_bytes()));
         mac.update(black_box(&body));
         mac.finalize().into_bytes()
     };
 
-    let mac = finish(prepared.clone());
+    let mac = bare_hmac();
     let encodings = [hex::encode(mac), STANDARD.encode(mac)];
     let carries_mac = |value: &[u8]| encodings.iter().any(|mac| value.ends_with(mac.as_bytes()));
     assert!(
@@ -80,8 +70,8 @@ fn compare(preset: &str, prefix: &str, size: usize, rounds: usize, report: &mut 
         "{preset}: the request has another MAC"
     );
 
-    let iterations = ((1 << 20) / (size + 2048)).max(1);
-    let verify = |verifier: &Verifier| {
+    let iterations = (1 << 20) / (size + 2048);
+    let verify = || {
         let verdict = verifier.verify(black_box(&request), now);
         assert!(matches!(black_box(&verdict), Verdict::Ok(_)));
     };
@@ -90,14 +80,9 @@ fn compare(preset: &str, prefix: &str, size: usize, rounds: usize, report: &mut 
     for _ in 0..(rounds * SLICES).max(3) {
         let mut sample =
             |side, work: &dyn Fn()| report.add(&name, "µs", side, timed(iterations, work) * 1e6);
-        sample("verified", &|| verify(&full_verifier));
-        sample("without reading JSON", &|| verify(&header_only_verifier));
-        sample("HMAC, prepared key", &|| {
-            black_box(finish(black_box(&prepared).clone()));
-        });
+        sample("verified", &verify);
         sample("bare HMAC", &|| {
-            let mac = Hmac::<Sha256>::new_from_slice(black_box(&key)).expect("any key length");
-            black_box(finish(mac));
+            black_box(bare_hmac());
         });
     }
 }

@@ -28,8 +28,7 @@ use hooks_inspector_api::sources::{
 use hooks_inspector_api::store::audit::{self, AuditEntry};
 use serde_json::{Map, Value, json};
 
-/// The most managed sources, not counting deleted ones. Every service keeps all of them in memory,
-/// and the benchmark runs with this number.
+/// The most managed sources, not counting deleted ones. Every service keeps all of them in memory.
 const MAX_SOURCES: i64 = 1000;
 
 /// How long a replaced secret can stay valid: 30 days, as for the secrets of push subscriptions.
