@@ -8,12 +8,18 @@ export default async function guide({ admin, step, picture }) {
   const mouse = new Mouse(on);
   const sidebar = on.getByRole("navigation", { name: "Documentation" });
   await go(on, "/help");
-  await mouse.click(sidebar.getByText("Concepts"));
-  for (const name of ["How hooks works", "What is guaranteed", "Duplicates", "Ordering", "Stale signatures", "Security model"]) {
-    await mouse.click(sidebar.getByRole("link", { name }));
-    await on.getByRole("heading", { name, level: 1 }).waitFor();
-    await on.waitForLoadState();
-    assert.ok(await on.locator("article img").evaluate((image) => image.naturalWidth > 0 && image.alt !== ""), name);
+  const groups = {
+    "Start here": ["How hooks works"],
+    Concepts: ["What is guaranteed", "Duplicates", "Ordering", "Stale signatures", "Security model"],
+  };
+  for (const [group, names] of Object.entries(groups)) {
+    await mouse.click(sidebar.getByText(group));
+    for (const name of names) {
+      await mouse.click(sidebar.getByRole("link", { name }));
+      await on.getByRole("heading", { name, level: 1 }).waitFor();
+      await on.waitForLoadState();
+      assert.ok(await on.locator("article img").evaluate((image) => image.naturalWidth > 0 && image.alt !== ""), name);
+    }
   }
   await mouse.click(on.getByRole("navigation", { name: "On this page" }).getByText("Database roles"));
   await mouse.sees(on.getByRole("heading", { name: "Database roles" }));
@@ -30,8 +36,8 @@ export default async function guide({ admin, step, picture }) {
   step("a search leads to a section of a folded page, and opens only that fold");
 
   const scripted = await newPage(options);
-  await go(scripted, "/help/reference/configuration#reload");
-  await scripted.locator("#reload").waitFor();
+  await go(scripted, "/help/reference/configuration#outboxes");
+  await scripted.locator("#outboxes").waitFor();
   await picture(scripted, "guide-folded");
   await scripted.keyboard.press("/");
   await scripted.keyboard.type("retries\n");

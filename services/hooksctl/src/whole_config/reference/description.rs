@@ -13,6 +13,8 @@ use utoipa::{PartialSchema, ToSchema};
 pub struct Description {
     /// The start of the reference, in Markdown.
     pub introduction: String,
+    /// The start of the part "Advanced", in Markdown.
+    pub advanced_introduction: String,
     #[serde(deserialize_with = "in_order")]
     pub types: Vec<(String, ValueType)>,
     /// The mappings of the file. The first one is the top level.
@@ -36,6 +38,9 @@ pub struct ValueType {
 pub struct Section {
     pub id: String,
     pub title: String,
+    /// Whether the reference lists the whole section under "Advanced".
+    #[serde(default)]
+    pub advanced: bool,
     pub about: Option<String>,
     /// The programs that read the keys that have no list of their own.
     pub read_by: Vec<Program>,
@@ -56,6 +61,8 @@ pub struct Section {
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Key {
+    /// Whether the reference lists the key under "Advanced", apart from the rest of its section.
+    pub advanced: bool,
     /// The name of a type, or the id of a section.
     pub r#type: Option<String>,
     pub many: Option<Collection>,

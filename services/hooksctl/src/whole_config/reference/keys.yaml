@@ -47,6 +47,10 @@ introduction: |
 
   The schema checks names and types. Some limits, and rules between keys, are only checked by `hooksctl sources check`.
 
+advanced_introduction: |
+  Most installations need none of these keys. They are for standby reads, outboxes, tuning, and signature schemes without a preset.
+  [Traces](environment.md#traces) and [groups of sources](../guides/scale-out.md#3-split-the-sources-into-groups) have no keys.
+
 types:
   variable:
     label: string
@@ -258,6 +262,7 @@ sections:
         otherwise: "`HOOKS_DATABASE_URL`"
         about: The URL of PostgreSQL. A service's own variable, such as `HOOKS_INGEST_DATABASE_URL`, overrides it.
       listen_database_url:
+        advanced: true
         fixed_in_worker: true
         type: string
         values: ["off"]
@@ -266,19 +271,21 @@ sections:
           A direct connection for `LISTEN` and session locks, if `database_url` leads to a transaction pooler. With `off`,
           the services poll instead of listening.
       read_database_url:
+        advanced: true
         type: string
         read_by: [subscribe, inspector]
         about: >-
           A streaming standby that serves stored events. `HOOKS_SUBSCRIBE_READ_DATABASE_URL` and
           `HOOKS_INSPECTOR_READ_DATABASE_URL` override it.
       outboxes:
+        advanced: true
         type: outbox
         many: by_name
         read_by: [ingest, inspector]
         in_place: true
         about: Databases in which your applications publish events.
       push: {type: push, read_by: [push-worker, inspector], about: Delivery to your URLs.}
-      ingest: {type: ingest, read_by: [ingest], about: Tuning of ingest.}
+      ingest: {advanced: true, type: ingest, read_by: [ingest], about: Tuning of ingest.}
       subscribe: {type: subscribe, read_by: [subscribe], about: Event streams.}
       inspector: {type: inspector, read_by: [inspector], about: The web pages and the API.}
 
@@ -439,6 +446,7 @@ sections:
 
   - id: outbox
     title: Outboxes
+    advanced: true
     about: Under `outboxes.<name>`. See [Publish your own events](../guides/publish.md).
     read_by: [ingest]
     in_place: true
@@ -496,6 +504,7 @@ sections:
           `backlog.expired` reports them. The default is twice the top-level `retention` and at least `7d`; with
           `forever`, it is `7d`.
       maintenance_every:
+        advanced: true
         type: duration
         default: 1h
         about: >-
@@ -514,32 +523,38 @@ sections:
         read_by: [push-worker, inspector]
         about: Names (with their subdomains), addresses and ranges that bypass `proxy`. Loopback always does.
       attempt_timeout:
+        advanced: true
         type: duration
         default: 30s
         about: >-
           The time limit of a whole attempt. If it is too short, slow receivers get events twice. If it is too long, a
           hanging receiver holds its slots.
       connect_timeout:
+        advanced: true
         type: duration
         default: 10s
         about: The time limit for connecting, including TLS and the proxy. At most `attempt_timeout`.
       lease:
+        advanced: true
         type: duration
         default: 60s
         about: >-
           How long a worker owns a delivery. It must exceed `attempt_timeout` + `margin`. If it is too short, attempts end
           late and events arrive twice. The deliveries of a dead worker wait this long.
       margin:
+        advanced: true
         type: duration
         default: 10s
         about: The part of the lease that is reserved for recording a result. Raise it for a slow database.
       drain:
+        advanced: true
         type: duration
         default: 30s
         about: >-
           How long open requests may take after SIGTERM, at most `lease`. Keep it below your supervisor's grace period,
           or results are lost and events arrive twice.
       concurrency:
+        advanced: true
         type: integer
         range: [1, 100000]
         default: 1024
@@ -548,6 +563,7 @@ sections:
           The deliveries that one worker holds at the same time. Each needs a socket. With too few, slow receivers limit
           the rate. Large bodies also wait for memory, which has its own limit.
       max_lost_claims:
+        advanced: true
         type: integer
         range: [1, 1000]
         default: 10
@@ -555,6 +571,7 @@ sections:
           Fails a delivery after this many leases in a row have expired without a result, in case it crashes workers.
           With too few, unrelated crashes fail good deliveries.
       max_connections:
+        advanced: true
         type: integer
         range: [5, 10000]
         fixed_in_worker: true
@@ -619,6 +636,7 @@ sections:
 
   - id: ingest
     title: Ingest
+    advanced: true
     about: Under `ingest`.
     read_by: [ingest]
     nullable: true
@@ -669,20 +687,24 @@ sections:
         default: []
         about: The origins of web pages that may read [streams](stream.md) (CORS), such as `https://app.example.com`. No patterns.
       keepalive:
+        advanced: true
         type: duration
         default: 15s
         about: The time between keepalive comments on a stream, at least `100ms`. If it is too long, proxies close idle streams.
       stall_timeout:
+        advanced: true
         type: duration
         default: 60s
         about: Disconnects a client that reads nothing for this long. It must be longer than `keepalive`.
       ring_bytes:
+        advanced: true
         type: size
         default: 16MiB
         about: >-
           The memory for the newest events of each source with listeners. If it is too small, slower listeners read from
           the database.
       catch_up_reads:
+        advanced: true
         type: integer
         range: [1, 1024]
         default: 16
@@ -690,6 +712,7 @@ sections:
           The concurrent database reads for listeners that are behind. With too few, they catch up slowly after a
           restart. With too many, they compete with ingest.
       max_connections:
+        advanced: true
         type: integer
         range: [3, 10000]
         default: 22
@@ -728,6 +751,7 @@ sections:
         default: 400d
         about: The retention of the audit log, at least `1m`. The default covers a yearly audit.
       max_connections:
+        advanced: true
         type: integer
         range: [3, 10000]
         default: 10
@@ -767,6 +791,7 @@ sections:
 
   - id: scheme
     title: Verifier
+    advanced: true
     about: >-
       Under `sources.<name>.verifier`. A verifier is a preset's name, a mapping with the keys below, a list of
       alternatives, or a [combination](#combined-verifiers). [Verifiers](verifiers.md) explains them with examples. A
@@ -860,6 +885,7 @@ sections:
 
   - id: combination
     title: Combined verifiers
+    advanced: true
     about: Under `sources.<name>.verifier`, instead of the keys above.
     read_by: [ingest, subscribe]
     in_place: true
@@ -869,6 +895,7 @@ sections:
 
   - id: timestamp
     title: Signed timestamp
+    advanced: true
     about: Under `verifier.timestamp`. A `skew_window` on the source replaces `max_age` and `stale_after`.
     read_by: [ingest]
     in_place: true
@@ -893,6 +920,7 @@ sections:
 
   - id: key
     title: Key derivation
+    advanced: true
     about: Under `verifier.key`.
     read_by: [ingest]
     in_place: true
@@ -906,6 +934,7 @@ sections:
 
   - id: body_hash
     title: Body digest in a token
+    advanced: true
     about: Under `verifier.body_hash`.
     read_by: [ingest]
     in_place: true
@@ -916,6 +945,7 @@ sections:
 
   - id: key_api
     title: Plaid account
+    advanced: true
     about: Under `verifier.key_api`.
     read_by: [ingest]
     in_place: true
@@ -926,6 +956,7 @@ sections:
 
   - id: challenge
     title: Handshakes
+    advanced: true
     about: Each entry of `verifier.challenge`. Presets already contain the handshakes of their providers.
     read_by: [ingest]
     in_place: true
@@ -948,6 +979,7 @@ sections:
 
   - id: when
     title: Handshake condition
+    advanced: true
     about: Under `when` of a handshake. All conditions must hold.
     read_by: [ingest]
     in_place: true
@@ -960,6 +992,7 @@ sections:
 
   - id: check
     title: Handshake token
+    advanced: true
     about: Under `check` of a handshake.
     read_by: [ingest]
     in_place: true
@@ -969,6 +1002,7 @@ sections:
 
   - id: respond
     title: Handshake response
+    advanced: true
     about: >-
       Under `respond` of a handshake. In the body and the headers, a location in braces inserts its value, as in
       `{query:challenge}`. `{hmac_hex:query:token}` and `{hmac_base64:query:token}` insert its HMAC-SHA256.

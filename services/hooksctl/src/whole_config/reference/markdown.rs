@@ -4,26 +4,68 @@ use super::description::{Collection, Description, Key, Program, Section};
 use hooks_core::config::Service;
 use serde_json::Value;
 
+/// The part of the page that lists a key.
+#[derive(Clone, Copy, PartialEq)]
+enum Part {
+    Common,
+    Advanced,
+}
+
+impl Part {
+    fn of(section: &Section, key: &Key) -> Self {
+        if section.advanced || key.advanced {
+            Self::Advanced
+        } else {
+            Self::Common
+        }
+    }
+}
+
+/// Writes the page: first the keys that most users need, then the advanced ones.
 pub fn page(description: &Description) -> String {
-    let contents: Vec<String> = description.sections.iter().map(link).collect();
-    let types = description
+    let mut contents = Vec::new();
+    let mut common = Vec::new();
+    let mut advanced = Vec::new();
+
+    for section in &description.sections {
+        let title = &section.title;
+        if section.advanced {
+            advanced.push(format!("\n### {title}\n\n{}", about(section)));
+            advanced.push(table(description, section, Part::Advanced));
+            continue;
+        }
+
+        contents.push(link(section));
+        common.push(format!("\n## {title}\n\n{}", about(section)));
+        common.push(table(description, section, Part::Common));
+
+        if section.keys.iter().any(|(_, key)| key.advanced) {
+            common.push(format!(
+                "\n[Advanced keys](#{}-advanced)\n",
+                anchor(section)
+            ));
+            advanced.push(format!("\n### {title} (advanced)\n\n{}", about(section)));
+            advanced.push(table(description, section, Part::Advanced));
+        }
+    }
+    contents.push("[Advanced](#advanced)".to_owned());
+
+    let types: String = description
         .types
         .iter()
-        .filter_map(|(_, kind)| Some(format!("| {} | {} |\n", kind.label, kind.about.as_ref()?)));
-    let sections = description
-        .sections
-        .iter()
-        .map(|section| table(description, section));
+        .filter_map(|(_, kind)| Some(format!("| {} | {} |\n", kind.label, kind.about.as_ref()?)))
+        .collect();
 
     format!(
         "<!-- `cargo generate` writes this file from \
          services/hooksctl/src/whole_config/reference/keys.yaml. -->\n\n\
          # Configuration: hooks.yaml\n\n{}\n\n{}\n## Types and units\n\n| type | values |\n\
-         |---|---|\n{}{}",
+         |---|---|\n{types}{}\n## Advanced\n\n{}{}",
         contents.join(" ·\n"),
         description.introduction,
-        types.collect::<String>(),
-        sections.collect::<String>(),
+        common.concat(),
+        description.advanced_introduction,
+        advanced.concat(),
     )
 }
 
@@ -35,24 +77,27 @@ fn anchor(section: &Section) -> String {
     section.title.to_lowercase().replace(' ', "-")
 }
 
-fn table(description: &Description, section: &Section) -> String {
-    let about = section
-        .about
-        .as_ref()
-        .map(|about| format!("{about}\n\n"))
-        .unwrap_or_default();
+/// The paragraph above a section's table, or nothing.
+fn about(section: &Section) -> String {
+    match &section.about {
+        Some(text) => format!("{text}\n\n"),
+        None => String::new(),
+    }
+}
+
+/// Lists the keys of a section that belong to one part of the page.
+fn table(description: &Description, section: &Section, part: Part) -> String {
     let rows: String = section
         .keys
         .iter()
+        .filter(|(_, key)| Part::of(section, key) == part)
         .map(|(name, key)| row(description, section, name, key))
         .collect();
 
     format!(
-        "\n## {}\n\n{about}\
-         | key | type | default | description | read by | reload |\n\
+        "| key | type | default | description | read by | reload |\n\
          |---|---|---|---|---|---|\n\
-         {rows}",
-        section.title
+         {rows}"
     )
 }
 
