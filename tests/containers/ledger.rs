@@ -65,6 +65,7 @@ pub async fn push_to_receiver(stack: &Stack, max_in_flight: u32) {
 /// One request that reached the receiver.
 #[derive(Debug, Clone)]
 pub struct ReceivedRequest {
+    pub path: String,
     pub event: String,
     pub traceparent: String,
     pub tracestate: String,
@@ -85,6 +86,7 @@ fn parse_request(line: &str) -> ReceivedRequest {
     let entry: Value = serde_json::from_str(line).expect("a line of the receiver's ledger");
     let text = |key: &str| entry[key].as_str().unwrap_or_default().to_owned();
     ReceivedRequest {
+        path: text("path"),
         event: text("event"),
         traceparent: text("traceparent"),
         tracestate: text("tracestate"),
@@ -107,10 +109,11 @@ pub async fn control_receiver(stack: &Stack, query: &str) {
     assert_eq!(http::exchange(stack.receiver(), &put).await.status, 200);
 }
 
-/// Waits until `count` deliveries are delivered and none are left in another state.
+/// Waits until `count` deliveries are delivered and none are left in another state. Those that
+/// `latest_only` has replaced do not count.
 pub async fn until_delivered(stack: &Stack, count: usize, deadline: Duration) {
     let sql = "select count(*) filter (where state = 'delivered') || ' ' \
-        || count(*) filter (where state <> 'delivered') from deliveries";
+        || count(*) filter (where state <> 'delivered') from deliveries where replaced_by is null";
     stack.until_psql(deadline, sql, &format!("{count} 0")).await;
 }
 
@@ -144,7 +147,8 @@ pub async fn assert_deliveries_match(stack: &Stack, expected: usize, unrecorded_
         left join lateral (select count(*) as n, max(number) as last, \
             count(*) filter (where outcome = 'succeeded' and not late) as won \
             from attempts a where a.delivery_id = d.id) a on true \
-        where d.state <> 'delivered' or a.n <> d.attempts or a.last <> d.attempts or a.won <> 1";
+        where d.replaced_by is null \
+        and (d.state <> 'delivered' or a.n <> d.attempts or a.last <> d.attempts or a.won <> 1)";
     let wrong = stack.psql(sql).await;
     assert_eq!(
         wrong, "0",

@@ -59,9 +59,10 @@ pub async fn send_once(ingest: SocketAddr, id: &str) -> u16 {
     send_with(ingest, id, &[]).await
 }
 
-/// Like [`send_once`], with additional headers.
+/// Like [`send_once`], with additional headers. The body's `sender` is the id without its number.
 pub async fn send_with(ingest: SocketAddr, id: &str, more: &[(&str, &str)]) -> u16 {
-    let body = format!("{{\"type\":\"load\",\"id\":\"{id}\"}}");
+    let sender = id.rsplit_once('-').map_or(id, |(sender, _)| sender);
+    let body = format!(r#"{{"type":"load","id":"{id}","sender":"{sender}"}}"#);
     send_body(ingest, id, more, &body).await
 }
 

@@ -2,7 +2,7 @@
 //! request and records a line about it. `GET /ledger` returns these lines.
 //! `PUT /control?delay=<milliseconds>&status=<code>` changes the later responses. With
 //! `reject_after=<sequence>`, later events get 500. With `fail_every=<n>`, the first attempt of
-//! every nth event does.
+//! every nth event does, and with `reject_path=<path>`, every request for that path.
 
 use hooks_testkit::receiver::{Receiver, Request, Script};
 use parking_lot::Mutex;
@@ -17,6 +17,7 @@ struct Behaviour {
     status: AtomicU16,
     reject_after: AtomicU64,
     fail_every: AtomicU64,
+    reject_path: Mutex<String>,
 }
 
 impl Behaviour {
@@ -28,7 +29,8 @@ impl Behaviour {
         let is_rejected = sequence > self.reject_after.load(Ordering::Relaxed);
         let fails_once = sequence.checked_rem(fail_every) == Some(0);
         let is_first_attempt = request.header("x-hooks-attempt") == Some("1");
-        if is_rejected || (fails_once && is_first_attempt) {
+        let is_down = self.reject_path.lock().as_str() == request.path();
+        if is_down || is_rejected || (fails_once && is_first_attempt) {
             return 500;
         }
         self.status.load(Ordering::Relaxed)
@@ -47,6 +49,7 @@ async fn main() {
         status: AtomicU16::new(200),
         reject_after: AtomicU64::new(u64::MAX),
         fail_every: AtomicU64::new(0),
+        reject_path: Mutex::default(),
     });
     let started = Instant::now();
     let ledger = Arc::new(Mutex::new(String::new()));
@@ -83,6 +86,7 @@ fn control(behaviour: &Behaviour, request: &Request) -> Script {
             "fail_every" => behaviour
                 .fail_every
                 .store(value.parse().unwrap_or(0), Ordering::Relaxed),
+            "reject_path" => value.clone_into(&mut *behaviour.reject_path.lock()),
             _ => return Script::status(400),
         }
     }

@@ -11,6 +11,9 @@ use std::time::Duration;
 /// The default administrator token in docker-compose.yml.
 const ADMINISTRATOR: &str = "hk_development-only-bootstrap-token";
 
+/// The compose command that runs `hooksctl`.
+const RUN_HOOKSCTL: &[&str] = &["run", "--rm", "-T", "--no-deps", "hooksctl"];
+
 /// A running or stopped stack. Dropping it removes its containers, networks and volumes.
 #[derive(Debug)]
 pub struct Stack {
@@ -213,9 +216,18 @@ impl Stack {
     }
 
     pub async fn try_hooksctl(&self, args: &[&str]) -> Result<String, String> {
-        let mut words = vec!["run", "--rm", "-T", "--no-deps", "hooksctl"];
-        words.extend(args);
-        self.try_compose(&words).await
+        self.try_compose(&[RUN_HOOKSCTL, args].concat()).await
+    }
+
+    /// Like [`Self::hooksctl`], from the image with the tag `release`.
+    pub async fn hooksctl_of(&self, release: &str, args: &[&str]) -> String {
+        let mut env = self.env.clone();
+        env.push(("HOOKS_TAG".to_owned(), release.to_owned()));
+
+        let command = [RUN_HOOKSCTL, args].concat();
+        try_docker(&self.words(&command), &env)
+            .await
+            .unwrap_or_else(|error| panic!("{error}"))
     }
 
     /// Runs `hooksctl` on this machine as the first administrator. It connects to the inspector.
@@ -251,6 +263,10 @@ impl Stack {
 
     pub fn subscribe(&self) -> SocketAddr {
         (Ipv4Addr::LOCALHOST, self.subscribe).into()
+    }
+
+    pub fn inspector(&self) -> SocketAddr {
+        (Ipv4Addr::LOCALHOST, self.inspector).into()
     }
 
     /// The receiver's address on this machine. Push workers reach it as `receiver:8090`.

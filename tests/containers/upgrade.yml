@@ -2,3 +2,6 @@
 services:
   receiver:
     image: hooks-test-tools:${TOOLS_TAG:-dev}
+  # Gives commands the scenario's script, secret and subscriptions.
+  hooksctl:
+    volumes: ["./tests/containers/upgrade:/upgrade:ro"]

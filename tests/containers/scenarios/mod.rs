@@ -9,7 +9,6 @@ mod network;
 mod operation;
 mod postgres;
 mod upgrade;
-mod upgrade_order;
 
 use std::pin::Pin;
 
@@ -37,8 +36,8 @@ pub fn select(parts: &[String]) -> Vec<(&'static str, Scenario)> {
 }
 
 const UPGRADE: &[(&str, Scenario)] = scenarios![
-    upgrade::upgrade_under_load_loses_nothing,
-    upgrade_order::upgrade_keeps_the_order_of_keys_and_replays,
+    upgrade::upgrade_and_rollback_under_load_lose_nothing,
+    upgrade::upgrade_keeps_the_order_of_keys_and_replays,
 ];
 
 /// The longest come first, so that none runs alone at the end.

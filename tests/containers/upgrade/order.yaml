@@ -1,4 +1,4 @@
-# For scenarios/upgrade_order.rs. Leases and timeouts keep their defaults, so that a busy machine repeats no request.
+# For scenarios/upgrade/order.rs. Leases and timeouts keep their defaults, so that a busy machine repeats no request.
 sources:
   demo:
     verifier: standard_webhooks

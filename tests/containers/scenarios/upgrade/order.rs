@@ -1,7 +1,6 @@
 //! Ordering keys (ADR 37) while a worker of the previous release runs beside one of this build.
 
-use super::upgrade::PREVIOUS;
-use crate::engine::docker;
+use super::releases;
 use crate::ledger::{self, ReceivedRequest};
 use crate::load;
 use crate::report::say;
@@ -24,8 +23,15 @@ const RESPONSE_DELAY: Duration = Duration::from_millis(100);
 /// Both workers deliver for one subscription, with failures and replays. No key may have two open
 /// requests or lose its order.
 pub async fn upgrade_keeps_the_order_of_keys_and_replays() {
-    let stack = start_previous_release().await.set("HOOKS_TAG", &tag());
-    let workers = upgrade_and_add_a_worker(&stack).await;
+    let services = ["ingest", "inspector", "push-worker"];
+    let stack = releases::start_previous("order.yaml", &services).await;
+    add_keyed_subscription(&stack).await;
+
+    let stack = stack.set("HOOKS_TAG", &tag());
+    stack.hooksctl(&["migrate"]).await;
+    releases::replace(&stack, &["ingest", "inspector"], &tag()).await;
+    let workers = releases::add_new_worker(&stack).await;
+
     ledger::set_receiver_response(&stack, RESPONSE_DELAY, 200).await;
     ledger::control_receiver(&stack, "fail_every=7").await;
 
@@ -58,16 +64,7 @@ fn key_of(sequence: u64) -> u64 {
     1 + sequence % (KEYS - 1)
 }
 
-/// Starts the previous release, with a subscription that has an ordering key.
-async fn start_previous_release() -> Stack {
-    let stack = Stack::new(&["upgrade"])
-        .set("HOOKS_CONFIG_FILE", "./tests/containers/hooks-order.yaml")
-        .set("HOOKS_TAG", PREVIOUS)
-        .set("TOOLS_TAG", &tag());
-    stack
-        .up(&["ingest", "inspector", "push-worker", "receiver"])
-        .await;
-
+async fn add_keyed_subscription(stack: &Stack) {
     let schedule = ["1s"; 90].join(",");
     stack
         .hooksctl(&[
@@ -81,31 +78,6 @@ async fn start_previous_release() -> Stack {
             &schedule,
         ])
         .await;
-    stack
-}
-
-/// Upgrades all but the worker, and starts a new one beside it. Returns their names in `attempts`.
-async fn upgrade_and_add_a_worker(stack: &Stack) -> Vec<String> {
-    stack.hooksctl(&["migrate"]).await;
-    stack.up(&["--no-deps", "ingest", "inspector"]).await;
-    stack.scale_workers(2).await;
-    stack.until_healthy("push-worker", TIMEOUT).await;
-
-    let mut images = Vec::new();
-    for container in stack.containers("push-worker").await {
-        images.push(docker(&["inspect", "-f", "{{.Config.Image}}", &container]).await);
-    }
-    for release in [PREVIOUS.to_owned(), tag()] {
-        let is_running = images.iter().any(|image| image.ends_with(&release));
-        assert!(is_running, "no worker has the tag {release}: {images:?}");
-    }
-
-    let workers = "select id from service_instances where service = 'push-worker'";
-    let count = format!("select count(*) from ({workers}) worker");
-    stack.until_psql(TIMEOUT, &count, "2").await;
-
-    let names = stack.psql(workers).await;
-    names.lines().map(str::to_owned).collect()
 }
 
 /// Delivers the events from `first` to `last`, and replays the early ones while the others wait.

@@ -1,0 +1,140 @@
+//! What the previous release creates before the upgrade, and the checks that it survives.
+
+use crate::stack::Stack;
+use crate::{ledger, load};
+use hooks_testkit::TIMEOUT;
+use hooks_testkit::http::{self, RawResponse};
+use serde_json::{Value, json};
+
+/// How many deliveries wait for a retry during the upgrade. Their events are the first in the log.
+pub const WAITING_RETRIES: usize = 3;
+
+/// Adds the managed source `demo`, a plain subscription, and one with a script and an ordering key.
+pub async fn add_source_and_subscriptions(stack: &Stack) {
+    let verifier = "--verifier=standard_webhooks";
+    let secret = "--secret-file=/upgrade/demo-secret.txt";
+    stack
+        .hooksctl(&["sources", "add", "demo", verifier, secret])
+        .await;
+
+    let script = "--transform=/upgrade/add-key.js";
+    add_subscription(stack, "plain", &["--max-in-flight=20"]).await;
+    add_subscription(stack, "keyed", &["--ordering-key=sender", script]).await;
+}
+
+/// Adds a subscription whose name is also its path at the receiver.
+async fn add_subscription(stack: &Stack, name: &str, options: &[&str]) {
+    let url = format!("http://receiver:8090/{name}");
+    let mut args = vec!["push", "add", "demo", &url, "--name", name];
+    args.extend(options);
+    stack.hooksctl(&args).await;
+}
+
+/// A subscription whose receiver is down, with waiting retries and an open incident.
+pub struct Outage {
+    /// The result of [`describe_outage`] before the upgrade.
+    description: String,
+}
+
+impl Outage {
+    pub async fn start(stack: &Stack) -> Self {
+        ledger::control_receiver(stack, "reject_path=/down").await;
+        add_subscription(stack, "down", &["--where=sender=early", "--retry=1h"]).await;
+        load::send(stack.ingest(), "early", WAITING_RETRIES, 1).await;
+
+        let waiting = "select count(*) from deliveries where state = 'pending' and attempts > 0";
+        stack
+            .until_psql(TIMEOUT, waiting, &WAITING_RETRIES.to_string())
+            .await;
+
+        // An incident opens after five minutes of failures.
+        let backdate = "update subscription_cursors \
+            set failing_since = failing_since - interval '6 minutes' \
+            where failing_since is not null returning true";
+        stack.until_psql(TIMEOUT, backdate, "t").await;
+        let open = "select kind from incidents where closed_at is null";
+        stack
+            .until_psql(TIMEOUT, open, "subscription.failing")
+            .await;
+
+        Self {
+            description: describe_outage(stack).await,
+        }
+    }
+
+    /// Checks that the retries have kept their times, and that the same incident is open.
+    pub async fn assert_unchanged(&self, stack: &Stack) {
+        assert_eq!(describe_outage(stack).await, self.description);
+    }
+
+    /// Repairs the receiver and retries. The incident must close, and have been reported once.
+    pub async fn end(self, stack: &Stack) {
+        ledger::control_receiver(stack, "reject_path=").await;
+        stack
+            .operate(&["deliveries", "retry", "--subscription=down", "--yes"])
+            .await;
+
+        let alerts = "select event_type from events \
+            where source = 'hooks.system' and event_type like 'subscription.%' order by sequence";
+        let expected = "subscription.failing\nsubscription.recovered";
+        stack.until_psql(TIMEOUT, alerts, expected).await;
+    }
+}
+
+/// A line for each delivery of a subscription with an open incident.
+async fn describe_outage(stack: &Stack) -> String {
+    let sql = "
+        select incident.opened_at, delivery.id, delivery.state, delivery.next_attempt_at
+        from incidents incident
+        join deliveries delivery on delivery.subscription_id = incident.subject
+        where incident.closed_at is null
+        order by delivery.id";
+    stack.psql(sql).await
+}
+
+/// A user's session in a browser.
+pub struct Session {
+    cookie: String,
+}
+
+impl Session {
+    /// Invites a user, who signs up and signs in.
+    pub async fn start(stack: &Stack) -> Self {
+        let invite = stack
+            .hooksctl(&["users", "invites", "add", "--role=admin", "--json"])
+            .await;
+        let invite: Value = serde_json::from_str(&invite).expect("an invite");
+
+        let email = "ada@example.com";
+        let password = "correct horse battery staple";
+        let user =
+            json!({"code": invite["code"], "name": "Ada", "email": email, "password": password});
+        post(stack, "/api/auth/signup", &user).await;
+
+        let credentials = json!({"email": email, "password": password});
+        let response = post(stack, "/api/auth/login", &credentials).await;
+        let header = response.header("set-cookie").expect("a session cookie");
+        let (cookie, _) = header.split_once(';').expect("a cookie with attributes");
+
+        Self {
+            cookie: cookie.to_owned(),
+        }
+    }
+
+    pub async fn assert_signed_in(&self, stack: &Stack) {
+        let headers = [("Cookie", self.cookie.as_str())];
+        for path in ["/api/me", "/", "/events"] {
+            let response = http::get(stack.inspector(), path, &headers).await;
+            assert_eq!(response.status, 200, "{path}: {}", response.text());
+        }
+    }
+}
+
+async fn post(stack: &Stack, path: &str, body: &Value) -> RawResponse {
+    let headers = [("Content-Type", "application/json")];
+    let request = http::request("POST", path, &headers, body.to_string().as_bytes());
+
+    let response = http::exchange(stack.inspector(), &request).await;
+    assert_eq!(response.status / 100, 2, "{path}: {}", response.text());
+    response
+}

@@ -1,0 +1,6 @@
+# For scenarios/upgrade/traffic.rs, which adds `demo` as a managed source.
+sources: {}
+push:
+  retry:
+    schedule: [1s, 1s, 1s, 1s, 1s]
+  allow_destinations: [loopback, private]
