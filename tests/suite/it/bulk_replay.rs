@@ -202,6 +202,20 @@ async fn paused_subscription_stops_the_replay_and_pending_events_are_left_alone(
 }
 
 #[tokio::test]
+async fn ignoring_the_filter_also_sends_excluded_events_that_are_not_reached() {
+    let mut relay = start(TestDb::create().await, 1, &["--where", "n=3"]).await;
+    store_event(&relay, "shop", &[], br#"{"n":2}"#).await;
+    store_event(&relay, "shop", &[], br#"{"n":3}"#).await;
+
+    expect_success(&replay(&relay, "shop/1..3 --ignore-filter")).await;
+    relay.start(&[Program::PushWorker]).await;
+
+    let delivered = "select count(*) from deliveries where state = 'delivered'";
+    relay.db.wait_for(delivered, "3").await;
+    assert_eq!(received(&relay).len(), 3);
+}
+
+#[tokio::test]
 async fn events_that_are_reached_during_a_replay_are_not_sent_twice() {
     let mut relay = start(TestDb::create().await, 3, &[]).await;
     store_event(&relay, "shop", &[], b"{}").await;

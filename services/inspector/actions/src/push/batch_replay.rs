@@ -150,11 +150,14 @@ async fn plan(
         };
 
         let was_ahead = reached.is_some_and(|reached| event.sequence > reached);
+        // The subscription passes an excluded event without sending it.
+        let is_sent_anyway = event.is_match && (status.is_ahead || was_ahead);
+
         if !event.is_match && !request.ignore_filter {
             result.filtered_out.push(event.sequence);
         } else if status.is_open {
             result.open.push(event.sequence);
-        } else if status.is_ahead || was_ahead {
+        } else if is_sent_anyway {
             result.not_reached.push(event.sequence);
         } else {
             result.queued.push(event.sequence);
