@@ -16,6 +16,8 @@ use std::time::Duration;
 const SENDERS: usize = 8;
 /// Long enough for a debug build to keep up with each key, including its retries.
 const SENDER_PAUSE: Duration = Duration::from_millis(200);
+/// For additional senders, which compete with the migration for its locks.
+const MIGRATION_PAUSE: Duration = Duration::from_millis(30);
 const FORWARDED_SENDER: &str = "upgrade-0";
 /// At least so many events pass through each combination of old and new services.
 const EVENTS_PER_STEP: usize = 60;
@@ -97,6 +99,7 @@ async fn until_new_events_are_delivered(stack: &Stack, traffic: &BackgroundLoad)
 
 async fn migrate(stack: &Stack) {
     let old_schema = schema(stack).await;
+    let peak = BackgroundLoad::start(stack.ingest(), "peak", SENDERS, MIGRATION_PAUSE);
 
     // As if every repeatable file had changed.
     stack.psql("delete from hooks_relay.repeatable_files").await;
@@ -107,6 +110,10 @@ async fn migrate(stack: &Stack) {
     let new_schema = schema(stack).await;
     say(format_args!("from schema {old_schema} to {new_schema}"));
     assert!(new_schema > old_schema, "no migration has run");
+
+    let outcome = peak.finish().await;
+    assert_ingest_was_available(&outcome);
+    ledger::assert_stored_once(stack, "peak", &outcome).await;
 }
 
 /// Replaces one service after another. The workers of both releases first run side by side.
