@@ -216,6 +216,20 @@ async fn ignoring_the_filter_also_sends_excluded_events_that_are_not_reached() {
 }
 
 #[tokio::test]
+async fn ignoring_the_filter_fails_if_an_excluded_event_would_overtake_others() {
+    for order in ["--ordered", "--ordering-key=key", "--latest-only=1s"] {
+        let relay = start(TestDb::create().await, 1, &["--where", "n=3", order]).await;
+        store_event(&relay, "shop", &[], br#"{"n":2}"#).await;
+
+        for events in ["shop/1..2", "shop/2"] {
+            let command = replay(&relay, &format!("{events} --ignore-filter"));
+            assert!(!command.wait_exit(TIMEOUT).await.success());
+            assert!(command.logs().contains("caught up"), "{}", command.logs());
+        }
+    }
+}
+
+#[tokio::test]
 async fn events_that_are_reached_during_a_replay_are_not_sent_twice() {
     let mut relay = start(TestDb::create().await, 3, &[]).await;
     store_event(&relay, "shop", &[], b"{}").await;

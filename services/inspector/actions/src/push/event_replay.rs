@@ -208,6 +208,14 @@ pub(super) async fn queue_events(
         key_hashes
     });
     let rows = db.rows(REPLAY_EVENT, params).await?;
+
+    // A matching event that the statement leaves out is sent anyway, but an excluded one is not.
+    if rows.len() < events.len() && matches.contains(&false) {
+        let message = "an excluded event is being sent, or would overtake earlier events; replay \
+                       again when the subscription has caught up";
+        return Err(FieldError::new("ignore_filter", message).into());
+    }
+
     Ok(rows.iter().map(|row| row.get("id")).collect())
 }
 
