@@ -517,6 +517,20 @@ async fn removed_source_with_push_subscriptions_is_reported() {
 }
 
 #[tokio::test]
+async fn different_versions_are_reported() {
+    let relay = stream_relay("").await;
+    let older = "update service_instances set version = '0.9.0' where service = 'ingest'";
+    relay.db.execute(older, &[]).await;
+
+    let inspector = relay.url(Program::Ingest);
+    let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &inspector)]).await;
+
+    let Finding { state, detail } = &findings(&output)["same version"];
+    assert_eq!(state, "warn");
+    assert!(detail.contains("ingest 0.9.0"), "{detail}");
+}
+
+#[tokio::test]
 async fn different_configurations_are_reported() {
     let relay = stream_relay("").await;
     let other = "update service_instances set config_hash = 'other' where service = 'ingest'";

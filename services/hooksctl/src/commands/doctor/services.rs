@@ -242,6 +242,10 @@ pub async fn instances(connection: &Connection, report: &mut DoctorReport) -> Re
         report.add_unless_listed(ProblemKind::ServiceDown, service, finding)?;
     }
 
+    if let Some(finding) = mixed_versions(&alive) {
+        report.add(finding)?;
+    }
+
     let limit = connection
         .row(store::CONNECTION_LIMIT, &[])
         .await
@@ -267,6 +271,20 @@ pub async fn instances(connection: &Connection, report: &mut DoctorReport) -> Re
     report.add(same_config(&alive, installation))
 }
 
+/// Warns of an unfinished upgrade, because older processes ignore newer settings.
+fn mixed_versions(alive: &[&Instance]) -> Option<Finding> {
+    let first = alive.first()?;
+    let other = alive
+        .iter()
+        .find(|instance| instance.version != first.version)?;
+
+    let detail = format!(
+        "{} {} runs beside {} {}; finish the upgrade before you use new settings",
+        first.service, first.version, other.service, other.version
+    );
+    Some(Finding::warning("same version", printable(&detail)))
+}
+
 /// Compares what the running services may open with what the server allows. Outboxes may be on
 /// other servers.
 fn connections(alive: &[&Instance], outboxes: i64, allowed: i64) -> Finding {
@@ -282,9 +300,9 @@ fn connections(alive: &[&Instance], outboxes: i64, allowed: i64) -> Finding {
     }
 
     let detail = format!(
-        "under load the services open up to {total}, but the database allows {allowed}. Unless a \
-         pooler is in between, lower max_connections under ingest, subscribe, push and inspector \
-         in hooks.yaml, or raise the server's"
+        "under load the services open up to {total} connections, but the database allows \
+         {allowed}. Unless a pooler is in between, lower max_connections under ingest, subscribe, \
+         push and inspector in hooks.yaml, or raise the server's"
     );
     Finding::warning("connections", detail)
 }
