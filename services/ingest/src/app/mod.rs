@@ -36,13 +36,15 @@ use log::Level;
 use proxy_probe::ProxyProbes;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Semaphore;
-use tokio::time::{Instant, timeout_at};
+use tokio::sync::{Notify, Semaphore};
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
 const ABOUT: &str =
     "This is the ingest service of hooks. Providers send webhooks to /ingest/<source>.\n";
+/// How long a starting process leaves requests waiting for the managed sources. GitHub waits 10 s.
+const FIRST_LOAD_WAIT: Duration = Duration::from_secs(3);
 /// How long open requests may take after SIGTERM.
 const DRAIN_SECONDS: u64 = 20;
 /// How long after SIGTERM ingest tries to store held webhooks. A failover with Patroni takes about
@@ -178,7 +180,7 @@ pub async fn build(
     skeleton.tasks.push(reporting);
 
     let rows = SourceRows::new(pool.clone(), sources.clone());
-    follow_sources(&mut skeleton, &live, sources.clone(), rows.clone());
+    let sources_loaded = follow_sources(&mut skeleton, &live, sources.clone(), rows.clone());
 
     let side_pool = connections.side_tasks;
     let side_tasks = SideTasks::start(side_pool, keys, &sources, &dependencies, &stopping)?;
@@ -205,6 +207,10 @@ pub async fn build(
 
     let stop_recovery = CancellationToken::new().drop_guard();
     recover::start(direct, ingest.clone(), stop_recovery.token().clone())?;
+
+    // A proxy sends its waiting webhooks as soon as the port opens. Those of a managed source that
+    // is not loaded yet would get 503, and some providers never retry. The kernel queues them.
+    let _ = timeout(FIRST_LOAD_WAIT, sources_loaded.notified()).await;
 
     let probes = web::Data::new(ProxyProbes::default());
     let server = serve(listener, &skeleton, probes.clone(), ingest)
@@ -238,23 +244,28 @@ fn duplicates_level() -> Level {
 }
 
 /// Applies each change of the sources. Its revision is reported only when the heads exist, because
-/// `push add` needs them.
+/// `push add` needs them. The result is notified when the managed sources are loaded.
 fn follow_sources(
     skeleton: &mut Skeleton,
     live: &LiveSources,
     sources: CurrentSources,
     rows: SourceRows,
-) {
+) -> Arc<Notify> {
+    let loaded = Arc::new(Notify::new());
+    let on_load = loaded.clone();
     let readiness = skeleton.readiness.clone();
     skeleton.follow_sources(live, move |snapshot| {
         sources.update();
         if snapshot.is_loaded() {
             readiness.pass(ready::SOURCES);
+            on_load.notify_one();
         }
 
         let rows = rows.clone();
         async move { rows.write_changed().await }
     });
+
+    loaded
 }
 
 fn serve(

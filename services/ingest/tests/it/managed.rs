@@ -13,6 +13,7 @@ use hooks_testkit::relay::{KEYS, Program, Relay};
 use hooks_testkit::{TIMEOUT, sign, until};
 use hooks_verify::{Verifier, VerifierSettings, presets};
 use serde_json::{Value, json};
+use std::time::{Duration, Instant};
 
 const MANAGED_SECRET: &str = "secret-of-a-managed-source";
 const NEXT_SECRET: &str = "the-next-managed-secret";
@@ -222,6 +223,27 @@ async fn copied_secret_changed_verifier_and_invalid_settings_disable_only_their_
     wait_until_applied(db).await;
     assert_eq!(send(&relay, "copy", NEXT_SECRET).await.status, 200);
     assert_eq!(problem(db, "copy").await, None);
+}
+
+#[tokio::test]
+async fn webhook_waits_for_the_first_load() {
+    let db = TestDb::create().await;
+    create_github(&db, "repo", json!({})).await;
+    let proxy = Proxy::to_database(&db.url_for("ingest")).await;
+    proxy.delay_by(Duration::from_millis(20));
+    let url = proxy.url(&db.url_for("ingest"));
+
+    let began = Instant::now();
+    let relay = start_on(db, &url).await;
+    let response = send(&relay, "repo", MANAGED_SECRET).await;
+
+    // On an overloaded machine, the load can outlast the wait.
+    let has_waited_in_full = began.elapsed() >= Duration::from_secs(3);
+    assert!(
+        response.status == 200 || has_waited_in_full,
+        "{}",
+        response.text()
+    );
 }
 
 #[tokio::test]
