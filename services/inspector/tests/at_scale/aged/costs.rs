@@ -79,6 +79,9 @@ fn sum_matching(patterns: &Patterns, name: &str) -> i64 {
         .sum()
 }
 
+/// Describes each cost above its limit. The key names the part of the workload and the statement.
+pub type Growth = BTreeMap<String, String>;
+
 /// Collects the statements whose cost grows too much from the small to the large database.
 pub struct Comparison {
     statements: Vec<Statement>,
@@ -86,7 +89,7 @@ pub struct Comparison {
     loops: Patterns,
     growing: Patterns,
     ran: BTreeSet<String>,
-    faults: Vec<String>,
+    pub growth: Growth,
 }
 
 impl Comparison {
@@ -105,7 +108,7 @@ impl Comparison {
             loops: read_patterns(large, loops).await,
             growing: read_patterns(large, growing).await,
             ran: BTreeSet::new(),
-            faults: Vec::new(),
+            growth: Growth::new(),
         }
     }
 
@@ -135,9 +138,10 @@ impl Comparison {
             }
 
             if large.exceeds(limit) {
-                self.faults.push(format!(
-                    "{part}: {name} grows from {small:?} to {large:?}, above {limit:?}"
-                ));
+                self.growth.insert(
+                    format!("{part}: {name}"),
+                    format!("grows from {small:?} to {large:?}, above {limit:?}"),
+                );
             }
             self.ran.insert(name);
         }
@@ -165,8 +169,8 @@ impl Comparison {
         costs
     }
 
-    /// Prints the statements that never ran, and returns the faults.
-    pub fn finish(mut self) -> Vec<String> {
+    /// Prints the statements that never ran, and returns a fault for each unused exception.
+    pub fn finish(&self) -> Vec<String> {
         let all = self
             .statements
             .iter()
@@ -179,14 +183,15 @@ impl Comparison {
             missed.join(", ")
         );
 
+        let mut faults = Vec::new();
         for (pattern, _) in self.timed.iter().chain(&self.loops).chain(&self.growing) {
             if !self.ran.iter().any(|name| pattern.is_match(name)) {
-                self.faults.push(format!(
+                faults.push(format!(
                     "{pattern} never ran: remove it from exceptions.sql, or extend workload.txt"
                 ));
             }
         }
-        self.faults
+        faults
     }
 }
 

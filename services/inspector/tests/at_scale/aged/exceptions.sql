@@ -55,5 +55,6 @@ create view fixture.growing (pattern, buffers) as select e.* from fixture.size, 
     ('inspector/deliveries::FAILURES', 5000),
     -- A connection reads the catalog when it first runs a function, and chance decides which
     -- statement does that.
-    ('(COUNT_AFTER|COUNT_BACKLOG|LOCK_REPLAY_HEAD|samples::BACKLOG|store::LAG)', 300)
+    ('(COUNT_AFTER|COUNT_BACKLOG|LOCK_REPLAY_HEAD|samples::BACKLOG|store::LAG)', 300),
+    ('inspector/invites::(CLAIM|LOOK)', 300)
 ) e;

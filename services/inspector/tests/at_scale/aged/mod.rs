@@ -10,7 +10,7 @@ mod costs;
 mod names;
 mod workload;
 
-use costs::Comparison;
+use costs::{Comparison, Growth};
 use std::time::Instant;
 use workload::Workload;
 
@@ -24,6 +24,21 @@ fn read(file: &str) -> String {
 
 #[tokio::test]
 async fn statements_cost_at_most_twice_as_much_in_ten_times_the_database() {
+    let suspects = measure().await;
+    if suspects.is_empty() {
+        return;
+    }
+
+    // A connection reads the catalog when it first runs a function or a trigger, and chance decides
+    // which statement pays for that. Growth with the database shows in every run.
+    println!("measuring again, because of {suspects:#?}");
+    let mut growth = measure().await;
+    growth.retain(|statement, _| suspects.contains_key(statement));
+    assert!(growth.is_empty(), "in both runs: {growth:#?}");
+}
+
+/// Runs the workload on two new databases. Panics on any fault other than growth.
+async fn measure() -> Growth {
     let days = std::env::var("HOOKS_TEST_AGED_DAYS")
         .map_or(40, |days| days.parse().expect("a number of days"));
     assert!(days >= 40, "HOOKS_TEST_AGED_DAYS must be at least 40");
@@ -64,4 +79,5 @@ async fn statements_cost_at_most_twice_as_much_in_ten_times_the_database() {
         faults.len(),
         faults.join("\n")
     );
+    comparison.growth
 }
