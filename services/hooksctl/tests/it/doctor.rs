@@ -41,6 +41,14 @@ fn findings(output: &Output) -> BTreeMap<String, Finding> {
     by_check
 }
 
+/// Starts ingest and subscribe, and waits for their first heartbeats, which can follow readiness.
+async fn registered_relay() -> Relay {
+    let relay = stream_relay("").await;
+    let instances = "select count(*) from service_instances";
+    relay.db.wait_for(instances, "2").await;
+    relay
+}
+
 async fn doctor(relay: &Relay, args: &[&str], more: &[(&str, &str)]) -> Output {
     let url = relay.db.url();
     let more = [&[("HOOKS_DATABASE_URL", url.as_str())][..], more].concat();
@@ -51,7 +59,7 @@ async fn doctor(relay: &Relay, args: &[&str], more: &[(&str, &str)]) -> Output {
 
 #[tokio::test]
 async fn healthy_relay_has_no_problems() {
-    let relay = stream_relay("").await;
+    let relay = registered_relay().await;
     store_demo(&relay, "one", b"1").await;
 
     // This relay has no inspector, so ingest takes its place.
@@ -518,7 +526,7 @@ async fn removed_source_with_push_subscriptions_is_reported() {
 
 #[tokio::test]
 async fn different_versions_are_reported() {
-    let relay = stream_relay("").await;
+    let relay = registered_relay().await;
     let older = "update service_instances set version = '0.9.0' where service = 'ingest'";
     relay.db.execute(older, &[]).await;
 
@@ -532,8 +540,12 @@ async fn different_versions_are_reported() {
 
 #[tokio::test]
 async fn different_configurations_are_reported() {
-    let relay = stream_relay("").await;
-    let other = "update service_instances set config_hash = 'other' where service = 'ingest'";
+    let relay = registered_relay().await;
+    // A heartbeat would undo a change to the row of a real process.
+    let other = "insert into service_instances
+            (id, service, version, config_hash, revision, started_at, seen_at)
+        select gen_random_uuid(), service, version, 'other', revision, now(), now()
+        from service_instances where service = 'ingest'";
     relay.db.execute(other, &[]).await;
 
     let output = doctor(

@@ -204,8 +204,11 @@ impl WorkerProcesses {
     /// after its worker has died.
     pub async fn end_lost_leases(&self, rig: &Rig) {
         let killed = &self.names[..self.kills];
+        // Waiting for a row could deadlock with a killed worker's last statement.
         let sql = "update deliveries set claim_expires_at = now()
-            where claim_expires_at > now() and claimed_by = any($1)";
+            where id in (
+                select id from deliveries where claim_expires_at > now() and claimed_by = any($1)
+                for no key update skip locked)";
         rig.db.execute(sql, &[&killed]).await;
     }
 }

@@ -44,7 +44,11 @@ async fn ok1_each_key_arrives_in_order_despite_failures_and_kills() {
 
     let mut workers = WorkerProcesses::start(&keyed).await;
     for requests in [100, 200, 300, 400] {
-        receiver.wait_for(requests, TIMEOUT).await;
+        until(TIMEOUT, "more requests", async || {
+            workers.end_lost_leases(&keyed.rig).await;
+            receiver.requests().len() >= requests
+        })
+        .await;
         workers.kill_next(&keyed.rig).await;
     }
     until(TIMEOUT, "all delivered", async || {
