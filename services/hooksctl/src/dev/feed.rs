@@ -31,26 +31,31 @@ pub struct Feed {
     inspector: Inspector,
     response: Response,
     parser: Parser,
+    /// The deliveries from before this `dev`, which appear only once they change.
+    earlier_progress: HashMap<DeliveryId, Progress>,
 }
 
 impl Feed {
     pub async fn open(inspector: Inspector) -> Result<Self> {
         let response = inspector.live_events(None).await?;
+        let earlier = newest_deliveries(&inspector).await?.unwrap_or_default();
         Ok(Self {
             inspector,
             response,
             parser: Parser::default(),
+            earlier_progress: progress_by_id(&earlier),
         })
     }
 
     /// Prints until the task is aborted.
     pub async fn run(self, console: Console) {
         let inspector = self.inspector.clone();
+        let earlier_progress = self.earlier_progress.clone();
         let received = Notify::new();
 
         tokio::join!(
             self.watch_events(console, &received),
-            watch_deliveries(console, &inspector, &received)
+            watch_deliveries(console, &inspector, &received, earlier_progress)
         );
     }
 
@@ -94,8 +99,12 @@ fn show_event(console: Console, event: &EventSummary) {
 }
 
 /// Polls the newest deliveries, and prints those that have changed.
-async fn watch_deliveries(console: Console, inspector: &Inspector, received: &Notify) {
-    let mut last_progress = None;
+async fn watch_deliveries(
+    console: Console,
+    inspector: &Inspector,
+    received: &Notify,
+    mut last_progress: HashMap<DeliveryId, Progress>,
+) {
     let mut poll_quickly_until = Instant::now();
 
     loop {
@@ -109,11 +118,8 @@ async fn watch_deliveries(console: Console, inspector: &Inspector, received: &No
         if let Ok(Some(deliveries)) = page {
             let now = OffsetDateTime::now_utc();
 
-            // Deliveries from before this `dev` appear only once they change.
-            if let Some(last_progress) = &last_progress {
-                show_changes(console, &deliveries, last_progress, now);
-            }
-            last_progress = Some(progress_by_id(&deliveries));
+            show_changes(console, &deliveries, &last_progress, now);
+            last_progress = progress_by_id(&deliveries);
 
             for delivery in &deliveries {
                 if !delivery.state.is_final() {
