@@ -29,7 +29,9 @@ grant select, insert, update
 grant select, insert, update on hooks_relay.source_heads to PREFIX_ingest;
 grant select, insert, update (last_sequence) on hooks_relay.event_days to PREFIX_ingest;
 grant insert, update on hooks_relay.sources to PREFIX_ingest;
-grant select on hooks_relay.log_state to PREFIX_ingest, PREFIX_subscribe, PREFIX_inspector;
+grant select
+    on hooks_relay.log_state, hooks_relay.database_identity
+    to PREFIX_ingest, PREFIX_subscribe, PREFIX_inspector;
 grant select, insert on hooks_relay.events to PREFIX_ingest;
 
 -- Existing partitions of `events`. `create_events_partition()` grants the same on new ones.
@@ -62,7 +64,7 @@ grant select, insert, update, delete on hooks_relay.redelivery_requests to PREFI
 grant execute
     on function hooks_relay.ensure_events_partition, hooks_relay.raise_heads,
         hooks_relay.record_duplicate, hooks_relay.append_system_event, hooks_relay.report_outage,
-        hooks_relay.publish_scopes
+        hooks_relay.publish_scopes, hooks_relay.must_raise_heads
     to PREFIX_ingest;
 
 -- Subscribe.

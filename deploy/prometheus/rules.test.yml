@@ -360,7 +360,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations:
-              summary: Ingest detected a new timeline of the database and raised the event numbers
+              summary: Ingest detected a promoted or restored database and raised the event numbers
               action: "A standby was promoted or a backup restored. With asynchronous replication, events may be lost. See shared/docs/guides/failover.md."
       - eval_time: 5h
         alertname: HooksDiskFills

@@ -168,7 +168,7 @@ groups:
         expr: sum(increase(hooks_ingest_heads_raised_total[1h])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "Ingest detected a new timeline of the database and raised the event numbers"
+          summary: "Ingest detected a promoted or restored database and raised the event numbers"
           action: "A standby was promoted or a backup restored. With asynchronous replication, events may be lost. See shared/docs/guides/failover.md."
 
   - name: hooks-database

@@ -1,22 +1,15 @@
 -- The functions that migrations call. `hooksctl migrate` applies this file before them, so it needs
 -- no table to exist.
 
--- current_timeline() returns the server's WAL timeline, which changes when a standby is promoted.
--- It returns null on servers that hide it. It is volatile like its body, because PostgreSQL would
--- not inline it otherwise.
-do $$
-declare
-    body text := 'select left(pg_walfile_name(pg_current_wal_lsn()), 8)';
+-- Returns the server's WAL timeline, which changes when a standby is promoted, or null if the server
+-- hides it. Each call finds that out anew, because a dump can be restored on another server.
+create or replace function hooks_relay.current_timeline()
+    returns text
+    language plpgsql volatile as $$
 begin
-    begin
-        execute body;
-    exception when others then
-        body := 'select null::text';
-    end;
-
-    execute format(
-        'create or replace function hooks_relay.current_timeline() '
-            'returns text language sql volatile as %L', body);
+    return left(pg_walfile_name(pg_current_wal_lsn()), 8);
+exception when others then
+    return null;
 end
 $$;
 

@@ -28,8 +28,37 @@ after insert on hooks_relay.source_heads
 for each row
 execute function hooks_relay.start_at_floor();
 
+-- Returns an id that changes when a dump is restored, or null if it cannot be read. A copy of only
+-- the schema, as for logical replication, has none until `hooksctl migrate` has run.
+create or replace function hooks_relay.current_database_id()
+    returns uuid
+    language plpgsql stable as $$
+begin
+    return (select id from hooks_relay.database_identity);
+exception when object_not_in_prerequisite_state or insufficient_privilege or undefined_table then
+    return null;
+end
+$$;
+
+-- Whether the database was promoted or restored since numbers were last assigned. No event may then
+-- be stored before raise_heads(). An identifier that cannot be read counts as unchanged.
+--
+-- Returns null if `log_state` has no row. It runs as the owner, so that every role gets the same
+-- result as raise_heads().
+create or replace function hooks_relay.must_raise_heads()
+    returns bool
+    language plpgsql volatile security definer set search_path = pg_catalog, pg_temp as $$
+begin
+    return (
+        select (timeline <> hooks_relay.current_timeline()) is true
+            or (database_id <> hooks_relay.current_database_id()) is true
+        from hooks_relay.log_state);
+end
+$$;
+revoke execute on function hooks_relay.must_raise_heads from public;
+
 -- A promoted standby or a restored backup may lack the last commits, and would assign their numbers
--- again. If the timeline has changed, or with `force`, this raises all heads once and returns true.
+-- again. If must_raise_heads(), or with `force`, this raises all heads once and returns true.
 --
 -- The lost log may have used any number, also for sources that this one has never seen, and another
 -- restore of the same backup may have raised them before. Only the clock exceeds all of these: no
@@ -41,7 +70,7 @@ declare
     state hooks_relay.log_state;
 begin
     select * into state from hooks_relay.log_state for update;
-    if not force and coalesce(state.timeline = hooks_relay.current_timeline(), true) then
+    if not force and hooks_relay.must_raise_heads() is not true then
         return false;
     end if;
 
@@ -57,7 +86,16 @@ begin
 
     update hooks_relay.source_heads
     set last_sequence = greatest(last_sequence + 1000000, state.floor);
-    update hooks_relay.log_state set timeline = hooks_relay.current_timeline(), floor = state.floor;
+
+    update hooks_relay.log_state
+    set floor = state.floor,
+        timeline = coalesce(hooks_relay.current_timeline(), timeline),
+        database_id = coalesce(hooks_relay.current_database_id(), database_id),
+        restore_noticed_at = case
+            when force then null
+            when database_id <> hooks_relay.current_database_id() then now()
+            else restore_noticed_at
+        end;
     return true;
 end
 $$;
@@ -71,7 +109,10 @@ create or replace function hooks_relay.log_version()
     select
         case
             when pg_is_in_recovery() then 0
-            else hashtextextended(concat(hooks_relay.current_timeline(), '/', floor), 0) | 1
+            else 1 | hashtextextended(
+                concat_ws(
+                    '/', hooks_relay.current_timeline(), hooks_relay.current_database_id(), floor),
+                0)
         end
     from hooks_relay.log_state
 $$;

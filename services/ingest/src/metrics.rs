@@ -66,7 +66,7 @@ hooks_core::metrics! {
         "Seconds since the oldest event in an outbox was published; 0 if it is empty. Keeps rising \
          while it cannot be read"
         outbox_oldest_seconds: Family<OutboxLabel, Gauge>;
-        "Times the sequence numbers were raised after a change of the database's timeline"
+        "Times the sequence numbers were raised after a promotion or a restore of the database"
         heads_raised: Counter;
     }
 }

@@ -27,7 +27,7 @@ pub const KEEPALIVE: Bytes = Bytes::from_static(b": keepalive\n");
 
 /// Formats a comment as a single line, without an empty line after it. The empty line would end a
 /// message without data: the standard ignores that, but some clients pass it to their users.
-pub fn comment(comment: Comment) -> Bytes {
+fn comment(comment: Comment) -> Bytes {
     Bytes::from(format!(": {comment}\n"))
 }
 
@@ -42,6 +42,8 @@ pub enum StreamUpdate {
     Gone(MissedEvents),
     /// The client's filter left out these events since the last message.
     Filtered(MissedEvents),
+    /// The client's cursor is beyond the newest event.
+    AheadOfLog,
 }
 
 impl StreamUpdate {
@@ -51,6 +53,7 @@ impl StreamUpdate {
             Self::Start | Self::Filtered(_) => None,
             Self::Skipped(missed) => Some(comment(Comment::Skipped(missed))),
             Self::Gone(missed) => Some(comment(Comment::Gone(missed))),
+            Self::AheadOfLog => Some(comment(Comment::AheadOfLog)),
         }
     }
 
@@ -63,6 +66,7 @@ impl StreamUpdate {
             Self::Skipped(missed) => Notice::new(NoticeReason::Skipped, Some(missed), source),
             Self::Gone(missed) => Notice::new(NoticeReason::Gone, Some(missed), source),
             Self::Filtered(missed) => Notice::new(NoticeReason::Filtered, Some(missed), source),
+            Self::AheadOfLog => Notice::new(NoticeReason::AheadOfLog, None, source),
         };
 
         let data = serde_json::to_string(&notice).unwrap_or_default();

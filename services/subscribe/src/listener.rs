@@ -6,7 +6,7 @@
 
 use crate::backfill::FreshnessWindow;
 use crate::document::document;
-use crate::frame::{KEEPALIVE, StreamUpdate, comment};
+use crate::frame::{KEEPALIVE, StreamUpdate};
 use crate::hub::{
     Attachment, Entry, EntryPage, Feed, Hub, Lookup, PageRequest, Replay, Selection, Selector,
 };
@@ -15,7 +15,7 @@ use crate::store::Head;
 use bytes::Bytes;
 use futures_util::Stream;
 use hooks_filter::Filter;
-use hooks_subscribe_api::{Comment, MissedEvents};
+use hooks_subscribe_api::MissedEvents;
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -413,7 +413,7 @@ impl Listener {
     fn report_if_ahead(&mut self, head: i64) {
         let head = head.max(self.feed.head().sequence);
         if self.cursor > head {
-            self.send_queue.push_back(comment(Comment::AheadOfLog));
+            self.queue_update(StreamUpdate::AheadOfLog, self.cursor);
             log::warn!(source:% = self.feed.source, cursor = self.cursor, head;
                 "a cursor is beyond the newest event");
         }

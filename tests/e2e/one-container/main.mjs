@@ -243,6 +243,18 @@ async function otherRolesWorkOrAreExplained() {
   assert.match((await Container.errors({ DATABASE_URL: url("small") })).join(), /may open 10 connections, but the services need 17/);
 }
 
+async function inspectorRunsAlone() {
+  await relay.stop();
+  const container = await Container.launch({}, ["--publish", `127.0.0.1:${PUBLIC_PORT}:${PORT}`], ["--only-inspector"]);
+
+  await until("the inspector", async () => (await hooksctl("push", "list").exitCode) === 0);
+  const programs = await docker("top", container.name, "-o", "pid,comm");
+  assert.deepEqual(programs.match(/hooks-\S+|nginx/g), ["hooks-inspector"]);
+
+  await container.stop();
+  relay = await Container.start();
+}
+
 async function builtInFileRejectsDatabaseOfAnother() {
   const file = `${folder}/hooks.yaml`;
   writeFileSync(file, `${await relay.shell("cat /usr/share/hooks/hooks.yaml")}\nretention: forever\n`);
@@ -257,7 +269,7 @@ async function builtInFileRejectsDatabaseOfAnother() {
   assert.match((await Container.errors()).join(), /another hooks\.yaml.*supply that file/);
 }
 
-const slow = [hostileInputFitsTheMemory, heldWebhookSurvivesSigterm, otherRolesWorkOrAreExplained];
+const slow = [hostileInputFitsTheMemory, heldWebhookSurvivesSigterm, otherRolesWorkOrAreExplained, inspectorRunsAlone];
 const scenarios = [
   startsWithThreeVariables,
   strangersGetNoAccountAndNoMetrics,

@@ -57,12 +57,12 @@ export class Container {
     this.name = `${NETWORK}-${containers.length}`;
   }
 
-  /** `changes` replace the usual variables. `options` are those of `docker run`. */
-  static async launch(changes = {}, options = []) {
+  /** `changes` replace the usual variables. `options` are those of `docker run`, and `args` those of the image. */
+  static async launch(changes = {}, options = [], args = []) {
     const container = new Container();
     const environment = Object.entries({ ...variables, ...changes }).flatMap(([name, value]) => ["-e", `${name}=${value}`]);
     const limits = ["--memory=512m", "--memory-swap=512m", "--read-only", "--cap-drop=ALL", "--security-opt=no-new-privileges"];
-    await docker("run", "--detach", "--name", container.name, "--network", NETWORK, ...limits, ...environment, ...options, IMAGE);
+    await docker("run", "--detach", "--name", container.name, "--network", NETWORK, ...limits, ...environment, ...options, IMAGE, ...args);
     return container;
   }
 

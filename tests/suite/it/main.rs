@@ -7,6 +7,7 @@ mod chat;
 mod commit_order;
 mod connections;
 mod database_hosts;
+mod durability;
 mod erasure;
 mod erasure_in_commands;
 mod erasure_scenario;

@@ -54,6 +54,8 @@ impl SqlFile {
                     "trigger",
                     format!("{name} on {}", rest.iter().find(|word| word.contains('.'))?),
                 )),
+                // It holds data, so it is created only once, like a table.
+                ["materialized", "view", name, ..] => Some(("table", (*name).to_owned())),
                 [kind, name, ..] if !name.contains('%') => Some((*kind, (*name).to_owned())),
                 _ => None,
             });

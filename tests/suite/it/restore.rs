@@ -1,6 +1,6 @@
 //! No number is used twice after a restore, and nobody takes the gap for events.
 
-use crate::support::{store_event, whole_relay, with_sources};
+use crate::support::{shop_relay, store_event, whole_relay, with_sources};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, ClusterOptions};
@@ -262,4 +262,40 @@ async fn migrate_raises_the_sequences_that_logical_replication_leaves_behind() {
         .try_ctl_on_database(&["migrate", "--check"])
         .await
         .expect_success();
+}
+
+/// Every test's database is a clone of a template.
+#[tokio::test]
+async fn template_clone_and_vacuum_full_raise_no_numbers() {
+    let relay = shop_relay().start(&[Program::Ingest]).await;
+    assert_eq!(store_event(&relay, "shop", &[], b"1").await, 1);
+
+    let rewrite = "vacuum full database_identity, log_state, source_heads";
+    relay.db.execute(rewrite, &[]).await;
+
+    assert_eq!(store_event(&relay, "shop", &[], b"2").await, 2);
+}
+
+#[tokio::test]
+async fn unreadable_identifiers_do_not_stop_ingest() {
+    // `migrate` takes the roles, which all databases of a cluster share.
+    let cluster = Cluster::start(ClusterOptions::default()).await;
+    let db = TestDb::on(&cluster).await;
+    let relay = shop_relay().database(db).start(&[Program::Ingest]).await;
+
+    for hide in [
+        "revoke execute on function pg_walfile_name from public",
+        "refresh materialized view database_identity with no data",
+    ] {
+        relay.db.execute(hide, &[]).await;
+    }
+    assert_eq!(store_event(&relay, "shop", &[], b"1").await, 1);
+    assert_eq!(store_event(&relay, "shop", &[], b"2").await, 2);
+
+    let doctor = relay.try_ctl_on_database(&["doctor", "--json"]).await;
+    assert!(doctor.stdout.contains("id cannot be read"), "{doctor:?}");
+
+    let migrate = ["migrate", "--take-roles"];
+    relay.try_ctl_on_database(&migrate).await.expect_success();
+    assert!(store_event(&relay, "shop", &[], b"3").await > 1_000_000);
 }

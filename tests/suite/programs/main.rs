@@ -11,6 +11,7 @@ mod managed;
 mod managed_server;
 mod metrics;
 mod proxies;
+mod restore;
 #[path = "../it/support.rs"]
 #[allow(dead_code, reason = "the suite uses the rest")]
 mod support;

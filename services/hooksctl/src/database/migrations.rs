@@ -119,12 +119,25 @@ async fn migrate_locked(
         report.applied = upgrade.apply(connection).await?;
     }
 
+    ensure_database_id(connection).await.map_err(readable)?;
     report.raised_sequences = sequences::raise(connection).await?;
     connection
         .batch_execute("reset role")
         .await
         .map_err(readable)?;
     Ok(report)
+}
+
+/// Gives an id to a database that logical replication has filled (ADR 17).
+async fn ensure_database_id(connection: &Connection) -> Result<(), tokio_postgres::Error> {
+    let lacks_id = connection
+        .row(store::LACKS_DATABASE_ID, &[])
+        .await?
+        .is_some();
+    if lacks_id {
+        connection.run(store::NEW_DATABASE_ID, &[]).await?;
+    }
+    Ok(())
 }
 
 /// The changes that bring a database to the schema of this build.

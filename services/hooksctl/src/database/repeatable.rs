@@ -21,7 +21,15 @@ macro_rules! files {
 pub const HELPERS: &[RepeatableFile] = files!["helpers"];
 /// The files to apply after the migrations. Each file may use those before it.
 pub const DEFINITIONS: &[RepeatableFile] = files![
-    "log", "sources", "accounts", "push", "ordering", "lag", "erasure", "alerts"
+    "log",
+    "sources",
+    "accounts",
+    "push",
+    "ordering",
+    "lag",
+    "erasure",
+    "alerts",
+    "durability"
 ];
 
 /// How long to wait for a lock. It is brief, because services queue behind the request.

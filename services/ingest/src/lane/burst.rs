@@ -69,22 +69,21 @@ pub async fn trial(connection: &Connection, event: &NewEvent) -> Result<(), Erro
     });
     let parameters = columns.append_parameters();
 
-    let (begun, locked, saved, appended, undone, committed) = join!(
-        connection.batch_execute("begin"),
-        connection.query(&lock, heads),
-        connection.batch_execute("savepoint trial"),
-        connection.query(&append, &parameters),
-        connection.batch_execute("rollback to trial"),
-        connection.batch_execute("commit"),
-    );
+    let statements = async {
+        let (locked, saved, appended, undone) = join!(
+            connection.query(&lock, heads),
+            connection.batch_execute("savepoint trial"),
+            connection.query(&append, &parameters),
+            connection.batch_execute("rollback to trial"),
+        );
 
-    // Return the first error, because it has caused the later ones.
-    begun?;
-    locked?;
-    saved?;
-    appended?;
-    undone?;
-    committed
+        // Return the first error, because it has caused the later ones.
+        locked?;
+        saved?;
+        appended?;
+        undone
+    };
+    pipeline(connection, columns.bytes, statements).await
 }
 
 /// Puts the rows of `append.sql` into the order of the jobs. Returns `None` if a job has no row.

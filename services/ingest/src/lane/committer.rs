@@ -120,7 +120,7 @@ impl Committer {
         let event = NewEvent::for_trial(self.settings.clock.now());
         let trying = async {
             let connection = self.database.connection().await?;
-            self.raise_heads_if_promoted(&connection).await?;
+            self.raise_heads_if_needed(&connection).await?;
             Ok(burst::trial(&connection, &event).await?)
         };
 
@@ -257,7 +257,7 @@ impl Committer {
 
             match positions {
                 Some(positions) => return Ok(positions),
-                None => self.raise_heads_if_promoted(connection).await?,
+                None => self.raise_heads_if_needed(connection).await?,
             }
         }
 
@@ -285,15 +285,14 @@ impl Committer {
         }
     }
 
-    /// Raises the heads if the server's timeline has changed, because append writes nothing in that
-    /// case.
-    async fn raise_heads_if_promoted(&self, connection: &Connection) -> Result<(), StoreError> {
+    /// Raises the heads after a promotion or a restore, because append writes nothing until then.
+    async fn raise_heads_if_needed(&self, connection: &Connection) -> Result<(), StoreError> {
         let Some(state) = connection.row(store::DIAGNOSE, &[]).await? else {
             let message = "log_state is empty; run `hooksctl migrate`";
             return Err(StoreError::Unusable(message.to_owned()));
         };
-        let has_new_timeline: bool = state.get("timeline_changed");
-        if !has_new_timeline {
+        let must_raise: bool = state.get("must_raise");
+        if !must_raise {
             return Ok(());
         }
 
@@ -302,7 +301,7 @@ impl Committer {
             self.settings.metrics.heads_raised.inc();
             log::warn!(
                 "the database was promoted or restored: raised every source's sequence numbers \
-                 above all that were used"
+                 above all that were used; run `hooksctl doctor`"
             );
         }
         Ok(())

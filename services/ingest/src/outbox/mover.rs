@@ -208,7 +208,6 @@ impl Mover {
     async fn serve(&self, pause: &mut ReconnectBackoff) -> Result<Infallible, StoreError> {
         let connection = connect(&self.target, &CONNECTION_OPTIONS).await?;
         self.check_role(&connection).await?;
-        connection.batch_execute(store::READ_COMMITTED).await?;
 
         let lock_key = self.wait_for_lease(&connection).await?;
         connection.run(store::RETRY_INVALID, &[]).await?;

@@ -3,15 +3,15 @@
 -- duplicate is missed.
 --
 -- Requires: lock_heads for every source of the batch, in the same transaction.
--- Returns: one row for each input that is now in the log, new or duplicate. If the server's WAL
---   timeline has changed, it writes nothing and returns no rows.
+-- Returns: one row for each input that is now in the log, new or duplicate. After a promotion or a
+--   restore, until the heads are raised, it writes nothing and returns no rows.
 --
 -- Each array has one element per event. $window_seconds says for how long an event with the same
 -- key is a duplicate. With 0, only the same event_id matches, when a lane repeats a batch.
 --
 -- Uses a generic plan, so that planning neither looks at the values nor copies the bodies.
 with input as materialized (
-    -- The events of the batch, numbered from 1. Empty if the timeline has changed.
+    -- The events of the batch, numbered from 1. Empty if the heads must be raised first.
     select *
     from unnest(
         $sources::text[], $event_ids::text[], $dedupe_keys::bytea[], $window_seconds::bigint[],
@@ -24,8 +24,7 @@ with input as materialized (
         method, target, headers, exact,
         remote_addr, body, body_sha256, verified_scheme, ordinal
     )
-    where (
-        select coalesce(timeline = hooks_relay.current_timeline(), true) from hooks_relay.log_state)
+    where not (select hooks_relay.must_raise_heads())
 ),
 head as materialized (
     -- Each source's last sequence, and the arrival time for its new events, which never goes back.

@@ -5,8 +5,8 @@
 -- * Nobody has moved the head since the statement began. While the update waits for the head's
 --   lock, somebody may; then PostgreSQL compares the new version with the number in `heads`. So the
 --   search has seen every earlier event, and no sequence number is used twice.
--- * It is still the day {today}, which has begun for the source, and the server has not been
---   promoted.
+-- * It is still the day {today}, which has begun for the source, and the database has not been
+--   promoted or restored.
 --
 -- The parameters are those of append, with one element per event. They are read by subscript `n`,
 -- the event's ordinal in the batch, because `unnest` would copy each value.
@@ -47,8 +47,7 @@ heads as materialized (
         and (statement_timestamp() at time zone 'UTC')::date = date '{today}'
         and (select true from hooks_relay.event_days
              where event_days.source = head.source and event_days.day = date '{today}')
-        and (select coalesce(timeline = hooks_relay.current_timeline(), true)
-             from hooks_relay.log_state)
+        and not (select hooks_relay.must_raise_heads())
         -- As in lock_heads: wait only briefly.
         and (select set_config('lock_timeout', '100ms', true) <> '')
     -- The database sorts, as in lock_heads: another order could cause deadlocks.

@@ -23,10 +23,8 @@ hooks_core::statements! {
          where to_regclass('hooks_relay.events_' || to_char(day, 'YYYYMMDD')) is not null
          order by day desc";
 
-    /// Whether the server's WAL timeline has changed. If so, append writes nothing.
-    pub DIAGNOSE =
-        "select coalesce(timeline <> hooks_relay.current_timeline(), false) as timeline_changed
-         from hooks_relay.log_state";
+    /// Whether the database was promoted or restored. If so, append writes nothing.
+    pub DIAGNOSE = "select hooks_relay.must_raise_heads() as must_raise from hooks_relay.log_state";
 
     /// Creates the heads of configured sources, so that readers see a source before its first
     /// event. Sorted like lock_heads, to avoid deadlocks.
@@ -40,8 +38,8 @@ hooks_core::statements! {
     pub REMEMBER_SOURCES = include_str!("remember_sources.sql");
     pub REMEMBER_MANAGED = include_str!("remember_managed.sql");
 
-    /// After a promotion, raises all sequence numbers once, above any that the lost server may have
-    /// assigned.
+    /// After a promotion or a restore, raises all sequence numbers once, above any that the lost
+    /// database may have assigned.
     pub RAISE_HEADS = "select hooks_relay.raise_heads() as raised";
 
     /// The UTC days without a partition, from today to a week ahead. Today and tomorrow are
@@ -237,6 +235,3 @@ fn search_partition(day: &Day) -> String {
          ) as {partition}"
     )
 }
-
-/// Sets the isolation level that `hooks.take_turn` needs, whatever the default of the database is.
-pub const READ_COMMITTED: &str = "set default_transaction_isolation = 'read committed'";

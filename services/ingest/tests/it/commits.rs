@@ -6,6 +6,7 @@ use crate::support::{
     wait_for_metric,
 };
 use futures_util::future::join_all;
+use hooks_core::db::{ConnectionOptions, Target, connect, pipeline, transaction};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::{RawResponse, exchange};
@@ -316,8 +317,6 @@ async fn event_is_stored_if_another_transaction_opens_its_day() {
 
 #[tokio::test]
 async fn commits_are_flushed_whatever_the_servers_default_is() {
-    use hooks_core::db::{ConnectionOptions, Target, connect};
-
     let db = TestDb::create().await;
     let target = Target::parse(&db.url().into()).expect("a target");
 
@@ -340,5 +339,31 @@ async fn commits_are_flushed_whatever_the_servers_default_is() {
             .expect("a row");
 
         assert_eq!(row.get::<_, String>(0), expected);
+    }
+}
+
+#[tokio::test]
+async fn transactions_do_not_need_the_settings_that_a_pooler_loses() {
+    let db = TestDb::create().await;
+    let name = db.name();
+    let default = format!("alter database {name} set default_transaction_isolation = serializable");
+    db.execute(&default, &[]).await;
+
+    let target = Target::parse(&db.url().into()).expect("a target");
+    let options = ConnectionOptions::service("test");
+    let connection = connect(&target, &options).await.expect("a connection");
+    let sql = "select current_setting('transaction_isolation') as isolation,
+        current_setting('idle_in_transaction_session_timeout') as idle_limit";
+    let statement = connection.prepare(sql).await.expect(sql);
+    let settings = || connection.query_one(&statement, &[]);
+
+    let of_session = settings().await.expect(sql);
+    connection.batch_execute("reset all").await.expect("reset");
+    let of_transaction = transaction(&connection, settings()).await.expect(sql);
+    let of_pipeline = pipeline(&connection, 0, settings()).await.expect(sql);
+
+    assert_eq!(of_pipeline.get::<_, &str>("idle_limit"), "10s");
+    for row in [of_session, of_transaction, of_pipeline] {
+        assert_eq!(row.get::<_, &str>("isolation"), "read committed");
     }
 }

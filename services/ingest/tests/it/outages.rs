@@ -148,8 +148,8 @@ async fn lane_recovers_from_a_hang_in_any_statement() {
         ("where false", false),
         ("find_duplicates(", true),
         ("commit", true),
-        ("as timeline_changed", false),
-        ("raise_heads()", false),
+        ("as must_raise", false),
+        (".raise_heads()", false),
     ] {
         let (relay, proxy) = behind_a_proxy().await;
         // Makes append return no rows, so that the lane looks for the cause and repairs it.
@@ -158,7 +158,13 @@ async fn lane_recovers_from_a_hang_in_any_statement() {
             .execute("update log_state set timeline = 'another'", &[])
             .await;
 
-        let trip = proxy.pause_when(At::sql_with(statement), Gate::closed());
+        let at = if statement == "commit" {
+            // The beginning of a transaction has this word too, in `read committed`.
+            At::sql(|sql| sql == "commit")
+        } else {
+            At::sql_with(statement)
+        };
+        let trip = proxy.pause_when(at, Gate::closed());
         let response = send(&relay, "d").await;
         assert!(
             matches!(response.status, 202 | 503),

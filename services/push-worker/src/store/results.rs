@@ -5,7 +5,7 @@ use super::{
 };
 use crate::work::result::AttemptResult;
 use crate::work::verdict::Verdict;
-use hooks_core::db::{Connection, FromRow};
+use hooks_core::db::{BEGIN, Connection, FromRow};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason, SubscriptionId};
 use hooks_core::params;
 use hooks_push_api::{DueReason, ErrorKind, Outcome, SignatureRenewal};
@@ -148,7 +148,7 @@ async fn record_late(
     // `biased` polls the futures in this order, so the server runs the statements in this order.
     let (begin, lock, write, commit) = tokio::join!(
         biased;
-        connection.batch_execute("begin"),
+        connection.batch_execute(BEGIN),
         connection.query(&lock_statement, lock_params),
         connection.query(&write_statement, write_params),
         connection.batch_execute("commit"),

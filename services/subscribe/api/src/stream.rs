@@ -84,6 +84,8 @@ text_enum! {
         Gone = "gone",
         /// The client's filter left out events since the last message.
         Filtered = "filtered",
+        /// The client's cursor is beyond the newest event, as after a restore.
+        AheadOfLog = "ahead_of_log",
     }
 }
 

@@ -267,3 +267,20 @@ async fn failover_gap_is_not_reported_as_removed_events() {
         );
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cursor_ahead_of_the_log_gets_a_notice() {
+    let relay = start().await;
+    relay.writer.append_quietly(&fresh_event()).await;
+
+    let mut stream = relay.listen(&format!("{NOTICES}&since=9")).await;
+
+    assert_eq!(
+        next(&mut stream, 3).await,
+        [
+            notice(9, "start", 0, None),
+            "ahead of log".to_owned(),
+            notice(9, "ahead_of_log", 0, None)
+        ]
+    );
+}

@@ -36,7 +36,7 @@ pub use postgres_from_row::FromRow;
 pub use schema::{PROTOCOL_VERSION, SCHEMA_VERSION, SchemaState, check_schema};
 pub use sql::{DaySql, Sql};
 pub use standby::Standby;
-pub use transaction::{ReconnectingConnection, Transaction, transaction};
+pub use transaction::{BEGIN, ReconnectingConnection, Transaction, transaction};
 pub use url::Target;
 pub(crate) use watch::watch_database;
 pub use watch::{DATABASE, SCHEMA};

@@ -67,8 +67,8 @@ impl ConnectionOptions {
     ///
     /// Just-in-time compilation is off. It once took 4 s for a statement that runs for 10 ms.
     ///
-    /// Commits wait until they are flushed, whatever the server's default is: a provider that gets
-    /// a 2xx sends nothing again. Stricter levels stay.
+    /// The isolation level and `synchronous_commit` are only defaults, which a transaction pooler
+    /// loses. The transactions that depend on them set them again (ADR 52).
     pub(super) fn settings(&self) -> String {
         let millis = |limit: Duration| limit.as_millis().to_string();
         let plan_cache_mode = if self.generic_plans {
@@ -100,6 +100,7 @@ impl ConnectionOptions {
             sql += "set enable_seqscan = off; set enable_bitmapscan = off; \
                     set enable_hashjoin = off; set enable_mergejoin = off; ";
         }
+        sql += "set default_transaction_isolation = 'read committed'; ";
         sql += "select set_config('synchronous_commit', 'on', false) \
                 where current_setting('synchronous_commit') = 'off'";
         sql

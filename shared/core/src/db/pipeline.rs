@@ -1,6 +1,6 @@
 //! Transactions that are sent at once, with time limits that grow with their data.
 
-use super::{Connection, ConnectionOptions};
+use super::{BEGIN, Connection, ConnectionOptions};
 use futures_util::future::join3;
 use std::time::Duration;
 use tokio_postgres::Error;
@@ -46,16 +46,13 @@ pub async fn pipeline<T>(
 /// The statements that begin a transaction whose time limits are longer by `extra`.
 ///
 /// The server counts receiving parameters as idle time, and sending results as the statement's
-/// time.
+/// time. The limits are set even without `extra`: a transaction pooler loses those of the session,
+/// and a process that froze would then keep its sources locked.
 fn begin(extra: Duration) -> String {
-    if extra.is_zero() {
-        return "begin".to_owned();
-    }
-
     let defaults = ConnectionOptions::service("");
     format!(
-        "begin; set local statement_timeout = {}; set local idle_in_transaction_session_timeout = \
-         {}",
+        "{BEGIN}; set local statement_timeout = {}; \
+         set local idle_in_transaction_session_timeout = {}",
         (defaults.statement_timeout + extra).as_millis(),
         (defaults.idle_in_transaction_timeout + extra).as_millis(),
     )

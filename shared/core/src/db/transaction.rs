@@ -4,6 +4,13 @@ use super::{Connection, ConnectionOptions, Target, connect};
 use std::sync::Arc;
 use tokio_postgres::Error;
 
+/// The statement that begins a transaction.
+///
+/// Storing and claiming take a lock, and then must see what its previous holder has committed. At a
+/// higher isolation level they would not. The session's default is not enough, because a transaction
+/// pooler loses it.
+pub const BEGIN: &str = "begin isolation level read committed";
+
 /// An open transaction. If it is dropped before its end, its connection is not reused, and the
 /// server rolls back.
 #[derive(Debug)]
@@ -24,7 +31,7 @@ impl<'a> Transaction<'a> {
             connection,
             open: true,
         };
-        connection.batch_execute("begin").await?;
+        connection.batch_execute(BEGIN).await?;
         Ok(transaction)
     }
 

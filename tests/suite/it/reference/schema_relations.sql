@@ -52,6 +52,6 @@ select c.relname::text as name, c.relkind = 'v' as is_view,
         group by role order by role) as grants
 from pg_class c
 where c.relnamespace = 'hooks_relay'::regnamespace
-    and c.relkind in ('r', 'p', 'v')
+    and c.relkind in ('r', 'p', 'v', 'm')
     and not c.relispartition
 order by c.relname

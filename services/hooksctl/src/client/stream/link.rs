@@ -209,7 +209,10 @@ fn parse_frame(source: &str, frame: Frame) -> Option<StreamPart> {
             match serde_json::from_str::<Notice<'_>>(&data).ok()?.reason {
                 NoticeReason::Filtered => Some(StreamPart::Filtered { last: id? }),
                 // The stream reports these in comments as well.
-                NoticeReason::Start | NoticeReason::Skipped | NoticeReason::Gone => None,
+                NoticeReason::Start
+                | NoticeReason::Skipped
+                | NoticeReason::Gone
+                | NoticeReason::AheadOfLog => None,
             }
         }
         Frame::Message { id, event, data } => {

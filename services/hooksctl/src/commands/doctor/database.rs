@@ -4,7 +4,7 @@
 use super::finding::{DatabaseCoverage, Finding};
 use super::report::DoctorReport;
 use super::round_trip::notify_round_trip;
-use super::{Args, clock, services, sources, vacuum};
+use super::{Args, clock, restore, services, sources, vacuum};
 use crate::database::migrations::OLDEST_SERVER;
 use crate::database::sources::summaries;
 use crate::database::{failed, sequences, store, target, url};
@@ -54,14 +54,13 @@ pub async fn examine(
         raise_numbers(&connection, report).await?;
     } else {
         timeline(&connection, report).await?;
+        restore::examine(&connection, report).await?;
     }
     future_events(&connection, report).await?;
     lagging_sequences(&connection, report).await?;
 
     if args.after_restore {
-        let detail = "tokens that were revoked after the backup work again, and so do \
-                      deactivated users; start the services and check them";
-        report.add(Finding::warning("restore", detail).command(hooksctl!("tokens list")))?;
+        report.add_all(restore::advice())?;
         return Ok(DatabaseCoverage::Partial);
     }
 
@@ -194,6 +193,13 @@ async fn server(
         report.add(Finding::warning(
             "durability",
             "fsync is off: a crash of the machine loses accepted events",
+        ))?;
+    }
+    if !row.get::<_, bool>("synchronous_commit") {
+        report.add(Finding::warning(
+            "synchronous commit",
+            "synchronous_commit is off. Accepted events still wait for the disk, but a crash can \
+             lose the last commits of an application, with the events in its outbox; switch it on",
         ))?;
     }
     Ok(())

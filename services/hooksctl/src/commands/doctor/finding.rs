@@ -123,6 +123,7 @@ impl Finding {
             "database"
             | "writable"
             | "durability"
+            | "synchronous commit"
             | "clock"
             | "listen"
             | "schema"

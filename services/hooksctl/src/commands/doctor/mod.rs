@@ -5,6 +5,7 @@ mod database;
 mod finding;
 mod problems;
 mod report;
+mod restore;
 mod round_trip;
 mod services;
 mod sign_on;
@@ -55,7 +56,8 @@ pub struct Args {
     after_failover: bool,
     /// The same after restoring a backup
     ///
-    /// Checks only the database, because the services must still be stopped.
+    /// Also says what a restore undoes, and in which order to start the services. Checks only the
+    /// database, because the services should still be stopped.
     #[arg(long)]
     after_restore: bool,
 }

@@ -141,13 +141,16 @@ hooks_core::statements! {
          order by sequence
          limit $limit";
 
-    /// Properties of the server for `hooksctl doctor`.
+    /// Properties of the server for `hooksctl doctor`. `reset_val` is the value from before this
+    /// session's own settings.
     pub SERVER =
         "select current_setting('server_version_num')::int as version,
              current_setting('server_version') as version_text,
              pg_is_in_recovery() as standby,
              current_setting('transaction_read_only') = 'on' as read_only,
              current_setting('fsync') = 'on' as fsync,
+             (select reset_val <> 'off' from pg_settings where name = 'synchronous_commit')
+                 as synchronous_commit,
              current_setting('autovacuum') = 'on' as autovacuum,
              current_user::text as role";
 
@@ -156,6 +159,21 @@ hooks_core::statements! {
     pub TIMELINE =
         "select (select timeline from hooks_relay.log_state) as remembered,
              hooks_relay.current_timeline() as current";
+
+    /// Whether the database is a restored dump whose numbers have yet to be raised, or null if its
+    /// id cannot be read. `noticed_at` is when ingest raised them by itself.
+    pub RESTORE =
+        "select database_id <> hooks_relay.current_database_id() as is_unnoticed,
+             restore_noticed_at as noticed_at
+         from hooks_relay.log_state";
+
+    /// Returns a row if the database has no id, because only its schema was restored.
+    pub LACKS_DATABASE_ID =
+        "select from pg_class
+         where oid = to_regclass('hooks_relay.database_identity') and not relispopulated";
+
+    /// Gives the database a new id. The next event then raises the numbers.
+    pub NEW_DATABASE_ID = "refresh materialized view hooks_relay.database_identity";
 
     /// Raises every number past those that a lost server, or the time after a backup, may have
     /// assigned.

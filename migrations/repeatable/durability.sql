@@ -1,0 +1,58 @@
+-- The changes that must survive a power cut, whatever the server's settings are (ADR 52).
+
+-- Makes the commit of this transaction wait for the disk. Every level but `off` does, and stays as
+-- it is. It is set even then, because a reload could turn it off before the commit.
+create or replace function hooks_relay.commit_durably()
+    returns trigger
+    language plpgsql as $$
+declare
+    level text := pg_catalog.current_setting('synchronous_commit');
+begin
+    if level = 'off' then
+        level := 'on';
+    end if;
+
+    -- An assignment is cheaper than `perform`, which would start the executor.
+    level := pg_catalog.set_config('synchronous_commit', level, true);
+    return null;
+end
+$$;
+
+-- Storing events of any kind, and raising their numbers.
+create or replace trigger commit_durably
+before insert or update on hooks_relay.source_heads
+execute function hooks_relay.commit_durably();
+
+-- Claims and their results.
+create or replace trigger commit_durably
+before insert or update on hooks_relay.deliveries
+execute function hooks_relay.commit_durably();
+
+-- Erasures.
+create or replace trigger commit_durably
+before update on hooks_relay.erasure_revision
+execute function hooks_relay.commit_durably();
+
+-- Revoking access. Recording the use of a token or a session need not wait.
+create or replace trigger commit_durably
+before update of revoked_at on hooks_relay.tokens
+execute function hooks_relay.commit_durably();
+
+create or replace trigger commit_durably
+before delete on hooks_relay.sessions
+execute function hooks_relay.commit_durably();
+
+-- Secrets. A provider sends its own only once, and after `admin reencrypt` the old key is removed.
+create or replace trigger commit_durably
+before insert or update on hooks_relay.source_secrets
+execute function hooks_relay.commit_durably();
+
+create or replace trigger commit_durably
+before update on hooks_relay.push_subscriptions
+execute function hooks_relay.commit_durably();
+
+-- All other actions of operators. An entry that follows its action is enough, because a commit also
+-- flushes the commits before it.
+create or replace trigger commit_durably
+before insert on hooks_relay.audit
+execute function hooks_relay.commit_durably();

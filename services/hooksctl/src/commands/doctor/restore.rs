@@ -1,0 +1,53 @@
+//! Notices a restored dump, and says what a restore has undone.
+
+use super::finding::Finding;
+use super::report::DoctorReport;
+use crate::database::{failed, store};
+use crate::output::{hooksctl, rfc3339};
+use anyhow::Result;
+use hooks_core::db::Connection;
+use time::OffsetDateTime;
+
+/// Reports a restored dump, until somebody runs `doctor --after-restore`.
+pub async fn examine(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
+    let Some(row) = connection.row(store::RESTORE, &[]).await.map_err(failed)? else {
+        return Ok(());
+    };
+    let is_unnoticed: Option<bool> = row.get("is_unnoticed");
+    let noticed_at: Option<OffsetDateTime> = row.get("noticed_at");
+
+    let Some(is_unnoticed) = is_unnoticed else {
+        let detail = "the database's id cannot be read, so a restored dump would go unnoticed";
+        return report.add(Finding::warning("restore", detail).command(hooksctl!("migrate")));
+    };
+
+    let numbers = if is_unnoticed {
+        "ingest raises the numbers before its next event".to_owned()
+    } else if let Some(at) = noticed_at {
+        format!("ingest raised the numbers at {}", rfc3339(at))
+    } else {
+        return Ok(());
+    };
+
+    let detail = format!(
+        "this database was restored from a dump; {numbers}. Later events are missing, and later \
+         changes are undone, such as revocations and erasures. Stop the services, and see what to \
+         repeat"
+    );
+    report.add(Finding::warning("restore", detail).command(hooksctl!("doctor --after-restore")))
+}
+
+/// What a restore undoes, and how to start safely. `guides/back-up.md` has the details.
+pub fn advice() -> Vec<Finding> {
+    let undone = "every change since the backup is undone. Withdrawn secrets, revoked tokens, old \
+                  passwords and deactivated users work again, and newer secrets do not. Deleted \
+                  sources and subscriptions, erased events and cancelled deliveries are back. \
+                  Pauses, URLs, filters and retentions are as in the backup";
+    let order = "start only the inspector, and repeat those changes. Then start ingest. Start \
+                 subscribe, the push-workers and the maintenance job last";
+
+    vec![
+        Finding::warning("restore", undone),
+        Finding::warning("restore", order),
+    ]
+}
