@@ -2,6 +2,15 @@
 services:
   receiver:
     image: hooks-test-tools:${TOOLS_TAG:-dev}
-  # Gives commands the scenario's script, secret and subscriptions.
+  # Gives commands the scenario's script and secret.
   hooksctl:
     volumes: ["./tests/containers/upgrade:/upgrade:ro"]
+  # The variables that the previous release's configuration files use.
+  ingest: &variables
+    environment:
+      HOOKS_PUBLIC_URL: https://hooks.example.com
+      RENDER_WEBHOOK_SECRET: whsec_c2VjcmV0
+      STRIPE_WEBHOOK_SECRET: whsec_example
+  subscribe: *variables
+  inspector: *variables
+  push-worker: *variables

@@ -38,6 +38,7 @@ pub fn select(parts: &[String]) -> Vec<(&'static str, Scenario)> {
 const UPGRADE: &[(&str, Scenario)] = scenarios![
     upgrade::upgrade_and_rollback_under_load_lose_nothing,
     upgrade::upgrade_keeps_the_order_of_keys_and_replays,
+    upgrade::upgrade_needs_no_change_of_configuration,
 ];
 
 /// The longest come first, so that none runs alone at the end.

@@ -23,7 +23,7 @@ pub async fn add_source_and_subscriptions(stack: &Stack) {
 }
 
 /// Adds a subscription whose name is also its path at the receiver.
-async fn add_subscription(stack: &Stack, name: &str, options: &[&str]) {
+pub async fn add_subscription(stack: &Stack, name: &str, options: &[&str]) {
     let url = format!("http://receiver:8090/{name}");
     let mut args = vec!["push", "add", "demo", &url, "--name", name];
     args.extend(options);

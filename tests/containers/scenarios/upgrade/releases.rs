@@ -6,6 +6,8 @@ use hooks_testkit::TIMEOUT;
 
 /// The image tag of the previous release. `.ci/containers upgrade` builds it.
 pub const PREVIOUS: &str = "previous";
+/// In the documented order of an upgrade (shared/docs/guides/upgrade.md).
+pub const SERVICES: [&str; 4] = ["ingest", "subscribe", "inspector", "push-worker"];
 
 /// Starts the receiver and `services`. `config` names a file in `tests/containers/upgrade`.
 pub async fn start_previous(config: &str, services: &[&str]) -> Stack {

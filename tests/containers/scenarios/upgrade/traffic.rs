@@ -2,7 +2,7 @@
 
 use super::existing::{self, Outage, Session, WAITING_RETRIES};
 use super::old_hooksctl::{self, Forwarder};
-use super::releases::{self, PREVIOUS};
+use super::releases::{self, PREVIOUS, SERVICES};
 use crate::engine::until_slowly;
 use crate::ledger::{self, ReceivedRequest};
 use crate::load::{self, BackgroundLoad, LoadOutcome};
@@ -23,8 +23,6 @@ const FORWARDED_SENDER: &str = "upgrade-0";
 const EVENTS_PER_STEP: usize = 60;
 /// How many events `latest_only` reduces to one.
 const BURST: usize = 3;
-/// In the documented order of an upgrade (shared/docs/guides/upgrade.md).
-const SERVICES: [&str; 4] = ["ingest", "subscribe", "inspector", "push-worker"];
 /// A migration as migrations/README.md asks for, because a build may have no new one.
 const MIGRATION: &str = "
     begin;
@@ -42,6 +40,7 @@ pub async fn upgrade_and_rollback_under_load_lose_nothing() {
     let stack = releases::start_previous("traffic.yaml", &SERVICES).await;
     existing::add_source_and_subscriptions(&stack).await;
     let outage = Outage::start(&stack).await;
+    let debounced = start_debouncing(&stack).await;
     let session = Session::start(&stack).await;
     let token = stack.token().await;
     let forwarder = Forwarder::start(&stack, &token, FORWARDED_SENDER).await;
@@ -65,7 +64,7 @@ pub async fn upgrade_and_rollback_under_load_lose_nothing() {
     assert_stream_is_complete(&stack, &token).await;
     outage.assert_unchanged(&stack).await;
     outage.end(&stack).await;
-    use_and_remove_latest_only(&stack).await;
+    end_debouncing(&stack, debounced).await;
 
     let stack = stack.set("HOOKS_TAG", PREVIOUS);
     roll_back(&stack, &traffic).await;
@@ -73,7 +72,7 @@ pub async fn upgrade_and_rollback_under_load_lose_nothing() {
 
     let outcome = traffic.finish().await;
     say(&outcome);
-    assert_ingest_was_available(&outcome, count_early_rejections(&stack).await);
+    assert_ingest_was_available(&outcome);
     ledger::assert_stored_once(&stack, "upgrade", &outcome).await;
     ledger::assert_gapless(&stack).await;
     assert_stream_is_complete(&stack, &token).await;
@@ -86,9 +85,11 @@ pub async fn upgrade_and_rollback_under_load_lose_nothing() {
 }
 
 /// Waits for more events, and until `plain` and `keyed` have each delivered one of them.
+/// Their numbers must continue the log.
 async fn until_new_events_are_delivered(stack: &Stack, traffic: &BackgroundLoad) {
     let newest = count_events(stack).await;
     traffic.wait_accepted(EVENTS_PER_STEP).await;
+    assert_no_numbers_were_raised(stack).await;
 
     let delivering = format!(
         "select count(distinct subscription_id) from deliveries \
@@ -112,7 +113,7 @@ async fn migrate(stack: &Stack) {
     assert!(new_schema > old_schema, "no migration has run");
 
     let outcome = peak.finish().await;
-    assert_ingest_was_available(&outcome, 0);
+    assert_ingest_was_available(&outcome);
     ledger::assert_stored_once(stack, "peak", &outcome).await;
 }
 
@@ -139,29 +140,36 @@ async fn upgrade_services(stack: &Stack, traffic: &BackgroundLoad) {
     say("upgraded");
 }
 
-/// Debounces a burst, and then removes the setting as the guide says. That sends the newest event.
-async fn use_and_remove_latest_only(stack: &Stack) {
-    stack
-        .hooksctl(&["push", "apply", "--yes", "/upgrade/new-keys.yaml"])
-        .await;
+/// Sends a burst to a subscription with `latest_only`. Returns the newest event, which then waits.
+async fn start_debouncing(stack: &Stack) -> u64 {
+    let options = ["--where=sender=burst", "--latest-only=1h"];
+    existing::add_subscription(stack, "debounced", &options).await;
     load::send(stack.ingest(), "burst", BURST, 1).await;
 
     let newest = sequences_of(stack, "burst").await[BURST - 1];
-    let state = format!(
-        "select state from deliveries where sequence = {newest} \
-         and subscription_id = (select id from push_subscriptions where name = 'debounced')"
-    );
-    stack.until_psql(TIMEOUT, &state, "pending").await;
+    until_debounced_is(stack, newest, "pending").await;
+    newest
+}
 
-    let file = "/upgrade/new-keys-removed.yaml";
-    stack.hooksctl(&["push", "apply", "--yes", file]).await;
-    stack.until_psql(TIMEOUT, &state, "delivered").await;
+/// Checks that the newest event still waits, and that removing `latest_only` sends only that one.
+async fn end_debouncing(stack: &Stack, newest: u64) {
+    until_debounced_is(stack, newest, "pending").await;
+
     stack
-        .hooksctl_of(PREVIOUS, &["sources", "check", file])
+        .operate(&["push", "update", "debounced", "--no-latest-only"])
         .await;
+    until_debounced_is(stack, newest, "delivered").await;
 
     let received = ledger::received(stack).await;
     assert_eq!(sequences_at(&received, "/debounced"), [newest]);
+}
+
+async fn until_debounced_is(stack: &Stack, sequence: u64, state: &str) {
+    let sql = format!(
+        "select state from deliveries where sequence = {sequence} \
+         and subscription_id = (select id from push_subscriptions where name = 'debounced')"
+    );
+    stack.until_psql(TIMEOUT, &sql, state).await;
 }
 
 /// Starts the previous release on the new schema. Compose and Kubernetes run its `migrate` first.
@@ -175,26 +183,17 @@ async fn roll_back(stack: &Stack, traffic: &BackgroundLoad) {
     say("rolled back");
 }
 
-/// How often the running ingest has responded with 503 before it had loaded the managed sources.
-///
-/// That is a fault of 1.0.0-rc.2, which a rollback brings back.
-async fn count_early_rejections(stack: &Stack) -> usize {
-    let metrics = stack
-        .admin("ingest", 9080, "/metrics")
-        .await
-        .expect("metrics");
-    let Some(line) = metrics
-        .lines()
-        .find(|line| line.contains("sources_not_loaded"))
-    else {
-        return 0;
-    };
-
-    let (_, count) = line.rsplit_once(' ').expect("a value");
-    count.parse().expect("a number")
+/// Checks that neither release has mistaken the other's database for a restored one.
+async fn assert_no_numbers_were_raised(stack: &Stack) {
+    let raised = "select floor > 0 or exists (select from sequence_gaps) from log_state";
+    assert_eq!(
+        stack.psql(raised).await,
+        "f",
+        "sequence numbers were raised"
+    );
 }
 
-fn assert_ingest_was_available(outcome: &LoadOutcome, early_rejections: usize) {
+fn assert_ingest_was_available(outcome: &LoadOutcome) {
     let errors: usize = outcome
         .responses
         .iter()
@@ -202,7 +201,7 @@ fn assert_ingest_was_available(outcome: &LoadOutcome, early_rejections: usize) {
         .map(|(_, count)| count)
         .sum();
     assert_eq!(
-        errors, early_rejections,
+        errors, 0,
         "5xx responses: ingest must finish its open requests before it stops"
     );
 
@@ -271,7 +270,7 @@ async fn assert_keys_in_order(stack: &Stack) {
     }
 }
 
-/// The inspector of 1.0.0-rc.2 has no bulk replay, so hooksctl must replay the events one by one.
+/// Checks the new hooksctl with the previous inspector, because users keep it after a rollback.
 async fn assert_new_hooksctl_replays_a_range(stack: &Stack) {
     stack
         .operate(&["replay", "demo/1..5", "--subscription=plain", "--yes"])

@@ -1,0 +1,30 @@
+//! Starts this build with configurations that work with the previous release.
+
+use super::releases::{self, SERVICES};
+use crate::report::say;
+use crate::stack::tag;
+
+/// The previous release's `deploy/`, which `.ci/containers upgrade` extracts.
+const PREVIOUS_DEPLOY: &str = "./target/previous/deploy";
+const SHIPPED_FILES: [&str; 4] = [
+    "hooks.yaml",
+    "hooks.production.yaml",
+    "all-in-one/hooks.yaml",
+    "kubernetes/example/hooks.yaml",
+];
+
+/// Every service must become ready with unusual settings, and with each shipped file.
+pub async fn upgrade_needs_no_change_of_configuration() {
+    let mut stack = releases::start_previous("unusual.yaml", &SERVICES).await;
+
+    stack = stack.set("HOOKS_TAG", &tag());
+    stack.hooksctl(&["migrate"]).await;
+    releases::replace(&stack, &SERVICES, &tag()).await;
+
+    stack = stack.set("HOOKS_SECRETS_FOLDER", "./tests/containers/upgrade/secrets");
+    for file in SHIPPED_FILES {
+        say(format_args!("starting with the previous deploy/{file}"));
+        stack = stack.set("HOOKS_CONFIG_FILE", &format!("{PREVIOUS_DEPLOY}/{file}"));
+        releases::replace(&stack, &SERVICES, &tag()).await;
+    }
+}
