@@ -1,7 +1,10 @@
 //! Looks for a text in a request. It decodes without parsing, so it also finds the text in names of
-//! fields, in broken JSON, and in JSON or URLs inside of strings.
+//! fields, in broken JSON, and in JSON or URLs inside of strings. Values in Base64 are decoded
+//! too.
 
 use crate::http::error::Error;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
 use bytes::Bytes;
 use hooks_filter::{BodyFormat, fold_case};
 use hooks_verify::Header;
@@ -62,34 +65,76 @@ impl Needle {
 
     fn is_in(&self, bytes: &[u8]) -> bool {
         let text = as_text(bytes);
-        if self.is_in_decoded(&text) {
+        self.is_in_text(&text) || any_decoding(&text, |text| self.is_in_base64(text))
+    }
+
+    fn is_in_text(&self, text: &str) -> bool {
+        let is_in = |text: &str| fold_case(text).contains(&self.0);
+        if any_decoding(text, is_in) {
             return true;
         }
 
         // Forms write a space as a plus.
-        self.0.contains(' ') && text.contains('+') && self.is_in_decoded(&text.replace('+', " "))
+        self.0.contains(' ') && text.contains('+') && any_decoding(&text.replace('+', " "), is_in)
     }
 
-    /// Compares before and after each step of decoding, because the text may itself look encoded.
-    fn is_in_decoded(&self, text: &str) -> bool {
-        let is_in = |text: &str| fold_case(text).contains(&self.0);
-        if is_in(text) {
+    /// Looks into the values that are wholly Base64, but not into Base64 inside them.
+    fn is_in_base64(&self, text: &str) -> bool {
+        let min_length = self.0.chars().count();
+        values(text)
+            .filter(|value| value.len() >= min_length)
+            .filter_map(decode_base64)
+            .any(|decoded| self.is_in_text(&as_text(&decoded)))
+    }
+}
+
+/// Whether `is_match` holds before or after any step of removing escapes. Each step counts, because
+/// the searched text may itself look encoded.
+fn any_decoding(text: &str, is_match: impl Fn(&str) -> bool) -> bool {
+    if is_match(text) {
+        return true;
+    }
+
+    let mut text = Cow::Borrowed(text);
+    let rounds = [[decode_json_escapes, decode_percent]; ROUNDS];
+    for decode in rounds.into_iter().flatten() {
+        let Some(decoded) = decode(&text) else {
+            continue;
+        };
+        if is_match(&decoded) {
             return true;
         }
-
-        let mut text = Cow::Borrowed(text);
-        let rounds = [[decode_json_escapes, decode_percent]; ROUNDS];
-        for decode in rounds.into_iter().flatten() {
-            let Some(decoded) = decode(&text) else {
-                continue;
-            };
-            if is_in(&decoded) {
-                return true;
-            }
-            text = decoded.into();
-        }
-        false
+        text = decoded.into();
     }
+    false
+}
+
+/// The pieces of a text that can be a JSON string or the value of a form. A piece ends before `=`,
+/// so Base64 loses its padding.
+fn values(text: &str) -> impl Iterator<Item = &str> {
+    // In a multipart form, a value lies between an empty line and the next boundary.
+    let parts = text
+        .split("\r\n--")
+        .filter_map(|part| part.split_once("\r\n\r\n"))
+        .map(|(_headers, value)| value);
+
+    std::iter::once(text)
+        .chain(parts)
+        .flat_map(|text| text.split(['"', '&', '=']))
+}
+
+/// Decodes Base64 without padding, in either alphabet, and with any line breaks.
+fn decode_base64(value: &str) -> Option<Vec<u8>> {
+    let mut symbols = Vec::with_capacity(value.len());
+    for byte in value.bytes() {
+        match byte {
+            b'\r' | b'\n' => {}
+            b'-' => symbols.push(b'+'),
+            b'_' => symbols.push(b'/'),
+            _ => symbols.push(byte),
+        }
+    }
+    STANDARD_NO_PAD.decode(symbols).ok()
 }
 
 /// The body without its compression and character set. None if it cannot be decompressed.
@@ -236,6 +281,40 @@ mod tests {
             search("ada@example.com", &charset, &utf16),
             Finding::Present
         );
+    }
+
+    #[test]
+    fn text_is_found_in_base64_values() {
+        for body in [
+            "bt_signature=a%7Cb&bt_payload=PGE%2BPz8%2FQWRhQGV4%0AYW1wbGUuY29tPC9hPg%3D%3D%0A",
+            r#"{"data": "PGE+Pz8\/QWRhQGV4\r\nYW1wbGUuY29tPC9hPg\u003d\u003d\r\n"}"#,
+            r#"["PGE-Pz8_QWRhQGV4YW1wbGUuY29tPC9hPg"]"#,
+            r#"{"Message": "{\"data\": \"PGE+Pz8/QWRhQGV4YW1wbGUuY29tPC9hPg==\"}"}"#,
+            "--b\r\nA: b\r\n\r\nPGE+Pz8/QWRhQGV4YW1wbGUuY29tPC9hPg==\r\n--b--",
+            // The content has a JSON escape.
+            "a=ImFkYVx1MDA0MGV4YW1wbGUuY29tIg==",
+            // The content is binary.
+            "a=/wBhZGFAZXhhbXBsZS5jb20=",
+        ] {
+            let finding = search("ada@example.com", &[], body.as_bytes());
+            assert_eq!(finding, Finding::Present, "{body}");
+        }
+    }
+
+    #[test]
+    fn other_base64_is_absent_and_not_unreadable() {
+        for body in [
+            // Another address, two levels, and a part of a value.
+            "a=Ym9iQGV4YW1wbGUuY29t",
+            "a=WVdSaFFHVjRZVzF3YkdVdVkyOXQ=",
+            r#"["see YWRhQGV4YW1wbGUuY29t"]"#,
+            // Binary content, and an impossible length.
+            "a=////////////////////////",
+            "a=AAAAAAAAAAAAAAAAAAAAA",
+        ] {
+            let finding = search("ada@example.com", &[], body.as_bytes());
+            assert_eq!(finding, Finding::Absent, "{body}");
+        }
     }
 
     #[test]
