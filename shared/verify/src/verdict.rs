@@ -173,6 +173,8 @@ pub struct Rejection {
     pub detail: String,
     /// The kind of handshake, if the rejected request is one.
     pub handshake: Option<&'static str>,
+    /// `exp` or `nbf`, if the request's token was rejected for that claim.
+    pub lifetime_claim: Option<&'static str>,
 }
 
 impl Rejection {
@@ -181,12 +183,20 @@ impl Rejection {
             reason,
             detail: detail.into(),
             handshake: None,
+            lifetime_claim: None,
         }
     }
 
     pub(super) fn with_handshake(self, kind: &'static str) -> Self {
         Self {
             handshake: Some(kind),
+            ..self
+        }
+    }
+
+    pub(super) fn with_lifetime_claim(self, name: &'static str) -> Self {
+        Self {
+            lifetime_claim: Some(name),
             ..self
         }
     }

@@ -22,7 +22,14 @@ pub(super) fn clock(case: &Case<'_>, rejection: &Rejection) -> Vec<String> {
         "The signature is right; the request was {}.",
         rejection.detail
     );
-    vec![fact, clock_cause(case, rejection.reason)]
+    let cause = match rejection.lifetime_claim {
+        Some(claim) => format!(
+            "The token's claim {claim} sets this limit. Check both clocks, and that the sender \
+             creates a new token for each request. The source's skew_window is the leeway."
+        ),
+        None => clock_cause(case, rejection.reason),
+    };
+    vec![fact, cause]
 }
 
 /// The likely cause of a time outside the limits: another unit, a wrong clock or a delay.

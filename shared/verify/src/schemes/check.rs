@@ -29,7 +29,8 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
     /// Checks the request's signature or token. Returns the signed time as a duration since 1970,
     /// if there is one.
     ///
-    /// The caller checks that time against the limits. `now` is used only for the validity of keys.
+    /// The caller checks that time against the limits. `now` is used only for the validity of keys
+    /// and tokens.
     fn authenticate(
         &self,
         view: &RequestView<'_>,

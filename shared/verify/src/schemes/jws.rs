@@ -3,7 +3,8 @@
 
 use super::check::{Check, CompileContext, Coverage, SignsUrl, TimeFrom};
 use super::renewable::NotRenewable;
-use super::timestamp::TimeUnit;
+use super::time_rule;
+use super::timestamp::{TimeUnit, describe_duration};
 use crate::handshake::OpenTexts;
 use crate::keys::encoding::Encoding;
 use crate::keys::jwk::Jwk;
@@ -35,6 +36,8 @@ struct Jws {
     /// The claim with the timestamp.
     time: Option<String>,
     unit: TimeUnit,
+    /// For how long a token is accepted after its `exp`, and before its `nbf`.
+    leeway: Duration,
 }
 
 #[derive(Debug)]
@@ -76,6 +79,7 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
         body_hash,
         time: time_claim(context),
         unit: context.time.unit,
+        leeway: time_rule::leeway(context.settings),
     }))
 }
 
@@ -345,6 +349,50 @@ impl Jws {
         time.map(Some)
             .ok_or_else(|| Rejection::malformed(format!("claim {claim} is not a time")))
     }
+
+    /// Rejects a token that has expired or is not valid yet (RFC 7519, sections 4.1.4 and 4.1.5).
+    fn check_lifetime(&self, token: &Token, now: OffsetDateTime) -> Result<(), Rejection> {
+        let now = now - OffsetDateTime::UNIX_EPOCH;
+
+        if let Some(expires_at) = self.lifetime_claim(token, "exp")? {
+            let late = now.saturating_sub(expires_at);
+            if late > self.leeway {
+                let detail = format!(
+                    "received {} after its token expired",
+                    describe_duration(late)
+                );
+                return Err(Rejection::new(Reason::Stale, detail).with_lifetime_claim("exp"));
+            }
+        }
+
+        if let Some(not_before) = self.lifetime_claim(token, "nbf")? {
+            let early = not_before.saturating_sub(now);
+            if early > self.leeway {
+                let detail = format!(
+                    "received {} before its token is valid",
+                    describe_duration(early)
+                );
+                return Err(Rejection::new(Reason::Future, detail).with_lifetime_claim("nbf"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads `exp` or `nbf` as a duration since 1970. They are in seconds, possibly with a
+    /// fraction, unless `timestamp` names the claim and another unit.
+    fn lifetime_claim(&self, token: &Token, name: &str) -> Result<Option<Duration>, Rejection> {
+        if self.time.as_deref() == Some(name) {
+            return self.time_in(token);
+        }
+
+        let time = match token.claims.get(name) {
+            None | Some(Value::Null) => return Ok(None),
+            Some(Value::String(text)) => TimeUnit::Seconds.read(text.as_bytes()),
+            Some(value) => value.as_f64().map(Duration::saturating_seconds_f64),
+        };
+        time.map(Some)
+            .ok_or_else(|| Rejection::malformed(format!("claim {name} is not a time")))
+    }
 }
 
 fn hmac_matches(keys: &[MacKey], token: &Token) -> bool {
@@ -400,6 +448,8 @@ impl Check for Jws {
         {
             store.mark_proved(&key_request, now);
         }
+
+        self.check_lifetime(&token, now)?;
         Ok(time)
     }
 

@@ -95,13 +95,8 @@ pub(crate) fn read(fields: &Fields<'_>, settings: &VerifierSettings) -> TimeRule
     let scheme_stale_after = LimitSetting::read(&table, "stale_after").or(None);
     table.finish();
 
-    let top_level_window = settings
-        .default_skew
-        .and_then(|window| Duration::try_from(window).ok());
-    let source_window = settings
-        .skew_window
-        .filter(|window| !window.is_zero())
-        .and_then(|window| Duration::try_from(window).ok());
+    let top_level_window = top_level_window(settings);
+    let source_window = source_window(settings);
     if source_window.is_none() {
         warn_if_window_is_ignored(top_level_window, scheme_max_age, fields.report);
     }
@@ -122,6 +117,22 @@ pub(crate) fn read(fields: &Fields<'_>, settings: &VerifierSettings) -> TimeRule
         sdk_max_age,
         stale_after: source_window.or(shortest_age),
     }
+}
+
+/// For how long a token is accepted outside the lifetime that it states: the `skew_window`.
+pub(super) fn leeway(settings: &VerifierSettings) -> Duration {
+    source_window(settings)
+        .or(top_level_window(settings))
+        .unwrap_or(DEFAULT_MAX_AGE)
+}
+
+fn top_level_window(settings: &VerifierSettings) -> Option<Duration> {
+    Duration::try_from(settings.default_skew?).ok()
+}
+
+fn source_window(settings: &VerifierSettings) -> Option<Duration> {
+    let window = settings.skew_window.filter(|window| !window.is_zero())?;
+    Duration::try_from(window).ok()
 }
 
 fn warn_if_window_is_ignored(

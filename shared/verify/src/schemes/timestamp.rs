@@ -129,7 +129,7 @@ impl TimeLimits {
 const CENTURY: Duration = Duration::days(36_525);
 
 /// A duration in seconds and, if it is long, also in hours or days.
-fn describe_duration(duration: Duration) -> String {
+pub(super) fn describe_duration(duration: Duration) -> String {
     let seconds = duration.whole_seconds();
     if duration < Duration::hours(2) || duration >= CENTURY {
         return format!("{seconds} s");

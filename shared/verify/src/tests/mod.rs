@@ -11,4 +11,5 @@ mod provider_pages;
 mod renewal;
 mod signing;
 mod table;
+mod token_lifetime;
 mod vectors;
