@@ -343,6 +343,56 @@ async fn credential_in_a_body_is_exact_for_readers_masked_on_pages_and_warned_of
     }
 }
 
+#[tokio::test]
+async fn token_in_the_field_of_notions_handshake_is_warned_of() {
+    let relay = whole_relay(
+        "
+  kofi: {verifier: {type: token, from: 'json:/verification_token'}, secret: KEY}
+  page: {verifier: notion, secret: KEY}",
+    )
+    .await;
+    let body = json!({"verification_token": KEY}).to_string();
+    store_event(&relay, "kofi", &[], body.as_bytes()).await;
+
+    let create = ["tokens", "add", "--scope", "kofi,page"];
+    for output in [
+        relay.ctl(&create).await,
+        relay.try_ctl_on_database(&create).await,
+    ] {
+        assert!(output.stderr.contains("Events of kofi have"), "{output:?}");
+        assert!(!output.stderr.contains("Events of page"), "{output:?}");
+    }
+}
+
+#[tokio::test]
+async fn key_that_is_repeated_in_the_path_and_query_is_masked() {
+    let relay =
+        whole_relay("  door: {verifier: {type: token, from: 'query:key'}, secret: KEY}").await;
+    let (_, member) = relay.user("ada", "member", &["door"]).await;
+    relay.push_add("door", "app", &["--preserve-path"]).await;
+
+    let target = format!("door/{KEY}?key={KEY}&copy={KEY}&{KEY}=1&page=2");
+    relay.post(&target, &[], b"{}").await.sequence();
+
+    assert_masked(&first_message(&relay, &member).await.to_string());
+    for path in ["door/events", "door/events/1", "door/export"] {
+        assert_masked(&read(&relay, &member, path).await.text());
+    }
+    for path in ["/api/events?source=door", "/api/events/door/1"] {
+        assert_masked(&relay.get(&member, path).await.text());
+    }
+
+    let path = "/api/events/completions?source=door&prefix=query.";
+    let names = relay.get(&member, path).await.text();
+    assert!(names.contains("page") && !names.contains(KEY), "{names}");
+
+    let pushed = &relay.receiver.wait_for(1, TIMEOUT).await[0];
+    assert_eq!(
+        pushed.header("X-Hooks-Original-Path"),
+        Some("/ingest/door/***?page=2")
+    );
+}
+
 /// A request that PayPal's scheme accepts, with its certificate.
 fn paypal_vector() -> Value {
     include_str!("../../vectors/signatures.json")

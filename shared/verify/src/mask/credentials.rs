@@ -4,10 +4,12 @@
 
 use crate::config::fields::texts;
 use crate::config::plan::{self, Table};
+use crate::presets::presets;
 use crate::request::selector::Selector;
 use crate::schemes::special::SIGNED_HEADERS;
 use crate::schemes::template::Template;
 use serde_json::Value;
+use std::sync::LazyLock;
 
 /// Headers that hold credentials in any scheme.
 const CREDENTIAL_HEADERS: [&str; 3] = ["authorization", "cookie", "jwt-assertion"];
@@ -25,6 +27,20 @@ const SECRET_WORDS: [&str; 6] = [
 pub(super) const WEAK_HEADER: &str = "weak_header:";
 /// As [`WEAK_HEADER`], for a query parameter.
 pub(super) const WEAK_QUERY: &str = "weak_query:";
+
+/// The places of the secrets that presets get in a handshake, which is not stored as an event.
+static IN_HANDSHAKES: LazyLock<Vec<String>> = LazyLock::new(|| {
+    presets()
+        .flat_map(|preset| plan::tables(preset.verifier))
+        .flat_map(|table| handshake_credentials(&table))
+        .collect()
+});
+
+/// The prefix that marks one of [`IN_HANDSHAKES`] as the place of a credential in events.
+///
+/// Recorded locations are never removed, and those of release 1.0.0-rc.3 do not say which belong to
+/// handshakes. So the exception is marked, and not the handshake.
+const IN_EVENTS: &str = "in_events:";
 
 /// Whether a header's name alone shows that its value is a credential.
 pub fn is_sensitive_header(name: &str) -> bool {
@@ -89,21 +105,39 @@ pub(crate) fn scheme_headers(verifier: &Value) -> Vec<String> {
         .collect()
 }
 
-/// The places of the secrets that a verifier reads only in handshakes, which are not stored as
-/// events.
-pub(super) fn in_handshakes(verifier: &Value) -> Vec<String> {
+/// The locations with the prefix [`IN_EVENTS`] that a verifier needs.
+pub(super) fn event_markers(verifier: &Value) -> Vec<String> {
     plan::tables(verifier)
         .iter()
-        .flat_map(handshake_credentials)
+        .flat_map(event_credentials)
+        .filter(|place| IN_HANDSHAKES.contains(place))
+        .map(|place| format!("{IN_EVENTS}{place}"))
         .collect()
+}
+
+/// The place in events that a recorded location names. `None` for the secret of a handshake.
+pub(super) fn place_in_events(location: &str) -> Option<&str> {
+    if IN_HANDSHAKES.iter().any(|place| place == location) {
+        return None;
+    }
+    Some(location.strip_prefix(IN_EVENTS).unwrap_or(location))
 }
 
 /// The credentials of one table, in events and handshakes.
 fn table_credentials(table: &Table) -> Vec<Selector> {
+    [event_credentials(table), handshake_credentials(table)]
+        .iter()
+        .flatten()
+        .filter_map(|text| Selector::parse(text).ok())
+        .collect()
+}
+
+/// The places where a table's events have a credential.
+fn event_credentials(table: &Table) -> Vec<String> {
     let map = &table.map;
     let has_body_hash = map.get("body_hash").is_some_and(|hash| !hash.is_null());
 
-    let mut texts: Vec<String> = match table.scheme_type() {
+    match table.scheme_type() {
         Some("token") => owned_texts(map.get("from")),
         Some("basic") => vec!["header:Authorization".into()],
         // A token that does not cover the body is valid for every body.
@@ -113,13 +147,7 @@ fn table_credentials(table: &Table) -> Vec<Selector> {
             owned_texts(map.get("signature"))
         }
         _ => Vec::new(),
-    };
-    texts.extend(handshake_credentials(table));
-
-    texts
-        .iter()
-        .filter_map(|text| Selector::parse(text).ok())
-        .collect()
+    }
 }
 
 /// The locations of the weak signatures that a verifier defines with `signed`. Those in the body

@@ -2,12 +2,13 @@
 //! has added.
 
 use super::credentials::{
-    WEAK_HEADER, credentials, is_sensitive_field, is_sensitive_header, is_sensitive_parameter,
-    scheme_headers, weak_locations,
+    WEAK_HEADER, credentials, event_markers, is_sensitive_field, is_sensitive_header,
+    is_sensitive_parameter, scheme_headers, weak_locations,
 };
 use crate::Header;
 use crate::keys::encoding::Encoding;
-use crate::mask::{MASK, MIN_SECRET_LENGTH, masked_target};
+use crate::mask::target::{Masking, masked_target};
+use crate::mask::{MASK, MIN_SECRET_LENGTH};
 use crate::request::form;
 use crate::schemes::special::SIGNED_HEADERS;
 use crate::schemes::transform::replace;
@@ -46,7 +47,8 @@ pub(super) fn is_same_name(name: &[u8], listed_name: &str) -> bool {
 pub struct Locations {
     /// The places whose value is itself a credential, such as `header:X-Gitlab-Token` or
     /// `query:key`. Includes the places of weak signatures, such as `weak_header:X-Sig`, which are
-    /// masked only for readers.
+    /// masked only for readers. `in_events:PLACE` says that events use a place which presets use
+    /// only in handshakes.
     pub credentials: Vec<String>,
     /// The headers that a scheme reads or signs, in lower case.
     pub scheme_headers: Vec<String>,
@@ -88,7 +90,12 @@ impl Locations {
     /// The locations of a `verifier` setting. Needs no secrets.
     pub fn from_verifier(verifier: &Value) -> Self {
         Self {
-            credentials: [credentials(verifier), weak_locations(verifier)].concat(),
+            credentials: [
+                credentials(verifier),
+                weak_locations(verifier),
+                event_markers(verifier),
+            ]
+            .concat(),
             scheme_headers: scheme_headers(verifier),
         }
     }
@@ -163,24 +170,40 @@ impl Locations {
     /// Whether a query parameter holds the source's credential or a weak signature, or its name
     /// suggests a credential.
     pub fn hides_parameter(&self, name: &str) -> bool {
-        self.is_credential_parameter(name) || self.is_weak_parameter(name.as_bytes())
+        self.masking_for_readers(name) != Masking::Nothing
     }
 
-    fn is_credential_parameter(&self, name: &str) -> bool {
-        is_sensitive_parameter(name) || self.has_location("query:", name.as_bytes())
+    /// What readers do not see of the query parameter with this name.
+    pub(super) fn masking_for_readers(&self, name: &str) -> Masking {
+        if self.has_location("query:", name.as_bytes()) {
+            Masking::ValueAndCopies
+        } else if is_sensitive_parameter(name) || self.is_weak_parameter(name.as_bytes()) {
+            Masking::ValueAndLongCopies
+        } else {
+            Masking::Nothing
+        }
     }
 
-    /// Returns the path and query with credentials and weak signatures masked.
+    /// Returns the path and query with credentials, weak signatures and their copies masked.
     pub fn masked_target(&self, target: &[u8]) -> String {
         masked_target(&String::from_utf8_lossy(target), |name| {
-            self.hides_parameter(name)
+            self.masking_for_readers(name)
         })
     }
 
     /// As [`Self::masked_target`], but keeps weak signatures, which receivers check.
+    ///
+    /// Masks only the copies of the source's own key. Another `key` may be an id, by which the
+    /// receiver routes.
     pub fn target_for_receivers(&self, target: &[u8]) -> String {
         masked_target(&String::from_utf8_lossy(target), |name| {
-            self.is_credential_parameter(name)
+            if self.has_location("query:", name.as_bytes()) {
+                Masking::ValueAndCopies
+            } else if is_sensitive_parameter(name) {
+                Masking::Value
+            } else {
+                Masking::Nothing
+            }
         })
     }
 

@@ -8,6 +8,7 @@ pub(crate) mod locations;
 mod readers;
 mod scripts;
 mod secrets;
+mod target;
 mod weak_signatures;
 
 pub use secrets::{Secrets, masked};
@@ -23,6 +24,7 @@ use crate::request::selector::{Pointer, Selector};
 use credentials::{is_sensitive_field, selectors as credential_selectors};
 use locations::{Locations, is_same_name};
 use std::sync::LazyLock;
+use target::{Masking, masked_target};
 
 /// The text that replaces each credential, in every interface.
 pub const MASK: &str = "***";
@@ -110,7 +112,10 @@ fn mask_headers_and_query(
     }
 
     request.target = masked_target(&request.target, |name| {
-        locations.hides_parameter(name) || selectors.contains(&Selector::Query(name.to_owned()))
+        if selectors.contains(&Selector::Query(name.to_owned())) {
+            return Masking::ValueAndCopies;
+        }
+        locations.masking_for_readers(name)
     });
 }
 
@@ -166,16 +171,6 @@ fn mask_multipart_fields(request: &mut OwnedRequest, hides: impl Fn(&str) -> boo
     if let Some(delimiter) = delimiter {
         request.body = body::multipart(&request.body, &delimiter, hides);
     }
-}
-
-/// Returns the path and query with the parameters masked that `hides` selects by name.
-pub(super) fn masked_target(target: &str, hides: impl Fn(&str) -> bool) -> String {
-    let Some((path, query)) = target.split_once('?') else {
-        return target.to_owned();
-    };
-
-    let masked_query = body::pairs(query.as_bytes(), hides);
-    format!("{path}?{}", String::from_utf8_lossy(&masked_query))
 }
 
 fn selects_header(selector: &Selector, header: &str) -> bool {

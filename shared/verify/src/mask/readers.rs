@@ -1,25 +1,16 @@
 //! What a reader of events must not get, because it would let them send events (ADR 29).
 
-use super::credentials::in_handshakes;
+use super::credentials::place_in_events;
 use super::locations::{Locations, basic_password, is_same_name, replace_values};
 use super::{MASK, MIN_SECRET_LENGTH, Secrets, mask_fields};
 use crate::Header;
-use crate::presets::presets;
 use crate::request::form;
 use crate::request::recorded::OwnedRequest;
 use crate::request::selector::Selector;
 use std::borrow::Cow;
-use std::sync::LazyLock;
 
 /// The headers that HTTP defines for credentials.
 const HTTP_CREDENTIALS: [&str; 3] = ["authorization", "cookie", "proxy-authorization"];
-
-/// The places of the secrets that presets get in a handshake. No event has them.
-static IN_HANDSHAKES: LazyLock<Vec<String>> = LazyLock::new(|| {
-    presets()
-        .flat_map(|preset| in_handshakes(preset.verifier))
-        .collect()
-});
 
 impl Locations {
     /// Whether this header of a request can be used again for other requests: it has the source's
@@ -73,7 +64,7 @@ impl Locations {
         let in_events = self
             .credentials
             .iter()
-            .filter(|place| !IN_HANDSHAKES.contains(place));
+            .filter_map(|location| place_in_events(location));
         in_events
             .filter_map(|place| Selector::parse(place).ok())
             .filter(Selector::in_body)

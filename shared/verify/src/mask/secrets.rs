@@ -2,7 +2,7 @@
 
 use super::MASK;
 use super::decoded::{Reading, each_reading};
-use memchr::memmem::Finder;
+use memchr::memmem::{self, Finder};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use url::Url;
@@ -26,13 +26,20 @@ impl Secrets {
     /// Adds a secret, unless it is too short to be told from ordinary text.
     pub fn add(&mut self, secret: &str) {
         // Some servers drop the padding of Base64, and some decode a value before they repeat it.
-        for text in [secret, secret.trim_end_matches('=')] {
-            each_reading(text.as_bytes(), &mut |reading| {
-                if reading.bytes.len() >= MIN_LENGTH {
-                    self.0.insert(reading.bytes.clone());
+        each_reading(secret.as_bytes(), &mut |reading| {
+            let padded = reading.bytes.as_slice();
+            let padding = padded
+                .iter()
+                .rev()
+                .take_while(|byte| **byte == b'=')
+                .count();
+
+            for text in [padded, &padded[..padded.len() - padding]] {
+                if text.len() >= MIN_LENGTH {
+                    self.0.insert(text.to_vec());
                 }
-            });
-        }
+            }
+        });
     }
 
     /// Adds a header's value, with and without a word such as `Bearer` before it.
@@ -66,6 +73,22 @@ impl Secrets {
                 self.add(part);
             }
         }
+    }
+
+    /// Whether the text contains one of the secrets.
+    pub(super) fn are_in(&self, text: &str) -> bool {
+        if self.0.is_empty() {
+            return false;
+        }
+
+        let mut is_found = false;
+        each_reading(text.as_bytes(), &mut |reading| {
+            is_found |= self
+                .0
+                .iter()
+                .any(|secret| memmem::find(&reading.bytes, secret).is_some());
+        });
+        is_found
     }
 
     /// Returns the whole text with the secrets masked.

@@ -172,11 +172,6 @@ impl Schemes {
         self.with_locations(source, |locations| locations.hides_header(name.as_bytes()))
     }
 
-    /// Whether a query parameter's value must be masked.
-    pub fn hides_parameter(&self, source: &str, name: &str) -> bool {
-        self.with_locations(source, |locations| locations.hides_parameter(name))
-    }
-
     /// Returns every place where a source has or had its credentials.
     pub fn locations(&self, source: &str) -> Locations {
         self.with_locations(source, Locations::clone)

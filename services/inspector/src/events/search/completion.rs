@@ -193,14 +193,11 @@ fn each_path(
         visit(format!("headers.{name}"));
     }
 
-    let query = row
-        .target
-        .splitn(2, |byte| *byte == b'?')
-        .nth(1)
-        .unwrap_or_default();
-    for (name, value) in url::form_urlencoded::parse(query) {
+    let target = schemes.shown_target(&row.source, &row.target);
+    let (_, query) = target.split_once('?').unwrap_or_default();
+    for (name, value) in url::form_urlencoded::parse(query.as_bytes()) {
         // A parameter without a value may be a key itself.
-        if !value.is_empty() && !schemes.hides_parameter(&row.source, &name) {
+        if !value.is_empty() && value != hooks_verify::mask::MASK {
             visit(format!("query.{name}"));
         }
     }
