@@ -219,6 +219,7 @@ fn serve(listener: TcpListener, skeleton: &Skeleton, state: State) -> std::io::R
     );
 
     let options = ServerOptions {
+        serves_pages: true,
         workers: HTTP_WORKERS,
         drain_seconds: DRAIN_SECONDS,
         ..options

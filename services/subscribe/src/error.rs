@@ -70,7 +70,6 @@ impl ResponseError for RequestError {
     fn error_response(&self) -> HttpResponse {
         let mut response = HttpResponse::build(self.status_code());
         response.content_type("text/plain; charset=utf-8");
-        response.insert_header((header::X_CONTENT_TYPE_OPTIONS, "nosniff"));
 
         match self {
             RequestError::Unauthorized => {

@@ -24,7 +24,7 @@ mod summary;
 mod verdict;
 mod verifier;
 
-pub use config::responses::Ack;
+pub use config::responses::{Ack, is_active_content};
 pub use config::settings::VerifierSettings;
 pub use error::{CertificateError, RecordError, SettingsError, SignError};
 pub use keys::certificate::Certificate;

@@ -46,6 +46,7 @@ mod retention;
 mod reusable_credentials;
 mod rights;
 mod same_request;
+mod sandbox;
 mod sections;
 mod sso;
 mod store_problems;

@@ -180,9 +180,7 @@ impl IngestError {
 
     pub fn response(&self) -> HttpResponse {
         let mut response = HttpResponse::build(self.status());
-        response
-            .content_type("text/plain; charset=utf-8")
-            .insert_header(("X-Content-Type-Options", "nosniff"));
+        response.content_type("text/plain; charset=utf-8");
 
         match self {
             IngestError::MethodNotAllowed { allow } => {

@@ -282,7 +282,6 @@ impl Ingest {
         for (name, value) in &challenge.headers {
             response.insert_header((name.as_str(), value.as_str()));
         }
-        response.insert_header(("X-Content-Type-Options", "nosniff"));
         response.body(challenge.body.clone())
     }
 }

@@ -95,9 +95,7 @@ pub(super) async fn export(
     let chunks = lines.into_iter().flatten().chain([last_ending]);
 
     let mut response = HttpResponse::Ok();
-    response
-        .content_type(export::MEDIA_TYPE)
-        .insert_header((header::X_CONTENT_TYPE_OPTIONS, "nosniff"));
+    response.content_type(export::MEDIA_TYPE);
     if let Some(sequence) = page.next_cursor {
         let next = next_link(&path.source, "export", &query, sequence);
         response.insert_header((header::LINK, format!("<{next}>; rel=\"next\"")));
@@ -241,7 +239,6 @@ pub(super) async fn body(
     let response = HttpResponse::Ok()
         .content_type(OCTET_STREAM)
         .insert_header((header::CONTENT_DISPOSITION, disposition))
-        .insert_header((header::X_CONTENT_TYPE_OPTIONS, "nosniff"))
         .body(download(body.len(), body_memory::chunks(body), permit));
     Ok(Download(response))
 }

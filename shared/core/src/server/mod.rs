@@ -7,6 +7,7 @@
 
 pub mod budget;
 mod connection;
+mod sandbox;
 mod tap;
 
 pub use tap::MAX_HEADERS;
@@ -22,7 +23,7 @@ use actix_web::dev::{
 use actix_web::{App, HttpMessage as _, HttpRequest};
 use bytes::Bytes;
 use connection::{Connection, ResponseGuard};
-use futures_util::{StreamExt as _, stream};
+use futures_util::{StreamExt as _, TryFutureExt as _, stream};
 use ipnet::IpNet;
 use parking_lot::{Mutex, RwLock};
 use prometheus_client::metrics::counter::Counter;
@@ -84,6 +85,9 @@ pub struct ServerOptions {
     pub drain_seconds: u64,
     /// Whether a request goes on after the client has closed its side of the connection.
     pub allows_half_closed: bool,
+    /// Whether the port serves pages, and sets their security headers itself. Otherwise browsers
+    /// may run nothing that it returns.
+    pub serves_pages: bool,
     /// A function that is called for each new connection.
     #[debug(skip)]
     pub on_connect: Option<OnConnect>,
@@ -101,6 +105,7 @@ impl ServerOptions {
             max_connections: 64,
             drain_seconds: 1,
             allows_half_closed: true,
+            serves_pages: false,
             on_connect: None,
             metrics: ServerMetrics::register(&Arc::default()),
         }
@@ -181,6 +186,16 @@ impl Server {
                     let active_request = ActiveRequest::begin(&mut request, stopping.clone());
                     let responding = service.call(request);
                     async move { active_request.end(responding.await) }
+                });
+
+                let serves_pages = port.options.serves_pages;
+                let app = app.wrap_fn(move |request, service| {
+                    service.call(request).map_ok(move |mut response| {
+                        if !serves_pages {
+                            sandbox::apply(response.headers_mut());
+                        }
+                        response
+                    })
                 });
 
                 let on_connect = port.options.on_connect.clone();

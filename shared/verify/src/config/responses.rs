@@ -5,6 +5,43 @@ use crate::verdict::Reason;
 use serde_json::Value;
 use std::ops::RangeInclusive;
 
+/// Parts of the content types that a browser runs or applies. The first four cover every JavaScript
+/// type of the MIME Sniffing Standard. The parts of a multipart response have types of their own.
+const ACTIVE_CONTENT: [&str; 7] = [
+    "javascript",
+    "ecmascript",
+    "jscript",
+    "livescript",
+    "application/wasm",
+    "text/css",
+    "multipart/",
+];
+
+/// Whether a page could load a response of this content type as code or as a style sheet.
+///
+/// Searches the whole value, because browsers use the last of several types.
+pub fn is_active_content(content_type: &str) -> bool {
+    let content_type = content_type.to_ascii_lowercase();
+    ACTIVE_CONTENT
+        .iter()
+        .any(|part| content_type.contains(part))
+}
+
+/// Warns of a configured response header that the server overrides to protect browsers.
+pub(crate) fn warn_if_overridden(fields: &Fields<'_>, name: &str, value: &str) {
+    let is_overridden = match name.to_ascii_lowercase().as_str() {
+        "content-type" => is_active_content(value),
+        "content-security-policy" | "set-cookie" => true,
+        _ => false,
+    };
+    if is_overridden {
+        fields.report.warn(format!(
+            "the response header {name} is not sent as configured, because it could affect the \
+             inspector's pages in a browser; remove it"
+        ));
+    }
+}
+
 /// The response to a stored event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ack {
@@ -33,6 +70,9 @@ impl Ack {
         let status = fields.typed("status", requirement, |status| in_range(status, 200..=299));
         let content_type = fields.text("content_type").map(str::to_owned);
         let body = fields.text("body").map(|text| text.as_bytes().to_vec());
+        if let Some(content_type) = &content_type {
+            warn_if_overridden(&fields, "Content-Type", content_type);
+        }
         fields.finish();
 
         Self {

@@ -2,7 +2,7 @@
 
 use crate::SettingsError;
 use crate::config::fields::Fields;
-use crate::config::responses::in_range;
+use crate::config::responses::{in_range, warn_if_overridden};
 use crate::keys::encoding::Encoding;
 use crate::keys::mac::MacKey;
 use crate::request::RequestView;
@@ -69,6 +69,7 @@ impl ResponseTemplate {
         });
         let headers = respond.entries("headers", "must be a mapping", |name, value| {
             let template = value.as_str().ok_or("each value must be a string")?;
+            warn_if_overridden(table, name, template);
             Ok((name.to_owned(), parse_template(template)?))
         });
 
@@ -104,8 +105,8 @@ impl ResponseTemplate {
 
     /// Builds the headers and the body of the response to a request.
     ///
-    /// A body always gets a content type, and sniffing is forbidden, so that no browser shows an
-    /// echoed value as a page.
+    /// A body always gets a content type, and sniffing is forbidden. A template may choose a type
+    /// such as HTML, so whoever sends the response must keep browsers from running it.
     pub(crate) fn fill(
         &self,
         view: &RequestView<'_>,

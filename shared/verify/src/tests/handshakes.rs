@@ -642,3 +642,22 @@ fn check_without_a_parameter_warns_and_rejects_the_handshake() {
     assert!(warnings.iter().any(|text| text.contains("check.query")));
     assert!(matches!(verdict, Verdict::Rejected(_)));
 }
+
+#[test]
+fn response_header_that_the_server_overrides_causes_a_warning() {
+    for (content_type, expected) in [("text/javascript", 1), ("text/xml", 0)] {
+        let respond = json!({"headers": {"Content-Type": content_type}});
+        let challenge = json!({"when": {"method": "GET"}, "signed": false, "respond": respond});
+
+        for verifier in [
+            json!({"preset": "github", "challenge": [challenge]}),
+            json!({"preset": "github", "ack": {"content_type": content_type}}),
+        ] {
+            let warnings = Verifier::compile(&settings(verifier, &["secret"]))
+                .unwrap()
+                .warnings;
+            let about_header = warnings.iter().filter(|text| text.contains("Content-Type"));
+            assert_eq!(about_header.count(), expected, "{warnings:?}");
+        }
+    }
+}
