@@ -15,6 +15,7 @@ use hooks_core::secrets::sealed::Keyring;
 use hooks_core::server::{Server, ServerOptions};
 use hooks_core::service::{self, Addresses, ReloadOutcome, Skeleton, StartError};
 use hooks_core::sources::LiveSources;
+use hooks_core::tasks::restarting;
 use hooks_core::{Clock, ExposeSecret as _};
 use hooks_http1::destination::{Resolver, SystemResolver};
 use hooks_inspector_api::dev::Dev;
@@ -160,6 +161,8 @@ pub async fn build(
     spawn_tasks(&mut skeleton, &state, target, listen_target);
     let server =
         serve(listener, &skeleton, state.clone()).map_err(|error| skeleton.cannot_serve(error))?;
+    skeleton.essential.spawn("HTTP server", server.ended());
+
     Ok(Running {
         skeleton,
         server,
@@ -185,22 +188,40 @@ fn spawn_tasks(
         async move { state.store_oidc_policy().await }
     });
 
+    let indexer = restarting("search index", {
+        let state = state.clone();
+        async move || indexer::run(state.clone(), primary.clone(), state.stopping.clone()).await
+    });
+    let sampler = restarting("samples", {
+        let state = state.clone();
+        async move || sampler::run(state.clone(), state.stopping.clone()).await
+    });
+    let oidc_policy = restarting("single sign-on", {
+        let state = state.clone();
+        async move || restore_oidc_policy(state.clone()).await
+    });
+    let feed = restarting("live events", {
+        let state = state.clone();
+        async move || run_feed(&state, listen_target.clone()).await
+    });
+
+    skeleton.tasks.extend([
+        tokio::spawn(indexer),
+        tokio::spawn(sampler),
+        tokio::spawn(oidc_policy),
+        tokio::spawn(feed),
+    ]);
+}
+
+async fn run_feed(state: &State, listen_target: Option<Target>) {
     let hints = listen_target.map(|target| db::listen(target, "hooks-inspector listen").0);
-    let stopping = &state.stopping;
-    let indexer = indexer::run(state.clone(), primary, stopping.clone());
     let feed = state.feed.clone().run(
         state.pool.clone(),
         state.live_sources.clone(),
         hints,
-        stopping.clone(),
+        state.stopping.clone(),
     );
-
-    skeleton.tasks.extend([
-        tokio::spawn(indexer),
-        tokio::spawn(sampler::run(state.clone(), stopping.clone())),
-        tokio::spawn(restore_oidc_policy(state.clone())),
-        tokio::spawn(feed),
-    ]);
+    feed.await;
 }
 
 async fn restore_oidc_policy(state: State) {

@@ -3,6 +3,7 @@
 //!
 //! * `abort`: the process aborts when it sends a body that contains `poison`.
 //! * `panic`: the sender panics on such a body.
+//! * `panic in MODULE`: the task that first logs in this module panics.
 //! * `unsent`: names that end in `.slow` never resolve.
 //! * `old`: the worker uses an older claim protocol than the database.
 //! * `ahead`, `behind`: the clock is wrong by five minutes.
@@ -35,6 +36,11 @@ fn main() -> std::process::ExitCode {
 
 #[tokio::main]
 async fn run_parent() -> std::process::ExitCode {
+    let fault = std::env::var("FAULT").unwrap_or_default();
+    if let Some(module) = fault.strip_prefix("panic in ") {
+        hooks_testkit::panics::in_this_process(&format!("hooks_push_worker::{module}"));
+    }
+
     service::run(Service::PushWorker, "A push-worker with a fault", start).await
 }
 

@@ -37,6 +37,7 @@ use hooks_core::secrets::sealed::Keyring;
 use hooks_core::server::{Server, ServerOptions};
 use hooks_core::service::{self, Addresses, ReloadOutcome, Skeleton, StartError};
 use hooks_core::sources::LiveSources;
+use hooks_core::tasks::restarting;
 use hooks_core::telemetry::admin;
 use hooks_core::telemetry::spans::Spans;
 use hooks_core::{ExposeSecret as _, FieldError};
@@ -216,6 +217,7 @@ pub async fn build(
 
     follow_sources(&mut skeleton, &parts.sources, parts.wakers);
     let server = serve_health(listener).map_err(|error| skeleton.cannot_serve(error))?;
+    skeleton.essential.spawn("HTTP server", server.ended());
 
     Ok(Running {
         skeleton,
@@ -335,11 +337,12 @@ impl SharedParts {
         let totals = TotalsWriter::new(recorder.counter(), self.pool.clone(), worker);
         let recording_ended = CancellationToken::new();
 
+        let essential = &skeleton.essential;
         DeliveryTasks {
-            claimer: tokio::spawn(claimer.run(skeleton.shutdown.clone())),
-            recorder: tokio::spawn(recorder.run(report_receiver, script_queue)),
-            health: tokio::spawn(health::run(tracker, health_receiver)),
-            totals: tokio::spawn(totals.run(recording_ended.clone())),
+            claimer: essential.spawn("claimer", claimer.run(skeleton.shutdown.clone())),
+            recorder: essential.spawn("recorder", recorder.run(report_receiver, script_queue)),
+            health: essential.spawn("health", health::run(tracker, health_receiver)),
+            totals: essential.spawn("totals", totals.run(recording_ended.clone())),
             recording_ended,
             attempts,
             cut_off: self.network.cut_off.clone(),
@@ -397,41 +400,46 @@ impl SharedParts {
             sources: self.sources.clone(),
         });
 
+        let essential = &skeleton.essential;
         skeleton.tasks.extend([
-            tokio::spawn(probes::run(prober, shutdown.clone())),
-            filtering.start(new_events, listen.clone(), shutdown.clone()),
-            tokio::spawn(scan::run(
-                pool.clone(),
-                config.clone(),
-                work.clone(),
+            essential.spawn("probes", probes::run(prober, shutdown.clone())),
+            filtering.start(
+                essential.clone(),
+                new_events,
                 listen.clone(),
                 shutdown.clone(),
-            )),
-            tokio::spawn(window::save(
-                self.windows.clone(),
-                pool.clone(),
-                work,
-                shutdown.clone(),
-            )),
-            tokio::spawn(test_requests::run(
-                tester,
-                new_tests,
-                listen.clone(),
-                shutdown.clone(),
-            )),
-            tokio::spawn(incidents::run(
-                pool.clone(),
-                config.clone(),
-                new_incidents,
-                shutdown.clone(),
-            )),
-            tokio::spawn(status::run(
-                pool.clone(),
-                protocol,
-                metrics.clone(),
-                readiness,
-                shutdown,
-            )),
+            ),
+            essential.spawn(
+                "scan",
+                scan::run(
+                    pool.clone(),
+                    config.clone(),
+                    work.clone(),
+                    listen.clone(),
+                    shutdown.clone(),
+                ),
+            ),
+            essential.spawn(
+                "windows",
+                window::save(self.windows.clone(), pool.clone(), work, shutdown.clone()),
+            ),
+            essential.spawn(
+                "test requests",
+                test_requests::run(tester, new_tests, listen.clone(), shutdown.clone()),
+            ),
+            essential.spawn(
+                "incidents",
+                incidents::run(
+                    pool.clone(),
+                    config.clone(),
+                    new_incidents,
+                    shutdown.clone(),
+                ),
+            ),
+            essential.spawn(
+                "status",
+                status::run(pool.clone(), protocol, metrics.clone(), readiness, shutdown),
+            ),
         ]);
     }
 }
@@ -500,7 +508,7 @@ fn start_listening(
     };
     let (mut hints, state) = db::listen(target, "hooks-push-worker-listen");
 
-    tokio::spawn(async move {
+    tokio::spawn(restarting("notifications", async move || {
         loop {
             let hint = tokio::select! {
                 Some(hint) = hints.recv() => hint,
@@ -518,7 +526,7 @@ fn start_listening(
             }
             wakers.new_events.notify_one();
         }
-    });
+    }));
     Ok(state)
 }
 

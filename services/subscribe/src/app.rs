@@ -15,6 +15,7 @@ use hooks_core::event::body_memory::BodyMemory;
 use hooks_core::server::{OnConnect, Server, ServerOptions};
 use hooks_core::service::{self, Addresses, ReloadOutcome, Skeleton, StartError};
 use hooks_core::sources::LiveSources;
+use hooks_core::tasks::EssentialTasks;
 use hooks_core::{Clock, config};
 use std::net::TcpListener;
 use std::sync::Arc;
@@ -127,6 +128,7 @@ pub async fn build(
         live.clone(),
         database.clone(),
         subscribe_metrics,
+        &skeleton.essential,
         shutdown.clone(),
     );
 
@@ -146,12 +148,14 @@ pub async fn build(
         },
         shutdown: shutdown.clone(),
     };
-    let listener_writer = start_watchers(&service, instance.id);
+    let listener_writer = start_watchers(&service, &skeleton.essential, instance.id);
     skeleton.tasks.push(listener_writer);
     follow_sources(&mut skeleton, &live, Arc::clone(&hub), registry.clone());
 
     let server = serve(listener, &skeleton, service, &config)
         .map_err(|error| skeleton.cannot_serve(error))?;
+    skeleton.essential.spawn("HTTP server", server.ended());
+
     Ok(Running {
         skeleton,
         live,
@@ -163,7 +167,7 @@ pub async fn build(
 
 /// Starts the tasks that watch open streams. Returns the one that writes the `listeners` table,
 /// because shutdown waits for it.
-fn start_watchers(service: &Service, instance: Uuid) -> JoinHandle<()> {
+fn start_watchers(service: &Service, essential: &EssentialTasks, instance: Uuid) -> JoinHandle<()> {
     let Service {
         hub,
         registry,
@@ -174,13 +178,17 @@ fn start_watchers(service: &Service, instance: Uuid) -> JoinHandle<()> {
         ..
     } = service;
 
-    watch_tokens(
+    let tokens = watch_tokens(
         Arc::clone(hub),
         registry.clone(),
         database.clone(),
         shutdown.clone(),
     );
-    watch_stalls(registry.clone(), settings.stall_timeout, shutdown.clone());
+    essential.spawn("tokens", tokens);
+
+    let stalls = watch_stalls(registry.clone(), settings.stall_timeout, shutdown.clone());
+    essential.spawn("stalls", stalls);
+
     publish_listeners(
         instance,
         registry.clone(),

@@ -5,9 +5,9 @@ use crate::hub::Hub;
 use crate::registry::{CutReason, ReadProgress, Registry};
 use crate::store::{self, Database, Token};
 use hooks_core::db::StoreError;
+use hooks_core::tasks::restarting;
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
-use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -27,26 +27,14 @@ const STALL_SAMPLES: u32 = 6;
 /// The shortest time between two samples, for very short timeouts.
 const MIN_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 
-fn spawn_until_shutdown(
-    shutdown: CancellationToken,
-    work: impl Future<Output = ()> + Send + 'static,
-) -> JoinHandle<()> {
-    tokio::spawn(async move {
-        tokio::select! {
-            () = work => {}
-            () = shutdown.cancelled() => {}
-        }
-    })
-}
-
 /// Cuts the streams that their token may no longer read.
-pub fn watch_tokens(
+pub async fn watch_tokens(
     hub: Arc<Hub>,
     registry: Registry,
     database: Database,
     shutdown: CancellationToken,
-) -> JoinHandle<()> {
-    spawn_until_shutdown(shutdown, async move {
+) {
+    let watching = async {
         loop {
             tokio::select! {
                 () = sleep(TOKEN_CHECK_INTERVAL) => {}
@@ -57,7 +45,8 @@ pub fn watch_tokens(
                 log::debug!("cannot check the tokens of open streams: {error}");
             }
         }
-    })
+    };
+    shutdown.run_until_cancelled(watching).await;
 }
 
 async fn check_tokens(registry: &Registry, database: &Database) -> Result<(), StoreError> {
@@ -89,12 +78,8 @@ async fn check_tokens(registry: &Registry, database: &Database) -> Result<(), St
 
 /// Cuts streams that have made no progress for `limit`: the server did not poll them, and the
 /// client's kernel acknowledged no byte.
-pub fn watch_stalls(
-    registry: Registry,
-    limit: Duration,
-    shutdown: CancellationToken,
-) -> JoinHandle<()> {
-    spawn_until_shutdown(shutdown, async move {
+pub async fn watch_stalls(registry: Registry, limit: Duration, shutdown: CancellationToken) {
+    let watching = async {
         let mut samples: HashMap<Uuid, ProgressSample> = HashMap::new();
         loop {
             sleep((limit / STALL_SAMPLES).max(MIN_SAMPLE_INTERVAL)).await;
@@ -104,7 +89,8 @@ pub fn watch_stalls(
                 registry.cut_where(CutReason::Stalled, |stream| stalled.contains(&stream.id));
             }
         }
-    })
+    };
+    shutdown.run_until_cancelled(watching).await;
 }
 
 /// The progress of a reader, and since when it has not changed.
@@ -167,7 +153,7 @@ pub fn publish_listeners(
     database: Database,
     shutdown: CancellationToken,
 ) -> JoinHandle<()> {
-    tokio::spawn(async move {
+    tokio::spawn(restarting("listeners", async move || {
         let mut tick = interval(LISTENER_WRITE_INTERVAL);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut has_rows = false;
@@ -198,7 +184,7 @@ pub fn publish_listeners(
             });
             let _ = deleting.await;
         }
-    })
+    }))
 }
 
 /// Makes the `listeners` table match the open streams.

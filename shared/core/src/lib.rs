@@ -9,6 +9,7 @@ pub mod secrets;
 pub mod server;
 pub mod service;
 pub mod sources;
+pub mod tasks;
 pub mod telemetry;
 pub mod timing;
 

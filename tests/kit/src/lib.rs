@@ -17,6 +17,7 @@ pub mod generated;
 pub mod http;
 pub mod load;
 pub mod nasty;
+pub mod panics;
 pub mod pg;
 pub mod port;
 pub mod process;

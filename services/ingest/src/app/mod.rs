@@ -28,6 +28,7 @@ use hooks_core::server::{Server, ServerOptions};
 use hooks_core::service::dev::is_development;
 use hooks_core::service::{self, Addresses, ReloadOutcome, Skeleton, StartError};
 use hooks_core::sources::LiveSources;
+use hooks_core::tasks::EssentialTasks;
 use hooks_core::telemetry::admin;
 use hooks_core::telemetry::spans::Spans;
 use hooks_ingest_api::config::IngestSettings;
@@ -81,13 +82,13 @@ struct LaneTask {
 }
 
 impl LaneTask {
-    fn spawn(settings: LaneSettings) -> (Lanes, Self) {
+    fn spawn(settings: LaneSettings, essential: &EssentialTasks) -> (Lanes, Self) {
         let holdable = settings.holdable.clone();
         let abandon = settings.abandon.clone().drop_guard();
 
         let (lanes, running) = Lanes::new(settings);
         let task = Self {
-            handle: tokio::spawn(running),
+            handle: essential.spawn("lanes", running),
             holdable,
             abandon,
         };
@@ -150,7 +151,7 @@ pub async fn build(
     let live = LiveSources::new(&config, pool.clone(), keys.clone());
     let sources = CurrentSources::new(live.clone());
     let outages = Outages::new(target.clone(), metrics.clone(), dependencies.clock.clone());
-    let (lanes, lane_task) = LaneTask::spawn(LaneSettings {
+    let lane_settings = LaneSettings {
         target: target.clone(),
         lanes: connections.lanes,
         deadline: config.ingest.commit_deadline,
@@ -164,7 +165,8 @@ pub async fn build(
         clock: dependencies.clock.clone(),
         holdable: TaskTracker::new(),
         abandon: CancellationToken::new(),
-    });
+    };
+    let (lanes, lane_task) = LaneTask::spawn(lane_settings, &skeleton.essential);
 
     let direct = Target::for_listening(&config)?.unwrap_or(target);
     let reporter = Reporter {
@@ -176,7 +178,7 @@ pub async fn build(
         sources: sources.clone(),
         instance: skeleton.instance.id,
     };
-    let reporting = tokio::spawn(reporter.run(stopping.clone()));
+    let reporting = reporter.start(stopping.clone());
     skeleton.tasks.push(reporting);
 
     let rows = SourceRows::new(pool.clone(), sources.clone());
@@ -201,8 +203,7 @@ pub async fn build(
     };
 
     let readiness = skeleton.readiness.clone();
-    let checking = ready::watch(pool.clone(), rows.clone(), readiness, stopping);
-    tokio::spawn(checking);
+    ready::start(pool.clone(), rows.clone(), readiness, stopping);
     let movers = Movers::start(ingest.clone(), pool, &config).await?;
 
     let stop_recovery = CancellationToken::new().drop_guard();
@@ -215,6 +216,7 @@ pub async fn build(
     let probes = web::Data::new(ProxyProbes::default());
     let server = serve(listener, &skeleton, probes.clone(), ingest)
         .map_err(|error| skeleton.cannot_serve(error))?;
+    skeleton.essential.spawn("HTTP server", server.ended());
 
     Ok(Running {
         skeleton,

@@ -4,6 +4,7 @@
 use crate::sources::rows::SourceRows;
 use crate::store::partitions;
 use hooks_core::db::{Pool, StoreError};
+use hooks_core::tasks::restarting;
 use hooks_core::telemetry::admin::Readiness;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -22,15 +23,21 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Checks and repairs the heads and the partitions until shutdown.
-pub async fn watch(
-    pool: Pool,
-    rows: SourceRows,
-    readiness: Readiness,
-    shutdown: CancellationToken,
+pub fn start(pool: Pool, rows: SourceRows, readiness: Readiness, shutdown: CancellationToken) {
+    tokio::spawn(restarting("heads and partitions", async move || {
+        watch(&pool, &rows, &readiness, &shutdown).await;
+    }));
+}
+
+async fn watch(
+    pool: &Pool,
+    rows: &SourceRows,
+    readiness: &Readiness,
+    shutdown: &CancellationToken,
 ) {
     loop {
         let heads = rows.write_all().await;
-        let partition = create_partitions(&pool).await;
+        let partition = create_partitions(pool).await;
         readiness.report(HEADS, heads.as_ref().copied());
         readiness.report(PARTITION, partition.as_ref().copied());
 

@@ -9,9 +9,11 @@ use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{self, Connection, ConnectionOptions, Pool, StoreError, Target};
 use hooks_core::event::ids;
 use hooks_core::params;
+use hooks_core::tasks::restarting;
 use hooks_core::telemetry::admin::Readiness;
 use hooks_ingest_api::store_problems::StoreProblem;
 use std::time::Duration;
+use tokio::task::JoinHandle;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -37,13 +39,19 @@ pub struct Reporter {
 }
 
 impl Reporter {
+    pub fn start(self, shutdown: CancellationToken) -> JoinHandle<()> {
+        tokio::spawn(restarting("outage reports", async move || {
+            self.run(&shutdown).await;
+        }))
+    }
+
     /// Runs until shutdown, and then until the last outage is reported. Each part has its own loop,
     /// because two of them wait for a database that may not respond.
-    pub async fn run(self, shutdown: CancellationToken) {
+    async fn run(&self, shutdown: &CancellationToken) {
         tokio::select! {
             () = self.update_health() => {}
             () = self.name_session() => {}
-            () = self.announce_all(&shutdown) => {}
+            () = self.announce_all(shutdown) => {}
         }
     }
 

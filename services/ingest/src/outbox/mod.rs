@@ -11,6 +11,7 @@ use crate::metrics::OutboxLabel;
 use crate::store;
 use hooks_core::db::{Pool, StoreError, Target};
 use hooks_core::service::StartError;
+use hooks_core::tasks::restarting;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_ingest_api::outbox::Outbox;
@@ -127,7 +128,8 @@ impl Movers {
             reloaded: reloaded.clone(),
         };
 
-        let handle = AbortOnDropHandle::new(tokio::spawn(mover.run()));
+        let moving = restarting("outbox", async move || mover.run().await);
+        let handle = AbortOnDropHandle::new(tokio::spawn(moving));
         MoverTask {
             outbox: outbox.clone(),
             url: url(outbox, config).clone(),

@@ -154,7 +154,7 @@ pub struct Mover {
 }
 
 impl Mover {
-    pub async fn run(self) {
+    pub async fn run(&self) {
         tokio::join!(self.keep_serving(), self.export_age());
     }
 

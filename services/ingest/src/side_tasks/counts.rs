@@ -5,6 +5,7 @@
 use crate::store;
 use hooks_core::db::{Pool, StoreError};
 use hooks_core::params;
+use hooks_core::tasks::restarting;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,18 +41,21 @@ struct Rejections {
 impl RejectionCounts {
     pub fn start(pool: Pool, shutdown: CancellationToken) -> Self {
         let counts = Self::default();
-        tokio::spawn(counts.clone().keep_writing(pool, shutdown));
+        let writer = counts.clone();
+        tokio::spawn(restarting("rejection counts", async move || {
+            writer.keep_writing(&pool, &shutdown).await;
+        }));
         counts
     }
 
-    async fn keep_writing(self, pool: Pool, shutdown: CancellationToken) {
+    async fn keep_writing(&self, pool: &Pool, shutdown: &CancellationToken) {
         loop {
             tokio::select! {
                 () = tokio::time::sleep(WRITE_INTERVAL) => {}
                 () = shutdown.cancelled() => return,
             }
 
-            if let Err(reason) = self.write(&pool).await {
+            if let Err(reason) = self.write(pool).await {
                 log::debug!("cannot count requests that were not accepted: {reason}");
             }
         }

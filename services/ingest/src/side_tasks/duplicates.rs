@@ -5,6 +5,7 @@ use crate::store;
 use crate::store::event::Redelivery;
 use hooks_core::db::{Pool, StoreError, notify_or_log};
 use hooks_core::params;
+use hooks_core::tasks::restarting;
 use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -29,8 +30,11 @@ pub struct Duplicates {
 
 impl Duplicates {
     pub fn start(pool: Pool) -> Self {
-        let (queue, receiver) = mpsc::channel(QUEUE_CAPACITY);
-        tokio::spawn(record_queued(pool.clone(), receiver));
+        let (queue, mut receiver) = mpsc::channel(QUEUE_CAPACITY);
+        let task_pool = pool.clone();
+        tokio::spawn(restarting("duplicates", async move || {
+            record_queued(&task_pool, &mut receiver).await;
+        }));
         Self { pool, queue }
     }
 
@@ -86,13 +90,13 @@ impl Duplicates {
     }
 }
 
-async fn record_queued(pool: Pool, mut queue: mpsc::Receiver<Original>) {
+async fn record_queued(pool: &Pool, queue: &mut mpsc::Receiver<Original>) {
     while let Some(Original { source, sequence }) = queue.recv().await {
         // Without a provider, the duplicate is only recorded, and causes no redelivery.
         let provider = None;
         let provider_id = None;
 
-        if let Err(reason) = record(&pool, &source, sequence, provider, provider_id).await {
+        if let Err(reason) = record(pool, &source, sequence, provider, provider_id).await {
             log::debug!(source = source.as_ref(), sequence; "cannot record a duplicate: {reason}");
         }
     }

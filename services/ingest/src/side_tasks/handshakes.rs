@@ -3,6 +3,7 @@
 use crate::store;
 use hooks_core::db::{Pool, describe};
 use hooks_core::params;
+use hooks_core::tasks::restarting;
 use hooks_verify::{Fetch, FetchError, FetchRequest};
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -66,11 +67,11 @@ impl HandshakeLog {
 /// Starts a task that records handshakes, and returns its queue.
 fn spawn_writer(pool: Pool, fetch: Arc<dyn Fetch>) -> mpsc::Sender<Handshake> {
     let (queue, mut receiver) = mpsc::channel(QUEUE_CAPACITY);
-    tokio::spawn(async move {
+    tokio::spawn(restarting("handshakes", async move || {
         while let Some(handshake) = receiver.recv().await {
             confirm_and_record(&pool, fetch.as_ref(), handshake).await;
         }
-    });
+    }));
     queue
 }
 

@@ -20,6 +20,7 @@ use hooks_core::Secret;
 use hooks_core::db::Pool;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::service::StartError;
+use hooks_core::tasks::restarting;
 use hooks_verify::{ChallengeResponse, Fetch, Reason, Request};
 use rejected::{Recorder, RejectedRequest, RejectionCause, RequestCopy};
 use std::sync::Arc;
@@ -68,7 +69,11 @@ impl SideTasks {
             ),
         };
 
-        tokio::spawn(vault::watch(vault, sources.clone(), stopping.clone()));
+        let sources = sources.clone();
+        let stopping = stopping.clone();
+        tokio::spawn(restarting("secrets of sources", async move || {
+            vault::watch(vault.clone(), sources.clone(), stopping.clone()).await;
+        }));
         Ok(side_tasks)
     }
 

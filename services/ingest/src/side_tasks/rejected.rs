@@ -7,6 +7,7 @@ use crate::sources::{CurrentSources, ReadySource};
 use crate::store;
 use hooks_core::db::{Pool, StoreError, describe};
 use hooks_core::event::encode_headers;
+use hooks_core::tasks::restarting;
 use hooks_core::timing::clock::Clock;
 use hooks_core::{Secret, params};
 use hooks_verify::doctor::{self, Case, Diagnosis};
@@ -134,8 +135,10 @@ impl Recorder {
         clock: Clock,
         shutdown: CancellationToken,
     ) -> Self {
-        let (queue, receiver) = mpsc::channel(QUEUE_CAPACITY);
-        tokio::spawn(record_queued(pool, sources, clock, receiver, shutdown));
+        let (queue, mut receiver) = mpsc::channel(QUEUE_CAPACITY);
+        tokio::spawn(restarting("rejected requests", async move || {
+            record_queued(&pool, &sources, &clock, &mut receiver, &shutdown).await;
+        }));
         Self {
             queue,
             last_stored: Arc::default(),
@@ -174,19 +177,19 @@ impl Recorder {
 }
 
 async fn record_queued(
-    pool: Pool,
-    sources: CurrentSources,
-    clock: Clock,
-    mut receiver: mpsc::Receiver<RejectedRequest>,
-    shutdown: CancellationToken,
+    pool: &Pool,
+    sources: &CurrentSources,
+    clock: &Clock,
+    receiver: &mut mpsc::Receiver<RejectedRequest>,
+    shutdown: &CancellationToken,
 ) {
     let mut cleanup = tokio::time::interval(PURGE_INTERVAL);
     loop {
         tokio::select! {
             () = shutdown.cancelled() => return,
-            _ = cleanup.tick() => purge(&pool).await,
+            _ = cleanup.tick() => purge(pool).await,
             rejected = receiver.recv() => match rejected {
-                Some(rejected) => examine_and_store(&pool, &sources, &clock, rejected).await,
+                Some(rejected) => examine_and_store(pool, sources, clock, rejected).await,
                 None => return,
             },
         }

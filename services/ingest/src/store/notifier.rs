@@ -2,6 +2,7 @@
 //! transaction with a NOTIFY holds a cluster-wide lock until its commit is flushed.
 
 use hooks_core::db::{ConnectionOptions, ReconnectingConnection, StoreError, Target, notify};
+use hooks_core::tasks::restarting;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
@@ -35,9 +36,12 @@ impl Notifier {
     pub fn start(target: Target, application_name: &'static str) -> Self {
         let notifier = Notifier::default();
         let options = ConnectionOptions::service(application_name);
-        let database = ReconnectingConnection::new(target, options);
 
-        tokio::spawn(keep_sending(Arc::downgrade(&notifier.0), database));
+        let pending = Arc::downgrade(&notifier.0);
+        tokio::spawn(restarting("NOTIFY", async move || {
+            let database = ReconnectingConnection::new(target.clone(), options);
+            keep_sending(pending.clone(), database).await;
+        }));
         notifier
     }
 

@@ -18,6 +18,7 @@ mod outages;
 mod outbox;
 mod outbox_failures;
 mod outbox_kills;
+mod panics;
 mod poison;
 mod promotion;
 #[path = "../provider/mod.rs"]

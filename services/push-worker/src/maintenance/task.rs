@@ -8,6 +8,7 @@ use super::settings::MaintenanceSettings;
 use crate::config::PushConfig;
 use hooks_core::db::Target;
 use hooks_core::service::StartError;
+use hooks_core::tasks::restarting;
 use hooks_core::telemetry::admin::Readiness;
 use std::sync::Arc;
 use std::time::Duration;
@@ -77,7 +78,7 @@ pub fn spawn(
     readiness: Readiness,
     shutdown: CancellationToken,
 ) -> tokio::task::JoinHandle<()> {
-    tokio::spawn(async move {
+    tokio::spawn(restarting("maintenance", async move || {
         let mut is_first_run = true;
         loop {
             let schedule = schedules.borrow_and_update().clone();
@@ -95,7 +96,7 @@ pub fn spawn(
                 () = shutdown.cancelled() => return,
             }
         }
-    })
+    }))
 }
 
 fn log_missing_role(schedule: &Schedule, error: &Error) {

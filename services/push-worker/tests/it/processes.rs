@@ -35,6 +35,63 @@ fn faulty(file: &ConfigFile, error: &str) -> Launch {
     launch(file, "faulty-push-worker", error)
 }
 
+async fn assert_exits_because_of(worker: &Service, task: &str) {
+    assert_eq!(worker.wait_exit(TIMEOUT).await.code(), Some(1));
+    worker
+        .wait_log(&format!("the task `{task}` ended unexpectedly"), TIMEOUT)
+        .await;
+}
+
+#[tokio::test]
+async fn worker_exits_if_its_recorder_panics() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    rig.subscribe("one", &receiver.url("/")).await;
+    rig.events(1).await;
+
+    let file = ConfigFile::write(&rig.yaml(""));
+    let worker = faulty(&file, "panic in record::recorder").start();
+
+    assert_exits_because_of(&worker, "recorder").await;
+}
+
+#[tokio::test]
+async fn worker_finishes_open_requests_and_exits_if_claiming_or_filtering_panics() {
+    let paid = serde_json::json!({"headers": {"x-kind": "paid"}});
+    for (module, task, filter) in [
+        ("claim::claimer", "claimer", None),
+        ("claim::filtering", "filters", Some(paid)),
+    ] {
+        let rig = Rig::new().await;
+        let receiver = Receiver::start().await;
+        let gate = Gate::closed();
+        receiver.respond("/", Script::status(200).after(gate.clone()));
+        rig.subscribe("open", &receiver.url("/")).await;
+        rig.event(b"{}", &[("x-kind", "paid")]).await;
+
+        let file = ConfigFile::write(&rig.yaml(""));
+        let worker = faulty(&file, &format!("panic in {module}")).start();
+        until(TIMEOUT, "an open request", async || gate.waiting() == 1).await;
+
+        // The task that creates the next delivery fails, and logs that.
+        rig.run(
+            "create function fail() returns trigger language plpgsql as 'begin raise ''no''; end';
+             create trigger fail before insert on deliveries for each row execute function fail()",
+        )
+        .await;
+        let mut second = NewSubscription::new("second", SOURCE, &receiver.url("/"));
+        second.settings.r#where = filter;
+        rig.subscribe_with(second).await;
+
+        worker
+            .wait_log("an essential task has ended", TIMEOUT)
+            .await;
+        gate.open();
+        assert_exits_because_of(&worker, task).await;
+        assert_eq!(rig.count("delivered").await, 1, "{task}");
+    }
+}
+
 #[tokio::test]
 async fn wk8_event_is_sent_again_if_the_worker_dies_before_recording() {
     let rig = Rig::new().await;

@@ -20,7 +20,7 @@ pub(super) struct Feeder {
 
 impl Feeder {
     /// Runs until the source has had no listener for `ring_idle`, or until shutdown.
-    pub async fn run(self, shutdown: CancellationToken) {
+    pub async fn run(&self, shutdown: &CancellationToken) {
         tokio::select! {
             () = self.feed() => {}
             () = shutdown.cancelled() => {}

@@ -29,6 +29,7 @@ use heads::HeadWatcher;
 use hooks_core::db::{ListenState, StoreError, Target, listen};
 use hooks_core::event::body_memory;
 use hooks_core::sources::LiveSources;
+use hooks_core::tasks::{EssentialTasks, restarting};
 use hooks_core::timing::backoff::ReconnectBackoff;
 use hooks_core::timing::day::Day;
 use link::Link;
@@ -86,6 +87,7 @@ impl Hub {
         live: LiveSources,
         database: Database,
         metrics: SubscribeMetrics,
+        essential: &EssentialTasks,
         shutdown: CancellationToken,
     ) -> Arc<Self> {
         let hub = Arc::new(Self {
@@ -106,12 +108,12 @@ impl Hub {
         });
 
         hub.update_sources();
-        hub.spawn_watchers();
+        hub.spawn_watchers(essential);
         hub
     }
 
     /// Starts the tasks that watch heads, replay requests and erasures.
-    fn spawn_watchers(self: &Arc<Self>) {
+    fn spawn_watchers(self: &Arc<Self>, essential: &EssentialTasks) {
         let mut heads = HeadWatcher {
             hub: Arc::clone(self),
             hints: None,
@@ -131,10 +133,13 @@ impl Hub {
             last_number: None,
         };
         let erasures = Arc::clone(self).watch_erasures();
+        let shutdown = self.shutdown.clone();
 
-        tokio::spawn(heads.run(self.shutdown.clone()));
-        tokio::spawn(replays.run(self.shutdown.clone()));
-        tokio::spawn(self.shutdown.clone().run_until_cancelled_owned(erasures));
+        essential.spawn("heads", heads.run(self.shutdown.clone()));
+        essential.spawn("replays", replays.run(self.shutdown.clone()));
+        essential.spawn("erasures", async move {
+            shutdown.run_until_cancelled(erasures).await;
+        });
     }
 
     /// Switches to the newest snapshot of the sources and returns those that were removed.
@@ -256,9 +261,11 @@ impl Hub {
             ring_idle: self.settings.ring_idle,
             initial_bytes: i64::try_from(self.settings.ring_bytes / 2).unwrap_or(i64::MAX),
         };
-        self.database
-            .spawn(feeder.run(self.shutdown.clone()))
-            .detach();
+
+        // A feeder is not essential, so that one source's events cannot end the streams of others.
+        let shutdown = self.shutdown.clone();
+        let feeding = restarting("feeder", async move || feeder.run(&shutdown).await);
+        self.database.spawn(feeding).detach();
     }
 
     /// Checks a large event against filters, with its body from the database. Retries until that

@@ -8,7 +8,7 @@ use hooks_core::service::RunningService as _;
 use hooks_testkit::events::NewEvent;
 use hooks_testkit::http::RawConnection;
 use hooks_testkit::sse::{Stream, StreamEnd};
-use hooks_testkit::{TIMEOUT, until};
+use hooks_testkit::{TIMEOUT, panics, until};
 use std::time::{Duration, Instant};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -57,6 +57,23 @@ async fn shutdown_cuts_every_stream_without_waiting_for_it() {
         began.elapsed()
     );
     assert!(RawConnection::try_connect(address).await.is_err());
+}
+
+/// Otherwise the streams of revoked tokens would stay open.
+#[tokio::test]
+async fn panic_of_the_token_check_stops_subscribe() {
+    let relay = TestApp::start().await;
+    let _stream = relay.listen("/subscribe/render").await;
+    panics::in_this_test("hooks_subscribe::watchers");
+
+    relay
+        .db
+        .execute("alter view token_rights rename to missing", &[])
+        .await;
+    relay.writer.notify("!tokens").await;
+
+    let ended = relay.running.skeleton.essential.ended();
+    assert_eq!(tokio::time::timeout(TIMEOUT, ended).await, Ok("tokens"));
 }
 
 async fn change_token(relay: &TestApp, token: &str, change: &str) {

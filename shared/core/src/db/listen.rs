@@ -2,6 +2,7 @@
 //! delays events, but does not lose them (migrations/README.md, "Channel").
 
 use super::{ConnectionOptions, StoreError, Target, connect_and_listen};
+use crate::tasks::restarting;
 use crate::timing::backoff::ReconnectBackoff;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -89,25 +90,23 @@ pub fn listen(
     let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
     let state = ListenState::default();
 
-    tokio::spawn(keep_listening(
-        target,
-        application_name,
-        sender,
-        state.clone(),
-    ));
+    let task_state = state.clone();
+    tokio::spawn(restarting("LISTEN", async move || {
+        keep_listening(&target, application_name, &sender, &task_state).await;
+    }));
     (receiver, state)
 }
 
 async fn keep_listening(
-    target: Target,
+    target: &Target,
     application_name: &'static str,
-    sender: mpsc::Sender<Hint>,
-    state: ListenState,
+    sender: &mpsc::Sender<Hint>,
+    state: &ListenState,
 ) {
     let mut backoff = ReconnectBackoff::default();
 
     while !sender.is_closed() {
-        let forwarding = forward_hints(&target, application_name, &sender, &state, &mut backoff);
+        let forwarding = forward_hints(target, application_name, sender, state, &mut backoff);
         let result = tokio::select! {
             result = forwarding => result,
             () = sender.closed() => break,

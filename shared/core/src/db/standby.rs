@@ -3,6 +3,7 @@
 //! standby cannot promise that, they use the primary.
 
 use super::{ConnectionOptions, FromRow, Pool, PooledConnection, StoreError, Target, pool};
+use crate::tasks::restarting;
 use crate::telemetry::admin::{Metrics, Readiness};
 use prometheus_client::metrics::gauge::Gauge;
 use std::sync::Arc;
@@ -122,7 +123,13 @@ impl Standby {
     ) -> Self {
         self.in_use = StandbyMetrics::register(metrics).in_use;
         self.in_use.set(1);
-        tokio::spawn(self.clone().watch(readiness.clone(), shutdown.clone()));
+
+        let standby = self.clone();
+        let readiness = readiness.clone();
+        let shutdown = shutdown.clone();
+        tokio::spawn(restarting("standby check", async move || {
+            standby.watch(&readiness, &shutdown).await;
+        }));
         self
     }
 
@@ -144,7 +151,7 @@ impl Standby {
         connection.ok()
     }
 
-    async fn watch(self, readiness: Readiness, shutdown: CancellationToken) {
+    async fn watch(&self, readiness: &Readiness, shutdown: &CancellationToken) {
         let mut last_problem = None;
         loop {
             let problem = self.caught_up().await.err().map(|error| error.to_string());

@@ -3,6 +3,7 @@
 
 use super::schema::{SchemaState, check_schema};
 use super::{Pool, StoreError};
+use crate::tasks::restarting;
 use crate::telemetry::admin::Readiness;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -22,7 +23,7 @@ pub fn watch_database(
     readiness: Readiness,
     shutdown: CancellationToken,
 ) -> tokio::task::JoinHandle<()> {
-    tokio::spawn(async move {
+    tokio::spawn(restarting("database check", async move || {
         loop {
             let result = check(&pool).await;
             readiness.report(DATABASE, result.as_ref().map(drop));
@@ -42,7 +43,7 @@ pub fn watch_database(
                 () = shutdown.cancelled() => return,
             }
         }
-    })
+    }))
 }
 
 async fn check(pool: &Pool) -> Result<SchemaState, StoreError> {

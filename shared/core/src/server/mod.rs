@@ -134,7 +134,7 @@ pub struct Server {
     handle: ServerHandle,
     trusted_proxies: Arc<RwLock<Vec<IpNet>>>,
     stopping: CancellationToken,
-    running: tokio::task::JoinHandle<std::io::Result<()>>,
+    running: tokio::task::JoinHandle<()>,
 }
 
 impl Server {
@@ -231,17 +231,31 @@ impl Server {
             })?
             .run();
 
+        let handle = server.handle();
+        let stop_on_drop = stopping.clone().drop_guard();
+        let running = tokio::spawn(async move {
+            if let Err(error) = server.await {
+                log::error!("the HTTP server has failed: {error}");
+            }
+            drop(stop_on_drop);
+        });
+
         Ok(Self {
-            handle: server.handle(),
+            handle,
             trusted_proxies,
             stopping,
-            running: tokio::spawn(server),
+            running,
         })
     }
 
     /// Replaces [`ServerOptions::trusted_proxies`] after a reload.
     pub fn set_trusted_proxies(&self, proxies: &[IpNet]) {
         *self.trusted_proxies.write() = proxies.to_vec();
+    }
+
+    /// Waits until the server fails or is told to stop.
+    pub fn ended(&self) -> impl Future<Output = ()> + use<> {
+        self.stopping.clone().cancelled_owned()
     }
 
     /// Accepts no more connections.

@@ -1,8 +1,8 @@
-//! The error of a service that cannot start.
+//! The error of a service that cannot start or continue.
 
 use crate::FieldError;
 
-/// Why a service cannot start or cannot use a configuration.
+/// Why a service cannot start, cannot continue, or cannot use a configuration.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// A setting, a flag or an environment variable is invalid.
@@ -16,6 +16,9 @@ pub enum StartError {
         /// The error of the operating system.
         source: std::io::Error,
     },
+    /// The essential task with this name has ended.
+    #[error("the task `{0}` ended unexpectedly; restart the service, and please report this bug")]
+    TaskEnded(&'static str),
 }
 
 impl<T: Into<FieldError>> From<T> for StartError {

@@ -5,6 +5,7 @@ use super::settings::{RetentionSettings, ServiceConfig};
 use crate::config::Service;
 use crate::db::{Pool, StoreError};
 use crate::params;
+use crate::tasks::restarting;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -90,7 +91,7 @@ impl Instance {
         max_connections: i64,
         shutdown: CancellationToken,
     ) -> tokio::task::JoinHandle<()> {
-        tokio::spawn(async move {
+        tokio::spawn(restarting("heartbeat", async move || {
             let mut reports = self.applied.subscribe();
             let mut recorded = RetentionSettings::default();
 
@@ -121,7 +122,7 @@ impl Instance {
             if let Ok(connection) = pool.get().await {
                 let _ = connection.run(REMOVE, &[&self.id]).await;
             }
-        })
+        }))
     }
 
     /// Writes one heartbeat, and the retention settings if they differ from `recorded`, which is

@@ -151,7 +151,7 @@ pub trait RunningService: Sized {
 }
 
 /// The `main` of a service. Runs it until SIGTERM or SIGINT, and reloads the configuration on
-/// SIGHUP.
+/// SIGHUP. If an essential task ends, the service stops in the same way, but exits with 1.
 pub async fn run<R: RunningService>(
     service: Service,
     about: &'static str,
@@ -254,8 +254,10 @@ async fn serve_until_stopped<R: RunningService>(
     announce(&running);
 
     loop {
+        let essential = running.skeleton().essential.clone();
         tokio::select! {
             () = stopping.cancelled() => break,
+            _ = essential.ended() => return Err(stop_after_failure(running).await),
             _ = hangup.recv() => {}
         }
 
@@ -268,8 +270,10 @@ async fn serve_until_stopped<R: RunningService>(
         };
 
         // A reload may wait for a database that does not respond.
-        let Some(reloaded) = stopping.run_until_cancelled(running.reload(&config)).await else {
-            break;
+        let reloaded = tokio::select! {
+            () = stopping.cancelled() => break,
+            _ = essential.ended() => return Err(stop_after_failure(running).await),
+            reloaded = running.reload(&config) => reloaded,
         };
         match reloaded {
             Ok(ReloadOutcome::InPlace) => {
@@ -297,6 +301,15 @@ async fn serve_until_stopped<R: RunningService>(
 
     running.stop().await;
     Ok(())
+}
+
+/// Stops a service whose essential task has ended, and returns the error with which it exits.
+async fn stop_after_failure(running: impl RunningService) -> StartError {
+    log::error!("an essential task has ended, stopping");
+    let essential = running.skeleton().essential.clone();
+    running.stop().await;
+
+    StartError::TaskEnded(essential.ended().await)
 }
 
 fn signal_error(source: std::io::Error) -> StartError {

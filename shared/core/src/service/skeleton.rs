@@ -6,6 +6,7 @@ use crate::config::Service;
 use crate::db::{self, Pool, StoreError};
 use crate::server::Server;
 use crate::sources::{LiveSources, Snapshot};
+use crate::tasks::{EssentialTasks, restarting};
 use crate::telemetry::admin::{self, Metrics, Readiness};
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener};
@@ -56,6 +57,8 @@ pub struct Skeleton {
     pub shutdown: CancellationToken,
     /// The tasks for which [`Self::stop`] waits.
     pub tasks: Vec<JoinHandle<()>>,
+    /// The tasks whose end stops the service.
+    pub essential: EssentialTasks,
     shutdown_on_drop: DropGuard,
     admin: Server,
 }
@@ -100,6 +103,7 @@ impl Skeleton {
             instance,
             shutdown,
             tasks: vec![heartbeat],
+            essential: EssentialTasks::default(),
             shutdown_on_drop,
             admin,
         };
@@ -118,7 +122,7 @@ impl Skeleton {
     {
         let instance = self.instance.clone();
         let mut changes = sources.changes();
-        let follow = async move {
+        let follow = restarting("apply sources", async move || {
             loop {
                 let snapshot = changes.borrow_and_update().clone();
                 let revision = snapshot.revision();
@@ -133,13 +137,15 @@ impl Skeleton {
                     }
                 }
             }
-        };
+        });
 
         let sources = sources.clone();
+        let poll = restarting("read sources", async move || sources.poll().await);
+
         let shutdown = self.shutdown.clone();
         self.tasks.push(tokio::spawn(async move {
             tokio::select! {
-                () = sources.poll() => {}
+                () = poll => {}
                 () = follow => {}
                 () = shutdown.cancelled() => {}
             }

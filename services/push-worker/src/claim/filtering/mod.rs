@@ -14,6 +14,7 @@ use crate::store::{self, FilteredSubscription, MovedCursor, Page, PageLimit};
 use crate::work::list::WorkList;
 use hooks_core::db::{Connection, ListenState, Pool, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_core::tasks::EssentialTasks;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use hooks_filter::Filter;
 use hooks_push_api::{KeyRule, OrderingKey};
@@ -122,13 +123,15 @@ impl Filtering {
     /// running requests.
     pub fn start(
         self,
+        essential: EssentialTasks,
         new_events: Arc<Notify>,
         listen: ListenState,
         shutdown: CancellationToken,
     ) -> JoinHandle<()> {
         let runtime = Handle::current();
         tokio::task::spawn_blocking(move || {
-            runtime.block_on(self.run(&new_events, &listen, &shutdown))
+            let filtering = self.run(&new_events, &listen, &shutdown);
+            runtime.block_on(essential.run("filters", filtering));
         })
     }
 

@@ -41,6 +41,8 @@ impl log::Log for Capture {
     }
 
     fn log(&self, record: &log::Record<'_>) {
+        hooks_testkit::panics::trigger(record);
+
         if !self.enabled(record.metadata()) {
             return;
         }
