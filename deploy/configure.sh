@@ -66,6 +66,8 @@ printf '%s\n' "$new_variables" > .env
 # The users of the containers must be able to read it.
 umask 022
 printf '%s\n' "$new_configuration" > hooks.yaml
+# A power cut must not lose the keys of a database that survives it.
+sync .env hooks.yaml .
 
 echo "Created .env and hooks.yaml for https://$host. Store a copy of .env in a safe place."
 echo "Next: docker compose up -d --build --wait"

@@ -21,4 +21,6 @@ SQL
 pg_dump --format custom --file "$into/hooks.dump" "$database"
 # Check that the dump is readable.
 pg_restore --list "$into/hooks.dump" > /dev/null
+# pg_dump syncs only its own file.
+sync "$into/roles.sql" "$into" "$into/.."
 echo "$into: $(du -sh "$into/hooks.dump" | cut -f1)"

@@ -7,6 +7,7 @@ mod compose;
 mod database;
 mod dev;
 mod discovery;
+mod durable;
 mod error;
 mod forwarding;
 mod interrupt;

@@ -15,4 +15,5 @@ mod restore;
 #[path = "../it/support.rs"]
 #[allow(dead_code, reason = "the suite uses the rest")]
 mod support;
+mod synced_files;
 mod tls;

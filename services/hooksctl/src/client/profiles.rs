@@ -3,13 +3,12 @@
 
 use super::ServiceKind;
 use crate::discovery;
+use crate::durable::{self, Access};
 use crate::error::CommandError;
 use crate::output::{hooksctl, printable, with_commands};
 use anyhow::{Context, Result};
 use hooks_core::Secret;
 use serde::{Deserialize, Serialize};
-use std::io::Write;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use url::Url;
 
@@ -80,7 +79,7 @@ impl Profiles {
     pub fn save(&self) -> Result<PathBuf> {
         let path = path()
             .context("neither XDG_CONFIG_HOME nor HOME is set: there is no place for profiles")?;
-        write(&path, &serde_json::to_string_pretty(self)?)
+        durable::write(&path, &serde_json::to_string_pretty(self)?, Access::Private)
             .with_context(|| format!("{} cannot be written", path.display()))?;
         Ok(path)
     }
@@ -126,25 +125,4 @@ fn folder_from_env(variable: &str) -> Option<PathBuf> {
     std::env::var_os(variable)
         .filter(|value| !value.is_empty())
         .map(PathBuf::from)
-}
-
-/// Replaces a file atomically. Only the current user can read it.
-fn write(path: &Path, text: &str) -> std::io::Result<()> {
-    if let Some(folder) = path.parent() {
-        std::fs::DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(folder)?;
-    }
-
-    let temporary_path = path.with_extension(format!("{}", std::process::id()));
-    let mut file = std::fs::OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&temporary_path)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-
-    std::fs::rename(temporary_path, path)
 }

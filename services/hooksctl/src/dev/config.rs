@@ -7,6 +7,7 @@ use super::secrets::{DEMO_SECRET, TRY_SECRET};
 use super::service::ConfigChange;
 use crate::client::signing;
 use crate::discovery::NAME;
+use crate::durable::{self, Access};
 use crate::error::CommandError;
 use crate::output::indented_prose;
 use crate::whole_config::WholeConfig;
@@ -54,7 +55,7 @@ impl ConfigFile {
 
         let is_new = !path.exists();
         if is_new {
-            std::fs::write(path, first_config())
+            durable::write(path, &first_config(), Access::Default)
                 .with_context(|| format!("{} cannot be written", path.display()))?;
         }
 

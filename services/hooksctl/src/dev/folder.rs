@@ -1,12 +1,13 @@
 //! The `.hooks` folder of a running `dev`: locked, and readable by the current user only.
 
 use crate::discovery::{LOCK, NAME, ensure_private_and_no_link};
+use crate::durable::{self, Access};
 use crate::error::CommandError;
-use crate::output::{Hint, with_commands};
+use crate::output::{hooksctl, with_commands};
 use anyhow::{Context, Result};
-use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
+use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{Read, Seek, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 /// The locked folder. The lock ends with the process, however the process ends.
@@ -20,10 +21,7 @@ impl Folder {
     /// Creates `.hooks` in `parent` if it is missing, and locks it.
     pub fn open(parent: &Path) -> Result<Self> {
         let path = parent.join(NAME);
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&path)
+        durable::create_folder(&path, Access::Private)
             .with_context(|| format!("{} cannot be made", path.display()))?;
 
         // A stranger's folder could set the tokens, make PostgreSQL run commands, or link to files
@@ -58,8 +56,7 @@ impl Folder {
     /// Replaces a file atomically. Only the current user can read it.
     pub fn write(&self, name: &str, text: &str) -> Result<()> {
         let path = self.path.join(name);
-        let temporary_path = self.path.join(format!(".{name}.next"));
-        replace_file(&path, &temporary_path, text)
+        durable::write(&path, text, Access::Private)
             .with_context(|| format!("{} cannot be written", path.display()))
     }
 
@@ -78,19 +75,6 @@ impl Folder {
     pub fn remove(&self, name: &str) {
         let _ = std::fs::remove_file(self.path.join(name));
     }
-}
-
-fn replace_file(path: &Path, temporary_path: &Path, text: &str) -> std::io::Result<()> {
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(temporary_path)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-
-    std::fs::rename(temporary_path, path)
 }
 
 /// Locks the folder until the returned file is closed.
@@ -126,7 +110,7 @@ fn already_running(lock_file: &mut File) -> CommandError {
         "another `hooksctl dev` runs in this folder (process {})",
         pid.trim()
     );
-    let open = Hint::verbatim(format!("{} open", super::console::invoked_name()));
+    let open = hooksctl!("open");
     CommandError::rejected(with_commands(&message, &[("open its pages", &open)]))
 }
 

@@ -2,12 +2,14 @@
 
 use crate::client::Endpoint;
 use crate::discovery::DevFolder;
+use crate::durable::{self, Access};
 use anyhow::{Context, Result, bail};
 use hooks_core::FieldError;
 use sha2::{Digest, Sha256};
-use std::io::Write;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use url::Url;
 
 /// The longest `--name`, which must leave room for the rest of the file's name.
@@ -16,7 +18,7 @@ const MAX_NAME_BYTES: usize = 64;
 const LISTENER_HASH_BYTES: usize = 8;
 
 /// The cursor of one listener: for one source of one server, and one target.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct CursorFile {
     path: PathBuf,
 }
@@ -70,39 +72,70 @@ impl CursorFile {
         }
     }
 
-    /// Replaces the cursor atomically.
-    pub fn write(&self, sequence: i64) -> Result<()> {
-        self.replace(sequence)
+    /// Replaces the cursor atomically, and waits for the disk.
+    fn write(&self, sequence: i64) -> Result<()> {
+        durable::write(&self.path, &format!("{sequence}\n"), Access::Private)
             .with_context(|| self.message("cannot be written"))
     }
 
     fn message(&self, problem: &str) -> String {
         format!("the cursor file {} {problem}", self.path.display())
     }
+}
 
-    fn replace(&self, sequence: i64) -> std::io::Result<()> {
-        if let Some(folder) = self.path.parent() {
-            std::fs::DirBuilder::new()
-                .recursive(true)
-                .mode(0o700)
-                .create(folder)?;
+/// Saves the cursor in the background, so that a slow disk does not limit the rate of events.
+///
+/// The file can be up to two writes behind. After a crash, that repeats events but skips none.
+#[derive(Debug)]
+pub struct CursorWriter {
+    newest: watch::Sender<i64>,
+    first_error: Arc<OnceLock<String>>,
+    task: JoinHandle<()>,
+}
+
+impl CursorWriter {
+    /// Saves the first cursor before it returns. A run that finds no file starts with new events,
+    /// and would skip those in between.
+    pub fn start(file: CursorFile, sequence: i64) -> Self {
+        let first_error = Arc::new(OnceLock::new());
+        let error_slot = first_error.clone();
+        let write = move |sequence| {
+            if let Err(error) = file.write(sequence) {
+                error_slot.get_or_init(|| format!("{error:#}"));
+            }
+        };
+        write(sequence);
+
+        let (newest, mut changes) = watch::channel(sequence);
+        let task = tokio::spawn(async move {
+            while changes.changed().await.is_ok() {
+                let sequence = *changes.borrow_and_update();
+                let write = write.clone();
+                let _ = tokio::task::spawn_blocking(move || write(sequence)).await;
+            }
+        });
+        Self {
+            newest,
+            first_error,
+            task,
         }
+    }
 
-        let next = self
-            .path
-            .with_extension(format!("next.{}", std::process::id()));
-        let mut file = std::fs::OpenOptions::new()
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .mode(0o600)
-            .open(&next)?;
+    /// Queues a cursor, in place of one that still waits.
+    pub fn save(&self, sequence: i64) {
+        self.newest.send_replace(sequence);
+    }
 
-        let result = writeln!(file, "{sequence}").and_then(|()| std::fs::rename(&next, &self.path));
-        if result.is_err() {
-            let _ = std::fs::remove_file(next);
-        }
-        result
+    /// The message of the first write that has failed.
+    pub fn error(&self) -> Option<String> {
+        self.first_error.get().cloned()
+    }
+
+    /// Waits for the last write. Returns the same as [`Self::error`].
+    pub async fn finish(self) -> Option<String> {
+        drop(self.newest);
+        let _ = self.task.await;
+        self.first_error.get().cloned()
     }
 }
 
@@ -159,6 +192,34 @@ mod tests {
 
         std::fs::write(&cursor.path, "garbage").expect("spoil it");
         assert!(cursor.read().is_err());
+    }
+
+    #[tokio::test]
+    async fn first_cursor_is_saved_at_once_and_the_last_before_the_end() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let file = CursorFile::at(folder.path().join("cursor"));
+
+        let writer = CursorWriter::start(file.clone(), 7);
+        assert_eq!(file.read().expect("read"), Some(7));
+
+        writer.save(8);
+        writer.save(9);
+        assert_eq!(writer.finish().await, None);
+        assert_eq!(file.read().expect("read"), Some(9));
+    }
+
+    #[tokio::test]
+    async fn failure_in_the_background_is_reported() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("cursor");
+        let writer = CursorWriter::start(CursorFile::at(path.clone()), 7);
+        std::fs::remove_file(&path).expect("removed");
+        std::fs::create_dir(&path).expect("a folder in its place");
+
+        writer.save(8);
+
+        let error = writer.finish().await.expect("an error");
+        assert!(error.contains("cannot be written"), "{error}");
     }
 
     #[test]

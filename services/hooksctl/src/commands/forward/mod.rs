@@ -92,6 +92,6 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         .or(stored_cursor.map(StartPosition::After))
         .unwrap_or(StartPosition::Latest);
     let result = unless_interrupted(run.follow(start)).await;
-    run.print_summary().await;
+    run.finish().await;
     result
 }

@@ -1,6 +1,6 @@
 //! Follows the stream: delivers events, retries, saves the position, and reports.
 
-use super::cursor::CursorFile;
+use super::cursor::{CursorFile, CursorWriter};
 use super::erasures::ErasureCheck;
 use crate::client::Endpoint;
 use crate::client::stream::{
@@ -33,6 +33,8 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Progress {
     /// The last event that is finished. `None` until the first connection.
     cursor: Option<i64>,
+    /// Saves `cursor`, once there is one.
+    cursor_writer: Option<CursorWriter>,
     /// The newest event when the stream last connected.
     newest: i64,
     delivered: u64,
@@ -130,8 +132,14 @@ impl Run {
         Ok(())
     }
 
-    /// Prints the summary, also after an interruption.
-    pub async fn print_summary(&mut self) {
+    /// Waits until the cursor is saved, and prints the summary, also after an interruption.
+    pub async fn finish(&mut self) {
+        if let Some(writer) = self.progress.cursor_writer.take()
+            && let Some(error) = writer.finish().await
+        {
+            self.show_cursor_error(&error);
+        }
+
         self.report_gaps().await;
         self.report.screen.clear();
 
@@ -160,6 +168,8 @@ impl Run {
         };
 
         if self.progress.cursor.is_none() {
+            self.store_cursor(cursor);
+
             let earlier = self.earlier_events_hint(newest).await;
             let route = format!(
                 "{} → {}",
@@ -171,7 +181,6 @@ impl Run {
                 &format!("{behind}, Ctrl-C to stop"),
                 earlier.as_deref(),
             );
-            self.store_cursor(cursor);
         } else if connected.is_reconnect {
             self.report
                 .message(Mark::Good, &format!("connected again, {behind}"));
@@ -498,11 +507,21 @@ impl Run {
     fn store_cursor(&mut self, sequence: i64) {
         self.progress.cursor = Some(sequence);
 
-        if let Err(error) = self.cursor.write(sequence)
-            && !self.progress.cursor_error_shown
-        {
+        let writer = &mut self.progress.cursor_writer;
+        match writer {
+            Some(writer) => writer.save(sequence),
+            None => *writer = Some(CursorWriter::start(self.cursor.clone(), sequence)),
+        }
+
+        if let Some(error) = writer.as_ref().and_then(CursorWriter::error) {
+            self.show_cursor_error(&error);
+        }
+    }
+
+    fn show_cursor_error(&mut self, error: &str) {
+        if !self.progress.cursor_error_shown {
             self.progress.cursor_error_shown = true;
-            let text = format!("{error:#}; the next run will send again what this one delivers");
+            let text = format!("{error}; the next run will send again what this one delivers");
             self.report.message(Mark::Bad, &text);
         }
     }

@@ -9,6 +9,7 @@ use super::postmaster::Postmaster;
 use super::{account, binaries};
 use crate::dev::console::Console;
 use crate::dev::secrets::{Passwords, SUPERUSER};
+use crate::durable;
 use crate::error::CommandError;
 use crate::process::{is_alive, program_name, signal};
 use anyhow::{Context, Result, bail};
@@ -251,7 +252,8 @@ impl Cluster {
             )));
         }
 
-        std::fs::rename(&new_data, self.home.data())
+        // `initdb` has synced the contents.
+        durable::rename(&new_data, &self.home.data())
             .context("the new database cannot be put in its place")
     }
 

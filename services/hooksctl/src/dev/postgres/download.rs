@@ -7,10 +7,10 @@ use super::home::{ROOT_DATA_FOLDER, create_for_all};
 use super::offer::Offer;
 use super::{archive, binaries, builds};
 use crate::dev::console::Console;
+use crate::durable::{self, Access};
 use crate::output::confirm::prompt;
 use anyhow::{Context, Result};
-use std::fs::{DirBuilder, File, TryLockError};
-use std::os::unix::fs::DirBuilderExt;
+use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -183,10 +183,7 @@ impl Downloads {
         if self.0.starts_with(ROOT_DATA_FOLDER) {
             create_for_all(&self.0)?;
         } else {
-            DirBuilder::new()
-                .recursive(true)
-                .mode(0o700)
-                .create(&self.0)?;
+            durable::create_folder(&self.0, Access::Private)?;
         }
         let file = File::options()
             .create(true)
@@ -274,7 +271,7 @@ fn install_archive(
     // Sync first, or a power failure could leave empty files under the final name.
     rustix::fs::sync();
     let _ = std::fs::remove_dir_all(target);
-    std::fs::rename(&unpacked, target)?;
+    durable::rename(&unpacked, target)?;
 
     Ok(Binaries {
         dir: target.join(bin),

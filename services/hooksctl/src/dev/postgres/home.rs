@@ -1,6 +1,7 @@
 //! The folder of the server's files.
 
 use super::account::{Account, set_owner};
+use crate::durable::{self, Access};
 use anyhow::{Context, Result};
 use hooks_core::{ExposeSecret as _, Secret};
 use sha2::{Digest, Sha256};
@@ -144,13 +145,13 @@ impl Home {
 /// Creates a folder below [`ROOT_DATA_FOLDER`] that only `account` can enter.
 fn create_for_account(path: &Path, account: Option<Account>) -> std::io::Result<()> {
     create_for_all(Path::new(ROOT_DATA_FOLDER))?;
-    DirBuilder::new().recursive(true).mode(0o700).create(path)?;
+    durable::create_folder(path, Access::Private)?;
     set_owner(path, account)
 }
 
 /// Creates a folder that every account can enter, whatever the umask is.
 pub fn create_for_all(path: &Path) -> std::io::Result<()> {
-    std::fs::create_dir_all(path)?;
+    durable::create_folder(path, Access::Default)?;
     std::fs::set_permissions(path, Permissions::from_mode(0o755))
 }
 

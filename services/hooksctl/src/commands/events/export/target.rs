@@ -1,6 +1,7 @@
 //! Where an export goes, and where it continues in a file that an earlier run has left.
 
 use crate::compose::is_lost_with_container;
+use crate::durable;
 use crate::error::CommandError;
 use crate::output::raw;
 use anyhow::{Context as _, Result};
@@ -100,9 +101,14 @@ impl ExportTarget {
         self.write(open_lines)
     }
 
-    /// Marks the export as complete.
+    /// Marks the export as complete, and syncs its file.
     pub fn finish(&mut self) -> Result<()> {
-        self.write(self.endings.finish())
+        self.write(self.endings.finish())?;
+
+        let Some(OutputFile { path, file, .. }) = &self.file else {
+            return Ok(());
+        };
+        durable::finish(file, path).with_context(|| format!("{} cannot be written", path.display()))
     }
 
     /// Removes the file if this run has created it and written nothing. An empty export would mean
