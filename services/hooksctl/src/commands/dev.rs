@@ -4,6 +4,7 @@ use crate::dev::postgres::{self, Consent};
 use crate::dev::{Console, DEFAULT_BASE_PORT, Dev};
 use crate::error::{CommandError, Exit};
 use crate::interrupt::Interrupts;
+use crate::output::DevLauncher;
 use anyhow::{Context, Result};
 use std::path::PathBuf;
 
@@ -46,7 +47,7 @@ pub struct Args {
     /// Show the log of every service
     #[arg(long, short = 'v')]
     verbose: bool,
-    /// Compile the services first; for `cargo dev`
+    /// Compile the services first, and download PostgreSQL without asking; for `cargo dev`
     #[arg(long, hide = true)]
     build: bool,
     /// Only print the folder of PostgreSQL's programs; for the tests
@@ -56,10 +57,10 @@ pub struct Args {
 
 impl Args {
     fn download(&self) -> Consent {
-        if self.yes {
-            Consent::Yes
-        } else if self.no_download {
+        if self.no_download {
             Consent::No
+        } else if self.yes || self.build {
+            Consent::Yes
         } else {
             Consent::Ask
         }
@@ -73,8 +74,12 @@ pub async fn run(args: Args) -> Result<()> {
     if args.find_postgresql {
         return print_postgresql_folder(args.download()).await;
     }
+
     if args.build {
+        DevLauncher::Cargo.use_in_hints();
         build()?;
+    } else {
+        DevLauncher::Hooksctl.use_in_hints();
     }
 
     let mut interrupts = Interrupts::watch()?;

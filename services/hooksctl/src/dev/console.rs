@@ -113,11 +113,3 @@ impl Console {
         let _ = out.flush();
     }
 }
-
-/// This program's name as it was called, so that the printed commands can be pasted.
-pub fn invoked_name() -> String {
-    std::env::args()
-        .next()
-        .filter(|name| !name.is_empty())
-        .unwrap_or_else(|| "hooksctl".to_owned())
-}

@@ -1,11 +1,11 @@
 //! Prints events and their deliveries as they happen. Both come from the inspector.
 
-use super::console::{Console, invoked_name};
+use super::console::Console;
 use super::lines;
 use crate::client::Inspector;
 use crate::client::stream::{Frame, Parser};
 use crate::output::delivery::{event_name, last_problem};
-use crate::output::{Mark, duration, printable, quoted, size};
+use crate::output::{Mark, duration, hooksctl, printable, quoted, size};
 use anyhow::Result;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState};
 use hooks_inspector_api::events::EventSummary;
@@ -239,12 +239,10 @@ fn show_delivery(console: Console, delivery: &Delivery, progress: Progress, now:
             let name = quoted(&name);
             // 410 Gone disables the subscription.
             let command = match delivery.last_outcome {
-                Some(LastOutcome::Gone) => format!("{} push resume {name}", invoked_name()),
-                _ => format!(
-                    "{} deliveries retry {event} --subscription {name}",
-                    invoked_name()
-                ),
+                Some(LastOutcome::Gone) => hooksctl!("push resume {name}"),
+                _ => hooksctl!("deliveries retry {event} --subscription {name}"),
             };
+            let command = command.to_string();
             let result = format!("{problem}, no more attempts");
             lines::print(console, &event, &target, Mark::Bad, &result, Some(&command));
             if let Some(warning) = delivery.resend_warning() {

@@ -1,9 +1,9 @@
 //! Reads the JSON log lines of the services. By default `dev` shows only their warnings and the
 //! requests that ingest rejects.
 
-use super::console::{Console, invoked_name};
+use super::console::Console;
 use super::lines;
-use crate::output::{Mark, printable};
+use crate::output::{Mark, hooksctl, printable};
 use hooks_core::telemetry::logging::target;
 use hooks_inspector_api::push::{DISABLED_BY_WORKER, describe_state_reason};
 use serde::Deserialize;
@@ -103,7 +103,7 @@ pub fn show(console: Console, service: &str, line: &str) {
 fn show_rejection(console: Console, source: &str, reason: &str, detail: &str) {
     let result = format!("rejected: {}", rejection_text(reason, detail));
     let command = if can_be_explained(reason) {
-        Some(format!("{} sources explain {source}", invoked_name()))
+        Some(hooksctl!("sources explain {source}").to_string())
     } else {
         None
     };

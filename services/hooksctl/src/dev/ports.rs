@@ -69,15 +69,9 @@ fn port_in_use(base: u16, service: &str, port: u16, error: &std::io::Error) -> C
     let message = format!("port {port}, which is for {service}, cannot be opened: {error}");
 
     let other_base = if base == 18080 { 28080 } else { 18080 };
-    let another = format!(
-        "{} dev --ports {other_base}",
-        super::console::invoked_name()
-    );
-    let any = format!("{} dev --ports 0", super::console::invoked_name());
-    let commands = [
-        ("use other ports", &Hint::verbatim(another)),
-        ("use any free ones", &Hint::verbatim(any)),
-    ];
+    let another = Hint::dev(&format!("--ports {other_base}"));
+    let any = Hint::dev("--ports 0");
+    let commands = [("use other ports", &another), ("use any free ones", &any)];
     CommandError::failed(with_commands(&message, &commands))
 }
 

@@ -12,6 +12,7 @@ use super::welcome::{Urls, Welcome};
 use super::{database, orphans, ports, secrets, services, welcome};
 use crate::client::{Endpoint, ServiceKind};
 use crate::discovery::{URLS, sign_in_link};
+use crate::output::Hint;
 use anyhow::{Context, Result};
 use hooks_core::Secret;
 use std::path::{Path, PathBuf};
@@ -300,7 +301,9 @@ impl Dev {
 
     /// Leaves without stopping anything. The next `dev` stops what still runs.
     pub fn abandon(&self) {
-        self.console
-            .warn("left at once; the next `hooksctl dev` in this folder stops what still runs");
+        let dev = Hint::dev("");
+        self.console.warn(&format!(
+            "left at once; the next `{dev}` in this folder stops what still runs"
+        ));
     }
 }

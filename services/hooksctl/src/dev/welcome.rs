@@ -1,10 +1,10 @@
 //! Prints addresses and first steps once everything runs.
 
 use super::config::ConfigFile;
-use super::console::{Console, invoked_name};
+use super::console::Console;
 use super::secrets::{Tokens, hint};
 use super::services::Services;
-use crate::output::{Colour, Mark, is_unicode, stdout_width};
+use crate::output::{Colour, Hint, Mark, hooksctl, is_unicode, stdout_width};
 use console::measure_text_width;
 use hooks_core::ExposeSecret as _;
 use std::path::Path;
@@ -140,17 +140,16 @@ fn show_row(console: Console, label: &str, value: &str, remark: &str) {
 }
 
 fn show_first_commands(console: Console, source: &str, source_url: &str) {
-    let program = invoked_name();
     let has_key = source_url.contains('?');
     let send = if has_key {
-        format!("curl -i '{source_url}' -d '{{\"test\":true}}'")
+        Hint::verbatim(format!("curl -i '{source_url}' -d '{{\"test\":true}}'"))
     } else {
-        format!("{program} send {source}")
+        hooksctl!("send {source}")
     };
-    let forward = format!("{program} forward {source} --to 3000");
+    let forward = hooksctl!("forward {source} --to 3000");
 
     console.line("Try it in another terminal:");
-    for command in [send, forward] {
+    for command in Hint::extend_path().into_iter().chain([send, forward]) {
         console.line(&console.paint(Colour::Strong, &format!("  {command}")));
     }
 }
@@ -210,5 +209,8 @@ pub fn show_all(console: Console, folder: &Path, welcome: &Welcome<'_>, tokens: 
         hint(&tokens.admin),
         folder.join(crate::discovery::TOKENS).display()
     ));
+    if let Some(command) = Hint::extend_path() {
+        console.line(&format!("{}{command}", label("hooksctl")));
+    }
     console.line("");
 }

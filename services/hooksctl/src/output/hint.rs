@@ -8,6 +8,7 @@ use super::{printable, profile, quoted, role};
 use crate::compose;
 use hooks_inspector_api::Role;
 use std::fmt;
+use std::sync::OnceLock;
 
 /// Creates a [`Hint`] from the words after the program's name. Takes the arguments of `format!`.
 macro_rules! hooksctl {
@@ -16,6 +17,35 @@ macro_rules! hooksctl {
     };
 }
 pub(crate) use hooksctl;
+
+/// How the user has started `dev`. Other commands leave it unset.
+static DEV_LAUNCHER: OnceLock<DevLauncher> = OnceLock::new();
+
+/// The program with which the user has started `dev`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DevLauncher {
+    Cargo,
+    Hooksctl,
+}
+
+impl DevLauncher {
+    /// Spells all later hints for this user, who may not have hooksctl on the PATH yet.
+    pub fn use_in_hints(self) {
+        DEV_LAUNCHER.get_or_init(|| self);
+    }
+}
+
+fn is_cargo_dev() -> bool {
+    DEV_LAUNCHER.get() == Some(&DevLauncher::Cargo)
+}
+
+/// This program's name. In `dev`, it is the path by which the program was called.
+fn program_name() -> String {
+    match std::env::args().next() {
+        Some(path) if DEV_LAUNCHER.get().is_some() && !path.is_empty() => quoted(&path),
+        _ => "hooksctl".to_owned(),
+    }
+}
 
 /// A suggested command. If the user may not run it, it displays whom to ask instead.
 #[derive(Debug, Clone)]
@@ -42,8 +72,30 @@ impl Hint {
     pub fn start_relay() -> Self {
         match compose::command() {
             Some(compose) => Self::verbatim(format!("{compose} up")),
-            None => Self::verbatim("hooksctl dev"),
+            None => Self::dev(""),
         }
+    }
+
+    /// The command that starts `dev` with these options.
+    pub fn dev(options: &str) -> Self {
+        let program = if is_cargo_dev() {
+            "cargo".to_owned()
+        } else {
+            program_name()
+        };
+        Self::verbatim(format!("{program} dev {options}").trim_end())
+    }
+
+    /// In `cargo dev`, the command that puts hooksctl on the PATH. The services' warnings and
+    /// the web pages assume that it is there.
+    pub fn extend_path() -> Option<Self> {
+        if !is_cargo_dev() {
+            return None;
+        }
+
+        let program = std::env::current_exe().ok()?;
+        let folder = quoted(program.parent()?.to_str()?);
+        Some(Self::verbatim(format!("export PATH={folder}:\"$PATH\"")))
     }
 
     /// The command that signs in. It never names the profile `dev`, which cannot be saved.
@@ -76,7 +128,7 @@ impl Hint {
     fn with_program_name(profile: Option<&str>, arguments: &str) -> Self {
         let mut line = match compose::command() {
             Some(compose) => format!("{compose} run --rm hooksctl"),
-            None => "hooksctl".to_owned(),
+            None => program_name(),
         };
         if let Some(name) = profile {
             line = format!("{line} --profile {}", quoted(name));

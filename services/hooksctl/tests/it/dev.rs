@@ -591,6 +591,28 @@ async fn existing_database_is_used_and_left_running() {
 }
 
 #[tokio::test]
+async fn errors_of_cargo_dev_suggest_cargo_dev() {
+    let project = Project::new();
+    let (base, _taken) = taken_port();
+
+    for (ports, hint) in [(base, "cargo dev --ports 0"), (0, "postgres://… cargo dev")] {
+        let dev = project
+            .launch(&["dev", "--build", "--ports", &ports.to_string()])
+            .env("CARGO", "true")
+            .env("CARGO_MANIFEST_DIR", env!("CARGO_MANIFEST_DIR"))
+            .env("HOOKS_PG_BINDIR", "/nonexistent")
+            .start();
+
+        assert!(!dev.wait_exit(TIMEOUT).await.success());
+        let output = dev.logs();
+        assert!(
+            output.contains(hint) && !output.contains("hooksctl"),
+            "{output}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn missing_programs_are_listed_with_the_build_command() {
     let project = Project::new();
     let elsewhere = tempfile::tempdir().expect("a folder");

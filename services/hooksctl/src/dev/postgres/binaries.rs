@@ -1,5 +1,6 @@
 //! Finds the programs of PostgreSQL, in an installation or in a download.
 
+use crate::output::Hint;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -193,13 +194,14 @@ impl PostgresMissing {
 
     fn solutions(&self) -> String {
         let path = std::env::var_os("PATH").unwrap_or_default();
+        let dev = Hint::dev("");
 
         let mut text = String::new();
         if let Some(how) = &self.download {
-            text += &format!("\n  download it:   hooksctl dev --yes     ({how})");
+            text += &format!("\n  download it:   {dev} --yes     ({how})");
         }
         text += &format!("\n  install it:    {}", install_command(&path));
-        text += "\n  use another:   HOOKS_DATABASE_URL=postgres://… hooksctl dev";
+        text += &format!("\n  use another:   HOOKS_DATABASE_URL=postgres://… {dev}");
         text
     }
 }
