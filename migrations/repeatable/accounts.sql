@@ -38,7 +38,9 @@ select
             and case
                 when rights.is_trusted then 'operator' = any(token.scopes)
                 else account.role = 'operator' and token.scopes && '{operator,account}'
-            end as is_operator
+            end as is_operator,
+    -- Whose quotas it uses (ADR 30). Members and operators get no more by creating more tokens.
+    case when rights.is_trusted then token.id else account.id end as client_id
 from hooks_relay.tokens token
 left join hooks_relay.users account on account.id = token.owner_id
 cross join lateral (select account.id is null or account.role = 'admin' as is_trusted) owner_rights

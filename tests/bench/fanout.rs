@@ -29,9 +29,10 @@ pub async fn run(options: &Options) {
     let ingests = start_each(&relays, "hooks-ingest").await;
     let messages = options.events.unwrap_or(MESSAGES);
 
-    // Each listener takes two file descriptors of hooks-subscribe.
+    // Each listener takes two file descriptors of hooks-subscribe. It keeps an eighth of its
+    // connections for new ones, and about 600 for other requests and tokens.
     let max_listeners = usize::try_from(raise_descriptors() / 2)
-        .map_or(usize::MAX, |half| half.saturating_sub(200));
+        .map_or(usize::MAX, |half| (half - half / 8).saturating_sub(650));
 
     let mut report = ScenarioResults::new(options);
     let bursts = [1, 1_000, 10_000]

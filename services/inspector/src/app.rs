@@ -10,7 +10,7 @@ use crate::{http, routes};
 use actix_web::{App, web};
 use hooks_core::config::{Listen, Service};
 use hooks_core::db::{self, ConnectionOptions, Standby, Target};
-use hooks_core::event::body_memory::BodyMemory;
+use hooks_core::event::body_memory::DownloadMemory;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::server::{Server, ServerOptions};
 use hooks_core::service::{self, Addresses, ReloadOutcome, Skeleton, StartError};
@@ -24,6 +24,7 @@ use std::net::TcpListener;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
 
 const NAME: &str = "hooks-inspector";
 /// The connections outside of the pool: one for LISTEN, one for the search index.
@@ -150,7 +151,8 @@ pub async fn build(
         pool,
         standby,
         clock: dependencies.clock,
-        download_memory: BodyMemory::new(DOWNLOAD_BYTES),
+        download_memory: DownloadMemory::new(DOWNLOAD_BYTES),
+        live_reads: Semaphore::new(connections.div_ceil(2) as usize),
         hasher: Hasher::default(),
         oidc: Default::default(),
         oidc_policy: Default::default(),

@@ -9,7 +9,7 @@ use crate::events::feed::EventFeed;
 use hooks_core::Clock;
 use hooks_core::config::{SYSTEM_SOURCE, Source};
 use hooks_core::db::{Pool, PooledConnection, Standby, StoreError};
-use hooks_core::event::body_memory::BodyMemory;
+use hooks_core::event::body_memory::DownloadMemory;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::sources::{LiveSources, Snapshot};
 use hooks_http1::destination::{Policy, Resolver};
@@ -18,6 +18,7 @@ use parking_lot::{Mutex, RwLock};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 /// Shared state of the process, with the configuration and the sources of one moment. A request
@@ -49,7 +50,9 @@ pub struct ProcessState {
     /// Reads events, if it is configured.
     pub standby: Option<Standby>,
     /// The memory for the bodies of downloads and exports.
-    pub download_memory: BodyMemory,
+    pub download_memory: DownloadMemory,
+    /// Limits the connections on which live lists read events, so that pages still get one.
+    pub live_reads: Semaphore,
     pub clock: Clock,
     pub hasher: Hasher,
     pub oidc: Provider,

@@ -7,11 +7,11 @@ use crate::registry::{CutReason, Registry};
 use crate::routes::{Service, WaitingStreams, cors, not_found, request_id, routes};
 use crate::socket::StreamSocket;
 use crate::store::Database;
-use crate::watchers::{TokenUse, publish_listeners, watch_stalls, watch_tokens};
+use crate::watchers::{TokenUse, publish_listeners, watch_memory, watch_stalls, watch_tokens};
 use crate::{openapi, rules};
 use actix_web::{App, middleware, web};
 use hooks_core::db::{ConnectionOptions, Standby, Target, pool};
-use hooks_core::event::body_memory::BodyMemory;
+use hooks_core::event::body_memory::DownloadMemory;
 use hooks_core::server::{OnConnect, Server, ServerOptions};
 use hooks_core::service::{self, Addresses, ReloadOutcome, Skeleton, StartError};
 use hooks_core::sources::LiveSources;
@@ -27,9 +27,9 @@ use uuid::Uuid;
 /// The memory for connections whose token is not checked yet: about 5,000 listeners that reconnect
 /// at once.
 const UNAUTHENTICATED_BYTES: u64 = 128 << 20;
-/// The memory for the bodies of downloads and exports: a quarter of the limit in
-/// `deploy/kubernetes`.
-const DOWNLOAD_BYTES: usize = 128 << 20;
+/// The memory for downloads and exports. The quarter that one client leaves to others holds the
+/// largest body of GitHub.
+const DOWNLOAD_BYTES: usize = 100 << 20;
 /// The connections outside of the pool: one for LISTEN, one for new events.
 const FIXED_CONNECTIONS: u32 = 2;
 /// Catch-up reads leave one in this many connections of the pool to other requests.
@@ -139,8 +139,7 @@ pub async fn build(
         clock: dependencies.clock,
         settings: config.subscribe.clone(),
         token_use: TokenUse::default(),
-        download_memory: BodyMemory::new(DOWNLOAD_BYTES),
-        downloads: Arc::new(Semaphore::new(catch_up_reads(&config))),
+        download_memory: DownloadMemory::new(DOWNLOAD_BYTES),
         waiting_streams: WaitingStreams {
             permits: Semaphore::new(dependencies.max_waiting_streams),
             max_wait: dependencies.max_stream_wait,
@@ -188,6 +187,13 @@ fn start_watchers(service: &Service, essential: &EssentialTasks, instance: Uuid)
 
     let stalls = watch_stalls(registry.clone(), settings.stall_timeout, shutdown.clone());
     essential.spawn("stalls", stalls);
+
+    let memory = watch_memory(
+        registry.clone(),
+        hub.stream_memory.clone(),
+        shutdown.clone(),
+    );
+    essential.spawn("memory", memory);
 
     publish_listeners(
         instance,

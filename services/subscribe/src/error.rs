@@ -45,6 +45,8 @@ pub enum RequestError {
     Stopping,
     #[error("too many connections, try again")]
     Exhausted,
+    #[error("other downloads use the memory for large responses, try again")]
+    TooManyDownloads,
 }
 
 impl ResponseError for RequestError {
@@ -61,9 +63,10 @@ impl ResponseError for RequestError {
             | RequestError::InvalidQuery(_)
             | RequestError::InvalidFilter(_) => StatusCode::BAD_REQUEST,
             RequestError::MethodNotAllowed => StatusCode::METHOD_NOT_ALLOWED,
-            RequestError::Unavailable(_) | RequestError::Stopping | RequestError::Exhausted => {
-                StatusCode::SERVICE_UNAVAILABLE
-            }
+            RequestError::Unavailable(_)
+            | RequestError::Stopping
+            | RequestError::Exhausted
+            | RequestError::TooManyDownloads => StatusCode::SERVICE_UNAVAILABLE,
         }
     }
 
@@ -78,7 +81,10 @@ impl ResponseError for RequestError {
             RequestError::MethodNotAllowed => {
                 response.insert_header((header::ALLOW, "GET"));
             }
-            RequestError::Unavailable(_) | RequestError::Stopping | RequestError::Exhausted => {
+            RequestError::Unavailable(_)
+            | RequestError::Stopping
+            | RequestError::Exhausted
+            | RequestError::TooManyDownloads => {
                 response.insert_header((header::RETRY_AFTER, RETRY_AFTER_SECONDS));
             }
             _ => {}

@@ -8,12 +8,14 @@ use crate::backfill::FreshnessWindow;
 use crate::document::document;
 use crate::frame::{KEEPALIVE, StreamUpdate};
 use crate::hub::{
-    Attachment, Entry, EntryPage, Feed, Hub, Lookup, PageRequest, Replay, Selection, Selector,
+    Attachment, Entry, Feed, Hub, Lookup, MessageMemory, PageRequest, Replay, ReservedPage,
+    Selection, Selector,
 };
 use crate::registry::{OpenStream, Registration};
 use crate::store::Head;
 use bytes::Bytes;
 use futures_util::Stream;
+use hooks_core::server::quota::Share;
 use hooks_filter::Filter;
 use hooks_subscribe_api::MissedEvents;
 use std::collections::VecDeque;
@@ -72,7 +74,11 @@ pub struct Listener {
     /// The feed's resets when the page was read.
     resets: u64,
     /// The read of the next page, while it runs.
-    page_read: Option<AbortOnDropHandle<EntryPage>>,
+    page_read: Option<AbortOnDropHandle<ReservedPage>>,
+    /// Reserved until the page's last message is written.
+    page_memory: Option<Share>,
+    /// The memory for a message from the ring, or for a replay.
+    message_memory: MessageMemory,
 
     selector: Option<Arc<Selector>>,
     /// The check of a large event that comes next.
@@ -111,8 +117,8 @@ enum ReadOutcome {
     NothingUpTo(i64),
     /// The ring is being loaded, the source is paused, or the check for erasures is overdue.
     NotReady,
-    /// A large event has been checked against the filter: look at it again.
-    FilterChecked,
+    /// A large event has been checked against the filter, or has its memory: look at it again.
+    Prepared,
 }
 
 /// Who gets an entry. This decides which filters it is checked against.
@@ -135,6 +141,8 @@ impl Listener {
         feed.advance_head(options.head);
         let attachment = hub.attach(&feed);
         let next_replay = feed.next_replay_number();
+        let client = registration.stream.client_id;
+        let message_memory = MessageMemory::new(hub.stream_memory.clone(), client);
 
         let mut listener = Self {
             wake: feed.watch(),
@@ -151,6 +159,8 @@ impl Listener {
             page_end: options.cursor,
             resets: feed.resets(),
             page_read: None,
+            page_memory: None,
+            message_memory,
             selector: options.filter.map(|filter| feed.selectors.add(filter)),
             filter_check: None,
             filtered: MissedEvents::default(),
@@ -188,6 +198,9 @@ impl Listener {
 
     async fn next_chunk(&mut self) -> Bytes {
         self.registration.stream.count_poll();
+        // The server polls again when it has written the previous chunk.
+        self.message_memory.release();
+
         loop {
             if let Some(chunk) = self.send_queue.pop_front() {
                 return chunk;
@@ -234,9 +247,7 @@ impl Listener {
                         () = sleep_until(due) => return self.queue_due(),
                     }
                 }
-                ReadOutcome::NothingUpTo(_)
-                | ReadOutcome::NotReady
-                | ReadOutcome::FilterChecked => {}
+                ReadOutcome::NothingUpTo(_) | ReadOutcome::NotReady | ReadOutcome::Prepared => {}
             }
         }
     }
@@ -286,7 +297,7 @@ impl Listener {
                     Some(message) => return message,
                     None => continue,
                 },
-                ReadOutcome::FilterChecked => continue,
+                ReadOutcome::Prepared => continue,
                 ReadOutcome::NothingUpTo(_) | ReadOutcome::NotReady => {}
             }
 
@@ -304,7 +315,16 @@ impl Listener {
         if let Some(filter_check) = self.filter_check.as_mut() {
             let _ = filter_check.await;
             self.filter_check = None;
-            return ReadOutcome::FilterChecked;
+            return ReadOutcome::Prepared;
+        }
+
+        if self.message_memory.is_waiting() {
+            // A replay can interrupt a page. Listeners that kept theirs could wait for each other.
+            self.page_read = None;
+            self.drop_page();
+
+            self.message_memory.wait().await;
+            return ReadOutcome::Prepared;
         }
 
         loop {
@@ -328,7 +348,11 @@ impl Listener {
                 Lookup::Next(entry) if entry.is_erased => self.set_cursor(entry.sequence),
                 Lookup::Next(entry) => return ReadOutcome::Entry(entry),
                 Lookup::NothingUpTo(tail) => return ReadOutcome::NothingUpTo(tail),
-                Lookup::BeforeRing => self.page_read = Some(self.read_page(fresh_from)),
+                Lookup::BeforeRing => {
+                    // The event may have left the ring while it waited for this memory.
+                    self.message_memory.release();
+                    self.page_read = Some(self.read_page(fresh_from));
+                }
             }
         }
     }
@@ -359,8 +383,7 @@ impl Listener {
     fn trim_page(&mut self) {
         if self.resets != self.feed.resets() {
             self.resets = self.feed.resets();
-            self.page = VecDeque::new();
-            self.page_end = self.cursor;
+            self.drop_page();
         }
 
         while let Some(entry) = self.page.front()
@@ -368,20 +391,31 @@ impl Listener {
         {
             self.page.pop_front();
         }
+        if self.page.is_empty() {
+            self.page_memory = None;
+        }
     }
 
-    fn read_page(&self, fresh_from: Option<OffsetDateTime>) -> AbortOnDropHandle<EntryPage> {
-        self.hub.read_page(PageRequest {
+    fn drop_page(&mut self) {
+        self.page = VecDeque::new();
+        self.page_end = self.cursor;
+        self.page_memory = None;
+    }
+
+    fn read_page(&self, fresh_from: Option<OffsetDateTime>) -> AbortOnDropHandle<ReservedPage> {
+        let request = PageRequest {
             source: Arc::clone(&self.feed.source),
             after: self.cursor,
             head: self.feed.head(),
             fresh_from,
             resumes: self.resumes,
-        })
+        };
+        self.hub
+            .read_page(self.registration.stream.client_id, request)
     }
 
     /// Continues with a page from the log, and reports the events that retention removed before it.
-    fn use_page(&mut self, page: EntryPage) {
+    fn use_page(&mut self, ReservedPage { page, memory }: ReservedPage) {
         self.resumes = false;
         if let Some(gone) = page.gone {
             self.queue_update(StreamUpdate::Gone(gone), gone.last);
@@ -389,6 +423,7 @@ impl Listener {
 
         self.page_end = page.through;
         self.page = page.entries.into();
+        self.page_memory = Some(memory);
     }
 
     async fn wait_for_more(&mut self) {
@@ -440,6 +475,9 @@ impl Listener {
             let Replay { number, entry } = self.feed.replay_from(self.next_replay)?;
             // A large event is checked in the background first. Until then, no replay is ready.
             let is_selected = !entry.is_erased && self.selects(&entry, Audience::AllListeners)?;
+            if is_selected && !self.message_memory.try_reserve(entry.message.len()) {
+                return None;
+            }
 
             let missed_count = number - self.next_replay;
             self.feed.metrics.replays_missed.inc_by(missed_count);
@@ -453,7 +491,7 @@ impl Listener {
     }
 
     /// Moves the cursor past the next event and returns its message. None if the filter leaves it
-    /// out, or if it is large and has to be checked first.
+    /// out, or if it is large and has to wait for its check or for memory.
     async fn take_message(&mut self, entry: &Arc<Entry>) -> Option<Bytes> {
         let audience = if self.page.is_empty() {
             Audience::AllListeners
@@ -461,6 +499,12 @@ impl Listener {
             Audience::ThisListener
         };
         let is_selected = self.selects(entry, audience)?;
+
+        // A page has the memory for its messages already.
+        let needs_memory = is_selected && self.page.is_empty();
+        if needs_memory && !self.message_memory.try_reserve(entry.message.len()) {
+            return None;
+        }
 
         self.set_cursor(entry.sequence);
         if is_selected {

@@ -45,6 +45,8 @@ pub struct ReadProgress {
 pub struct OpenStream {
     pub id: Uuid,
     pub token_id: Uuid,
+    /// Whose quotas it uses.
+    pub client_id: Uuid,
     /// Whether its messages have reusable credentials unmasked.
     pub has_credentials: bool,
     pub source: Arc<str>,
@@ -60,6 +62,7 @@ impl OpenStream {
         Self {
             id: Uuid::new_v4(),
             token_id: token.id,
+            client_id: token.client_id,
             has_credentials: token.reads_credentials,
             source,
             since: OffsetDateTime::now_utc(),

@@ -7,7 +7,7 @@ use crate::store::{self, ListPage, ListedEvent, StoredEvent};
 use futures_util::stream::{self, StreamExt as _};
 use hooks_core::db::Connection;
 use hooks_core::event::Event;
-use hooks_core::event::body_memory::{self, BodyMemory};
+use hooks_core::event::body_memory;
 use hooks_core::timing::day::Day;
 use hooks_filter::{Document, EventSearch, Filter, SearchableEvent};
 use hooks_subscribe_api::EventQuery;
@@ -22,7 +22,7 @@ use tokio_postgres::Error;
 const MAX_EVENTS: i64 = 1_000;
 const MAX_BYTES: i64 = 32 << 20;
 const TIME_LIMIT: Duration = Duration::from_secs(5);
-/// The limit for the bodies in one page of an export, which stays in memory until it is sent. A
+/// The limit for the events in one page of an export, which stays in memory until it is sent. A
 /// single event can be larger.
 const MAX_EXPORT_BYTES: i64 = 4 << 20;
 /// How many statements are sent without waiting for earlier results.
@@ -119,7 +119,7 @@ impl<'a> Scan<'a> {
             return store::list(self.connection, self.source, self.query).await;
         }
 
-        let candidates = self.candidates(MAX_BYTES).await?;
+        let candidates = candidates(self.connection, self.source, self.query, MAX_BYTES).await?;
         let page = self
             .collect_matches(candidates, self.query.limit(), |listed, _, _| listed)
             .await?;
@@ -129,25 +129,13 @@ impl<'a> Scan<'a> {
         })
     }
 
-    /// Exports the events that match, with their content. Returns `None` if other downloads use the
-    /// memory for their bodies.
-    pub async fn export(&self, memory: &BodyMemory) -> Result<Option<ScanPage<OpenLine>>, Error> {
-        let candidates = self.candidates(MAX_EXPORT_BYTES).await?;
-        let bytes: i64 = candidates.events.iter().map(|event| event.body_bytes).sum();
-        let Some(reserved) = memory.reserve_download(bytes as usize).await else {
-            return Ok(None);
-        };
-
+    /// Exports the candidates that match, with their content.
+    pub async fn export(&self, candidates: ListPage) -> Result<ScanPage<OpenLine>, Error> {
         let limit = self.query.limit.unwrap_or(MAX_EVENTS);
-        let mut page = self
-            .collect_matches(candidates, limit, |_, event, locations| {
-                open_line(event, locations)
-            })
-            .await?;
-        for line in &mut page.items {
-            line.keep_reserved(&reserved);
-        }
-        Ok(Some(page))
+        self.collect_matches(candidates, limit, |_, event, locations| {
+            open_line(event, locations)
+        })
+        .await
     }
 
     /// Checks the candidates in order, until `limit` of them match or the time is over.
@@ -177,27 +165,6 @@ impl<'a> Scan<'a> {
             items,
             next_cursor: candidates.next_cursor,
         })
-    }
-
-    /// Lists the next events. The list ends with the one that takes the sum of the bodies above
-    /// `max_bytes`.
-    async fn candidates(&self, max_bytes: i64) -> Result<ListPage, Error> {
-        let query = EventQuery {
-            limit: Some(MAX_EVENTS),
-            ..self.query.clone()
-        };
-        let mut page = store::list(self.connection, self.source, &query).await?;
-
-        let mut bytes = 0;
-        let last = page.events.iter().position(|event| {
-            bytes += event.body_bytes;
-            bytes > max_bytes
-        });
-        if let Some(last) = last {
-            page.events.truncate(last + 1);
-            page.next_cursor = Some(page.events[last].sequence);
-        }
-        Ok(page)
     }
 
     /// Reads an event, and converts it into an item if it matches.
@@ -244,4 +211,39 @@ impl<'a> Scan<'a> {
             Err(error) => std::panic::resume_unwind(Box::new(error)),
         }
     }
+}
+
+/// Lists the events that the next page of an export may have.
+pub async fn export_candidates(
+    connection: &Connection,
+    source: &str,
+    query: &EventQuery,
+) -> Result<ListPage, Error> {
+    candidates(connection, source, query, MAX_EXPORT_BYTES).await
+}
+
+/// Lists the next events. The list ends with the one that takes their content above
+/// `max_bytes`.
+async fn candidates(
+    connection: &Connection,
+    source: &str,
+    query: &EventQuery,
+    max_bytes: i64,
+) -> Result<ListPage, Error> {
+    let query = EventQuery {
+        limit: Some(MAX_EVENTS),
+        ..query.clone()
+    };
+    let mut page = store::list(connection, source, &query).await?;
+
+    let mut bytes = 0;
+    let last = page.events.iter().position(|event| {
+        bytes += event.content_bytes();
+        bytes > max_bytes
+    });
+    if let Some(last) = last {
+        page.events.truncate(last + 1);
+        page.next_cursor = Some(page.events[last].sequence);
+    }
+    Ok(page)
 }

@@ -5,6 +5,7 @@ use crate::hub::Hub;
 use crate::registry::{CutReason, ReadProgress, Registry};
 use crate::store::{self, Database, Token};
 use hooks_core::db::StoreError;
+use hooks_core::server::quota::Quota;
 use hooks_core::tasks::restarting;
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
@@ -26,6 +27,8 @@ const TOKEN_USE_INTERVAL: Duration = Duration::from_secs(60);
 const STALL_SAMPLES: u32 = 6;
 /// The shortest time between two samples, for very short timeouts.
 const MIN_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
+/// The stall timeout of a client whose streams wait for memory. It outlasts a few retransmissions.
+const BLOCKED_STALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Cuts the streams that their token may no longer read.
 pub async fn watch_tokens(
@@ -88,6 +91,29 @@ pub async fn watch_stalls(registry: Registry, limit: Duration, shutdown: Cancell
             if !stalled.is_empty() {
                 registry.cut_where(CutReason::Stalled, |stream| stalled.contains(&stream.id));
             }
+        }
+    };
+    shutdown.run_until_cancelled(watching).await;
+}
+
+/// Cuts the stalled streams of a client early while its other streams wait for memory. Otherwise a
+/// few stalled members of a fleet would stop the rest for a whole `stall_timeout`.
+pub async fn watch_memory(registry: Registry, memory: Quota, shutdown: CancellationToken) {
+    let watching = async {
+        let mut samples = HashMap::new();
+        loop {
+            sleep(BLOCKED_STALL_TIMEOUT / STALL_SAMPLES).await;
+
+            let blocked = memory.blocked_clients();
+            if blocked.is_empty() {
+                samples.clear();
+                continue;
+            }
+
+            let stalled = find_stalled(&registry, &mut samples, BLOCKED_STALL_TIMEOUT);
+            registry.cut_where(CutReason::Stalled, |stream| {
+                stalled.contains(&stream.id) && blocked.contains(&stream.client_id)
+            });
         }
     };
     shutdown.run_until_cancelled(watching).await;

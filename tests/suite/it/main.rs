@@ -12,6 +12,7 @@ mod erasure;
 mod erasure_in_commands;
 mod erasure_scenario;
 mod failover;
+mod greedy_clients;
 mod idle;
 mod imports;
 mod kit_cluster;

@@ -1,14 +1,13 @@
 //! What a client without credentials can cost ingest, subscribe and the inspector by the way it
 //! uses connections.
 
-use crate::support::{KEY, SECRET, signed, store_event, whole_relay};
+use crate::support::{KEY, SECRET, raise_descriptors, signed, store_event, whole_relay};
 use futures_util::future::join_all;
 use hooks_testkit::http::{RawConnection, get, request};
 use hooks_testkit::process::Service;
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::sign::borrowed;
 use hooks_testkit::{TIMEOUT, until};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 const SOURCES: &str = "  shop: {verifier: generic_api_key, secret: KEY}";
 const COMPLETE_HEAD: &[u8] = b"GET /nowhere HTTP/1.1\r\nHost: localhost\r\n\r\n";
@@ -73,18 +72,6 @@ async fn every_head_has_a_time_limit() {
         assert_eq!(metric(service, "hooks_http_slow_heads_total").await, 3);
     });
     join_all(checks).await;
-}
-
-fn raise_descriptors() {
-    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
-    setrlimit(
-        Resource::Nofile,
-        Rlimit {
-            current: maximum,
-            maximum,
-        },
-    )
-    .expect("more descriptors");
 }
 
 /// A signed request as a proxy would send it, without the only byte of its body, `x`.

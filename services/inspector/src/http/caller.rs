@@ -91,6 +91,14 @@ impl Caller {
         self.user.is_none() && self.token.is_none()
     }
 
+    /// Whose quotas the request uses. Anonymous callers share one id.
+    pub fn client_id(&self) -> Uuid {
+        if let Some(rights) = &self.rights {
+            return rights.client_id;
+        }
+        self.user.as_ref().map_or(Uuid::nil(), |user| user.id)
+    }
+
     /// The caller's role in this request. A token can have a lower role than its owner.
     pub fn role(&self) -> Role {
         if self.token.is_some() {

@@ -61,6 +61,8 @@ pub enum Error {
     Unavailable,
     #[error("other downloads use the memory for large bodies; retry in a few seconds")]
     TooManyDownloads,
+    #[error("too many requests or live lists are open; close some, or retry in a few seconds")]
+    Full,
     #[error("nothing can be changed now, and nobody can sign in: {}", .0.reason())]
     NoWrites(StoreProblem),
     #[error("{0}; retry in a few seconds")]
@@ -165,6 +167,7 @@ impl Error {
             Error::Internal => 500,
             Error::Unavailable
             | Error::TooManyDownloads
+            | Error::Full
             | Error::NoWrites(_)
             | Error::ScriptsUnavailable(_)
             | Error::ProviderUnavailable(_) => 503,
@@ -197,6 +200,7 @@ impl Error {
             Error::Internal => ErrorCode::Internal,
             Error::Unavailable
             | Error::TooManyDownloads
+            | Error::Full
             | Error::NoWrites(_)
             | Error::ScriptsUnavailable(_)
             | Error::ProviderUnavailable(_) => ErrorCode::Unavailable,

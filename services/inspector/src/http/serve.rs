@@ -17,6 +17,7 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use bytes::{Bytes, BytesMut};
 use futures_util::{FutureExt, StreamExt, stream};
 use hooks_core::event::{body_memory, ids};
+use hooks_core::server::admission::{self, EVENT_STREAM, RequestKind};
 use hooks_http1::destination::LOOPBACK;
 use hooks_inspector_api::{ADMIN_SCOPE_CHALLENGE, ErrorDetail, ErrorResponse, ROLE_HEADER};
 use std::collections::{BTreeMap, HashMap};
@@ -27,6 +28,8 @@ use tokio::time::timeout;
 
 /// How long a client waits for a handler. The handler itself runs on after that.
 const HANDLER_TIMEOUT: Duration = Duration::from_secs(30);
+/// Milliseconds after which a browser tries again to open a stream that had no room.
+const FULL_RECONNECT_MILLIS: u64 = 5_000;
 /// How much of a `User-Agent` header is stored with sessions and pairings.
 const MAX_USER_AGENT_CHARS: usize = 256;
 
@@ -136,11 +139,19 @@ async fn serve(
     let state = state.current();
     let incoming = incoming(&request, &state);
 
+    let is_stream = request_kind(route) == RequestKind::Stream;
+    if is_stream {
+        admission::announce_stream(&request);
+    }
+
     let mut caller = Caller::default();
     let admission = match admit(route, &request, payload, &state, &incoming, &mut caller).await {
         Ok(admission) => admission,
         Err(Error::Unauthorized) if route.is_page() && route.method == Method::Get => {
             return finish(&incoming, redirect_to_sign_in(&request));
+        }
+        Err(Error::Full) if is_stream && admission::is_event_source(&request) => {
+            return finish(&incoming, reconnect_later());
         }
         Err(error) => return reject(&incoming, &caller, error),
     };
@@ -159,6 +170,20 @@ async fn serve(
         response = response.with_header("Set-Cookie", cookie);
     }
     finish(&incoming, response)
+}
+
+fn request_kind(route: &Route) -> RequestKind {
+    if route.description.media.contains(&EVENT_STREAM) {
+        RequestKind::Stream
+    } else {
+        RequestKind::Other
+    }
+}
+
+/// A stream that ends at once. An `EventSource` reconnects after it, but not after a 503.
+fn reconnect_later() -> Response {
+    let text = format!(": {}\nretry: {FULL_RECONNECT_MILLIS}\n\n", Error::Full);
+    Response::stream(EVENT_STREAM, stream::iter([Ok(text.into())]))
 }
 
 /// Redirects to the sign-in page, which then leads back to the requested one.
@@ -197,7 +222,8 @@ async fn admit(
         return Err(rejection);
     }
     if route.access != Access::Public {
-        hooks_core::server::trust(request);
+        admission::admit(request, caller.client_id(), request_kind(route))
+            .map_err(|_| Error::Full)?;
     }
 
     let body = read_body(payload, route.max_body_bytes, state.body_time).await?;
@@ -460,6 +486,7 @@ fn with_error_header(response: Response, error: &Error) -> Response {
         Error::RateLimited(seconds) => response.with_header("Retry-After", seconds.to_string()),
         Error::Unavailable
         | Error::TooManyDownloads
+        | Error::Full
         | Error::NoWrites(_)
         | Error::ScriptsUnavailable(_) => response.with_header("Retry-After", "2"),
         _ => response,

@@ -8,6 +8,7 @@ mod feed;
 mod feeder;
 mod heads;
 mod link;
+mod memory;
 mod reader;
 mod replays;
 mod ring;
@@ -15,6 +16,7 @@ mod selection;
 
 pub use entry::{Entry, EntryPage};
 pub use feed::{Attachment, Feed, Replay};
+pub use memory::{MessageMemory, ReservedPage};
 pub use reader::PageRequest;
 pub use ring::Lookup;
 pub use selection::{Selection, Selector};
@@ -28,6 +30,7 @@ use feeder::Feeder;
 use heads::HeadWatcher;
 use hooks_core::db::{ListenState, StoreError, Target, listen};
 use hooks_core::event::body_memory;
+use hooks_core::server::quota::Quota;
 use hooks_core::sources::LiveSources;
 use hooks_core::tasks::{EssentialTasks, restarting};
 use hooks_core::timing::backoff::ReconnectBackoff;
@@ -41,10 +44,14 @@ use std::time::Duration;
 use tokio::sync::{Notify, OnceCell, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
+use uuid::Uuid;
 
 /// How long a request waits for the first load of the sources: as long as it would for a database
 /// connection.
 const LOAD_WAIT: Duration = Duration::from_secs(3);
+/// The memory for what the clients of streams have not read yet. One client's part is enough for
+/// the default of `catch_up_reads`.
+const STREAM_BYTES: usize = 64 << 20;
 
 #[derive(Debug, Clone)]
 pub struct HubSettings {
@@ -71,6 +78,8 @@ pub struct Hub {
     link: Link,
     /// Limits the concurrent reads for listeners that are behind.
     catch_up: Arc<Semaphore>,
+    /// Limits the pages of listeners, and the copies of large messages.
+    pub stream_memory: Quota,
     metrics: SubscribeMetrics,
     shutdown: CancellationToken,
     replay_hint: Notify,
@@ -97,6 +106,7 @@ impl Hub {
             is_loaded: watch::Sender::new(false),
             link: Link::new(settings.target.clone()),
             catch_up: Arc::new(Semaphore::new(settings.catch_up_reads)),
+            stream_memory: Quota::of_memory("memory for streams", STREAM_BYTES),
             database,
             metrics,
             shutdown,
@@ -281,16 +291,25 @@ impl Hub {
         self.database.spawn(checking)
     }
 
-    /// Reads the next page for a listener whose cursor is older than the ring. Waits for a free
-    /// catch-up slot and retries until it succeeds.
-    pub fn read_page(&self, request: PageRequest) -> AbortOnDropHandle<EntryPage> {
+    /// Reads the next page for a listener whose cursor is older than the ring. Waits for memory and
+    /// a free catch-up slot, and retries until it succeeds.
+    pub fn read_page(&self, client: Uuid, request: PageRequest) -> AbortOnDropHandle<ReservedPage> {
         let reading = read_page_with_retries(
             self.database.clone(),
             Arc::clone(&self.catch_up),
             self.metrics.clone(),
             request,
         );
-        self.database.spawn(reading)
+
+        let quota = self.stream_memory.clone();
+        let gauge = self.metrics.catch_up_waiting.clone();
+        self.database.spawn(async move {
+            let waiting = GaugeGuard::in_gauge(&gauge);
+            let memory = quota.take(client, memory::PAGE_ESTIMATE_BYTES).await;
+            drop(waiting);
+
+            ReservedPage::new(reading.await, memory)
+        })
     }
 }
 

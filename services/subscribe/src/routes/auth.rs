@@ -5,16 +5,19 @@ use crate::error::RequestError;
 use crate::store::{self, Token};
 use actix_web::http::header::AUTHORIZATION;
 use hooks_core::secrets::token;
+use hooks_core::server::admission::{self, RequestKind};
 
 /// Returns the token of the request if it may read all of `sources`.
 ///
 /// # Errors
-/// 401 without a valid token, 403 if it lacks a source, 503 if the database is unavailable.
+/// 401 without a valid token, 403 if it lacks a source, 503 if the database is unavailable or the
+/// process is full.
 pub(super) async fn authorize(
     context: &RequestContext,
     sources: &[String],
+    kind: RequestKind,
 ) -> Result<Token, RequestError> {
-    let token = valid_token(context).await?;
+    let token = valid_token(context, kind).await?;
     if let Some(missing) = sources.iter().find(|source| !token.may_read(source)) {
         return Err(match sources {
             [_] => RequestError::Forbidden,
@@ -28,8 +31,11 @@ pub(super) async fn authorize(
     Ok(token)
 }
 
-/// Returns the token of the request if it is valid, whatever its scopes.
-pub(super) async fn valid_token(context: &RequestContext) -> Result<Token, RequestError> {
+/// Returns the token of the request if it is valid, whatever its scopes, and admits the request.
+pub(super) async fn valid_token(
+    context: &RequestContext,
+    kind: RequestKind,
+) -> Result<Token, RequestError> {
     let RequestContext { request, service } = context;
     let bearer = request
         .headers()
@@ -43,6 +49,6 @@ pub(super) async fn valid_token(context: &RequestContext) -> Result<Token, Reque
         .await?
         .ok_or(RequestError::Unauthorized)?;
 
-    hooks_core::server::trust(request);
+    admission::admit(request, token.client_id, kind).map_err(|_| RequestError::Exhausted)?;
     Ok(token)
 }

@@ -2,10 +2,10 @@
 
 use super::auth;
 use super::input::{EventPath, FilterHeader, Query, RequestContext, SourcePath};
-use super::output::{Download, JsonLines, OCTET_STREAM};
+use super::output::{Download, JsonLines, LargeJson, OCTET_STREAM};
 use crate::error::RequestError;
 use crate::frame::{self, MAX_INLINE_BODY_BYTES};
-use crate::search::{Conditions, Scan};
+use crate::search::{self, Conditions, Scan, ScanPage};
 use crate::store::{self, ListedEvent, StoredEvent, Token};
 use actix_web::HttpResponse;
 use actix_web::body::{MessageBody, SizedStream};
@@ -15,7 +15,8 @@ use bytes::Bytes;
 use hooks_core::Timestamp;
 use hooks_core::api::Page;
 use hooks_core::db::Connection;
-use hooks_core::event::body_memory;
+use hooks_core::event::body_memory::{self, ReservedMemory};
+use hooks_core::server::admission::RequestKind;
 use hooks_core::timing::day::Day;
 use hooks_filter::EventSearch;
 use hooks_subscribe_api::duplicates::{self, Duplicates};
@@ -24,14 +25,10 @@ use hooks_subscribe_api::{
     CountQuery, EventCount, EventDelivery, EventDetail, EventQuery, EventSummary, Order,
 };
 use hooks_verify::Locations;
+use serde::Serialize;
 use std::convert::Infallible;
+use std::marker::PhantomData;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::timeout;
-
-/// How long a download waits for a free slot.
-const DOWNLOAD_WAIT: Duration = Duration::from_secs(5);
 
 /// Lists one page of events, without their headers and bodies.
 pub(super) async fn list(
@@ -39,8 +36,9 @@ pub(super) async fn list(
     path: Path<SourcePath>,
     Query(query): Query<EventQuery>,
     filter: FilterHeader,
-) -> Result<Json<Page<EventSummary>>, RequestError> {
-    let source = authorize_source(&context, &path.source).await?;
+) -> Result<LargeJson<Page<EventSummary>>, RequestError> {
+    let token = authorized_token(&context, &path.source).await?;
+    let source = path.source.clone();
     let query = query?;
     let conditions = conditions(&query, &filter)?;
 
@@ -59,7 +57,7 @@ pub(super) async fn list(
         .into_iter()
         .map(|listed| summary(listed, &locations))
         .collect();
-    Ok(Json(Page { items, next }))
+    large_json(&context, &token, &Page { items, next })
 }
 
 /// Exports one page of events. Each page is a complete export of its own, and has a
@@ -70,19 +68,12 @@ pub(super) async fn export(
     Query(query): Query<EventQuery>,
     filter: FilterHeader,
 ) -> Result<JsonLines, RequestError> {
-    let source = authorize_source(&context, &path.source).await?;
+    let token = authorized_token(&context, &path.source).await?;
     let mut query = query?;
     query.order.get_or_insert(Order::OldestFirst);
     let conditions = conditions(&query, &filter)?;
 
-    let permit = download_permit(&context).await?;
-    let memory = context.service.download_memory.clone();
-    let scan_query = query.clone();
-    let reading = context.service.database.read(async move |connection| {
-        let scan = Scan::new(&connection, &source, &scan_query, conditions).await?;
-        scan.export(&memory).await
-    });
-    let page = reading.await?.ok_or(RequestError::Exhausted)?;
+    let page = read_export(&context, &token, &path.source, &query, conditions).await?;
 
     let mut endings = Endings::default();
     let lines: Vec<_> = page
@@ -100,7 +91,45 @@ pub(super) async fn export(
         let next = next_link(&path.source, "export", &query, sequence);
         response.insert_header((header::LINK, format!("<{next}>; rel=\"next\"")));
     }
-    Ok(JsonLines(response.body(download(length, chunks, permit))))
+    Ok(JsonLines(response.body(download(length, chunks))))
+}
+
+/// Reads a page of an export as soon as there is memory for it. It keeps no database connection
+/// while it waits.
+async fn read_export(
+    context: &RequestContext,
+    token: &Token,
+    source: &str,
+    query: &EventQuery,
+    conditions: Arc<Conditions>,
+) -> Result<ScanPage<OpenLine>, RequestError> {
+    let database = &context.service.database;
+    let source = source.to_owned();
+    let query = query.clone();
+
+    let listing = database.read({
+        let source = source.clone();
+        let query = query.clone();
+        async move |connection| search::export_candidates(&connection, &source, &query).await
+    });
+    let candidates = listing.await?;
+
+    let bytes = candidates
+        .events
+        .iter()
+        .map(ListedEvent::content_bytes)
+        .sum();
+    let memory = reserve_memory(context, token, bytes).await?;
+
+    let reading = database.read(async move |connection| {
+        let scan = Scan::new(&connection, &source, &query, conditions).await?;
+        scan.export(candidates).await
+    });
+    let mut page = reading.await?;
+    for line in &mut page.items {
+        line.keep_reserved(&memory);
+    }
+    Ok(page)
 }
 
 /// Measures the lines in bytes. It uses a blocking thread, because encoding a large body would
@@ -124,12 +153,33 @@ fn next_link(source: &str, route: &str, query: &EventQuery, sequence: i64) -> St
     format!("/subscribe/{source}/{route}?{parameters}")
 }
 
-async fn download_permit(context: &RequestContext) -> Result<OwnedSemaphorePermit, RequestError> {
-    let acquiring = Arc::clone(&context.service.downloads).acquire_owned();
-    match timeout(DOWNLOAD_WAIT, acquiring).await {
-        Ok(Ok(permit)) => Ok(permit),
-        _ => Err(RequestError::Exhausted),
-    }
+async fn reserve_memory(
+    context: &RequestContext,
+    token: &Token,
+    bytes: i64,
+) -> Result<ReservedMemory, RequestError> {
+    let memory = &context.service.download_memory;
+    let reserved = memory.reserve(token.client_id, bytes as usize).await;
+    reserved.ok_or(RequestError::TooManyDownloads)
+}
+
+/// Responds with JSON that counts as a download until the client has read it.
+fn large_json<T: Serialize>(
+    context: &RequestContext,
+    token: &Token,
+    value: &T,
+) -> Result<LargeJson<T>, RequestError> {
+    // No member of an event can fail to serialise.
+    let json = serde_json::to_vec(value).unwrap_or_default();
+    let memory = &context.service.download_memory;
+    let Some(json) = memory.try_keep(token.client_id, json.into()) else {
+        return Err(RequestError::TooManyDownloads);
+    };
+
+    let response = HttpResponse::Ok()
+        .content_type("application/json")
+        .body(download(json.len(), body_memory::chunks(json)));
+    Ok(LargeJson(response, PhantomData))
 }
 
 fn summary(listed: ListedEvent, locations: &Locations) -> EventSummary {
@@ -156,7 +206,8 @@ pub(super) async fn count(
     path: Path<SourcePath>,
     Query(query): Query<CountQuery>,
 ) -> Result<Json<EventCount>, RequestError> {
-    let source = authorize_source(&context, &path.source).await?;
+    authorized_token(&context, &path.source).await?;
+    let source = path.source.clone();
     let after = query?.since.unwrap_or(0);
 
     let database = &context.service.database;
@@ -170,7 +221,7 @@ pub(super) async fn count(
 pub(super) async fn show(
     context: RequestContext,
     path: Path<EventPath>,
-) -> Result<Json<EventDetail>, RequestError> {
+) -> Result<LargeJson<EventDetail>, RequestError> {
     let token = authorized_token(&context, &path.source).await?;
     let source = path.source.clone();
     let sequence = path.sequence()?;
@@ -188,11 +239,12 @@ pub(super) async fn show(
         detail.event = unmasked;
     }
 
-    Ok(Json(EventDetail {
+    let detail = EventDetail {
         event: frame::to_api_event(&detail.event),
         push: detail.push,
         duplicates: detail.duplicates,
-    }))
+    };
+    large_json(&context, &token, &detail)
 }
 
 /// What the database has about one event.
@@ -227,25 +279,26 @@ pub(super) async fn body(
     context: RequestContext,
     path: Path<EventPath>,
 ) -> Result<Download, RequestError> {
-    let source = authorize_source(&context, &path.source).await?;
+    let token = authorized_token(&context, &path.source).await?;
+    let source = path.source.clone();
     let sequence = path.sequence()?;
 
-    let permit = download_permit(&context).await?;
     let disposition = format!("attachment; filename=\"{source}-{sequence}\"");
-    let Some(body) = load_body(&context, source, sequence).await? else {
+    let Some(body) = load_body(&context, &token, source, sequence).await? else {
         return Err(not_found_reason(&context, &path).await?);
     };
 
     let response = HttpResponse::Ok()
         .content_type(OCTET_STREAM)
         .insert_header((header::CONTENT_DISPOSITION, disposition))
-        .body(download(body.len(), body_memory::chunks(body), permit));
+        .body(download(body.len(), body_memory::chunks(body)));
     Ok(Download(response))
 }
 
 /// Loads a body as soon as there is memory for it. None if the event is missing or erased.
 async fn load_body(
     context: &RequestContext,
+    token: &Token,
     source: String,
     sequence: i64,
 ) -> Result<Option<Bytes>, RequestError> {
@@ -262,11 +315,7 @@ async fn load_body(
         return Ok(None);
     };
 
-    let memory = service
-        .download_memory
-        .reserve_download(stored.body_bytes as usize)
-        .await;
-    let memory = memory.ok_or(RequestError::Exhausted)?;
+    let memory = reserve_memory(context, token, stored.body_bytes).await?;
 
     let source = stored.event.source;
     let day = Day::containing(stored.event.received_at);
@@ -296,29 +345,16 @@ async fn not_found_reason(
     }
 }
 
-/// A response body of `length` bytes. Releases the permit after the last chunk was read.
-fn download(
-    length: usize,
-    chunks: impl Iterator<Item = Bytes>,
-    permit: OwnedSemaphorePermit,
-) -> impl MessageBody {
-    let chunks = chunks.map(move |chunk| {
-        let _permit = &permit;
-        Ok::<_, Infallible>(chunk)
-    });
+/// A response body of `length` bytes.
+fn download(length: usize, chunks: impl Iterator<Item = Bytes>) -> impl MessageBody {
+    let chunks = chunks.map(Ok::<_, Infallible>);
     SizedStream::new(length as u64, futures_util::stream::iter(chunks))
 }
 
-/// Returns the source if it is configured or has had events, and the token may read it.
-async fn authorize_source(context: &RequestContext, source: &str) -> Result<String, RequestError> {
-    authorized_token(context, source).await?;
-    Ok(source.to_owned())
-}
-
-/// As [`authorize_source`], but returns the token.
+/// Returns the token if the source is configured or has had events, and the token may read it.
 async fn authorized_token(context: &RequestContext, source: &str) -> Result<Token, RequestError> {
     let is_configured = context.service.hub.find(source).await?.is_some();
-    let authorization = auth::authorize(context, &[source.to_owned()]).await;
+    let authorization = auth::authorize(context, &[source.to_owned()], RequestKind::Other).await;
     if is_configured {
         return authorization;
     }

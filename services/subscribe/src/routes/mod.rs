@@ -20,12 +20,11 @@ use crate::store::Database;
 use crate::watchers::TokenUse;
 use actix_web::{Handler, HttpResponse, web};
 use hooks_core::Clock;
-use hooks_core::event::body_memory::BodyMemory;
+use hooks_core::event::body_memory::DownloadMemory;
 use hooks_subscribe_api::config::SubscribeSettings;
 use input::Input;
 use output::{Output, Schemas};
 use std::sync::Arc;
-use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use utoipa::PartialSchema as _;
 use utoipa::openapi::path::{Operation, OperationBuilder};
@@ -40,10 +39,7 @@ pub struct Service {
     pub clock: Clock,
     pub settings: SubscribeSettings,
     pub token_use: TokenUse,
-    /// Limits concurrent downloads of bodies and exports, because each needs a database connection.
-    pub downloads: Arc<Semaphore>,
-    /// The memory for the bodies of those downloads.
-    pub download_memory: BodyMemory,
+    pub download_memory: DownloadMemory,
     pub waiting_streams: WaitingStreams,
     pub shutdown: CancellationToken,
 }

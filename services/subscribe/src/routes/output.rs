@@ -2,13 +2,14 @@
 
 use actix_web::body::BoxBody;
 use actix_web::{Either, HttpRequest, HttpResponse, Responder, web};
+use hooks_core::server::admission::EVENT_STREAM;
 use hooks_subscribe_api::{Notice, StreamEvent};
 use serde::Serialize;
+use std::marker::PhantomData;
 use utoipa::openapi::schema::{KnownFormat, ObjectBuilder, Schema, SchemaFormat, Type};
 use utoipa::openapi::{Content, Ref, RefOr, ResponseBuilder};
 use utoipa::{PartialSchema as _, ToSchema};
 
-pub const EVENT_STREAM: &str = "text/event-stream";
 pub const OCTET_STREAM: &str = "application/octet-stream";
 
 /// Schemas by their names.
@@ -33,6 +34,23 @@ impl<T: Serialize + ToSchema> Output for web::Json<T> {
             "application/json",
             Content::new(Some(add_schema::<T>(schemas))),
         )
+    }
+}
+
+/// JSON of the type `T` that can be large, and so is sent like a download.
+pub struct LargeJson<T>(pub HttpResponse, pub PhantomData<T>);
+
+impl<T> Responder for LargeJson<T> {
+    type Body = BoxBody;
+
+    fn respond_to(self, _: &HttpRequest) -> HttpResponse {
+        self.0
+    }
+}
+
+impl<T: Serialize + ToSchema> Output for LargeJson<T> {
+    fn describe(response: ResponseBuilder, schemas: &mut Schemas) -> ResponseBuilder {
+        web::Json::<T>::describe(response, schemas)
     }
 }
 

@@ -2,7 +2,7 @@
 //! several sources.
 
 use super::input::{FilterHeader, LastEventId, Query, RequestContext, SourcePath};
-use super::output::{EVENT_STREAM, EventStream};
+use super::output::EventStream;
 use super::{Service, auth};
 use crate::backfill::FreshnessWindow;
 use crate::cursor::{StartPosition, excerpt};
@@ -13,13 +13,13 @@ use crate::merge::merge;
 use crate::metrics::GaugeGuard;
 use crate::registry::OpenStream;
 use crate::socket::StreamSocket;
-use crate::store::Token;
 use actix_web::http::header::{self, HeaderName};
 use actix_web::web::{Json, Path};
-use actix_web::{Either, HttpRequest, HttpResponse};
+use actix_web::{Either, HttpResponse};
 use bytes::Bytes;
 use futures_util::stream::{self, Stream, StreamExt as _};
 use hooks_core::FieldError;
+use hooks_core::server::admission::{self, EVENT_STREAM, RequestKind};
 use hooks_core::timing::backoff::ReconnectBackoff;
 use hooks_subscribe_api::{MultiStreamQuery, SourceList, StreamQuery};
 use prometheus_client::metrics::gauge::Gauge;
@@ -66,17 +66,13 @@ pub(super) async fn subscribe_several(
     last_event_id: LastEventId,
     filter: FilterHeader,
 ) -> Result<Either<EventStream, Json<SourceList>>, RequestError> {
-    // Only clients with a token learn which sources exist.
-    let token = auth::valid_token(&context).await?;
-    let query = query?;
-
-    if query.sources.is_empty() {
-        let sources = list_sources(&context, &token, &query).await?;
-        return Ok(Either::Right(Json(sources)));
-    }
-    if query.removed {
-        return Err(FieldError::new("removed", "cannot be combined with `source`").into());
-    }
+    let query = match query {
+        Ok(query) if !query.sources.is_empty() && !query.removed => query,
+        other => {
+            let sources = list_sources(&context, other).await?;
+            return Ok(Either::Right(Json(sources)));
+        }
+    };
 
     let request = StreamRequest {
         sources: query.sources,
@@ -95,9 +91,14 @@ pub(super) async fn subscribe_several(
 /// Lists the sources that the token may read.
 async fn list_sources(
     context: &RequestContext,
-    token: &Token,
-    query: &MultiStreamQuery,
+    query: Result<MultiStreamQuery, FieldError>,
 ) -> Result<SourceList, RequestError> {
+    let token = auth::valid_token(context, RequestKind::Other).await?;
+    let query = query?;
+    if query.removed && !query.sources.is_empty() {
+        return Err(FieldError::new("removed", "cannot be combined with `source`").into());
+    }
+
     context.service.hub.sources_loaded().await?;
     let mut sources = context.service.hub.sources();
 
@@ -141,8 +142,8 @@ impl StreamRequest {
 /// Opens a stream, and waits for the database if necessary.
 ///
 /// An `EventSource` never reconnects after a 503. While the database is unreachable, requests that
-/// accept an event stream therefore wait. If that takes too long, the service starts a stream and
-/// cuts it, so that the client reconnects.
+/// accept an event stream therefore wait. If that takes too long, or if the process is full, the
+/// service starts a stream and cuts it, so that the client reconnects.
 async fn respond(
     context: &RequestContext,
     request: &StreamRequest,
@@ -150,8 +151,9 @@ async fn respond(
     let service = &context.service;
     let deadline = Instant::now() + service.waiting_streams.max_wait;
 
+    admission::announce_stream(&context.request);
     let mut result = open(context, request).await;
-    if !accepts_stream(&context.request) {
+    if !admission::is_event_source(&context.request) {
         return result;
     }
 
@@ -166,27 +168,23 @@ async fn respond(
         }
     }
 
-    if let Err(error @ (RequestError::Unavailable(_) | RequestError::Stopping)) = &result
-        && let Some(socket) = context.request.conn_data::<Arc<StreamSocket>>()
-    {
-        let sources = request.sources.join(",");
-        log::warn!(source:% = sources; "cannot start a stream, the client will reconnect: {error}");
+    let error = match result {
+        Err(error @ (RequestError::Unavailable(_) | RequestError::Stopping)) => {
+            let sources = request.sources.join(",");
+            log::warn!(source:% = sources;
+                "cannot start a stream, the client will reconnect: {error}");
+            error
+        }
+        // This was logged already.
+        Err(error @ RequestError::Exhausted) => error,
+        other => return other,
+    };
 
-        let body = cut_after(format!(": {error}\n"), Arc::clone(socket));
-        return Ok(response(service, body));
-    }
-
-    result
-}
-
-fn accepts_stream(request: &HttpRequest) -> bool {
-    let accepted = request
-        .headers()
-        .get_all(header::ACCEPT)
-        .filter_map(|value| value.to_str().ok());
-    accepted
-        .flat_map(|value| value.split([',', ';']))
-        .any(|kind| kind.trim().eq_ignore_ascii_case(EVENT_STREAM))
+    let Some(socket) = context.request.conn_data::<Arc<StreamSocket>>() else {
+        return Err(error);
+    };
+    let body = cut_after(format!(": {error}\n"), Arc::clone(socket));
+    Ok(response(service, body))
 }
 
 /// Retries [`open`] until it no longer fails because of the database.
@@ -212,12 +210,17 @@ async fn open(
     context: &RequestContext,
     request: &StreamRequest,
 ) -> Result<EventStream, RequestError> {
+    if request.is_merged {
+        // Only clients with a token learn which sources exist.
+        auth::valid_token(context, RequestKind::Stream).await?;
+    }
+
     let service = &context.service;
     let mut feeds = Vec::with_capacity(request.sources.len());
     for source in &request.sources {
         feeds.push(find_feed(service, source, request).await?);
     }
-    let token = auth::authorize(context, &request.sources).await?;
+    let token = auth::authorize(context, &request.sources, RequestKind::Stream).await?;
 
     let query = request.query.clone()?;
     let starts = request.start_positions(query.since.as_deref())?;

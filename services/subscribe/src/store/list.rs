@@ -37,7 +37,7 @@ const MAX_DAYS: usize = 30;
 const EVENT_ID_LENGTH: usize = 30;
 
 /// An event without its headers and body.
-#[derive(Debug, FromRow)]
+#[derive(Debug, Clone, FromRow)]
 pub struct ListedEvent {
     pub sequence: i64,
     pub received_at: OffsetDateTime,
@@ -50,11 +50,19 @@ pub struct ListedEvent {
     pub body_sha256: Vec<u8>,
     pub body_bytes: i64,
     pub remote_addr: Option<String>,
+    header_bytes: i64,
+}
+
+impl ListedEvent {
+    /// The bytes of its target, headers and body.
+    pub fn content_bytes(&self) -> i64 {
+        self.target.len() as i64 + self.header_bytes + self.body_bytes
+    }
 }
 
 /// A page of the list. `next_cursor` is the sequence after which the next page starts, if there may
 /// be one.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct ListPage {
     pub events: Vec<ListedEvent>,
     pub next_cursor: Option<i64>,

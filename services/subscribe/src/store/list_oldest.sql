@@ -1,6 +1,7 @@
 -- Like list_newest, but oldest first.
 select sequence, received_at, event_id, provider_id, event_type, provider_timestamp, method, target,
-    body_sha256, octet_length(body)::bigint as body_bytes, host(remote_addr) as remote_addr
+    body_sha256, octet_length(body)::bigint as body_bytes, host(remote_addr) as remote_addr,
+    octet_length(headers)::bigint as header_bytes
 from hooks_relay.events
 where source = $source
     and sequence > $after and sequence < $before

@@ -9,14 +9,14 @@ hooks_core::statements! {
     /// The valid token with hash $1. `is_use_recorded`: its last use was written within the last
     /// minute.
     FIND_TOKEN =
-        "select id, reads, reads_credentials,
+        "select id, client_id, reads, reads_credentials,
             coalesce(last_used_at > now() - interval '1 minute', false) as is_use_recorded
          from hooks_relay.token_rights
          where secret_hash = $1";
 
     /// Those of the tokens $1 (uuid[]) that are valid.
     VALID_TOKENS =
-        "select id, reads, reads_credentials, true as is_use_recorded
+        "select id, client_id, reads, reads_credentials, true as is_use_recorded
          from hooks_relay.token_rights
          where id = any($1)";
 
@@ -27,6 +27,8 @@ hooks_core::statements! {
 #[derive(Debug, Clone, FromRow)]
 pub struct Token {
     pub id: Uuid,
+    /// Whose quotas it uses: its own id, or its owner's.
+    pub client_id: Uuid,
     /// The sources that it may read. None means all sources.
     reads: Option<Vec<String>>,
     /// Whether it gets reusable credentials unmasked.

@@ -1,10 +1,13 @@
 //! Limits the memory that stored bodies take while a service sends or examines them (ADR 30).
 
+use crate::server::quota::Quota;
 use bytes::Bytes;
+use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Mutex, MutexGuard, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Mutex, MutexGuard, Semaphore};
 use tokio::time::timeout;
+use uuid::Uuid;
 
 /// A response is sent in chunks of this size, because actix copies each chunk. A multiple of three,
 /// so that the base64 of a chunk needs no padding.
@@ -14,7 +17,7 @@ const DOWNLOAD_WAIT: Duration = Duration::from_secs(5);
 /// A download up to this size never waits. It takes about as much as the buffers of its socket.
 const UNCOUNTED_DOWNLOAD_BYTES: usize = 256 << 10;
 
-/// The memory for bodies that are being sent. Cheap to clone.
+/// The memory for the bodies of deliveries. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct BodyMemory {
     /// One permit for each KiB.
@@ -38,28 +41,61 @@ impl BodyMemory {
         let kib = bytes.div_ceil(1024).min(self.limit_kib);
         // The semaphore is never closed.
         let permit = self.free.clone().acquire_many_owned(kib as u32).await;
-        ReservedMemory {
-            _permit: permit.ok().map(Arc::new),
-        }
-    }
-
-    /// Reserves memory for a client that is waiting. Returns None if other downloads keep the
-    /// memory for too long.
-    pub async fn reserve_download(&self, bytes: usize) -> Option<ReservedMemory> {
-        if bytes <= UNCOUNTED_DOWNLOAD_BYTES {
-            return Some(ReservedMemory { _permit: None });
-        }
-        timeout(DOWNLOAD_WAIT, self.reserve(bytes)).await.ok()
+        ReservedMemory::new(permit.ok())
     }
 }
 
-/// Memory that stays reserved until all clones are dropped.
+/// The memory for responses that clients have not read yet. Cheap to clone.
 #[derive(Debug, Clone)]
+pub struct DownloadMemory(Quota);
+
+impl DownloadMemory {
+    /// Creates a budget with all its memory free.
+    pub fn new(limit_bytes: usize) -> Self {
+        Self(Quota::of_memory("memory for downloads", limit_bytes))
+    }
+
+    /// Reserves memory for a body that is not loaded yet. Returns `None` if other downloads keep
+    /// the memory for too long. Never keep a database connection meanwhile.
+    pub async fn reserve(&self, client: Uuid, bytes: usize) -> Option<ReservedMemory> {
+        if bytes <= UNCOUNTED_DOWNLOAD_BYTES {
+            return Some(ReservedMemory::default());
+        }
+
+        let share = timeout(DOWNLOAD_WAIT, self.0.take(client, bytes))
+            .await
+            .ok()?;
+        Some(ReservedMemory::new(share))
+    }
+
+    /// Counts a response that is in memory already, and so must not wait. Returns `None` if there
+    /// is no room for it.
+    pub fn try_keep(&self, client: Uuid, response: Bytes) -> Option<Bytes> {
+        if response.len() <= UNCOUNTED_DOWNLOAD_BYTES {
+            return Some(response);
+        }
+
+        let Some(share) = self.0.try_take(client, response.len()) else {
+            self.0.warn(client);
+            return None;
+        };
+        Some(ReservedMemory::new(share).attach(response))
+    }
+}
+
+/// Memory that stays reserved until all clones are dropped. The default reserves nothing.
+#[derive(Debug, Clone, Default)]
 pub struct ReservedMemory {
-    _permit: Option<Arc<OwnedSemaphorePermit>>,
+    _guard: Option<Arc<dyn Debug + Send + Sync>>,
 }
 
 impl ReservedMemory {
+    fn new(guard: impl Debug + Send + Sync + 'static) -> Self {
+        Self {
+            _guard: Some(Arc::new(guard)),
+        }
+    }
+
     /// Keeps the memory reserved until the returned body and its slices are dropped.
     pub fn attach(&self, body: Bytes) -> Bytes {
         Bytes::from_owner(ReservedBody {

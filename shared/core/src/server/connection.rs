@@ -2,6 +2,7 @@
 //! while its client is a stranger, that is, not authenticated.
 
 use super::ServerMetrics;
+use super::quota::Share;
 use super::tap::HeadTap;
 use crate::server::budget::{Budget, Reservation};
 use bytes::{Buf as _, Bytes};
@@ -53,6 +54,11 @@ const TOO_SLOW: &[u8] =
 const TOO_MANY: &[u8] =
     b"HTTP/1.1 503 Service Unavailable\r\nconnection: close\r\nretry-after: 5\r\n\
     content-length: 45\r\n\r\ntoo many connections, send the request again\n";
+/// [`TOO_MANY`] for an `EventSource`: a stream that breaks off after a comment.
+const TOO_MANY_STREAMS: &[u8] =
+    b"HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-type: text/event-stream\r\n\
+    cache-control: no-cache\r\ntransfer-encoding: chunked\r\n\r\n\
+    22\r\n: too many connections, try again\n\r\n";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Phase {
@@ -112,6 +118,10 @@ struct State {
     budget: Budget,
     /// None while the request is trusted, so that the connection cannot be cut.
     budget_entry: Option<BudgetEntry>,
+    /// Counts an admitted request until its response is sent.
+    slot: Option<Share>,
+    /// Whether the request is that of an `EventSource` for a stream.
+    is_event_source: bool,
 }
 
 /// A connection's part of the budget.
@@ -139,6 +149,8 @@ impl Connection {
             peak_write_bytes: 0,
             budget,
             budget_entry: None,
+            slot: None,
+            is_event_source: false,
         };
         state.become_newest();
         Self(Rc::new(RefCell::new(state)))
@@ -187,6 +199,22 @@ impl Connection {
 
     pub(super) fn trust(&self) {
         self.0.borrow_mut().budget_entry = None;
+    }
+
+    pub(super) fn admit(&self, slot: Share) {
+        self.trust();
+
+        let mut state = self.0.borrow_mut();
+        state.slot = Some(slot);
+        state.limit_send_queue();
+    }
+
+    pub(super) fn is_admitted(&self) -> bool {
+        self.0.borrow().slot.is_some()
+    }
+
+    pub(super) fn mark_event_source(&self) {
+        self.0.borrow_mut().is_event_source = true;
     }
 
     /// Runs `serving` until it ends, or until the connection must be closed.
@@ -241,14 +269,17 @@ impl Connection {
 
     /// Counts a forced close, and tells the client the reason if no response has begun.
     fn prepare_close(&self, reason: CloseReason, metrics: &ServerMetrics) {
+        let state = self.0.borrow();
         let (response, counter) = match reason {
             CloseReason::Unused => return,
             CloseReason::TooSlow => (TOO_SLOW, &metrics.slow_heads),
+            CloseReason::Cut if state.is_event_source => {
+                (TOO_MANY_STREAMS, &metrics.connections_dropped)
+            }
             CloseReason::Cut => (TOO_MANY, &metrics.connections_dropped),
         };
         counter.inc();
 
-        let state = self.0.borrow();
         if matches!(state.phase, Phase::Head(_) | Phase::Handling) {
             // The connection is closed whether or not the client reads this.
             let _ = state.socket.try_write(response);
@@ -298,6 +329,12 @@ impl State {
 
         // `watch` notices if this cuts the connection itself.
         let _ = entry.memory.grow_to(total as u64);
+    }
+
+    /// Keeps Linux from queueing several megabytes for a client that does not read.
+    fn limit_send_queue(&self) {
+        #[cfg(target_os = "linux")]
+        let _ = SockRef::from(&self.socket).set_tcp_notsent_lowat(UNSENT_BYTES);
     }
 
     /// Records that actix has got `count` more bytes.
@@ -439,10 +476,8 @@ impl AsyncWrite for Connection {
         if is_trusted {
             state.peak_write_bytes = state.peak_write_bytes.max(buf.len().min(KEPT_WRITE_BYTES));
         } else {
-            #[cfg(target_os = "linux")]
             if state.untrusted_bytes_written == 0 {
-                // Linux would queue several megabytes.
-                let _ = SockRef::from(&state.socket).set_tcp_notsent_lowat(UNSENT_BYTES);
+                state.limit_send_queue();
             }
             state.untrusted_bytes_written = state.untrusted_bytes_written.saturating_add(buf.len());
             state.peak_write_bytes = state.peak_write_bytes.max(buf.len());
@@ -458,6 +493,8 @@ impl AsyncWrite for Connection {
         let mut state = self.0.borrow_mut();
         if state.phase == Phase::Flushing {
             state.phase = Phase::Discarding(Instant::now());
+            state.slot = None;
+            state.is_event_source = false;
             state.become_newest();
             state.renew_credit(cx);
             state.try_next_request(cx);

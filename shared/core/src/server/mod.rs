@@ -5,8 +5,10 @@
 //! - connections share a memory budget. At its limit, or at that of file descriptors, the oldest
 //!   one is closed, unless a handler has called [`trust`].
 
+pub mod admission;
 pub mod budget;
 mod connection;
+pub mod quota;
 mod sandbox;
 mod tap;
 
@@ -21,6 +23,7 @@ use actix_web::dev::{
     AppConfig, Extensions, Payload, ServerHandle, Service as _, ServiceRequest, ServiceResponse,
 };
 use actix_web::{App, HttpMessage as _, HttpRequest};
+use admission::RequestQuotas;
 use bytes::Bytes;
 use connection::{Connection, ResponseGuard};
 use futures_util::{StreamExt as _, TryFutureExt as _, stream};
@@ -162,12 +165,15 @@ impl Server {
         socket2::SockRef::from(&listener).listen(BACKLOG)?;
 
         let max_connections = connection_limit(options.max_connections);
+        let crowding_threshold = max_connections - max_connections / 8;
+        let quotas = RequestQuotas::new(max_connections, crowding_threshold);
+
         let stopping = CancellationToken::new();
         let trusted_proxies = Arc::new(RwLock::new(options.trusted_proxies.clone()));
         let port = Port {
             trusted_proxies: trusted_proxies.clone(),
             budget: Budget::new(options.stranger_bytes),
-            crowding_threshold: max_connections - max_connections / 8,
+            crowding_threshold,
             stopping: stopping.clone(),
             options: options.clone(),
         };
@@ -199,6 +205,7 @@ impl Server {
                 });
 
                 let on_connect = port.options.on_connect.clone();
+                let quotas = quotas.clone();
                 let http = HttpService::build()
                     // `Connection::watch` has the time limits.
                     .keep_alive(KeepAlive::Os)
@@ -207,6 +214,7 @@ impl Server {
                     .h1_allow_half_closed(port.options.allows_half_closed)
                     .on_connect_ext(move |connection: &Connection, data| {
                         data.insert(connection.clone());
+                        data.insert(quotas.clone());
                         if let Some(prepare) = &on_connect {
                             connection.with_socket(|socket| prepare(socket, data));
                         }

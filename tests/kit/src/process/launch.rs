@@ -100,6 +100,16 @@ impl Launch {
         }
     }
 
+    /// Sets the soft and the hard limit of open file descriptors.
+    pub fn descriptors(mut self, limit: u32) -> Self {
+        let script = format!("ulimit -n {limit} && exec \"$0\" \"$@\"");
+        let program = super::binary(&self.binary).display().to_string();
+
+        self.args.splice(0..0, ["-c".to_owned(), script, program]);
+        self.binary = "/bin/sh".to_owned();
+        self
+    }
+
     /// Starts the process.
     pub fn start(&self) -> Service {
         Service::start(self)

@@ -35,7 +35,9 @@ hooks_core::statements! {
              last_used_at";
 
     /// What the token $1 may do now. No row if it has ended.
-    RIGHTS = "select is_admin, is_operator, reads from hooks_relay.token_rights where id = $1";
+    RIGHTS =
+        "select is_admin, is_operator, reads, client_id
+         from hooks_relay.token_rights where id = $1";
 
     /// The valid tokens without an owner that the user $1 created.
     CREATED_BY =
@@ -89,6 +91,8 @@ pub struct Rights {
     pub is_operator: bool,
     /// The sources that it may read. None means all.
     pub reads: Option<Vec<String>>,
+    /// Whose quotas it uses: its own id, or its owner's.
+    pub client_id: Uuid,
 }
 
 /// What a token may do now. None if it has ended, or if its owner is deactivated.

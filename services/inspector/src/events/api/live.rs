@@ -18,17 +18,19 @@ use crate::events::feed::{LiveUpdate, updates_since};
 use crate::http::error::Error;
 use crate::http::{Query, RequestContext, Response};
 use crate::sources::store::sources::Head;
+use crate::state::State;
 use bytes::Bytes;
 use futures_util::stream;
-use hooks_core::db::{Connection, StoreError};
+use hooks_core::db::{Connection, PooledConnection, StoreError};
 use hooks_core::event::body_memory;
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::events::{EventQuery, LiveEventQuery, PushState};
 use hooks_subscribe_api::json_line::escape_non_ascii;
 use std::collections::VecDeque;
 use std::time::Duration;
+use tokio::sync::SemaphorePermit;
 use tokio::sync::broadcast::{self, error::RecvError};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout};
 
 /// How often a comment is sent, so that proxies keep an idle connection open.
 const HEARTBEAT_EVERY: Duration = Duration::from_secs(15);
@@ -45,6 +47,8 @@ const FOLLOW_FOR: Duration = Duration::from_secs(60);
 /// How long an event may wait in the queue before it is read again. An erasure must take effect
 /// within five seconds.
 const MAX_WAIT: Duration = Duration::from_secs(3);
+/// How long a stream waits for its turn to read: as long as for a connection of the pool.
+const TURN_WAIT: Duration = Duration::from_secs(3);
 /// Maximum number of events whose deliveries are watched. New events replace the oldest.
 const MAX_FOLLOWED: usize = 100;
 
@@ -305,8 +309,8 @@ impl EventStream {
         }
 
         // The event may have been erased while it waited.
-        let current_row = match self.context.state.connection().await {
-            Ok(db) => read_again(&db, row).await,
+        let current_row = match connect_in_turn(&self.context.state).await {
+            Ok((_permit, db)) => read_again(&db, row).await,
             Err(_) => None,
         };
         match current_row {
@@ -332,7 +336,7 @@ impl EventStream {
         match self.format {
             MessageFormat::Json => Ok(Titles::default()),
             MessageFormat::TableRow(_) => {
-                let db = state.connection().await?;
+                let (_permit, db) = connect_in_turn(state).await?;
                 Titles::read(&db, &state.schemes, &[row.position()]).await
             }
         }
@@ -397,7 +401,7 @@ impl EventStream {
     /// Reads the event's headers, and its body if needed, and compares them with the search.
     async fn content_matches(&self, row: &EventRow) -> Result<bool, StoreError> {
         let filter = self.filter.clone();
-        let db = self.context.state.connection().await?;
+        let (_permit, db) = connect_in_turn(&self.context.state).await?;
         let day = Day::containing(row.received_at);
         let max_body_bytes = if filter.search.needs_body() {
             i64::MAX
@@ -428,7 +432,7 @@ impl EventStream {
             .map(|followed| followed.row.clone())
             .collect();
 
-        let Ok(db) = self.context.state.connection().await else {
+        let Ok((_permit, db)) = connect_in_turn(&self.context.state).await else {
             return String::new();
         };
         let subscription = self.filter.subscription.as_ref();
@@ -468,6 +472,18 @@ impl EventStream {
         self.followed.retain(|followed| followed.until > now);
         text
     }
+}
+
+/// Gets a connection for reading events. Streams take turns, because each new event makes all of
+/// them read, and other requests would wait behind them.
+async fn connect_in_turn(
+    state: &State,
+) -> Result<(SemaphorePermit<'_>, PooledConnection), StoreError> {
+    let Ok(Ok(permit)) = timeout(TURN_WAIT, state.live_reads.acquire()).await else {
+        let message = "live lists use all their connections";
+        return Err(StoreError::Unusable(message.to_owned()));
+    };
+    Ok((permit, state.connection().await?))
 }
 
 /// The event as it is stored now. None if it is gone, or if the database does not respond.

@@ -335,7 +335,7 @@ pub async fn body(context: RequestContext) -> Result<Response, Error> {
     let memory = context
         .state
         .download_memory
-        .reserve_download(body_bytes as usize)
+        .reserve(context.caller.client_id(), body_bytes as usize)
         .await;
     let memory = memory.ok_or(Error::TooManyDownloads)?;
 

@@ -145,9 +145,10 @@ impl Export {
         let rows: Vec<EventRow> = self.page_rest.drain(..count).collect();
 
         // Each wait for memory times out. Queueing again lets smaller downloads pass.
+        let client = self.context.caller.client_id();
         let memory = loop {
             let budget = &self.context.state.download_memory;
-            if let Some(memory) = budget.reserve_download(bytes as usize).await {
+            if let Some(memory) = budget.reserve(client, bytes as usize).await {
                 break memory;
             }
         };

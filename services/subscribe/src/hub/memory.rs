@@ -1,0 +1,92 @@
+//! The memory that one listener keeps until its client has read it: a page of events, and the
+//! server's copy of the message that is being sent.
+
+use super::entry::EntryPage;
+use crate::frame::MAX_MESSAGE_BYTES;
+use hooks_core::server::quota::{Quota, Share};
+use tokio_util::task::AbortOnDropHandle;
+use uuid::Uuid;
+
+/// What a page reserves until its size is known: the largest message with and without credentials,
+/// and its copy.
+pub(super) const PAGE_ESTIMATE_BYTES: usize = 3 * MAX_MESSAGE_BYTES;
+/// A message up to this size never waits. It is the size of the server's write buffer.
+const UNCOUNTED_MESSAGE_BYTES: usize = 32 << 10;
+
+/// A page for one listener, with the memory to keep and send it.
+#[derive(Debug)]
+pub struct ReservedPage {
+    pub page: EntryPage,
+    pub memory: Share,
+}
+
+impl ReservedPage {
+    /// Resizes `memory` to what the page needs. That includes the copy of its largest message, so
+    /// that listeners never wait for each other's pages.
+    pub(super) fn new(page: EntryPage, mut memory: Share) -> Self {
+        let weights = page.entries.iter().map(|entry| entry.weight());
+        let lengths = page.entries.iter().map(|entry| entry.message.len());
+        memory.resize(weights.sum::<usize>() + lengths.max().unwrap_or(0));
+
+        Self { page, memory }
+    }
+}
+
+/// The memory for the copy of a message that all listeners share.
+#[derive(Debug)]
+pub struct MessageMemory {
+    quota: Quota,
+    client: Uuid,
+    reserved: Option<Share>,
+    /// A task, because a stalled listener is not polled, and would block its client's queue.
+    waiting: Option<AbortOnDropHandle<Share>>,
+}
+
+impl MessageMemory {
+    pub fn new(quota: Quota, client: Uuid) -> Self {
+        Self {
+            quota,
+            client,
+            reserved: None,
+            waiting: None,
+        }
+    }
+
+    /// Reserves memory for a message. If it returns false, call [`Self::wait`], and then this again.
+    pub fn try_reserve(&mut self, bytes: usize) -> bool {
+        let reserved_bytes = self.reserved.as_ref().map_or(0, Share::amount);
+        if bytes <= reserved_bytes.max(UNCOUNTED_MESSAGE_BYTES) {
+            return true;
+        }
+        if self.is_waiting() {
+            return false;
+        }
+
+        self.reserved = self.quota.try_take(self.client, bytes);
+        if self.reserved.is_some() {
+            return true;
+        }
+
+        let quota = self.quota.clone();
+        let client = self.client;
+        let task = tokio::spawn(async move { quota.take(client, bytes).await });
+        self.waiting = Some(AbortOnDropHandle::new(task));
+        false
+    }
+
+    pub fn is_waiting(&self) -> bool {
+        self.waiting.is_some()
+    }
+
+    /// Waits for the memory that [`Self::try_reserve`] did not get. Cancel-safe.
+    pub async fn wait(&mut self) {
+        if let Some(waiting) = self.waiting.as_mut() {
+            self.reserved = waiting.await.ok();
+            self.waiting = None;
+        }
+    }
+
+    pub fn release(&mut self) {
+        self.reserved = None;
+    }
+}

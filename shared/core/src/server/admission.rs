@@ -1,0 +1,96 @@
+//! Limits the open requests of authenticated clients in subscribe and the inspector.
+//!
+//! Such requests are never displaced, and can last for hours. Without a limit they would take all
+//! connections of the port, and new ones would get no response.
+
+use super::connection::Connection;
+use super::quota::Quota;
+use actix_web::HttpRequest;
+use actix_web::http::header;
+use uuid::Uuid;
+
+/// The media type of server-sent events.
+pub const EVENT_STREAM: &str = "text/event-stream";
+/// One in this many connections of a port is for requests other than streams.
+const OTHER_REQUEST_RATIO: usize = 4;
+/// The most such requests. Each can keep 256 KiB that no quota of memory counts.
+const MAX_OTHER_REQUESTS: usize = 512;
+
+/// Which limit a request counts against. A client with too many streams can still do the rest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RequestKind {
+    /// A stream of server-sent events.
+    Stream,
+    /// Any other request, such as for a page or a download.
+    Other,
+}
+
+/// The port has no room for another request of this client.
+#[derive(Debug, thiserror::Error)]
+#[error("too many open requests")]
+pub struct Full;
+
+/// The limits of one port.
+#[derive(Debug, Clone)]
+pub(super) struct RequestQuotas {
+    streams: Quota,
+    others: Quota,
+}
+
+impl RequestQuotas {
+    /// Divides the connections below `crowding_threshold`. The rest stays free for new ones.
+    pub(super) fn new(max_connections: usize, crowding_threshold: usize) -> Self {
+        let others = (max_connections / OTHER_REQUEST_RATIO).min(MAX_OTHER_REQUESTS);
+        Self {
+            streams: Quota::of_requests("open streams", crowding_threshold - others),
+            others: Quota::of_requests("open requests", others),
+        }
+    }
+}
+
+/// Like [`trust`](super::trust), but counts the request for `client` until its response is sent.
+/// A second call for the same request does nothing.
+///
+/// # Errors
+/// The client has reached its limit, or the port is full. Both are logged.
+pub fn admit(request: &HttpRequest, client: Uuid, kind: RequestKind) -> Result<(), Full> {
+    let connection = request.conn_data::<Connection>().ok_or(Full)?;
+    if connection.is_admitted() {
+        return Ok(());
+    }
+
+    let quotas = request.conn_data::<RequestQuotas>().ok_or(Full)?;
+    let quota = match kind {
+        RequestKind::Stream => &quotas.streams,
+        RequestKind::Other => &quotas.others,
+    };
+    let Some(slot) = quota.try_take(client, 1) else {
+        quota.warn(client);
+        return Err(Full);
+    };
+
+    connection.admit(slot);
+    Ok(())
+}
+
+/// Whether the request accepts an event stream, as that of an `EventSource` does. Such a client
+/// reconnects after a stream has ended, but never after a 503.
+pub fn is_event_source(request: &HttpRequest) -> bool {
+    let accepted = request
+        .headers()
+        .get_all(header::ACCEPT)
+        .filter_map(|value| value.to_str().ok());
+    accepted
+        .flat_map(|value| value.split([',', ';']))
+        .any(|kind| kind.trim().eq_ignore_ascii_case(EVENT_STREAM))
+}
+
+/// Says that the request is for a stream. If it is displaced before it is admitted, an
+/// `EventSource` then gets a stream that breaks off, instead of a 503.
+pub fn announce_stream(request: &HttpRequest) {
+    if is_event_source(request)
+        && let Some(connection) = request.conn_data::<Connection>()
+    {
+        connection.mark_event_source();
+    }
+}
