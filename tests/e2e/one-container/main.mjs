@@ -7,6 +7,7 @@ import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { close, go, newPage, open, password, press, see, signIn, signUp } from "../browser/browser.mjs";
 import { step } from "../kit/step.mjs";
+import { floodWithStreams, stallStreamsAndDownloads, tokens } from "./greedy.mjs";
 import { Container, PATIENCE_MS, PORT, containers, database, docker, publicUrl, sql, startDatabase, until, variables } from "./platform.mjs";
 import { application, arrival, github, pauseApplication, send, stall } from "./traffic.mjs";
 
@@ -211,6 +212,21 @@ async function hostileInputFitsTheMemory() {
   console.log(`        peak: ${Math.round((await read("memory.peak memory/memory.max_usage_in_bytes")) / MIB)} MiB`);
 }
 
+async function greedyTokenCostsOthersNothing() {
+  const before = await relay.processes();
+  for (const token of Object.values(tokens)) {
+    await sql(`insert into hooks_relay.tokens (id, secret_hash, name, kind, scopes)
+      values (gen_random_uuid(), sha256('${token}'), 'test', 'pat', '{github}')`);
+  }
+
+  await floodWithStreams(relay);
+  const last = await sql("select max(sequence) from hooks_relay.events where source = 'github'");
+  await stallStreamsAndDownloads(relay, Number(last));
+
+  await deliver();
+  assert.deepEqual(await relay.processes(), before);
+}
+
 async function heldWebhookSurvivesSigterm() {
   await docker("pause", database);
   const { id, status } = await send(relay.url);
@@ -269,7 +285,13 @@ async function builtInFileRejectsDatabaseOfAnother() {
   assert.match((await Container.errors()).join(), /another hooks\.yaml.*supply that file/);
 }
 
-const slow = [hostileInputFitsTheMemory, heldWebhookSurvivesSigterm, otherRolesWorkOrAreExplained, inspectorRunsAlone];
+const slow = [
+  hostileInputFitsTheMemory,
+  greedyTokenCostsOthersNothing,
+  heldWebhookSurvivesSigterm,
+  otherRolesWorkOrAreExplained,
+  inspectorRunsAlone,
+];
 const scenarios = [
   startsWithThreeVariables,
   strangersGetNoAccountAndNoMetrics,
