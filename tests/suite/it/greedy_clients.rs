@@ -12,19 +12,19 @@ use hooks_testkit::{TIMEOUT, until};
 use std::net::SocketAddr;
 
 /// With this `stall_timeout`, only a lack of memory cuts a stream.
-const YAML: &str = "
-subscribe: {max_connections: 3, ring_bytes: 1MiB, stall_timeout: 10m}
-inspector: {max_connections: 4}
-sources: {shop: {verifier: github, secret: unused}}";
+const STREAM_SETTINGS: &str = "subscribe: {ring_bytes: 1MiB, stall_timeout: 10m}";
+const FEW_CONNECTIONS: &str = "subscribe: {max_connections: 3}\ninspector: {max_connections: 4}";
+const SOURCES: &str = "sources: {shop: {verifier: github, secret: unused}}";
 /// As in `deploy/all-in-one/run`.
 const DESCRIPTORS: u32 = 740;
 /// The streams that one client gets with these descriptors.
 const STREAMS: usize = 175;
 const GREEDY: &str = "hk_greedy";
 
-async fn start(programs: &[Program]) -> Relay {
+async fn start(settings: &str, programs: &[Program]) -> Relay {
     raise_descriptors();
-    let mut relay = Relay::builder(YAML).with_admin().start(&[]).await;
+    let yaml = format!("{SOURCES}\n{settings}");
+    let mut relay = Relay::builder(&yaml).with_admin().start(&[]).await;
     relay.db.add_token(GREEDY, "pat", &["shop"]).await;
 
     for &program in programs {
@@ -101,7 +101,7 @@ async fn expect_rejection(mut stream: Stream) -> StreamEnd {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn member_cannot_take_the_last_streams_with_any_number_of_tokens() {
-    let relay = start(&[Program::Subscribe, Program::Inspector]).await;
+    let relay = start(STREAM_SETTINGS, &[Program::Subscribe, Program::Inspector]).await;
     let (member, first_token) = relay.user("mia", "member", &["shop"]).await;
     let second = NewToken {
         text: "hk_second",
@@ -159,7 +159,7 @@ async fn member_cannot_take_the_last_streams_with_any_number_of_tokens() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn displaced_event_source_gets_a_stream_that_breaks_off() {
-    let relay = start(&[Program::Subscribe]).await;
+    let relay = start(STREAM_SETTINGS, &[Program::Subscribe]).await;
     let address = relay.address(Program::Subscribe);
     let blocker = relay.db.client().await;
     blocker
@@ -184,7 +184,7 @@ async fn displaced_event_source_gets_a_stream_that_breaks_off() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unread_downloads_block_neither_small_ones_nor_other_clients() {
-    let relay = start(&[Program::Subscribe, Program::Inspector]).await;
+    let relay = start(FEW_CONNECTIONS, &[Program::Subscribe, Program::Inspector]).await;
     store(&relay, 4 << 20).await;
     store(&relay, 2).await;
 
@@ -232,7 +232,7 @@ async fn unread_downloads_block_neither_small_ones_nor_other_clients() {
 async fn stalled_streams_take_bounded_memory_and_stop_no_other_client() {
     // The ring holds one large event. If two arrive together, each stream reads a page of its own.
     let checks = [1, 2].map(async |events| {
-        let relay = start(&[Program::Subscribe]).await;
+        let relay = start(STREAM_SETTINGS, &[Program::Subscribe]).await;
         let address = relay.address(Program::Subscribe);
         let path = "/subscribe/shop?since=1";
         store(&relay, 2).await;
@@ -261,7 +261,7 @@ async fn stalled_streams_take_bounded_memory_and_stop_no_other_client() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stalled_members_of_a_fleet_make_room_for_those_that_read() {
-    let relay = start(&[Program::Subscribe]).await;
+    let relay = start(STREAM_SETTINGS, &[Program::Subscribe]).await;
     let address = relay.address(Program::Subscribe);
     let path = "/subscribe/shop?since=0";
     store(&relay, 740_000).await;
