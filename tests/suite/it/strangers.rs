@@ -1,7 +1,9 @@
 //! What a client without credentials can cost ingest, subscribe and the inspector by the way it
 //! uses connections.
 
-use crate::support::{KEY, SECRET, raise_descriptors, signed, store_event, whole_relay};
+use crate::support::{
+    KEY, SECRET, raise_descriptors, shop_relay, signed, store_event, whole_relay,
+};
 use futures_util::future::join_all;
 use hooks_testkit::http::{RawConnection, get, request};
 use hooks_testkit::process::Service;
@@ -74,6 +76,66 @@ async fn every_head_has_a_time_limit() {
     join_all(checks).await;
 }
 
+#[tokio::test]
+async fn last_response_of_a_reused_connection_says_so() {
+    let relay = whole_relay(SOURCES).await;
+    let post = |rest: &str| format!("POST /nowhere HTTP/1.1\r\nHost: localhost\r\n{rest}");
+    let chunked = |body: &str| post(&format!("Transfer-Encoding: chunked\r\n\r\n{body}"));
+    let cases = [
+        (
+            "GET /<a> HTTP/1.1\r\nHost: localhost\r\n\r\n".to_owned(),
+            400,
+        ),
+        (post(&("X: y\r\n".repeat(120) + "\r\n")), 431),
+        (post("Content-Length: many\r\n\r\n"), 400),
+        (post("Transfer-Encoding: gzip\r\n\r\n"), 400),
+        (post("Content-Length: 2\r\n\r\nx"), 404),
+        (post("Upgrade: websocket\r\n\r\n"), 404),
+        (chunked("1\r\nx\r\n"), 404),
+        (chunked("xyz\r\n"), 404),
+        (chunked("0\r\nTrailer: x\r\n\r\n"), 404),
+    ];
+
+    for (service, _) in services(&relay) {
+        for (request, status) in &cases {
+            let mut connection = used_connection(service).await;
+            connection.send(request.as_bytes()).await.expect("send");
+
+            let response = connection.recv().await.expect(request);
+            assert_eq!(response.status, *status, "{request}");
+            assert_eq!(response.header("connection"), Some("close"), "{request}");
+        }
+    }
+
+    // The stream never ends, so the next request would get no response.
+    let token = format!("Bearer {ADMIN}");
+    let live = request(
+        "HEAD",
+        "/api/events/live",
+        &[("Authorization", &token)],
+        b"",
+    );
+    let mut connection = used_connection(relay.inspector()).await;
+    connection.send(&live).await.expect("send");
+
+    let head = connection.recv_head(TIMEOUT).await.expect("a head");
+    assert_eq!(head.header("connection"), Some("close"), "{head:?}");
+}
+
+#[tokio::test]
+async fn connection_stays_open_after_a_chunked_webhook() {
+    let relay = shop_relay().start(&[Program::Ingest]).await;
+    let headers = [("X-Api-Key", KEY), ("Transfer-Encoding", "chunked")];
+    let webhook = request("POST", "/ingest/shop", &headers, b"1\r\nx\r\n0\r\n\r\n");
+
+    let mut connection = used_connection(relay.ingest()).await;
+    for sequence in 1..=2 {
+        connection.send(&webhook).await.expect("send");
+        let response = connection.recv().await.expect("a response");
+        assert_eq!(response.sequence(), sequence);
+    }
+}
+
 /// A signed request as a proxy would send it, without the only byte of its body, `x`.
 fn unfinished_upload(sender: &str, padding: usize) -> Vec<u8> {
     let mut headers = signed(sender, b"x");
@@ -101,6 +163,17 @@ async fn sender_behind_a_proxy_displaces_only_its_own_requests_which_count_as_re
         strangers.push(used_connection(relay.ingest()).await);
     }
 
+    // The proxy keeps this connection for others, after it has carried a request of the stranger.
+    let mut pooled = used_connection(relay.ingest()).await;
+    let earlier = request(
+        "GET",
+        "/nowhere",
+        &[("X-Forwarded-For", "203.0.113.9")],
+        b"",
+    );
+    pooled.send(&earlier).await.expect("send");
+    pooled.recv().await.expect("a response");
+
     provider
         .send(&unfinished_upload("192.0.2.1", 0))
         .await
@@ -115,6 +188,9 @@ async fn sender_behind_a_proxy_displaces_only_its_own_requests_which_count_as_re
 
     provider.send(b"x").await.expect("send");
     assert_eq!(provider.recv().await.expect("a response").status, 200);
+    pooled.send(COMPLETE_HEAD).await.expect("send");
+    assert_eq!(pooled.recv().await.expect("a response").status, 404);
+
     let rejected = "select (count(*) > 0)::text from rejected_requests
         where source = 'hub' and verdict = 'no_capacity'";
     relay.db.wait_for(rejected, "true").await;

@@ -21,9 +21,9 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-/// How long a connection may wait for a request. Longer than the 60 s of common load balancers, so
-/// that they close first.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+/// How long a connection may wait for a request. A proxy must close it first, or it could send a
+/// request into a closing one. nginx does so after 60 s, Traefik after 90 and Caddy after 120.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(130);
 /// How long a head may take from its first byte.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
 /// The memory of a connection that has sent nothing: actix's two buffers of 8 KiB, and the task.
@@ -48,6 +48,11 @@ const RECEIVE_QUEUE_BYTES: usize = 128 << 10;
 /// actix keeps a buffer of up to this size for the next response.
 const KEPT_WRITE_BYTES: usize = 128 << 10;
 
+const MALFORMED: &[u8] =
+    b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
+const HEAD_TOO_LARGE: &[u8] =
+    b"HTTP/1.1 431 Request Header Fields Too Large\r\nconnection: close\r\n\
+    content-length: 0\r\n\r\n";
 const TOO_SLOW: &[u8] =
     b"HTTP/1.1 408 Request Timeout\r\nconnection: close\r\ncontent-length: 31\r\n\r\n\
     the request head took too long\n";
@@ -66,6 +71,8 @@ enum Phase {
     Idle(Instant),
     /// A head is arriving. Its first byte came at this time.
     Head(Instant),
+    /// actix cannot parse the head. The client gets this response.
+    Rejected(&'static [u8]),
     /// The handler runs.
     Handling,
     /// actix takes the body of the response.
@@ -110,6 +117,8 @@ struct State {
     request_bytes: usize,
     /// How many more bytes of the body actix may read before the handler asks for more.
     body_credit: usize,
+    /// Whether the handler has read the body to its end.
+    was_body_read: bool,
     /// The most memory that a request, and a response, have needed. actix keeps its buffers.
     peak_read_bytes: usize,
     peak_write_bytes: usize,
@@ -144,6 +153,7 @@ impl Connection {
             phase: Phase::Idle(Instant::now()),
             request_bytes: 0,
             body_credit: BODY_STEP_BYTES,
+            was_body_read: false,
             untrusted_bytes_written: 0,
             peak_read_bytes: 0,
             peak_write_bytes: 0,
@@ -177,9 +187,17 @@ impl Connection {
         self.0.borrow_mut().phase = Phase::Handling;
     }
 
-    /// Whether a part of the body has not arrived yet.
-    pub(super) fn is_in_body(&self) -> bool {
-        self.0.borrow().tap.is_in_body()
+    /// Whether the request has arrived completely, and actix has accepted its framing.
+    ///
+    /// actix rejects some chunked bodies that the tap accepts, such as those with trailers. That
+    /// shows only when the handler reads them.
+    pub(super) fn has_whole_request(&self) -> bool {
+        let state = self.0.borrow();
+        state.tap.is_complete() && (state.was_body_read || !state.tap.is_chunked)
+    }
+
+    pub(super) fn mark_body_read(&self) {
+        self.0.borrow_mut().was_body_read = true;
     }
 
     /// Lets actix read more of the body, because the handler has consumed all that it had.
@@ -252,6 +270,11 @@ impl Connection {
                 Phase::Idle(since) => (since + IDLE_TIMEOUT, CloseReason::Unused),
                 Phase::Head(since) | Phase::Discarding(since) => {
                     (since + HEAD_TIMEOUT, CloseReason::TooSlow)
+                }
+                Phase::Rejected(response) => {
+                    // The connection is closed whether or not the client reads this.
+                    let _ = state.socket.try_write(response);
+                    return Poll::Ready(None);
                 }
                 Phase::Handling | Phase::Responding | Phase::Flushing => return Poll::Pending,
             };
@@ -370,6 +393,7 @@ impl State {
         if matches!(self.phase, Phase::Discarding(_)) && self.tap.is_complete() {
             self.tap = HeadTap::default();
             self.request_bytes = 0;
+            self.was_body_read = false;
             self.body_credit = BODY_STEP_BYTES;
             self.phase = Phase::Idle(Instant::now());
             if !self.pipelined.is_empty() {
@@ -419,6 +443,17 @@ fn without_empty_lines(bytes: &[u8]) -> &[u8] {
         .take_while(|byte| matches!(byte, b'\r' | b'\n'))
         .count();
     &bytes[line_breaks..]
+}
+
+/// Returns the response that replaces actix's own to a head that it cannot parse.
+///
+/// actix closes the connection after that response, but says so only if it is the first one there.
+fn closing_response(original: &[u8]) -> &'static [u8] {
+    let status = original.split(|byte| *byte == b' ').nth(1);
+    match status {
+        Some(b"431") => HEAD_TOO_LARGE,
+        _ => MALFORMED,
+    }
 }
 
 impl AsyncRead for Connection {
@@ -472,6 +507,14 @@ impl AsyncWrite for Connection {
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
         let mut state = self.0.borrow_mut();
+
+        // No handler has run, so this is actix's own response.
+        if matches!(state.phase, Phase::Head(_) | Phase::Rejected(_)) {
+            state.phase = Phase::Rejected(closing_response(buf));
+            // `watch` sends that and ends the task, so this needs no wake-up.
+            return Poll::Pending;
+        }
+
         let is_trusted = state.budget_entry.is_none();
         if is_trusted {
             state.peak_write_bytes = state.peak_write_bytes.max(buf.len().min(KEPT_WRITE_BYTES));
@@ -492,6 +535,11 @@ impl AsyncWrite for Connection {
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut state = self.0.borrow_mut();
         if state.phase == Phase::Flushing {
+            // A proxy reuses the connection for others, so it must not be cut for its last sender.
+            if state.tap.is_complete() {
+                state.sender = state.peer;
+            }
+
             state.phase = Phase::Discarding(Instant::now());
             state.slot = None;
             state.is_event_source = false;

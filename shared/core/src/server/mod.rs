@@ -4,6 +4,9 @@
 //! - a connection handles one request at a time;
 //! - connections share a memory budget. At its limit, or at that of file descriptors, the oldest
 //!   one is closed, unless a handler has called [`trust`].
+//!
+//! A proxy sends the requests of many clients over one connection. So a response has
+//! `Connection: close` unless the connection is certain to take another request.
 
 pub mod admission;
 pub mod budget;
@@ -16,7 +19,7 @@ pub use tap::MAX_HEADERS;
 
 use crate::net::remote;
 use crate::server::budget::Budget;
-use actix_http::{ConnectionType, HttpService, KeepAlive};
+use actix_http::{ConnectionType, HttpService, KeepAlive, Method};
 use actix_service::{ServiceFactory, ServiceFactoryExt as _, apply_fn_factory, map_config};
 use actix_web::body::{BodySize, BoxBody, MessageBody};
 use actix_web::dev::{
@@ -340,6 +343,7 @@ fn charge_to_sender(request: &ServiceRequest, trusted_proxies: &[IpNet]) {
 struct ActiveRequest {
     connection: Option<Connection>,
     is_upgrade: bool,
+    is_head: bool,
     stopping: CancellationToken,
 }
 
@@ -348,7 +352,7 @@ impl ActiveRequest {
         let connection = request.conn_data::<Connection>().cloned();
         if let Some(connection) = &connection {
             connection.begin_handling();
-            if connection.is_in_body() {
+            if !connection.has_whole_request() {
                 read_body_on_demand(request, connection.clone());
             }
         }
@@ -356,6 +360,7 @@ impl ActiveRequest {
         Self {
             connection,
             is_upgrade: request.head().upgrade(),
+            is_head: request.method() == Method::HEAD,
             stopping,
         }
     }
@@ -366,8 +371,7 @@ impl ActiveRequest {
     ) -> actix_web::Result<ServiceResponse<WatchedBody>> {
         let responding = self.connection.as_ref().map(Connection::begin_responding);
         Ok(response?.map_body(|head, body| {
-            // actix closes the connection after an upgrade that it did not accept. Tell the client.
-            if self.is_upgrade || self.stopping.is_cancelled() {
+            if !self.can_reuse_connection(body.size()) {
                 head.set_connection_type(ConnectionType::Close);
             }
             WatchedBody {
@@ -376,15 +380,36 @@ impl ActiveRequest {
             }
         }))
     }
+
+    /// Whether the connection can take another request after a response of this size.
+    fn can_reuse_connection(&self, response_size: BodySize) -> bool {
+        // actix closes the connection after an upgrade that it did not accept.
+        if self.is_upgrade || self.stopping.is_cancelled() {
+            return false;
+        }
+
+        // For the client, the response ends with its head. actix waits for the end of the stream.
+        if self.is_head && response_size == BodySize::Stream {
+            return false;
+        }
+
+        // The rest of a request may be malformed, or may never arrive.
+        self.connection
+            .as_ref()
+            .is_some_and(Connection::has_whole_request)
+    }
 }
 
-/// Makes the request's body tell its connection whenever the handler waits for more of it.
+/// Makes the request's body tell its connection whenever the handler waits for more of it, and
+/// when it ends.
 fn read_body_on_demand(request: &mut ServiceRequest, connection: Connection) {
     let mut body = request.take_payload();
     let metered_body = stream::poll_fn(move |cx| {
         let next = body.poll_next_unpin(cx);
-        if next.is_pending() {
-            connection.want_body(cx);
+        match next {
+            Poll::Pending => connection.want_body(cx),
+            Poll::Ready(None) => connection.mark_body_read(),
+            Poll::Ready(Some(_)) => {}
         }
         next
     });

@@ -45,6 +45,8 @@ pub(super) struct HeadTap {
     head: Option<Vec<u8>>,
     /// The bytes of the head so far.
     pub(super) head_bytes: usize,
+    /// Whether the head announces a chunked body.
+    pub(super) is_chunked: bool,
     /// The chunks of the body so far.
     pub(super) chunks: usize,
 }
@@ -55,6 +57,7 @@ impl Default for HeadTap {
             state: State::Head(Vec::new()),
             head: None,
             head_bytes: 0,
+            is_chunked: false,
             chunks: 0,
         }
     }
@@ -132,6 +135,7 @@ impl HeadTap {
             if head.ends_with(b"\n\r\n") || head.ends_with(b"\n\n") {
                 let head = std::mem::take(head);
                 self.state = state_after_head(&head).unwrap_or(State::Lost);
+                self.is_chunked = matches!(self.state, State::Chunked(_));
                 self.head = Some(head);
                 return consumed;
             }
