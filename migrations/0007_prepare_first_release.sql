@@ -1,4 +1,4 @@
--- Lets hooks notice a restored dump. 1.0.0-rc.3 keeps working.
+-- Lets hooks notice a restored dump, and adds the body limits of sources. 1.0.0-rc.3 keeps working.
 
 insert into hooks_relay.schema_versions (version, oldest_build) values (7, 6);
 
@@ -7,7 +7,7 @@ insert into hooks_relay.schema_versions (version, oldest_build) values (7, 6);
 create materialized view hooks_relay.database_identity as
 select gen_random_uuid() as id;
 
-select hooks_relay.lock_for_migration('hooks_relay.log_state');
+select hooks_relay.lock_for_migration('hooks_relay.sources', 'hooks_relay.log_state');
 
 alter table hooks_relay.log_state
     -- The id of the database in which sequence numbers were last assigned.
@@ -16,3 +16,9 @@ alter table hooks_relay.log_state
     add column restore_noticed_at timestamptz;
 
 update hooks_relay.log_state set database_id = (select id from hooks_relay.database_identity);
+
+alter table hooks_relay.sources
+    -- The largest body that the source's settings or its preset allow, in bytes.
+    add column configured_body_limit bigint,
+    -- The largest body that ingest accepts for the source, in bytes. Its memory can make that less.
+    add column body_limit bigint;

@@ -1,6 +1,6 @@
 // Follows the guide to Kubernetes with a real API server and ingress controller. Only ../pods has a node.
 import assert from "node:assert/strict";
-import { until, urls } from "../kit/relay.mjs";
+import { run, until, urls } from "../kit/relay.mjs";
 import { certificate, create, get, key, kubectl, startApiServer, startTraefik } from "./cluster.mjs";
 import { CONNECTIONS, connectionLimits, githubHeaders, shipped, SPARE_CONNECTIONS, sum } from "./common.mjs";
 
@@ -63,6 +63,13 @@ async function ingressServesAllServices() {
   assert.equal((await send("/ingest/github/a%2Fb", headers, "{}")).statusCode, 200);
   await until("the event in the open stream", () => received.includes(headers["x-github-delivery"]) && received.includes("a%2Fb"));
   stream.destroy();
+
+  // Only ingest limits bodies. GitHub's preset allows 25 MiB.
+  const largest = "x".repeat(25 << 20);
+  assert.equal((await send("/ingest/github", githubHeaders(largest), largest)).statusCode, 200);
+  assert.equal((await send("/ingest/github", { "transfer-encoding": "chunked" }, `${largest}x`)).statusCode, 413);
+  const rejected = "select verdict from hooks_relay.rejected_requests";
+  await until("the rejected request", async () => (await run("psql", [urls.database, "-XAtc", rejected])).includes("too_large"));
 }
 
 export async function kubernetesAcceptsTheExample() {

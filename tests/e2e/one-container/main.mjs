@@ -114,9 +114,17 @@ async function bodyAndHeadersStayUnchanged() {
   assert.ok(request.body.equals(body));
   assert.match(request.headers.join("|"), /x-ODD-Case\|a, {2}b\|Under_Score\|1\|With\.Dot\|2\|X-Twice\|3\|X-Twice\|4/);
   assert.equal(await lastSender(), GATEWAY);
+}
+
+async function loweredBodyLimitIsReported() {
+  for (const command of [hooksctl("sources", "show", "github"), hooksctl("doctor")]) {
+    assert.equal(await command.exitCode, 0, command.output);
+    assert.match(command.output, /lowered from 25\.0 MiB to 4\.0 MiB/);
+  }
 
   const tooLarge = await send(relay.url, { headers: { "Content-Length": 4 * MIB + 1 }, query: "?key=hidden-key" });
   assert.equal(tooLarge.status, 413);
+  await until("the rejected request", () => sql("select 1 from hooks_relay.rejected_requests where verdict = 'too_large'"));
   await until("the log of nginx", async () => (await relay.log()).includes('"status":413,"route":"/ingest/github"'));
   assert.doesNotMatch(await relay.log(), /hidden-key/);
 }
@@ -128,6 +136,7 @@ async function wrongVariablesSayWhatToSet() {
     { HOOKS_PUBLIC_URL: "https://hooks.example.com:99999" },
     { DATABASE_URL: "mysql://app:hunter2@db/app" },
     { DATABASE_URL: variables.DATABASE_URL.replace("password-of-app", "hunter2") },
+    { HOOKS_MAX_BODY_SIZE: "large" },
     { HOOKS_SECRET_KEYS: "hunter2" },
     { HOOKS_SECRET_KEYS: `hunter2${randomBytes(16).toString("hex")}` },
   ];
@@ -271,6 +280,15 @@ async function inspectorRunsAlone() {
   relay = await Container.start();
 }
 
+async function largerContainerAcceptsLargerBodies() {
+  await relay.stop();
+  relay = await Container.start({ HOOKS_MAX_BODY_SIZE: "25MiB" }, ["--memory=1g", "--memory-swap=1g"]);
+
+  const body = randomBytes(25 * MIB);
+  assert.ok((await deliver({ body })).body.equals(body));
+  await until("the new limit", () => sql(`select 1 from hooks_relay.sources where name = 'github' and body_limit = ${25 * MIB}`));
+}
+
 async function builtInFileRejectsDatabaseOfAnother() {
   const file = `${folder}/hooks.yaml`;
   writeFileSync(file, `${await relay.shell("cat /usr/share/hooks/hooks.yaml")}\nretention: forever\n`);
@@ -298,11 +316,13 @@ const scenarios = [
   browserSeesFirstDelivery,
   hooksctlWorksThroughThePort,
   bodyAndHeadersStayUnchanged,
+  loweredBodyLimitIsReported,
   wrongVariablesSayWhatToSet,
   crashedServiceRestartsAlone,
   replacementLosesNothing,
   trustedProxyNamesTheSender,
   ...(mode === "--full" ? slow : []),
+  largerContainerAcceptsLargerBodies,
   builtInFileRejectsDatabaseOfAnother,
 ];
 

@@ -185,3 +185,52 @@ async fn export_in_chunks_changes_no_byte() {
         );
     }
 }
+
+#[tokio::test]
+async fn lowered_body_limit_is_reported() {
+    let relay = Relay::builder("sources: {}")
+        .env("HOOKS_MAX_BODY_SIZE", "4MiB")
+        .with_admin()
+        .start(&Program::ALL)
+        .await;
+    let set_limit = async |limit: &str| {
+        let setting = format!("body_size_limit={limit}");
+        relay
+            .ctl(&["sources", "update", "hub", "--set", &setting])
+            .await;
+    };
+    let wait_for_severity = async |expected: Option<&str>| {
+        until(TIMEOUT, "the problem's severity", async || {
+            let shown = relay
+                .hooksctl(ADMIN)
+                .json(&["sources", "show", "hub"])
+                .await;
+            shown[0]["problems"][0]["severity"].as_str() == expected
+        })
+        .await;
+    };
+
+    // The preset allows 25 MiB.
+    relay
+        .ctl(&[
+            "sources",
+            "add",
+            "hub",
+            "--verifier",
+            "github",
+            "--generate-secret",
+        ])
+        .await;
+    wait_for_severity(Some("notice")).await;
+    for command in [&["sources", "show", "hub"][..], &["doctor"]] {
+        let output = relay.ctl(command).await.stdout;
+        assert!(output.contains("from 25.0 MiB to 4.0 MiB"), "{output}");
+        assert!(output.contains("HOOKS_MAX_BODY_SIZE"), "{output}");
+    }
+
+    set_limit("25MiB").await;
+    wait_for_severity(Some("warning")).await;
+
+    set_limit("4MiB").await;
+    wait_for_severity(None).await;
+}

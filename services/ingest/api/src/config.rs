@@ -2,7 +2,7 @@
 //! for users.
 
 use hooks_core::FieldError;
-use hooks_core::config::{Table, parse_duration};
+use hooks_core::config::{Env, Table, parse_duration, parse_size};
 use std::time::Duration;
 
 // The defaults and limits that the configuration reference documents.
@@ -17,6 +17,10 @@ const MIN_HOLD_FOR: Duration = Duration::from_secs(1);
 const MIN_CONNECTIONS: u64 = 4;
 /// The default connections besides the lanes: two for NOTIFY and recovery, and seven in pools.
 const CONNECTIONS_BESIDES_LANES: usize = 9;
+
+/// How to raise [`IngestSettings::max_body_size`].
+pub const MAX_BODY_SIZE_ADVICE: &str = "Provide more memory, and raise `HOOKS_MAX_BODY_SIZE` or \
+    `ingest.byte_budget`, whichever is lower.";
 
 /// The settings in the section `ingest`.
 #[derive(Debug, Clone, Copy)]
@@ -65,6 +69,23 @@ impl IngestSettings {
 
         table.finish();
         settings
+    }
+
+    /// The largest request body of any source, in bytes: `byte_budget`, or `HOOKS_MAX_BODY_SIZE` if
+    /// that is lower.
+    ///
+    /// # Errors
+    /// The variable is not a size of at least 1 MiB.
+    pub fn max_body_size(&self, env: Env<'_>) -> Result<u64, FieldError> {
+        let text = env("HOOKS_MAX_BODY_SIZE").unwrap_or_default();
+        if text.is_empty() {
+            return Ok(self.byte_budget);
+        }
+
+        match parse_size(&text) {
+            Ok(size) if size >= MIN_BYTE_BUDGET => Ok(size.min(self.byte_budget)),
+            _ => Err("set HOOKS_MAX_BODY_SIZE to a size of at least 1MiB, such as 25MiB".into()),
+        }
     }
 }
 

@@ -134,6 +134,9 @@ pub async fn build(
 ) -> Result<Running, StartError> {
     sources::check(&config)?;
     let keys = Keyring::from_env(&|name| std::env::var(name).ok())?;
+    let max_body_size = config
+        .ingest
+        .max_body_size(&|name| std::env::var(name).ok())?;
     let target = Target::primary(&config)?;
 
     let connections = Connections::new(&target, &config.ingest);
@@ -149,7 +152,7 @@ pub async fn build(
     let metrics = Metrics::register(&skeleton.metrics);
     let notifier = Notifier::start(target.clone(), "hooks-ingest notify");
     let live = LiveSources::new(&config, pool.clone(), keys.clone());
-    let sources = CurrentSources::new(live.clone());
+    let sources = CurrentSources::new(live.clone(), max_body_size);
     let outages = Outages::new(target.clone(), metrics.clone(), dependencies.clock.clone());
     let lane_settings = LaneSettings {
         target: target.clone(),

@@ -6,6 +6,7 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::{ALLOW, RETRY_AFTER, WWW_AUTHENTICATE};
 use hooks_core::FieldError;
 use hooks_core::telemetry::logging::printable;
+use hooks_ingest_api::config::MAX_BODY_SIZE_ADVICE;
 use hooks_verify::Reason;
 use std::sync::Arc;
 
@@ -100,8 +101,9 @@ impl IngestError {
     /// Explains what happened and what to do, for the list of rejected requests.
     ///
     /// Returns `None` for a failed verification, which the doctor explains, and for errors that
-    /// cannot be listed, because the source or the database is missing.
-    pub fn advice(&self) -> Option<String> {
+    /// cannot be listed, because the source or the database is missing. `is_limit_lowered` says
+    /// whether the source accepts smaller bodies than its settings allow.
+    pub fn advice(&self, is_limit_lowered: bool) -> Option<String> {
         let advice = match self {
             IngestError::UnknownSource
             | IngestError::SourcesNotLoaded
@@ -121,6 +123,9 @@ impl IngestError {
                 "The source accepts only {allow}. If its provider uses this method, add it to \
                  `methods`."
             ),
+            IngestError::TooLarge { limit } if is_limit_lowered => {
+                format!("The body has more than {limit} bytes. {MAX_BODY_SIZE_ADVICE}")
+            }
             IngestError::TooLarge { limit } => format!(
                 "The body has more than {limit} bytes. Raise the source's `body_size_limit`."
             ),

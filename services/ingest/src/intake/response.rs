@@ -87,7 +87,11 @@ impl Ingest {
         raw_head: Option<&[u8]>,
         error: &IngestError,
     ) {
-        let Some(advice) = error.advice() else { return };
+        let is_limit_lowered = source.body_limit < source.configured_body_limit;
+        let Some(advice) = error.advice(is_limit_lowered) else {
+            return;
+        };
+
         let cause = RejectionCause::Known {
             label: error.label(),
             status: error.status().as_u16(),

@@ -361,7 +361,7 @@ impl Mover {
 
     /// The largest body that can be moved to a source, in bytes.
     fn body_limit(&self, source: &ReadySource) -> u64 {
-        source.body_limit.min(self.ingest.budget.limit())
+        source.configured_body_limit.min(self.ingest.budget.limit())
     }
 
     /// Writes to the outbox who may publish to which source.

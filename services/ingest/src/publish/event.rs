@@ -100,7 +100,7 @@ impl PublishedEvent {
         }
 
         let size = self.body.len() as u64;
-        let limit = source.body_limit;
+        let limit = source.configured_body_limit;
         if size > limit {
             let message =
                 format!("the event has {size} bytes, but this source takes at most {limit}");

@@ -166,19 +166,22 @@ struct Shared {
     sources: RwLock<Arc<Sources>>,
     live: LiveSources,
     keys: Arc<KeyStore>,
+    /// The largest request body of any source, in bytes.
+    max_body_size: u64,
     /// The captured secrets by source. Locked during an update, so that an older update never
     /// replaces a newer one.
     captured: Mutex<BTreeMap<String, CapturedSecret>>,
 }
 
 impl CurrentSources {
-    /// Compiles the sources of the current snapshot.
-    pub fn new(live: LiveSources) -> Self {
+    /// Compiles the sources of the current snapshot. None accepts more than `max_body_size` bytes.
+    pub fn new(live: LiveSources, max_body_size: u64) -> Self {
         let sources = RwLock::new(Arc::new(Sources::empty(live.current())));
         let current = Self(Arc::new(Shared {
             sources,
             live,
             keys: Arc::default(),
+            max_body_size,
             captured: Mutex::default(),
         }));
         current.update();
@@ -314,7 +317,14 @@ impl CurrentSources {
             }
         }
 
-        match ReadySource::compile(source, snapshot.config(), usable_secret, &self.0.keys) {
+        let compiled = ReadySource::compile(
+            source,
+            snapshot.config(),
+            usable_secret,
+            &self.0.keys,
+            self.0.max_body_size,
+        );
+        match compiled {
             Ok((ready, warnings)) => {
                 // The warnings of a definition are logged only once.
                 if unchanged.is_none() {

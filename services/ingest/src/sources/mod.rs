@@ -35,7 +35,9 @@ pub struct ReadySource {
     pub record_rejected: bool,
     /// Whether the operator's own applications publish the events, instead of a provider.
     pub is_published: bool,
-    /// The largest accepted body, in bytes.
+    /// The largest body that the source's settings or its preset allow, in bytes.
+    pub configured_body_limit: u64,
+    /// The largest accepted request body, in bytes. The limit of the process can make that less.
     pub body_limit: u64,
     pub methods: Vec<String>,
     /// Whether published data is wrapped in the envelope of Standard Webhooks.
@@ -63,6 +65,7 @@ impl ReadySource {
         config: &Config,
         captured: Option<&CapturedSecret>,
         keys: &Arc<KeyStore>,
+        max_body_size: u64,
     ) -> Result<(Self, Vec<String>), Vec<SettingsError>> {
         let mut settings = verifier_settings(source, config, captured, keys);
         let CompiledVerifier { verifier, warnings } = match Verifier::compile(&settings) {
@@ -79,6 +82,7 @@ impl ReadySource {
 
         let default_limit = verifier.body_size_limit().max(source.default_body_limit);
         let limit = source.body_size_limit.or(default_limit);
+        let configured_body_limit = limit.unwrap_or(DEFAULT_BODY_LIMIT);
 
         let ready = Self {
             name: Arc::from(source.name.as_str()),
@@ -87,7 +91,8 @@ impl ReadySource {
             settings,
             record_rejected: source.record_rejected,
             is_published: source.is_published(),
-            body_limit: limit.unwrap_or(DEFAULT_BODY_LIMIT),
+            configured_body_limit,
+            body_limit: configured_body_limit.min(max_body_size),
             methods: source.methods.clone(),
             envelope: source.envelope,
             recover: source.recover.clone(),

@@ -221,6 +221,8 @@ fn rules(source: &ReadySource) -> Value {
         "credentials": credentials,
         "scheme_headers": scheme_headers,
         "renew_after": renew_after,
+        "configured_body_limit": i64::try_from(source.configured_body_limit).unwrap_or(i64::MAX),
+        "body_limit": i64::try_from(source.body_limit).unwrap_or(i64::MAX),
         "expect_every": definition.expect_every.map(|every| every.as_secs_f64()),
         "version": definition.managed.as_ref().map(|managed| managed.version.to_string()),
     })

@@ -14,10 +14,14 @@ with new_rules as (
         coalesce(input.renew_after, existing.renew_after) as renew_after,
         case when input.problem is null then make_interval(secs => input.expect_every)
             else existing.expect_every end as expect_every,
+        coalesce(input.configured_body_limit, existing.configured_body_limit)
+            as configured_body_limit,
+        coalesce(input.body_limit, existing.body_limit) as body_limit,
         input.version
     from jsonb_to_recordset($rules) as input (
         name text, version uuid, problem text, seconds float8, paused bool, credentials text[],
-        scheme_headers text[], renew_after jsonb, expect_every float8, keeps_problem bool)
+        scheme_headers text[], renew_after jsonb, expect_every float8, keeps_problem bool,
+        configured_body_limit bigint, body_limit bigint)
     join hooks_relay.sources existing on existing.name = input.name
 ),
 changes as (
@@ -33,6 +37,8 @@ changes as (
             case when new_rules.keeps_problem then existing.problem else new_rules.problem end,
             new_rules.retention, new_rules.paused, new_rules.renew_after, new_rules.expect_every
         )
+        or (existing.configured_body_limit, existing.body_limit)
+            is distinct from (new_rules.configured_body_limit, new_rules.body_limit)
         or not existing.credentials @> new_rules.credentials
         or not existing.scheme_headers @> new_rules.scheme_headers
     order by existing.name
@@ -47,6 +53,8 @@ set problem = case when changes.keeps_problem then existing.problem else changes
     scheme_headers = array(
         select distinct unnest(existing.scheme_headers || changes.scheme_headers) order by 1),
     renew_after = changes.renew_after,
+    configured_body_limit = changes.configured_body_limit,
+    body_limit = changes.body_limit,
     expect_every = changes.expect_every,
     expected_since =
         case when existing.expect_every is null then now() else existing.expected_since end

@@ -1,12 +1,13 @@
 -- Records the rules of sources of hooks.yaml from a JSON list, and adds their locations to those
 -- that they had before. Sorted, so that two processes never deadlock. Writes only rows that change.
 insert into hooks_relay.sources as existing (
-    name, retention, paused, credentials, scheme_headers, renew_after, expect_every, expected_since)
+    name, retention, paused, credentials, scheme_headers, renew_after, expect_every, expected_since,
+    configured_body_limit, body_limit)
 select name, make_interval(secs => seconds), paused, credentials, scheme_headers, renew_after,
-    make_interval(secs => expect_every), now()
+    make_interval(secs => expect_every), now(), configured_body_limit, body_limit
 from jsonb_to_recordset($rules) as input (
     name text, seconds float8, paused bool, credentials text[], scheme_headers text[],
-    renew_after jsonb, expect_every float8)
+    renew_after jsonb, expect_every float8, configured_body_limit bigint, body_limit bigint)
 order by name
 on conflict (name) do update
 set retention = excluded.retention,
@@ -16,11 +17,15 @@ set retention = excluded.retention,
     scheme_headers = array(
         select distinct unnest(existing.scheme_headers || excluded.scheme_headers) order by 1),
     renew_after = excluded.renew_after,
+    configured_body_limit = excluded.configured_body_limit,
+    body_limit = excluded.body_limit,
     expect_every = excluded.expect_every,
     expected_since =
         case when existing.expect_every is null then now() else existing.expected_since end
 where (existing.retention, existing.paused, existing.renew_after, existing.expect_every)
         is distinct from
         (excluded.retention, excluded.paused, excluded.renew_after, excluded.expect_every)
+    or (existing.configured_body_limit, existing.body_limit)
+        is distinct from (excluded.configured_body_limit, excluded.body_limit)
     or not existing.credentials @> excluded.credentials
     or not existing.scheme_headers @> excluded.scheme_headers

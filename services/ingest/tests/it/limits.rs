@@ -147,13 +147,13 @@ async fn unfinished_body_is_cut_for_a_newer_one_and_can_be_resent() {
 }
 
 #[tokio::test]
-async fn body_over_the_memory_budget_releases_its_memory() {
+async fn body_over_the_memory_budget_gets_413() {
     let relay = ingest_with(SMALL).await;
     let body = vec![b'x'; 2_500_000];
 
     for _ in 0..3 {
         let response = relay.post_signed("large", &hub("big", &body), &body).await;
-        assert_eq!(response.status, 503);
+        assert_eq!(response.status, 413);
     }
 
     let fits = vec![b'x'; 2_000_000];

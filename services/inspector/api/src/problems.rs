@@ -137,6 +137,9 @@ text_enum! {
         SourceOverridden = "source_overridden",
         /// The source has rejected some requests. Ends after an hour. Only for administrators.
         RequestsRejected = "requests_rejected",
+        /// Ingest accepts smaller bodies than the source's settings or its preset allow. Ends when
+        /// ingest's limit is raised, or the source's is lowered.
+        BodyLimitLowered = "body_limit_lowered",
         /// Ingest cannot move an outbox's events. Ends when it can. Only for administrators.
         OutboxStalled = "outbox_stalled",
         /// Services use different versions of hooks.yaml. Ends when all have read the same one.

@@ -112,6 +112,7 @@ fn usual_label(kind: ProblemKind) -> &'static str {
         ProblemKind::RecoveryFailed => "Recovery failed",
         ProblemKind::SourceRemoved => "Deleted",
         ProblemKind::SourceOverridden => "Overridden",
+        ProblemKind::BodyLimitLowered => "Body limit lowered",
         ProblemKind::RequestsRejected => "Rejected requests",
         ProblemKind::OutboxStalled => "Stalled",
         ProblemKind::ConfigurationsDiffer => "Configurations differ",

@@ -156,7 +156,8 @@ impl Examiner<'_> {
             if !self.context.caller.is_operator() {
                 facts.recovery_problem = None;
             }
-            let drafts = source::examine(source, &facts, rejections.get(&source.name));
+            let definition = self.context.state.source(&source.name);
+            let drafts = source::examine(source, definition, &facts, rejections.get(&source.name));
             problems.extend(self.incidents.complete(&subject, drafts));
         }
         Ok(problems)

@@ -4,9 +4,12 @@ use super::draft::{Draft, with_cause};
 use super::store::SourceFacts;
 use crate::ui::phrases::{self, counted};
 use crate::ui::words::sentence_case;
+use hooks_core::config;
 use hooks_ingest_api::HANDSHAKE_WINDOW;
+use hooks_ingest_api::config::MAX_BODY_SIZE_ADVICE;
 use hooks_inspector_api::overview::Rejections;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject, SubjectKind};
+use hooks_inspector_api::quantity;
 use hooks_inspector_api::sources::{ManagedBy, Source, SourceStatus};
 use time::OffsetDateTime;
 
@@ -20,12 +23,18 @@ pub fn subject(source: &Source) -> Subject {
 }
 
 /// Applies all rules to a source that exists. `recent` are its rejections of the last hour.
-pub fn examine(source: &Source, facts: &SourceFacts, recent: Option<&Rejections>) -> Vec<Draft> {
+pub fn examine(
+    source: &Source,
+    definition: Option<&config::Source>,
+    facts: &SourceFacts,
+    recent: Option<&Rejections>,
+) -> Vec<Draft> {
     let drafts = [
         unusable(source).or_else(|| missed_handshake(facts)),
         rejections(source, facts, recent),
         silent(facts),
         failed_recovery(facts),
+        definition.and_then(|definition| lowered_body_limit(definition, facts)),
         overridden(source),
         paused(source),
     ];
@@ -146,6 +155,31 @@ fn failed_recovery(facts: &SourceFacts) -> Option<Draft> {
         .action(NextAction::Recover)
         .advice("Correct that, and run it again.");
     Some(draft)
+}
+
+/// Reports a source for which ingest accepts smaller bodies than its settings or its preset allow.
+fn lowered_body_limit(definition: &config::Source, facts: &SourceFacts) -> Option<Draft> {
+    let configured = facts.configured_body_limit? as u64;
+    let enforced = facts.body_limit? as u64;
+    if enforced >= configured {
+        return None;
+    }
+
+    // A preset's limit is the most that its provider can send, which few webhooks come close to.
+    let setting = definition.body_size_limit.or(definition.default_body_limit);
+    let severity = if setting.is_some_and(|setting| setting > enforced) {
+        Severity::Warning
+    } else {
+        Severity::Notice
+    };
+
+    let message = format!(
+        "The body size limit is lowered from {} to {}. Larger requests get 413.",
+        quantity::size(configured),
+        quantity::size(enforced)
+    );
+    let advice = format!("{MAX_BODY_SIZE_ADVICE} Or lower the source's `body_size_limit`.");
+    Some(Draft::new(ProblemKind::BodyLimitLowered, severity, message).advice(advice))
 }
 
 fn overridden(source: &Source) -> Option<Draft> {

@@ -304,6 +304,12 @@ pub const INDEPENDENT: &[Case] = &[
         ..PLAIN
     },
     Case {
+        kind: "body_limit_lowered",
+        cause: &[Edit(" NAME: {", " NAME: {body_size_limit: 1GiB, "), RELOAD],
+        repair: &[Edit("body_size_limit: 1GiB, ", ""), RELOAD],
+        ..PLAIN
+    },
+    Case {
         kind: "source_overridden",
         source: None,
         cause: &[

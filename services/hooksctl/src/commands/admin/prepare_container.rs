@@ -34,6 +34,9 @@ pub async fn run(args: Args) -> Result<()> {
     let keyring = database::keyring()
         .map_err(|error| anyhow!("{error}; set it to the output of `openssl rand -base64 32`"))?;
     let config: WholeConfig = config::load(&args.file, Service::Hooksctl)?;
+    config
+        .ingest
+        .max_body_size(&|name| std::env::var(name).ok())?;
 
     let mut connection = connect(&config).await?;
     check_connection_limit(&connection, &config).await?;

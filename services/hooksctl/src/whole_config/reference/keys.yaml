@@ -359,7 +359,7 @@ sections:
       body_size_limit:
         type: size
         otherwise: the preset's or top-level value
-        about: Larger requests get 413.
+        about: Larger requests get 413. Ingest lowers a limit above `ingest.byte_budget` or `HOOKS_MAX_BODY_SIZE`.
       paused:
         type: boolean
         default: false

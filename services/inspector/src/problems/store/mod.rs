@@ -136,6 +136,10 @@ pub struct SourceFacts {
     /// Set while the provider has yet to send its secret.
     pub handshake_opened_at: Option<OffsetDateTime>,
     pub recovery_problem: Option<String>,
+    /// The largest body that the source's settings or its preset allow, in bytes.
+    pub configured_body_limit: Option<i64>,
+    /// The largest body that ingest accepts, in bytes. None until ingest has recorded it.
+    pub body_limit: Option<i64>,
 }
 
 /// Reads one source or all, by name.

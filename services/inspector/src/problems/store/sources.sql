@@ -1,6 +1,8 @@
 -- What the rules need to know about all sources, or about one $source, besides their definition.
 select head.source,
     case when last_sign.at < now() - source_row.expect_every then last_sign.at end as silent_since,
+    source_row.configured_body_limit,
+    source_row.body_limit,
     rejections.first_at as rejecting_since,
     case when source_row.expects_handshake
             and head.source not in (select source from hooks_relay.captured_secrets)
