@@ -1,16 +1,19 @@
-//! The files of `deploy/proxy`, in front of a relay and while a service is away.
+//! The files of `deploy/proxy` and the nginx of the all-in-one image, in front of a relay and while
+//! a service is away.
 
-use crate::support::whole_relay;
+use crate::support::{KEY, whole_relay, with_sources};
+use futures_util::future::join_all;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::http::{RawConnection, exchange, request};
 use hooks_testkit::process::{Launch, Service};
 use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::relay::Program;
+use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, port, until};
 use std::net::SocketAddr;
 use tokio::task::JoinSet;
 
 const NGINX: &str = include_str!("../../../deploy/proxy/nginx.conf");
+const ALL_IN_ONE: &str = include_str!("../../../deploy/all-in-one/nginx.conf");
 const CADDYFILE: &str = include_str!("../../../deploy/proxy/Caddyfile");
 /// With `debug`, Caddy logs every try of a request.
 const OPTIONS: &str = "{\ndebug\nadmin off\ndefault_bind 127.0.0.1\n}\n";
@@ -42,7 +45,29 @@ pub async fn nginx(replacements: &[(&str, &str)]) -> Proxy {
         "daemon off; master_process off; pid nginx.pid; events {{}} http {{ access_log off; \
          {folders}{shipped}}}"
     ));
+    start_nginx(address, config).await
+}
 
+/// Starts nginx with the file of the all-in-one image.
+async fn all_in_one_nginx(relay: &Relay) -> Proxy {
+    let address_of = |program| relay.address(program).to_string();
+    let shipped = ALL_IN_ONE
+        .replace("127.0.0.1:18080", &address_of(Program::Ingest))
+        .replace("127.0.0.1:18081", &address_of(Program::Subscribe))
+        .replace("127.0.0.1:18082", &address_of(Program::Inspector));
+    let config = ConfigFile::write(&format!("master_process off;\n{shipped}"));
+
+    // In the image, `start` writes these files.
+    let address = free_address();
+    config.add_file(
+        "address.conf",
+        format!("listen {address}; set $public_scheme http;"),
+    );
+    config.add_file("proxies.conf", "");
+    start_nginx(address, config).await
+}
+
+async fn start_nginx(address: SocketAddr, config: ConfigFile) -> Proxy {
     let folder = config.dir().display().to_string();
     let path = std::env::var("PATH").unwrap_or_default() + ":/usr/sbin";
     let nginx = Launch::binary("/usr/bin/env")
@@ -115,6 +140,22 @@ async fn caddy(address_of: impl Fn(Program) -> SocketAddr) -> Proxy {
     }
 }
 
+/// Starts a proxy with each shipped file.
+async fn all_proxies(relay: &Relay) -> [Proxy; 3] {
+    let address_of = |program| relay.address(program).to_string();
+    let addresses: [(&str, &str); 3] = [
+        ("127.0.0.1:8080", &address_of(Program::Ingest)),
+        ("127.0.0.1:8081", &address_of(Program::Subscribe)),
+        ("127.0.0.1:8082", &address_of(Program::Inspector)),
+    ];
+
+    [
+        nginx(&addresses).await,
+        all_in_one_nginx(relay).await,
+        caddy(|program| relay.address(program)).await,
+    ]
+}
+
 fn free_address() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], port::free()))
 }
@@ -164,28 +205,10 @@ async fn webhook_that_ingest_has_received_is_not_resent() {
 }
 
 #[tokio::test]
-async fn doctor_sees_the_services_through_both_proxies() {
+async fn doctor_sees_the_services_through_all_proxies() {
     let relay = whole_relay("  door: {verifier: github, secret: KEY}").await;
-    let addresses: [(&str, &str); 3] = [
-        (
-            "127.0.0.1:8080",
-            &relay.address(Program::Ingest).to_string(),
-        ),
-        (
-            "127.0.0.1:8081",
-            &relay.address(Program::Subscribe).to_string(),
-        ),
-        (
-            "127.0.0.1:8082",
-            &relay.address(Program::Inspector).to_string(),
-        ),
-    ];
-    let proxies = [
-        nginx(&addresses).await,
-        caddy(|program| relay.address(program)).await,
-    ];
 
-    for proxy in proxies {
+    for proxy in all_proxies(&relay).await {
         let url = format!("http://{}", proxy.address);
         let env =
             ["HOOKS_INGEST", "HOOKS_SERVER", "HOOKS_INSPECTOR"].map(|name| (name, url.as_str()));
@@ -211,4 +234,68 @@ async fn webhook_waits_until_its_probe_gets_a_response() {
 
     assert_eq!(response.status, 200);
     assert_eq!(receiver.requests()[3].body, b"paid"[..]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn malformed_requests_cost_others_no_webhook() {
+    let relay = whole_relay("  shop: {verifier: generic_api_key, secret: KEY}").await;
+    let webhook = request("POST", "/ingest/shop", &[("X-Api-Key", KEY)], b"paid");
+    let with_trailer = [("Transfer-Encoding", "chunked"), ("Trailer", "X")];
+    let malformed = [
+        request("GET", "/ingest/<a>", &[], b""),
+        request("GET", "/ingest/shop", &[("X", "y"); 120], b""),
+        request(
+            "POST",
+            "/ingest/nowhere",
+            &with_trailer,
+            b"1\r\nx\r\n0\r\nX: y\r\n\r\n",
+        ),
+    ];
+
+    for proxy in all_proxies(&relay).await {
+        let clients = (0..16).map(async |_| {
+            for attack in malformed.iter().cycle().take(12) {
+                let (_, response) = tokio::join!(
+                    exchange(proxy.address, attack),
+                    exchange(proxy.address, &webhook)
+                );
+                assert_eq!(response.status, 202, "{:?}", response.header("server"));
+            }
+        });
+        join_all(clients).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ingest_enforces_and_records_the_body_limit_behind_all_proxies() {
+    let yaml =
+        with_sources("  shop: {verifier: generic_api_key, secret: KEY, body_size_limit: 25MiB}");
+    let relay = Relay::builder(&yaml)
+        .env("HOOKS_MAX_BODY_SIZE", "5MiB")
+        .start(&Program::ALL)
+        .await;
+
+    let key = ("X-Api-Key", KEY);
+    let body = "x".repeat(5 << 20);
+    let chunks = format!("{:x}\r\n{body}\r\n1\r\nx\r\n0\r\n\r\n", body.len());
+    let cases = [
+        (vec![key], body.clone(), 202),
+        (vec![key], body + "x", 413),
+        (vec![key, ("Transfer-Encoding", "chunked")], chunks, 413),
+    ];
+
+    for proxy in all_proxies(&relay).await {
+        for (headers, body, status) in &cases {
+            let webhook = request("POST", "/ingest/shop", headers, body.as_bytes());
+            let response = exchange(proxy.address, &webhook).await;
+            assert_eq!(response.status, *status, "{:?}", response.header("server"));
+        }
+    }
+
+    let counted = "select sum(total)::bigint from source_rejections";
+    relay.db.wait_for(counted, "6").await;
+
+    let rejected = "select (count(*) > 0)::text from rejected_requests
+        where verdict = 'too_large' and reasons[1] like '%HOOKS_MAX_BODY_SIZE%'";
+    relay.db.wait_for(rejected, "true").await;
 }
