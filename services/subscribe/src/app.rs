@@ -177,12 +177,7 @@ fn start_watchers(service: &Service, essential: &EssentialTasks, instance: Uuid)
         ..
     } = service;
 
-    let tokens = watch_tokens(
-        Arc::clone(hub),
-        registry.clone(),
-        database.clone(),
-        shutdown.clone(),
-    );
+    let tokens = watch_tokens(Arc::clone(hub), registry.clone(), shutdown.clone());
     essential.spawn("tokens", tokens);
 
     let stalls = watch_stalls(registry.clone(), settings.stall_timeout, shutdown.clone());

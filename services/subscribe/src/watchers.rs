@@ -31,12 +31,7 @@ const MIN_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 const BLOCKED_STALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Cuts the streams that their token may no longer read.
-pub async fn watch_tokens(
-    hub: Arc<Hub>,
-    registry: Registry,
-    database: Database,
-    shutdown: CancellationToken,
-) {
+pub async fn watch_tokens(hub: Arc<Hub>, registry: Registry, shutdown: CancellationToken) {
     let watching = async {
         loop {
             tokio::select! {
@@ -44,24 +39,22 @@ pub async fn watch_tokens(
                 () = hub.token_hint.notified() => {}
             }
 
-            if let Err(error) = check_tokens(&registry, &database).await {
-                log::debug!("cannot check the tokens of open streams: {error}");
-            }
+            check_tokens(&hub, &registry).await;
         }
     };
     shutdown.run_until_cancelled(watching).await;
 }
 
-async fn check_tokens(registry: &Registry, database: &Database) -> Result<(), StoreError> {
+async fn check_tokens(hub: &Hub, registry: &Registry) {
     let checked_ids = registry.tokens();
     if checked_ids.is_empty() {
-        return Ok(());
+        return;
     }
 
-    let ids = checked_ids.clone();
-    let rows = database
-        .run(async move |connection| store::valid_tokens(&connection, &ids).await)
-        .await?;
+    let Some(rows) = hub.valid_tokens(&checked_ids).await else {
+        log::debug!("cannot check the tokens of open streams");
+        return;
+    };
     let valid_tokens: HashMap<Uuid, Token> =
         rows.into_iter().map(|token| (token.id, token)).collect();
 
@@ -76,7 +69,6 @@ async fn check_tokens(registry: &Registry, database: &Database) -> Result<(), St
             None => true,
         }
     });
-    Ok(())
 }
 
 /// Cuts streams that have made no progress for `limit`: the server did not poll them, and the

@@ -286,3 +286,66 @@ async fn stalled_members_of_a_fleet_make_room_for_those_that_read() {
         "{metrics}"
     );
 }
+
+const REVOKE: &str = "update tokens set revoked_at = now(); notify hooks, '!tokens'";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn revoked_token_loses_its_stream_although_the_pool_is_stuck() {
+    let relay = start("", &[Program::Subscribe]).await;
+    let mut stream = relay.listen(GREEDY, "shop").await;
+    store(&relay, 2).await;
+    stream.next_message(TIMEOUT).await;
+
+    // Only the connection for new events stays, and the pool cannot open another.
+    let pinned = "select pid from pg_stat_activity
+        where datname = current_database() and wait_event_type = 'Lock'";
+    let client = relay.db.client().await;
+    let lock = "begin; lock table erasure_revision";
+    client.batch_execute(lock).await.expect(lock);
+    let pinned_pid: i32 = until(TIMEOUT, "the check for erasures", async || {
+        relay
+            .db
+            .query(pinned, &[])
+            .await
+            .first()
+            .map(|row| row.get(0))
+    })
+    .await;
+    let name = relay.db.name();
+    let starve = format!(
+        "alter database {name} connection limit 0; commit;
+         select pg_terminate_backend(pid, 60000) from pg_stat_activity
+         where datname = '{name}' and usename = 'hooks_subscribe' and pid <> {pinned_pid}"
+    );
+    client.batch_execute(&starve).await.expect(&starve);
+
+    client.batch_execute(REVOKE).await.expect(REVOKE);
+
+    assert_eq!(stream.to_end(TIMEOUT).await.1, StreamEnd::Cut);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn live_list_gets_no_events_while_its_token_cannot_be_checked() {
+    let relay = start("", &[Program::Inspector]).await;
+    let address = relay.address(Program::Inspector);
+    let mut stream = Stream::open(address, "/api/events/live", GREEDY).await;
+
+    let blocker = relay.db.client().await;
+    let lock = "begin; lock table tokens";
+    blocker.batch_execute(lock).await.expect(lock);
+    let waiting = "select count(*) from pg_locks
+        where relation = 'tokens'::regclass and not granted
+            and database = (select oid from pg_database where datname = current_database())";
+    relay.db.wait_for(waiting, "1").await;
+    store(&relay, 2).await;
+
+    // That check times out, and the next one finds the token revoked.
+    relay.db.wait_for(waiting, "0").await;
+    let revoke = format!("{REVOKE}; commit");
+    blocker.batch_execute(&revoke).await.expect(REVOKE);
+
+    let (items, _) = stream.to_end(TIMEOUT).await;
+    let has_event =
+        |item: &SseItem| matches!(item, SseItem::Message(message) if message.event.is_some());
+    assert!(!items.iter().any(has_event), "{items:?}");
+}

@@ -24,7 +24,7 @@ pub use selection::{Selection, Selector};
 use crate::document::document;
 use crate::metrics::{GaugeGuard, SubscribeMetrics};
 use crate::rules::Rules;
-use crate::store::{self, Database, Head};
+use crate::store::{self, Database, Head, Token};
 use erasures::ErasureCheck;
 use feeder::Feeder;
 use heads::HeadWatcher;
@@ -276,6 +276,16 @@ impl Hub {
         let shutdown = self.shutdown.clone();
         let feeding = restarting("feeder", async move || feeder.run(&shutdown).await);
         self.database.spawn(feeding).detach();
+    }
+
+    /// Returns those of the tokens that are valid, or `None` if the statement fails.
+    ///
+    /// It uses the connection that reads new events. Anybody can keep the pool busy, and a revoked
+    /// token would then go on getting events.
+    pub async fn valid_tokens(&self, ids: &[Uuid]) -> Option<Vec<Token>> {
+        let connection = self.link.connection().await;
+        let reading = store::valid_tokens(&connection, ids);
+        self.link.run(&connection, reading).await
     }
 
     /// Checks a large event against filters, with its body from the database. Retries until that

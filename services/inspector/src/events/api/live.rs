@@ -129,6 +129,7 @@ pub async fn stream_events(
         next_heartbeat: now,
         next_change_check: now + CHECK_CHANGES_EVERY,
         next_access_check: now + CHECK_ACCESS_EVERY,
+        is_access_confirmed: true,
     };
     event_stream.begin(after, &heads).await?;
 
@@ -189,6 +190,8 @@ struct EventStream {
     next_heartbeat: Instant,
     next_change_check: Instant,
     next_access_check: Instant,
+    /// Whether the last check of the permissions had a result. If not, new events wait.
+    is_access_confirmed: bool,
 }
 
 impl EventStream {
@@ -249,7 +252,7 @@ impl EventStream {
                 }
                 () = sleep_until(self.next_access_check) => {
                     self.next_access_check = Instant::now() + CHECK_ACCESS_EVERY;
-                    if !self.is_still_allowed().await {
+                    if !self.check_access().await {
                         return None;
                     }
                 }
@@ -260,7 +263,7 @@ impl EventStream {
                         return Some(messages);
                     }
                 }
-                update = self.updates.recv() => match update {
+                update = self.updates.recv(), if self.is_access_confirmed => match update {
                     Ok(update) => self.queue.push_back(update),
                     Err(RecvError::Lagged(_)) => return Some(self.missed_message()),
                     Err(RecvError::Closed) => return None,
@@ -366,13 +369,17 @@ impl EventStream {
         self.context.caller.visible_sources().covers(source) && self.filter.covers(source)
     }
 
-    /// Whether the caller's permissions are unchanged. If not, the client reconnects and is
-    /// authenticated again. If the database does not respond, the stream stays open: it has no new
-    /// events either.
-    async fn is_still_allowed(&self) -> bool {
-        accounts::has_same_read_access(&self.context.state, &self.context.caller)
-            .await
-            .unwrap_or(true)
+    /// Returns false if the caller's permissions have changed. The client then reconnects and is
+    /// authenticated again.
+    ///
+    /// If the check fails, the stream stays open, but gets no events. A caller who has lost access
+    /// could otherwise keep it by keeping the pool busy.
+    async fn check_access(&mut self) -> bool {
+        let is_same =
+            accounts::has_same_read_access(&self.context.state, &self.context.caller).await;
+
+        self.is_access_confirmed = is_same.is_ok();
+        is_same.unwrap_or(true)
     }
 
     /// Whether the event matches the filter.
