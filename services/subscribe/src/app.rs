@@ -183,11 +183,7 @@ fn start_watchers(service: &Service, essential: &EssentialTasks, instance: Uuid)
     let stalls = watch_stalls(registry.clone(), settings.stall_timeout, shutdown.clone());
     essential.spawn("stalls", stalls);
 
-    let memory = watch_memory(
-        registry.clone(),
-        hub.stream_memory.clone(),
-        shutdown.clone(),
-    );
+    let memory = watch_memory(Arc::clone(hub), registry.clone(), shutdown.clone());
     essential.spawn("memory", memory);
 
     publish_listeners(

@@ -142,7 +142,7 @@ impl Listener {
         let attachment = hub.attach(&feed);
         let next_replay = feed.next_replay_number();
         let client = registration.stream.client_id;
-        let message_memory = MessageMemory::new(hub.stream_memory.clone(), client);
+        let message_memory = MessageMemory::new(hub.message_memory.clone(), client);
 
         let mut listener = Self {
             wake: feed.watch(),
@@ -319,10 +319,6 @@ impl Listener {
         }
 
         if self.message_memory.is_waiting() {
-            // A replay can interrupt a page. Listeners that kept theirs could wait for each other.
-            self.page_read = None;
-            self.drop_page();
-
             self.message_memory.wait().await;
             return ReadOutcome::Prepared;
         }

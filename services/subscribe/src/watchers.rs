@@ -5,7 +5,6 @@ use crate::hub::Hub;
 use crate::registry::{CutReason, ReadProgress, Registry};
 use crate::store::{self, Database, Token};
 use hooks_core::db::StoreError;
-use hooks_core::server::quota::Quota;
 use hooks_core::tasks::restarting;
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
@@ -27,8 +26,9 @@ const TOKEN_USE_INTERVAL: Duration = Duration::from_secs(60);
 const STALL_SAMPLES: u32 = 6;
 /// The shortest time between two samples, for very short timeouts.
 const MIN_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
-/// The stall timeout of a client whose streams wait for memory. It outlasts a few retransmissions.
-const BLOCKED_STALL_TIMEOUT: Duration = Duration::from_secs(3);
+/// The stall timeout of a client whose streams wait for memory. Behind a proxy, progress shows in
+/// steps of about 100 KB, for which a slow reader needs several seconds.
+const BLOCKED_STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Cuts the streams that their token may no longer read.
 pub async fn watch_tokens(hub: Arc<Hub>, registry: Registry, shutdown: CancellationToken) {
@@ -90,13 +90,14 @@ pub async fn watch_stalls(registry: Registry, limit: Duration, shutdown: Cancell
 
 /// Cuts the stalled streams of a client early while its other streams wait for memory. Otherwise a
 /// few stalled members of a fleet would stop the rest for a whole `stall_timeout`.
-pub async fn watch_memory(registry: Registry, memory: Quota, shutdown: CancellationToken) {
+pub async fn watch_memory(hub: Arc<Hub>, registry: Registry, shutdown: CancellationToken) {
     let watching = async {
         let mut samples = HashMap::new();
         loop {
             sleep(BLOCKED_STALL_TIMEOUT / STALL_SAMPLES).await;
 
-            let blocked = memory.blocked_clients();
+            let mut blocked = hub.page_memory.blocked_clients();
+            blocked.extend(hub.message_memory.blocked_clients());
             if blocked.is_empty() {
                 samples.clear();
                 continue;

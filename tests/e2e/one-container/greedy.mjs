@@ -12,6 +12,8 @@ export const tokens = { greedy: "hk_greedy", other: "hk_other" };
 /** Sends a GET, and returns its response without reading the body. */
 function get(url, token, accept = "*/*") {
   const headers = { Host: new URL(publicUrl).host, Authorization: `Bearer ${token}`, Accept: accept };
+  // A changing cookie must not make one token count as several clients.
+  if (url.includes("/subscribe/")) headers.Cookie = `hooks_session=${randomBytes(8).toString("hex")}`;
   const options = { agent: false, headers, signal: AbortSignal.timeout(PATIENCE_MS) };
   return new Promise((resolve, reject) => http.get(url, options, resolve).on("error", reject));
 }

@@ -19,6 +19,8 @@ const SOURCES: &str = "sources: {shop: {verifier: github, secret: unused}}";
 const DESCRIPTORS: u32 = 740;
 /// The streams that one client gets with these descriptors.
 const STREAMS: usize = 175;
+/// The other requests that it may have open.
+const OTHER_REQUESTS: usize = 70;
 const GREEDY: &str = "hk_greedy";
 
 async fn start(settings: &str, programs: &[Program]) -> Relay {
@@ -285,6 +287,32 @@ async fn stalled_members_of_a_fleet_make_room_for_those_that_read() {
         metrics.contains("cuts_total{reason=\"stalled\"}"),
         "{metrics}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn token_cannot_take_the_last_requests() {
+    let relay = start("", &[Program::Inspector]).await;
+    let address = relay.address(Program::Inspector);
+    let bearer = format!("Bearer {ADMIN}");
+    let upload = request("POST", "/api/tokens", &[("Authorization", &bearer)], b"{}");
+
+    // Each of these keeps its place until its body is complete. One more than fit has to wait.
+    let mut uploads = Vec::new();
+    for _ in 0..=OTHER_REQUESTS {
+        let mut connection = RawConnection::connect(address).await;
+        connection
+            .send(&upload[..upload.len() - 1])
+            .await
+            .expect("send");
+        uploads.push(connection);
+    }
+    relay
+        .inspector()
+        .wait_log("limit of open requests", TIMEOUT)
+        .await;
+
+    assert_eq!(get_as(address, "/api/events", GREEDY).await.status, 200);
+    assert_eq!(get_as(address, "/api/events", ADMIN).await.status, 503);
 }
 
 const REVOKE: &str = "update tokens set revoked_at = now(); notify hooks, '!tokens'";

@@ -223,6 +223,7 @@ async fn admit(
     }
     if route.access != Access::Public {
         admission::admit(request, caller.client_id(), request_kind(route))
+            .await
             .map_err(|_| Error::Full)?;
     }
 

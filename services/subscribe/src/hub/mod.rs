@@ -49,9 +49,12 @@ use uuid::Uuid;
 /// How long a request waits for the first load of the sources: as long as it would for a database
 /// connection.
 const LOAD_WAIT: Duration = Duration::from_secs(3);
-/// The memory for what the clients of streams have not read yet. One client's part is enough for
-/// the default of `catch_up_reads`.
-const STREAM_BYTES: usize = 64 << 20;
+/// The memory for the pages of listeners that are behind. One client's part is enough for the
+/// default of `catch_up_reads`.
+const PAGE_MEMORY_BYTES: usize = 64 << 20;
+/// The memory for the copies of large messages from the ring. One client's part holds 24 of the
+/// largest.
+const MESSAGE_MEMORY_BYTES: usize = 32 << 20;
 
 #[derive(Debug, Clone)]
 pub struct HubSettings {
@@ -78,8 +81,10 @@ pub struct Hub {
     link: Link,
     /// Limits the concurrent reads for listeners that are behind.
     catch_up: Arc<Semaphore>,
-    /// Limits the pages of listeners, and the copies of large messages.
-    pub stream_memory: Quota,
+    /// Limits the pages of listeners.
+    pub page_memory: Quota,
+    /// Limits the copies of large messages. It is separate, so that catch-up delays no new event.
+    pub message_memory: Quota,
     metrics: SubscribeMetrics,
     shutdown: CancellationToken,
     replay_hint: Notify,
@@ -106,7 +111,8 @@ impl Hub {
             is_loaded: watch::Sender::new(false),
             link: Link::new(settings.target.clone()),
             catch_up: Arc::new(Semaphore::new(settings.catch_up_reads)),
-            stream_memory: Quota::of_memory("memory for streams", STREAM_BYTES),
+            page_memory: Quota::of_memory("memory for streams that catch up", PAGE_MEMORY_BYTES),
+            message_memory: Quota::of_memory("memory for streams", MESSAGE_MEMORY_BYTES),
             database,
             metrics,
             shutdown,
@@ -311,7 +317,7 @@ impl Hub {
             request,
         );
 
-        let quota = self.stream_memory.clone();
+        let quota = self.page_memory.clone();
         let gauge = self.metrics.catch_up_waiting.clone();
         self.database.spawn(async move {
             let waiting = GaugeGuard::in_gauge(&gauge);

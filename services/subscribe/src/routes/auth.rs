@@ -49,6 +49,8 @@ pub(super) async fn valid_token(
         .await?
         .ok_or(RequestError::Unauthorized)?;
 
-    admission::admit(request, token.client_id, kind).map_err(|_| RequestError::Exhausted)?;
+    admission::admit(request, token.client_id, kind)
+        .await
+        .map_err(|_| RequestError::Exhausted)?;
     Ok(token)
 }

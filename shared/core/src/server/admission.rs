@@ -7,6 +7,8 @@ use super::connection::Connection;
 use super::quota::Quota;
 use actix_web::HttpRequest;
 use actix_web::http::header;
+use std::time::Duration;
+use tokio::time::timeout;
 use uuid::Uuid;
 
 /// The media type of server-sent events.
@@ -15,6 +17,9 @@ pub const EVENT_STREAM: &str = "text/event-stream";
 const OTHER_REQUEST_RATIO: usize = 4;
 /// The most such requests. Each can keep 256 KiB that no quota of memory counts.
 const MAX_OTHER_REQUESTS: usize = 512;
+/// How long such a request waits for room. Most end within milliseconds, so a fleet's burst passes.
+/// A waiting request can still be displaced, so the port never fills.
+const OTHER_REQUEST_WAIT: Duration = Duration::from_secs(2);
 
 /// Which limit a request counts against. A client with too many streams can still do the rest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,18 +58,21 @@ impl RequestQuotas {
 ///
 /// # Errors
 /// The client has reached its limit, or the port is full. Both are logged.
-pub fn admit(request: &HttpRequest, client: Uuid, kind: RequestKind) -> Result<(), Full> {
+pub async fn admit(request: &HttpRequest, client: Uuid, kind: RequestKind) -> Result<(), Full> {
     let connection = request.conn_data::<Connection>().ok_or(Full)?;
     if connection.is_admitted() {
         return Ok(());
     }
 
     let quotas = request.conn_data::<RequestQuotas>().ok_or(Full)?;
-    let quota = match kind {
-        RequestKind::Stream => &quotas.streams,
-        RequestKind::Other => &quotas.others,
+    let (quota, slot) = match kind {
+        RequestKind::Stream => (&quotas.streams, quotas.streams.try_take(client, 1)),
+        RequestKind::Other => {
+            let waiting = timeout(OTHER_REQUEST_WAIT, quotas.others.take(client, 1));
+            (&quotas.others, waiting.await.ok())
+        }
     };
-    let Some(slot) = quota.try_take(client, 1) else {
+    let Some(slot) = slot else {
         quota.warn(client);
         return Err(Full);
     };
