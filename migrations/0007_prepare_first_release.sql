@@ -12,7 +12,7 @@ select hooks_relay.lock_for_migration('hooks_relay.sources', 'hooks_relay.log_st
 alter table hooks_relay.log_state
     -- The id of the database in which sequence numbers were last assigned.
     add column database_id uuid,
-    -- When ingest noticed a restored dump. `hooksctl doctor --after-restore` clears it.
+    -- When a restored dump was noticed. `hooksctl doctor --after-restore` clears it.
     add column restore_noticed_at timestamptz;
 
 update hooks_relay.log_state set database_id = (select id from hooks_relay.database_identity);

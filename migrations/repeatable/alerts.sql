@@ -256,9 +256,9 @@ create or replace function hooks_relay.system_event_text(
         ) elapsed_text
 $$;
 
--- Appends an event to `hooks.system` and returns its number. After a promotion or a restore, it
--- stores nothing and returns null until ingest has raised the heads. `subject` is the id of a
--- subscription, or the name of a source or an outbox.
+-- Appends an event to `hooks.system` and returns its number. After a promotion, it stores nothing
+-- and returns null until ingest has raised the heads. `subject` is the id of a subscription, or the
+-- name of a source or an outbox.
 create or replace function hooks_relay.store_system_event(
     subject text, type text, event_id text, data jsonb, occurrences int, public_url text
 ) returns bigint
@@ -269,6 +269,10 @@ declare
     stored_at timestamptz;
     content bytea;
 begin
+    -- A restore can bring back a wrong secret. Ingest then stores nothing, and raises nothing.
+    if (select database_id <> hooks_relay.current_database_id() from hooks_relay.log_state) then
+        perform hooks_relay.raise_heads();
+    end if;
     if hooks_relay.must_raise_heads() then
         return null;
     end if;

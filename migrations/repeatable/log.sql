@@ -57,6 +57,15 @@ end
 $$;
 revoke execute on function hooks_relay.must_raise_heads from public;
 
+-- Whether the database is a restored dump for which nobody has run `doctor --after-restore`. Returns
+-- null if that is unknown, because the database's id cannot be read.
+create or replace function hooks_relay.is_unreviewed_restore()
+    returns bool
+    language sql stable as $$
+    select restore_noticed_at is not null or database_id <> hooks_relay.current_database_id()
+    from hooks_relay.log_state
+$$;
+
 -- A promoted standby or a restored backup may lack the last commits, and would assign their numbers
 -- again. If must_raise_heads(), or with `force`, this raises all heads once and returns true.
 --

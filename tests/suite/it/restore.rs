@@ -299,3 +299,15 @@ async fn unreadable_identifiers_do_not_stop_ingest() {
     relay.try_ctl_on_database(&migrate).await.expect_success();
     assert!(store_event(&relay, "shop", &[], b"3").await > 1_000_000);
 }
+
+#[tokio::test]
+async fn alert_after_a_restore_does_not_wait_for_a_webhook() {
+    let db = TestDb::create().await;
+    db.execute("refresh materialized view database_identity", &[])
+        .await;
+
+    let alert = "select store_system_event('shop', 'source.silent', 'evt_1', '{}', 1, null)";
+    let sequence: Option<i64> = db.query_one(alert, &[]).await.get(0);
+
+    assert!(sequence > Some(1_000_000), "{sequence:?}");
+}

@@ -49,7 +49,7 @@ async fn restored_dump_is_noticed_without_a_command() {
         let cursor = store_event(&relay, "shop", &[], b"lost").await;
 
         relay = relay_on(copy).start(&[Program::Subscribe]).await;
-        assert!(doctor(&relay).await.contains("ingest raises the numbers"));
+        assert!(doctor(&relay).await.contains("restored from a dump"));
 
         let mut stream = relay.listen(ADMIN, &format!("shop?since={cursor}")).await;
         relay.start(&[Program::Ingest]).await;
@@ -57,7 +57,7 @@ async fn restored_dump_is_noticed_without_a_command() {
         assert!(first > cursor, "{first} after {cursor}");
         assert_eq!(stream.next_message(TIMEOUT).await.sequence(), first);
         assert_eq!(store_event(&relay, "shop", &[], b"next").await, first + 1);
-        assert!(doctor(&relay).await.contains("ingest raised the numbers"));
+        assert!(doctor(&relay).await.contains("restored from a dump"));
     }
 
     let suggested = ["doctor", "--after-restore"];

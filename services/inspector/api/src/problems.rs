@@ -145,6 +145,9 @@ text_enum! {
         /// Services use different versions of hooks.yaml. Ends when all have read the same one.
         /// Only for administrators.
         ConfigurationsDiffer = "configurations_differ",
+        /// The database was restored from a dump. Ends with `hooksctl doctor --after-restore`. Only
+        /// for administrators.
+        DatabaseRestored = "database_restored",
         /// A kind that this version does not know.
         Other = "other",
     }

@@ -116,6 +116,7 @@ fn usual_label(kind: ProblemKind) -> &'static str {
         ProblemKind::RequestsRejected => "Rejected requests",
         ProblemKind::OutboxStalled => "Stalled",
         ProblemKind::ConfigurationsDiffer => "Configurations differ",
+        ProblemKind::DatabaseRestored => "Restored",
         ProblemKind::Other => "Open alert",
     }
 }

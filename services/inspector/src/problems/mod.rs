@@ -118,6 +118,9 @@ impl Examiner<'_> {
             return Ok(problems);
         }
         problems.extend(self.relay.process_problems());
+        if store::is_restored(self.db).await? {
+            problems.push(relay::restored());
+        }
 
         let configured: Vec<&String> = self.context.state.config.outboxes.iter().collect();
         for outbox in store::outboxes(self.db, &configured).await? {

@@ -1,4 +1,4 @@
-//! The rules for services, outboxes and the configuration.
+//! The rules for services, outboxes, the database and the configuration.
 
 use super::draft::{Draft, with_cause};
 use super::store::{OutboxFacts, ServiceFacts};
@@ -112,6 +112,17 @@ impl Relay {
             .advice(advice)
             .about(&subject(name))
     }
+}
+
+pub fn restored() -> Problem {
+    let message = "It was restored from a dump. Later events are missing, and later changes are \
+                   undone.";
+    let advice = "Withdrawn secrets, revoked tokens and erased events are back. Run \
+                  `hooksctl doctor --after-restore` with the database's URL, and follow its steps.";
+
+    Draft::new(ProblemKind::DatabaseRestored, Severity::Warning, message)
+        .advice(advice)
+        .about(&subject("Database"))
 }
 
 pub fn stalled(outbox: &OutboxFacts) -> Option<Draft> {

@@ -384,6 +384,13 @@ pub const MISCONFIGURED: &[Case] = &[
         repair: &[RELOAD],
         ..PLAIN
     },
+    Case {
+        kind: "database_restored",
+        subject: Some("Database"),
+        cause: &[Sql("refresh materialized view database_identity")],
+        repair: &[Sql("select raise_heads(true)")],
+        ..PLAIN
+    },
 ];
 
 /// Problems that stop all events.

@@ -94,6 +94,7 @@ fn check_name(problem: &Problem) -> &'static str {
         ProblemKind::CannotStore => "store",
         ProblemKind::ServiceDown => alive_check(&problem.subject.name),
         ProblemKind::ConfigurationsDiffer => "same config",
+        ProblemKind::DatabaseRestored => "restore",
         ProblemKind::OutboxStalled => "outbox",
         ProblemKind::AlertsUndelivered => "alerts",
         ProblemKind::RecoveryFailed => "recovery",

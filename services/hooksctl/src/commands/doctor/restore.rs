@@ -3,37 +3,28 @@
 use super::finding::Finding;
 use super::report::DoctorReport;
 use crate::database::{failed, store};
-use crate::output::{hooksctl, rfc3339};
+use crate::output::hooksctl;
 use anyhow::Result;
 use hooks_core::db::Connection;
-use time::OffsetDateTime;
+use hooks_inspector_api::problems::ProblemKind;
 
 /// Reports a restored dump, until somebody runs `doctor --after-restore`.
 pub async fn examine(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let Some(row) = connection.row(store::RESTORE, &[]).await.map_err(failed)? else {
         return Ok(());
     };
-    let is_unnoticed: Option<bool> = row.get("is_unnoticed");
-    let noticed_at: Option<OffsetDateTime> = row.get("noticed_at");
+    let is_restored: Option<bool> = row.get("is_restored");
 
-    let Some(is_unnoticed) = is_unnoticed else {
+    let Some(is_restored) = is_restored else {
         let detail = "the database's id cannot be read, so a restored dump would go unnoticed";
         return report.add(Finding::warning("restore", detail).command(hooksctl!("migrate")));
     };
-
-    let numbers = if is_unnoticed {
-        "ingest raises the numbers before its next event".to_owned()
-    } else if let Some(at) = noticed_at {
-        format!("ingest raised the numbers at {}", rfc3339(at))
-    } else {
+    if !is_restored || report.lists(ProblemKind::DatabaseRestored) {
         return Ok(());
-    };
+    }
 
-    let detail = format!(
-        "this database was restored from a dump; {numbers}. Later events are missing, and later \
-         changes are undone, such as revocations and erasures. Stop the services, and see what to \
-         repeat"
-    );
+    let detail = "the database was restored from a dump. Later events are missing, and later \
+                  changes are undone. Stop the services, and see what to repeat";
     report.add(Finding::warning("restore", detail).command(hooksctl!("doctor --after-restore")))
 }
 

@@ -160,12 +160,8 @@ hooks_core::statements! {
         "select (select timeline from hooks_relay.log_state) as remembered,
              hooks_relay.current_timeline() as current";
 
-    /// Whether the database is a restored dump whose numbers have yet to be raised, or null if its
-    /// id cannot be read. `noticed_at` is when ingest raised them by itself.
-    pub RESTORE =
-        "select database_id <> hooks_relay.current_database_id() as is_unnoticed,
-             restore_noticed_at as noticed_at
-         from hooks_relay.log_state";
+    /// Whether the database is a restored dump, or null if its id cannot be read.
+    pub RESTORE = "select hooks_relay.is_unreviewed_restore() as is_restored";
 
     /// Returns a row if the database has no id, because only its schema was restored.
     pub LACKS_DATABASE_ID =

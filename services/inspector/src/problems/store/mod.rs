@@ -24,6 +24,9 @@ hooks_core::statements! {
          from hooks_relay.outbox_problems($1) diagnosis
          left join hooks_relay.outboxes outbox using (name)";
 
+    /// Returns a row if the database is a restored dump.
+    RESTORED = "select where hooks_relay.is_unreviewed_restore()";
+
     OPEN_INCIDENTS =
         "select kind, subject, since from hooks_relay.incidents where closed_at is null";
 
@@ -204,4 +207,9 @@ pub struct Incident {
 
 pub async fn open_incidents(db: &Connection) -> Result<Vec<Incident>, StoreError> {
     Ok(db.list(OPEN_INCIDENTS, &[]).await?)
+}
+
+/// Whether the database is a restored dump for which nobody has run `doctor --after-restore`.
+pub async fn is_restored(db: &Connection) -> Result<bool, StoreError> {
+    Ok(db.row(RESTORED, &[]).await?.is_some())
 }
