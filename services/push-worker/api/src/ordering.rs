@@ -1,5 +1,7 @@
 //! Ordering keys: the setting, the key of an event, and its hash. Workers and the inspector must
 //! agree on all three.
+//!
+//! Keys limit head-of-line blocking: a failing delivery holds up only the later ones of its key.
 
 use hooks_core::event::delivery::DeliveryId;
 use hooks_core::{FieldError, Timestamp};

@@ -1,6 +1,7 @@
-//! Decides to which URLs and addresses events may be pushed. The relay resolves the host name,
-//! checks every address, and connects to a checked address. A name that resolves differently the
-//! next time therefore cannot bypass the check.
+//! Decides to which URLs and addresses events may be pushed, to prevent server-side request forgery
+//! (SSRF). The relay resolves the host name, checks every address, and connects to a checked
+//! address. A name that resolves differently the next time (DNS rebinding) therefore cannot bypass
+//! the check.
 
 use crate::proxied::ProxiedHosts;
 use futures_util::future::BoxFuture;

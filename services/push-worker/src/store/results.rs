@@ -1,4 +1,7 @@
 //! Records the results of attempts.
+//!
+//! A claim's token is a fencing token: a result changes the state of its delivery only if the row
+//! still has that token.
 
 use super::{
     Error, LOCK_DELIVERIES, RECORD_LATE, RECORD_OWNED, column, under_cursor_locks, whole_millis,

@@ -1,4 +1,5 @@
-//! Replays and cancels deliveries, one by one or in bulk.
+//! Replays and cancels deliveries, one by one or in bulk. Failed deliveries are the dead letters,
+//! which stay failed until they are replayed.
 
 use super::cause::Cause;
 use super::error::OperatorError;

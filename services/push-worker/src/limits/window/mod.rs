@@ -1,6 +1,6 @@
-//! The windows of all subscriptions in this worker (README.md, "The window"). Claims read the
-//! shared state and start requests, the recorder adds their results, and [`save`] writes what they
-//! have changed.
+//! Adaptive concurrency: the windows of all subscriptions in this worker (README.md, "The window").
+//! Claims read the shared state and start requests, the recorder adds their results, and [`save`]
+//! writes what they have changed.
 
 mod rule;
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! The rule of the window, without I/O or a clock. shared/docs/adr/0021-the-window.md says where
-//! its numbers come from.
+//! The rule of adaptive concurrency, which sizes the window, without I/O or a clock.
+//! shared/docs/adr/0021-the-window.md says where its numbers come from.
 
 use crate::work::window::{Baseline, START_SIZE, Window};
 use hooks_push_api::WindowReason;
