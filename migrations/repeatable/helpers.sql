@@ -93,7 +93,7 @@ end
 $$;
 revoke execute on function hooks_relay.lock_for_migration from public;
 
--- Whether the deliveries of a subscription with these settings have keys (L21). With `latest_only`
+-- Whether the deliveries of a subscription with these settings have keys. With `latest_only`
 -- alone, they all have the same one.
 create or replace function hooks_relay.has_keys(ordering_key text[], latest_only interval)
     returns bool

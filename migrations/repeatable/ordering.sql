@@ -1,11 +1,11 @@
--- Ordering keys (L21, ADR 37). Of the open deliveries of a key, at most one has a due time: it has
--- the turn.
+-- Ordering keys (invariant "one request per key", ADR 37). Of the open deliveries of a key, at most
+-- one has a due time: it has the turn.
 --
 -- A key is looked up by `key_hash` and `completed_at` alone, in the order of `deliveries_order`.
 -- With more conditions, or without the planner settings below, a plan for an empty table reads the
 -- whole backlog.
 
--- Replacing (L22, ADR 51) -------------------------------------------------------------------------
+-- Replacing (invariant "the newest event wins", ADR 51) -------------------------------------------
 
 -- Makes the next claim look at a key. The caller has locked the cursor row, so no note disappears.
 create or replace function hooks_relay.note_key_once(of_id text, of_key uuid)

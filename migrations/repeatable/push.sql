@@ -1,5 +1,5 @@
 -- Push: what workers read about subscriptions, and what follows from edits, failures and
--- duplicates. services/push-worker/README.md states the laws (L1, L4, …).
+-- duplicates. services/push-worker/README.md states the invariants.
 
 -- Subscriptions -----------------------------------------------------------------------------------
 
@@ -68,7 +68,7 @@ join hooks_relay.sources source_row
 left join hooks_relay.source_secrets secrets on secrets.source = subscription.source
 where subscription.resign and subscription.signing = 'hooks' and subscription.deleted_at is null;
 
--- Whether a pending delivery with these times waits only for the end of its period (L22). Such a
+-- Whether a pending delivery with these times waits only for the end of its period. Such a
 -- wait does not count as a retry.
 create or replace function hooks_relay.waits_for_period(
     next_attempt_at timestamptz, period_ends_at timestamptz
@@ -103,7 +103,7 @@ select
 from hooks_relay.deliveries delivery;
 
 -- The subscriptions with open deliveries, and when the first is due. Reads one index entry for
--- each. `due` is null if all wait for their turn (L21).
+-- each. `due` is null if all wait for their turn (invariant "one request per key").
 create or replace view hooks_relay.next_due_deliveries as
 -- Skips through the index from each subscription to the next.
 with recursive first_due (subscription_id, due) as (
@@ -577,9 +577,10 @@ begin
         completed_at = null,
         failure = null,
         lost_claims = 0,
-        -- An event that has not arrived yet can still be replaced (L22).
+        -- An event that has not arrived yet can still be replaced (invariant
+        -- "the newest event wins").
         replayed = delivery.state <> 'pending' or delivery.period_ends_at is null
-    -- A replaced event would bring back older state (L22).
+    -- A replaced event would bring back older state (invariant "the newest event wins").
     where delivery.state <> 'processing' and delivery.replaced_by is null;
     get diagnostics pushed = row_count;
 

@@ -496,7 +496,8 @@ fn follow_sources(skeleton: &mut Skeleton, sources: &LiveSources, wakers: Wakers
     });
 }
 
-/// Wakes the worker on notifications. Without them, it finds the same work at its next poll (L13).
+/// Wakes the worker on notifications. Without them, it finds the same work at its next poll
+/// (invariant "notifications are hints").
 fn start_listening(
     config: &PushConfig,
     wakers: Wakers,
@@ -546,7 +547,7 @@ struct DeliveryTasks {
 
 impl DeliveryTasks {
     /// Finishes open requests and records them, and returns unsent claims. Cuts off the remaining
-    /// requests at the drain deadline (L14).
+    /// requests at the drain deadline (invariant "stopping loses nothing").
     async fn drain(self, limit: Duration) {
         let started = tokio::time::Instant::now();
         let _ = self.claimer.await;

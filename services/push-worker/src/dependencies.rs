@@ -20,7 +20,7 @@ pub struct Dependencies {
     pub wrap_sender: Arc<WrapSender>,
     /// Resolves the host names of receivers.
     pub resolver: Arc<dyn Resolver>,
-    /// The worker's version of the claim protocol (L12).
+    /// The worker's version of the claim protocol (invariant "outdated workers do nothing").
     pub protocol: i32,
     /// Exports a span for each attempt.
     pub spans: Spans,

@@ -1,4 +1,4 @@
-//! Tests how replaced and waiting deliveries appear, and what operators can do to them (L22). No
+//! Tests how replaced and waiting deliveries appear, and what operators can do to them. No
 //! worker runs.
 
 use crate::test_app::{As, Stored, TestApp};

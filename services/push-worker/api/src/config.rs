@@ -44,7 +44,8 @@ pub struct PushSettings {
     pub backlog_limit: Duration,
     /// The time between maintenance runs.
     pub maintenance_every: Duration,
-    /// After this many lost claims in a row, a delivery fails (L11).
+    /// After this many lost claims in a row, a delivery fails (invariant
+    /// "lost claims are bounded").
     pub max_lost_claims: u32,
     /// A subscription without a success for this long is disabled.
     pub disable_after: Duration,
@@ -91,8 +92,8 @@ impl PushSettings {
         settings
     }
 
-    /// Checks law L8: the lease must be longer than an attempt and its recording, and a drain must
-    /// end before the lease.
+    /// Checks the invariant "send only under a valid claim": the lease must be longer than an
+    /// attempt and its recording, and a drain must end before the lease.
     fn check(&self, table: &Table<'_>) {
         if self.attempt_timeout.is_zero() || self.connect_timeout.is_zero() {
             table.reject(

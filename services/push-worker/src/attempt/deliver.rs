@@ -1,5 +1,5 @@
 //! Runs one attempt of a claimed delivery, and reports its result. No transaction is open meanwhile
-//! (L7).
+//! (invariant "no locks during requests").
 
 use crate::attempt::job::{FinishedAttempt, Halt, Job, JobReport, SkipReason};
 use crate::attempt::network::Network;
@@ -40,7 +40,8 @@ pub struct Deliverer {
     pub shutdown: CancellationToken,
 }
 
-/// Runs one attempt. A failure, even a panic, affects no other delivery (L9).
+/// Runs one attempt. A failure, even a panic, affects no other delivery (invariant
+/// "failures are isolated").
 pub async fn deliver(deliverer: &Deliverer, mut job: Job) -> JobReport {
     let reservation = job.reservation.take();
     let began = Instant::now();
@@ -116,7 +117,8 @@ fn response_bytes_to_store(subscription: &PreparedSubscription, result: &Attempt
     setting.max(0) as usize
 }
 
-/// Prepares the request and sends it. Until it is sent, a shutdown gives the claim back (L14).
+/// Prepares the request and sends it. Until it is sent, a shutdown gives the claim back (invariant
+/// "stopping loses nothing").
 async fn attempt(
     deliverer: &Deliverer,
     job: &Job,
@@ -186,7 +188,8 @@ async fn prepare<'a>(
 }
 
 /// Renews the provider's signature of the stored event. A script's output is never signed: it gets
-/// a copy of that signature, and only if the script has changed nothing that it covers (L17).
+/// a copy of that signature, and only if the script has changed nothing that it covers (invariant
+/// "script output or nothing").
 async fn renew_signature(
     clock: &Clock,
     job: &Job,
@@ -272,7 +275,8 @@ fn spare_lease(job: &Job) -> Option<Duration> {
         .checked_duration_since(Instant::now() + needed)
 }
 
-/// Checks that the lease still covers a whole attempt and its recording (L8).
+/// Checks that the lease still covers a whole attempt and its recording (invariant
+/// "send only under a valid claim").
 fn check_lease(job: &Job) -> Result<(), SkipReason> {
     if spare_lease(job).is_none() {
         return Err(SkipReason::GiveBack);
@@ -280,7 +284,8 @@ fn check_lease(job: &Job) -> Result<(), SkipReason> {
     Ok(())
 }
 
-/// Checks that the subscription is still active, and that enough of the lease is left (L8).
+/// Checks that the subscription is still active, and that enough of the lease is left (invariant
+/// "send only under a valid claim").
 async fn confirm_claim(job: &Job) -> Result<(), SkipReason> {
     check_lease(job)?;
     if !job.recheck.is_active(&job.claim.subscription).await {

@@ -56,7 +56,7 @@ pub enum SkipReason {
 
 impl JobReport {
     /// Whether recording this can make a delivery claimable: the same one, or the next of its key
-    /// (L21).
+    /// (invariant "one request per key").
     pub fn may_leave_work(&self) -> bool {
         match self {
             Self::Finished(finished) => finished.subscription.settings.has_keys(),

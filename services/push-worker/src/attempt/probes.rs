@@ -1,4 +1,5 @@
-//! Probes receivers that are down, so that a repair is noticed before the next retry (L20).
+//! Probes receivers that are down, so that a repair is noticed before the next retry (invariant
+//! "probes are not attempts").
 
 use crate::attempt::config::LiveConfig;
 use crate::attempt::network::Network;

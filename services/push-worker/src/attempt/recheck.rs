@@ -1,6 +1,7 @@
-//! Checks again, for a request that starts late, that its subscription is active (L8) and its event
-//! is not erased (L19). A slow claim, a script, name resolution, a token request and the connection
-//! can each make it late.
+//! Checks again, for a request that starts late, that its subscription is active (invariant
+//! "send only under a valid claim") and its event is not erased (invariant
+//! "erased events stay erased"). A slow claim, a script, name resolution, a token request and the
+//! connection can each make it late.
 //!
 //! The deliveries of a claim are often late together, so they share their reads. A read for each
 //! would occupy the whole pool just when the database is slow.

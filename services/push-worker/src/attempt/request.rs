@@ -132,7 +132,7 @@ fn token_failure(error: TokenError) -> AttemptResult {
     }
 }
 
-/// Sends a probe, which contains no event (L20).
+/// Sends a probe, which contains no event (invariant "probes are not attempts").
 pub async fn probe(network: &Network, subscription: &PreparedSubscription) -> AttemptResult {
     let template = match &subscription.template {
         Ok(template) => template,
@@ -155,7 +155,7 @@ pub async fn probe(network: &Network, subscription: &PreparedSubscription) -> At
 
 impl ReadyRequest<'_> {
     /// Makes the sender check, right before it writes the request, that the event is not erased
-    /// (L19).
+    /// (invariant "erased events stay erased").
     pub fn set_erasure_check(&mut self, check: ErasureCheck) {
         self.outgoing.erasure_check = Some(check);
     }

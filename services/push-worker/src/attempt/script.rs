@@ -1,4 +1,4 @@
-//! Runs the script of a subscription on an event (L17).
+//! Runs the script of a subscription on an event (invariant "script output or nothing").
 
 use crate::attempt::job::{Halt, SkipReason};
 use crate::attempt::subscription::PreparedSubscription;

@@ -1,6 +1,6 @@
 //! Claims deliveries. A claim is a transaction that locks cursor rows, claims what can start now,
-//! and commits. That takes two round trips. A worker claims no more than it can start at once (L8),
-//! and divides that evenly between subscriptions.
+//! and commits. That takes two round trips. A worker claims no more than it can start at once
+//! (invariant "send only under a valid claim"), and divides that evenly between subscriptions.
 
 use crate::limits::script_queue::ScriptQueue;
 use crate::limits::slots::Capacity;
@@ -25,7 +25,8 @@ const MAX_PER_SUBSCRIPTION: usize = 100;
 /// always cause the next.
 const LOAD_THRESHOLD: usize = 32;
 /// How many lost claims do not count towards `max_lost_claims`, because other deliveries of the
-/// same worker may have caused them. Later claims are made alone (L11).
+/// same worker may have caused them. Later claims are made alone (invariant
+/// "lost claims are bounded").
 const SHARED_LOSSES: u32 = 2;
 
 /// When to look again at a subscription whose cursor row was locked.
@@ -49,7 +50,8 @@ pub struct ClaimRequest {
     pub capacity: Capacity,
     pub windows: Windows,
     pub script_queue: ScriptQueue,
-    /// How many claims that were made alone a delivery may lose before it fails (L11).
+    /// How many claims that were made alone a delivery may lose before it fails (invariant
+    /// "lost claims are bounded").
     pub max_lost_claims: u32,
     /// The size of the largest body to load with the claim.
     pub max_body_bytes: usize,
@@ -73,7 +75,7 @@ pub struct Batch {
     pub unfinished: Vec<(SubscriptionId, Revisit)>,
     /// A delivery that failed because it lost too many claims.
     pub failed: Option<ClaimedDelivery>,
-    /// The deliveries that newer events replaced during this claim, counted by subscription (L22).
+    /// The deliveries that newer events replaced during this claim, counted by subscription.
     pub replacements: Vec<Replacements>,
 }
 
@@ -198,8 +200,9 @@ impl OpenClaim<'_> {
             self.take_and_commit(transaction, is_cached).await
         };
 
-        // Both share a round trip. `biased` sends the turns first, so the claim sees them (L21). If
-        // passing them fails, so does the rest of the transaction.
+        // Both share a round trip. `biased` sends the turns first, so the claim sees them
+        // (invariant "one request per key"). If passing them fails, so does the rest of the
+        // transaction.
         let (passed, claimed) = tokio::join!(biased; pass_turns, claim);
         self.batch.replacements = passed?;
         claimed?;
@@ -207,7 +210,8 @@ impl OpenClaim<'_> {
         self.fetch_missing_events().await
     }
 
-    /// Takes over at most one delivery that has lost several claims (L11).
+    /// Takes over at most one delivery that has lost several claims (invariant
+    /// "lost claims are bounded").
     async fn reclaim(&mut self) -> Result<(), tokio_postgres::Error> {
         let ids = subscription_ids(&self.quotas, |quota| {
             quota.subscription.needs_reclaim && quota.limit > 0

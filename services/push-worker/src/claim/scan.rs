@@ -1,5 +1,5 @@
 //! Finds the subscriptions with work in the database. This is how retries become due, and it finds
-//! whatever a hint has missed (L13).
+//! whatever a hint has missed (invariant "notifications are hints").
 
 use crate::attempt::config::LiveConfig;
 use crate::store;

@@ -1,5 +1,6 @@
-//! Updates the readiness condition `protocol` (L12) and the metrics about lag and maintenance. A
-//! metric that cannot be measured disappears, because its old value would look healthy.
+//! Updates the readiness condition `protocol` (invariant "outdated workers do nothing") and the
+//! metrics about lag and maintenance. A metric that cannot be measured disappears, because its old
+//! value would look healthy.
 
 use crate::metrics::{LaggingLabels, Metrics, SubscriptionLabel};
 use crate::store::{self, FailingSubscription, Lag, LastMaintenance};

@@ -1,5 +1,5 @@
-//! Limits how many claimed deliveries wait for their script (L18). The others stay in the database,
-//! where they take neither a lease nor a slot.
+//! Limits how many claimed deliveries wait for their script (invariant "bounded wait for scripts").
+//! The others stay in the database, where they take neither a lease nor a slot.
 
 use super::counts;
 use crate::work::list::WorkList;

@@ -22,7 +22,7 @@ struct SlotUsage {
     by_subscription: HashMap<SubscriptionId, usize>,
     /// The slots that each subscription took while it was unproven.
     unproven: HashMap<SubscriptionId, usize>,
-    /// Whether the worker has a delivery that was claimed alone (L11).
+    /// Whether the worker has a delivery that was claimed alone.
     has_lone_claim: bool,
 }
 
@@ -31,7 +31,7 @@ struct SlotUsage {
 pub struct SlotKind {
     /// Whether the last attempt of its subscription succeeded.
     pub is_proven: bool,
-    /// Whether it was claimed alone (L11).
+    /// Whether it was claimed alone.
     pub is_alone: bool,
 }
 
@@ -56,7 +56,7 @@ pub struct Capacity {
     pub slots_in_use: HashMap<SubscriptionId, usize>,
     /// How many slots the unproven subscriptions may take together, beyond the first one of each.
     pub more_for_unproven: usize,
-    /// Whether a delivery may be claimed alone (L11).
+    /// Whether a delivery may be claimed alone (invariant "lost claims are bounded").
     pub may_reclaim: bool,
 }
 

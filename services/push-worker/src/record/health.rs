@@ -54,7 +54,7 @@ impl HealthUpdate {
         }
 
         // An erasure reaches neither logs nor alerts, so only the delivery stores a script's
-        // message (L19).
+        // message (invariant "erased events stay erased").
         let error = if result.is_script_error {
             Some(format!("the script failed on delivery {}", claim.id))
         } else {

@@ -1,6 +1,6 @@
 //! The recorder. A single task stores all results that are ready in one transaction, and repeats.
 //! Results that arrive during a commit form the next batch. Each attempt is recorded as soon as it
-//! ends (L10). Only the results of a busy script wait a moment for more.
+//! ends (invariant "prompt recording"). Only the results of a busy script wait a moment for more.
 
 use crate::attempt::job::{FinishedAttempt, JobReport, SkipReason};
 use crate::limits::script_queue::ScriptQueue;
@@ -202,7 +202,7 @@ impl Recorder {
     }
 
     /// Records a batch and retries until it succeeds. A value that cannot be stored affects only
-    /// its own attempt (L9).
+    /// its own attempt (invariant "failures are isolated").
     async fn record(&mut self, attempts: &[FinishedAttempt]) -> Vec<Receipt> {
         let mut records: Vec<_> = attempts
             .iter()

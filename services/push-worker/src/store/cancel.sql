@@ -1,5 +1,6 @@
--- Cancels deliveries at their script's request, if the row still has the token (L3, L17). Records
--- no attempt, because no request was sent. Locks only these deliveries.
+-- Cancels deliveries at their script's request, if the row still has the token (invariants
+-- "the token decides ownership" and "script output or nothing"). Records no attempt, because no
+-- request was sent. Locks only these deliveries.
 update hooks_relay.deliveries delivery
 set state = 'cancelled',
     completed_at = statement_timestamp(),

@@ -1,5 +1,5 @@
--- Cancels deliveries whose events were erased, if the row still has the token (L3, L19). Locks only
--- these deliveries.
+-- Cancels deliveries whose events were erased, if the row still has the token (invariants
+-- "the token decides ownership" and "erased events stay erased"). Locks only these deliveries.
 --
 -- An erasure cancels all deliveries that exist, but a filter may create one afterwards from an
 -- event that it read before.

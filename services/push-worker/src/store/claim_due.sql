@@ -1,5 +1,6 @@
--- Claims due deliveries: first retries and claims that were lost once (L11), then deliveries that
--- are untried in their cycle. Each subscription gets at most as many as it may start now.
+-- Claims due deliveries: first retries and claims that were lost once (invariant
+-- "lost claims are bounded"), then deliveries that are untried in their cycle. Each subscription
+-- gets at most as many as it may start now.
 --
 -- This transaction must have locked the cursor rows of the subscriptions (pick.sql). Skips locked
 -- deliveries. reclaim.sql takes over deliveries that have lost more claims.
@@ -44,7 +45,7 @@ allowance as materialized (
         where limits.ordered
         offset 0
     ) oldest_open on true
-    -- A worker that is too old for the database must do nothing (L12).
+    -- A worker that is too old for the database must do nothing.
     where exists (select from hooks_relay.claim_protocol where version <= $protocol)
 ),
 

@@ -27,7 +27,7 @@ pub struct ClaimedDelivery {
     /// request.
     #[from_row(rename = "spent")]
     pub cycle_tries: i32,
-    /// Proves that this worker owns the delivery (L3).
+    /// Proves that this worker owns the delivery (invariant "the token decides ownership").
     #[from_row(rename = "claim_token")]
     pub token: Uuid,
     pub replayed: bool,
@@ -46,7 +46,7 @@ impl ClaimedDelivery {
         }
     }
 
-    /// Whether this claim was made alone (L11).
+    /// Whether this claim was made alone.
     pub fn is_alone(&self) -> bool {
         self.lost_claims > 1
     }

@@ -25,7 +25,7 @@ type QueryResult = Result<Vec<Row>, Error>;
 /// The owner and the length of claims.
 #[derive(Debug, Clone)]
 pub struct Lease {
-    /// The worker's version of the claim protocol (L12).
+    /// The worker's version of the claim protocol (invariant "outdated workers do nothing").
     pub protocol: i32,
     /// The name of the worker, which is shown to operators.
     pub worker: String,
@@ -78,7 +78,8 @@ pub struct CommittedClaim {
     pub loaded_subscriptions: Vec<StoredSubscription>,
     /// The events of the claims. Those of due deliveries are missing if they are from another day.
     pub events: Vec<FetchedEvent>,
-    /// The subscriptions that were active after the commit (L8), with their cursors.
+    /// The subscriptions that were active after the commit (invariant
+    /// "send only under a valid claim"), with their cursors.
     pub active: HashMap<SubscriptionId, i64>,
 }
 
@@ -362,8 +363,8 @@ fn by_day_to_load(quotas: &[Quota]) -> BTreeMap<Day, Vec<&LockedSubscription>> {
     by_day
 }
 
-/// Generates a random token for each row (L2). Also adds them to `used_tokens`, which identifies
-/// the claims of an interrupted commit.
+/// Generates a random token for each row (invariant "new token per claim"). Also adds them to
+/// `used_tokens`, which identifies the claims of an interrupted commit.
 fn new_tokens(used_tokens: &mut Vec<Uuid>, count: usize) -> Vec<Uuid> {
     // `Uuid::new_v4` would make a system call for each token.
     let tokens: Vec<Uuid> = (0..count)
@@ -374,7 +375,8 @@ fn new_tokens(used_tokens: &mut Vec<Uuid>, count: usize) -> Vec<Uuid> {
     tokens
 }
 
-/// How many deliveries of a subscription were replaced while its turns were passed (L22).
+/// How many deliveries of a subscription were replaced while its turns were passed (invariant
+/// "the newest event wins").
 #[derive(Debug, FromRow)]
 pub struct Replacements {
     pub subscription_id: SubscriptionId,
@@ -418,8 +420,8 @@ impl TurnPass {
         }))
     }
 
-    /// Gives the turn to the next delivery of each ordering key that has a note (L21). Sends
-    /// everything when it is first polled.
+    /// Gives the turn to the next delivery of each ordering key that has a note (invariant
+    /// "one request per key"). Sends everything when it is first polled.
     pub async fn run(
         &self,
         connection: &Connection,

@@ -18,7 +18,7 @@ pub struct FetchedEvent {
     /// The size of the body if it is too large and must be loaded separately.
     #[from_row(rename = "missing")]
     pub omitted_body_bytes: Option<i32>,
-    /// An erased event has no content and must not be sent (L19).
+    /// An erased event has no content and must not be sent (invariant "erased events stay erased").
     pub is_erased: bool,
 }
 

@@ -38,7 +38,8 @@ batch as materialized (
         where limits.subscription_id = requested.subscription_id
         offset 0
     ) allowance
-    -- Sequences have gaps, so this reads the events that exist. It skips erased ones (L19).
+    -- Sequences have gaps, so this reads the events that exist. It skips erased ones (invariant
+    -- "erased events stay erased").
     cross join lateral (
         select array_agg(sequence) as sequences, array_agg(received_at) as times
         from (
@@ -53,7 +54,7 @@ batch as materialized (
         ) next_event
     ) next_events
     where allowance.capacity > 0
-        -- A worker that is too old for the database must do nothing (L12).
+        -- A worker that is too old for the database must do nothing.
         and exists (select from hooks_relay.claim_protocol where version <= $protocol)
 ),
 

@@ -21,5 +21,5 @@ where cursor_row.filter_id is not null
     and cursor_row.cursor < head.last_sequence
     and cursor_row.source <> all(
         $paused_sources::text[] || array(select name from hooks_relay.sources where paused))
-    -- A worker that is too old for the database must do nothing (L12).
+    -- A worker that is too old for the database must do nothing.
     and exists (select from hooks_relay.claim_protocol where version <= $protocol)

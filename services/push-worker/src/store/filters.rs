@@ -254,7 +254,8 @@ pub struct MovedCursor {
     pub cursor: i64,
     /// Whether some matching events did not fit.
     pub is_full: bool,
-    /// How many deliveries the new ones have replaced (L22). None without `latest_only`.
+    /// How many deliveries the new ones have replaced (invariant "the newest event wins"). None
+    /// without `latest_only`.
     pub replaced: Option<i64>,
 }
 

@@ -1,5 +1,5 @@
 -- Gives back unsent claims, if the row still has the token. The deliveries are due at once, and
--- their lost claims are reset (L11).
+-- their lost claims are reset (invariant "lost claims are bounded").
 update hooks_relay.deliveries delivery
 set state = 'pending',
     claim_token = null,

@@ -5,7 +5,8 @@
 //! - A *try* is an attempt, or a failure before any request was sent. A delivery is *untried* if
 //!   its current retry cycle has neither: `cycle_attempts + unsent = 0`.
 //! - Of the open deliveries with the same ordering key, only one may be sent. It has the key's
-//!   *turn*. The others have no due time: `next_attempt_at` is null (L21).
+//!   *turn*. The others have no due time: `next_attempt_at` is null (invariant
+//!   "one request per key").
 //! - A *note* is a row of `changed_keys`. It says that a key's turn may have to pass on.
 
 mod claimed;
@@ -83,7 +84,7 @@ hooks_core::statements! {
     NEWEST_UNTRIED = include_str!("newest_untried.sql");
     RECLAIM = include_str!("reclaim.sql");
     /// Selects those of the subscriptions that are active. Runs after a claim was committed, right
-    /// before sending (L8).
+    /// before sending (invariant "send only under a valid claim").
     CONFIRM = "select subscription_id, cursor from hooks_relay.subscription_cursors
          where subscription_id = any($1) and state = 'active'";
     /// Finds the erased events within runs of consecutive events.
@@ -225,7 +226,8 @@ async fn under_cursor_locks<T>(
     .await
 }
 
-/// Reads the version of the claim protocol that the database requires (L12).
+/// Reads the version of the claim protocol that the database requires (invariant
+/// "outdated workers do nothing").
 pub async fn protocol(connection: &Connection) -> Result<i32, Error> {
     let row = connection.row(PROTOCOL, &[]).await?;
     Ok(row.map_or(0, |row| row.get("version")))

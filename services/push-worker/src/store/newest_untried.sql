@@ -1,8 +1,8 @@
 -- Finds the newest event that a subscription has not tried in this cycle, and its day. Returns no
 -- row if there is none, or if no new delivery may start now. Requires the lock on the cursor row.
 --
--- Deliveries that wait for their turn do not qualify (L21). Each search ends at its first match, or
--- after 1,000 steps.
+-- Deliveries that wait for their turn do not qualify (invariant "one request per key"). Each search
+-- ends at its first match, or after 1,000 steps.
 select subscription.source, newest.sequence, its_day.day
 from (
     select cursor_row.source, cursor_row.cursor, cursor_row.filter_id

@@ -3,7 +3,8 @@
 -- and skips locked ones.
 --
 -- Changes nothing for a subscription whose cursor or filter has changed since the worker read them.
--- So every event is decided once, by the filter that applies when the cursor passes it (L15).
+-- So every event is decided once, by the filter that applies when the cursor passes it (invariant
+-- "each event is filtered once").
 with
 -- Locks the subscriptions whose cursor and filter are unchanged.
 locked as materialized (
@@ -19,7 +20,7 @@ locked as materialized (
     where cursor_row.filter_id = requested.filter_id
         and cursor_row.cursor = requested.old_cursor
         and cursor_row.state = 'active'
-        -- A worker that is too old for the database must do nothing (L12).
+        -- A worker that is too old for the database must do nothing.
         and exists (select from hooks_relay.claim_protocol where version <= $protocol)
     order by cursor_row.subscription_id
     for no key update of cursor_row skip locked
@@ -60,7 +61,8 @@ allowance as materialized (
 ),
 
 -- Creates the deliveries that fit. Their order matters, because a trigger lets only the first
--- delivery of each ordering key keep its due time (L21), or only the last remain (L22).
+-- delivery of each ordering key keep its due time (invariant "one request per key"), or only the
+-- last remain (invariant "the newest event wins").
 new_deliveries as (
     insert into hooks_relay.deliveries (
         id, subscription_id, source, sequence,

@@ -1,6 +1,7 @@
--- Passes on the turn of each ordering key that has a note in `changed_keys` (L21). A delivery has
--- the turn if it has a due time. A delivery that loses the turn leaves a new note.
--- Returns the number of replaced deliveries for each subscription that has any (L22).
+-- Passes on the turn of each ordering key that has a note in `changed_keys` (invariant
+-- "one request per key"). A delivery has the turn if it has a due time. A delivery that loses the
+-- turn leaves a new note. Returns the number of replaced deliveries for each subscription that has
+-- any (invariant "the newest event wins").
 --
 -- This transaction must have locked the subscriptions' cursor rows in an earlier statement, so that
 -- this one sees all their deliveries. Locks deliveries in the same order as the recorders.
@@ -9,7 +10,7 @@ with
 notes as (
     delete from hooks_relay.changed_keys
     where subscription_id = any($subscription_ids::text[])
-        -- A worker that is too old for the database must do nothing (L12).
+        -- A worker that is too old for the database must do nothing.
         and exists (select from hooks_relay.claim_protocol where version <= $protocol)
     returning subscription_id, key_hash
 ),

@@ -1,5 +1,6 @@
 -- Selects subscriptions that have something to send, and locks their cursor rows. This is the first
--- statement of every claim. It selects nothing if the worker's protocol is too old (L12).
+-- statement of every claim. It selects nothing if the worker's protocol is too old (invariant
+-- "outdated workers do nothing").
 --
 -- Returns a row for each locked subscription, and one without a subscription if there is none.
 -- `others` in the first row lists the subscriptions that have work, but were not locked.
@@ -17,7 +18,7 @@ with_work as materialized (
                 where head.source = candidate.source
             ), 0) as newest,
             -- A pending delivery or a lost claim is due, or the turn of an ordering key may have to
-            -- pass to its next delivery (L21).
+            -- pass to its next delivery (invariant "one request per key").
             (
                 select true from hooks_relay.deliveries delivery
                 where delivery.subscription_id = candidate.subscription_id

@@ -1,4 +1,4 @@
-//! Starts and finishes the probes of receivers that are down (L20).
+//! Starts and finishes the probes of receivers that are down (invariant "probes are not attempts").
 
 use super::subscriptions::StoredSubscription;
 use super::{Error, FINISH_PROBE, START_PROBES};

@@ -1,5 +1,6 @@
--- Takes over a single delivery that has lost its claim at least twice in a row (L11). This
--- transaction must have locked the cursor rows of the subscriptions.
+-- Takes over a single delivery that has lost its claim at least twice in a row (invariant
+-- "lost claims are bounded"). This transaction must have locked the cursor rows of the
+-- subscriptions.
 with
 -- Locks the delivery whose lease ended first, among the subscriptions that may start a request.
 lost as materialized (
@@ -22,7 +23,7 @@ lost as materialized (
         for update skip locked
     ) candidate
     where limits.capacity > 0
-        -- A worker that is too old for the database must do nothing (L12).
+        -- A worker that is too old for the database must do nothing.
         and exists (select from hooks_relay.claim_protocol where version <= $protocol)
     order by due
     limit 1

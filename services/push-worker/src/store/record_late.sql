@@ -1,6 +1,7 @@
--- Records the results that record_owned.sql has left out (L3 to L6). The owner of a delivery is the
--- worker whose token the row has. An attempt with another token is recorded as late, and only
--- increases `attempts`. Returns one row per result, except for deliveries that no longer exist.
+-- Records the results that record_owned.sql has left out (invariants "atomic attempts" and
+-- "only the owner changes state"). The owner of a delivery is the worker whose token the row has.
+-- An attempt with another token is recorded as late, and only increases `attempts`. Returns one row
+-- per result, except for deliveries that no longer exist.
 --
 -- lock_deliveries.sql must run before, in the same transaction. It is a separate statement, because
 -- the snapshot of this one must include the commits of those who had the locks before.
@@ -19,7 +20,7 @@ result as materialized (
         state, wait_ms, due_reason, failure,
         sent, signature, error_kind
     )
-    -- A worker that is too old for the database must do nothing (L12).
+    -- A worker that is too old for the database must do nothing.
     where exists (select from hooks_relay.claim_protocol where version <= $protocol)
 ),
 
@@ -47,7 +48,8 @@ numbered as materialized (
     where not exists (select from known where known.id = result.id and known.token = result.token)
 ),
 
--- Stores the attempts. Error and response can quote the event, so an erased one gets neither (L19).
+-- Stores the attempts. Error and response can quote the event, so an erased one gets neither
+-- (invariant "erased events stay erased").
 new_attempts as (
     insert into hooks_relay.attempts (
         delivery_id, number, claim_token, started_at, duration_ms, outcome, status, error, url,

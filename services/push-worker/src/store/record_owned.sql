@@ -1,5 +1,6 @@
--- Records the results of claims that this worker still owns, and updates their deliveries (L3 to
--- L6). Needs no earlier lock on the deliveries. Returns the results that it has recorded.
+-- Records the results of claims that this worker still owns, and updates their deliveries
+-- (invariants "atomic attempts" and "only the owner changes state"). Needs no earlier lock on the
+-- deliveries. Returns the results that it has recorded.
 --
 -- Leaves out a claim that was superseded, or whose result an interrupted commit has recorded.
 -- record_late.sql handles those.
@@ -18,7 +19,7 @@ result as materialized (
         state, wait_ms, due_reason, failure,
         sent, signature, error_kind
     )
-    -- A worker that is too old for the database must do nothing (L12).
+    -- A worker that is too old for the database must do nothing.
     where exists (select from hooks_relay.claim_protocol where version <= $protocol)
     -- All recorders lock deliveries in this order, so that they never deadlock.
     order by id collate "C"

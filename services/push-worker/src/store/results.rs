@@ -48,7 +48,7 @@ pub struct Receipt {
     /// Whether the event was erased during the attempt, which has ended the claim.
     pub is_erased: bool,
     /// Whether the delivery has failed permanently. Despite such a verdict, it stays pending if a
-    /// newer event is about to replace it (L22).
+    /// newer event is about to replace it (invariant "the newest event wins").
     pub has_failed: bool,
 }
 

@@ -1,4 +1,5 @@
--- Writes the windows of the subscriptions whose version is unchanged, and returns their ids (L16).
+-- Writes the windows of the subscriptions whose version is unchanged, and returns their ids
+-- (invariant "limits hold across workers").
 with
 -- The windows to write. Locks the cursor row of each.
 new_window as materialized (

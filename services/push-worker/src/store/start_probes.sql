@@ -1,5 +1,5 @@
--- Takes probes that are due, and returns them with their subscriptions (L20). Locks their cursor
--- rows, and skips locked ones.
+-- Takes probes that are due, and returns them with their subscriptions (invariant
+-- "probes are not attempts"). Locks their cursor rows, and skips locked ones.
 with
 -- Sets `probe_at` to the end of the probe's lease, which also identifies the probe. It becomes null
 -- if no delivery is open, which ends the probing.

@@ -50,7 +50,7 @@ pub struct StoredSubscription {
 /// The subscriptions that a claim looks at.
 #[derive(Debug, Clone)]
 pub struct PickRequest<'a> {
-    /// The worker's version of the claim protocol (L12).
+    /// The worker's version of the claim protocol (invariant "outdated workers do nothing").
     pub protocol: i32,
     /// Each source stands for all its subscriptions without a filter.
     pub sources: &'a [String],
@@ -92,9 +92,10 @@ pub struct LockedSubscription {
     pub cursor: i64,
     /// The sequence of the source's newest event.
     pub newest: i64,
-    /// Whether a pending delivery or a lost claim is due, or an ordering key has a note (L21).
+    /// Whether a pending delivery or a lost claim is due, or an ordering key has a note.
     pub has_due: bool,
-    /// Whether a delivery has lost its claim at least twice in a row (L11).
+    /// Whether a delivery has lost its claim at least twice in a row (invariant
+    /// "lost claims are bounded").
     #[from_row(rename = "has_lost")]
     pub needs_reclaim: bool,
     /// Whether events after the cursor wait for a fan-out. Never true with a filter.
@@ -209,7 +210,7 @@ pub async fn pick(connection: &Connection, request: &PickRequest<'_>) -> Result<
 }
 
 /// Returns the cursors of those subscriptions that are still active, so that their claims may be
-/// sent (L8).
+/// sent (invariant "send only under a valid claim").
 pub async fn confirm(
     connection: &Connection,
     subscriptions: &[&SubscriptionId],

@@ -1,5 +1,5 @@
 //! Ends claims for which no request was sent. A delivery changes only if it still has the token
-//! (L3).
+//! (invariant "the token decides ownership").
 
 use super::claimed::ClaimedDelivery;
 use super::{

@@ -5,6 +5,6 @@
 pub struct WorkerIdentity {
     /// The name of the worker, which is shown to operators.
     pub name: String,
-    /// The worker's version of the claim protocol (L12).
+    /// The worker's version of the claim protocol (invariant "outdated workers do nothing").
     pub protocol: i32,
 }

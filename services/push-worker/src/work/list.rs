@@ -2,7 +2,8 @@
 //! work.
 //!
 //! Notifications name sources with new events. Claims, results and filters name subscriptions. All
-//! of these are hints: `claim/scan.rs` finds the same work later (L13).
+//! of these are hints: `claim/scan.rs` finds the same work later (invariant
+//! "notifications are hints").
 
 use hooks_core::event::delivery::SubscriptionId;
 use parking_lot::{Mutex, MutexGuard};

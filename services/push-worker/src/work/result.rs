@@ -10,7 +10,8 @@ const MAX_ERROR_CHARS: usize = 500;
 #[derive(Debug, Clone)]
 pub struct AttemptResult {
     pub outcome: Outcome,
-    /// Whether the relay tried to reach the receiver. Only then does it count as an attempt (L9).
+    /// Whether the relay tried to reach the receiver. Only then does it count as an attempt
+    /// (invariant "failures are isolated").
     pub sent: bool,
     /// What happened to the provider's signature, if it was too old.
     pub signature: Option<SignatureRenewal>,

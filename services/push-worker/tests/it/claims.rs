@@ -348,7 +348,7 @@ async fn worker_with_older_protocol_neither_claims_nor_records() {
 }
 
 #[tokio::test]
-async fn constraints_enforce_the_laws() {
+async fn constraints_enforce_the_invariants() {
     let rig = Rig::new().await;
     rig.one_claimed(&rig.connection().await).await;
     let client = rig.db.client().await;

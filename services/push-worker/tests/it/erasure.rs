@@ -1,4 +1,5 @@
-//! Conformance: erased events (services/push-worker/README.md, L19).
+//! Conformance: erased events (services/push-worker/README.md, invariant
+//! "erased events stay erased").
 
 use crate::credentials::{delivered, oauth2, subscribe};
 use crate::rig::*;

@@ -1,4 +1,4 @@
-//! Conformance: `latest_only` (services/push-worker/README.md, L22).
+//! Conformance: `latest_only` (services/push-worker/README.md, invariant "the newest event wins").
 
 use crate::credentials::delivered;
 use crate::keyed::{KeyedSubscription, WorkerProcesses, sequence_and_attempt};

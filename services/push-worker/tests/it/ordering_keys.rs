@@ -1,4 +1,4 @@
-//! Conformance: ordering keys (services/push-worker/README.md, L21).
+//! Conformance: ordering keys (services/push-worker/README.md, invariant "one request per key").
 
 use crate::credentials::delivered;
 use crate::keyed::{KeyedSubscription, WorkerProcesses, number, sequence_and_attempt};

@@ -1,4 +1,4 @@
-//! Lag and alerts of subscriptions with `latest_only` (L22). `tests/suite/it/problems` checks what
+//! Lag and alerts of subscriptions with `latest_only`. `tests/suite/it/problems` checks what
 //! users see of them.
 
 use crate::credentials::subscribe;

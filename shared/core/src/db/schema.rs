@@ -5,7 +5,8 @@ use super::connection::Connection;
 /// The newest migration that this build knows.
 pub const SCHEMA_VERSION: i32 = 7;
 
-/// The claim protocol of this build (law L12 in services/push-worker/README.md).
+/// The claim protocol of this build (invariant "outdated workers do nothing" in
+/// services/push-worker/README.md).
 pub const PROTOCOL_VERSION: i32 = 1;
 
 /// Whether the schema fits this build.

@@ -81,7 +81,7 @@ text_enum! {
         Gone = "gone",
         /// The event is no longer in the log.
         Expired = "expired",
-        /// Too many workers died while they held only this delivery (law L11).
+        /// Too many workers died while they held only this delivery.
         LostClaims = "lost_claims",
     }
 }

@@ -260,7 +260,7 @@ async fn retry_groups(
 /// Each batch has its own audit row, so everything is audited even if the action breaks off. If
 /// nothing matches, there is one audit row, too.
 ///
-/// Leaves out deliveries that wait only for their period (L22).
+/// Leaves out deliveries that wait only for their period.
 ///
 /// # Errors
 /// If the actor lacks the rights, or an ordering key changes meanwhile. Earlier batches stay.

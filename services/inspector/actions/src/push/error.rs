@@ -49,7 +49,8 @@ pub enum OperatorError {
         /// The state of the delivery.
         state: DeliveryState,
     },
-    /// The delivery cannot be retried, because a newer event has replaced it (L22).
+    /// The delivery cannot be retried, because a newer event has replaced it (invariant
+    /// "the newest event wins").
     #[error("the delivery was replaced by {event}; replay it to send the older event anyway")]
     Replaced {
         /// The newer event, such as `cms/57`.

@@ -69,7 +69,7 @@ struct SourceWork {
 pub struct Filtering {
     pool: Pool,
     config: LiveConfig,
-    /// The worker's version of the claim protocol (L12).
+    /// The worker's version of the claim protocol (invariant "outdated workers do nothing").
     protocol: i32,
     work: Arc<WorkList>,
     metrics: Metrics,

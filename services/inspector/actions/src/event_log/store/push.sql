@@ -5,7 +5,7 @@
 -- Without a delivery, an event is open until the subscription reaches it, and cancelled if it was
 -- in a cancelled backlog. Filters are not applied, because they need the body.
 --
--- A replaced delivery (L22) counts neither as cancelled nor as delivered.
+-- A replaced delivery counts neither as cancelled nor as delivered.
 select event.source, event.sequence, event.delivered, event.failed, event.open, event.cancelled,
     event.cancelled_by_script, event.replaced, event.replaced_by,
     event.undelivered[1][1] as subscription,

@@ -1,6 +1,6 @@
 -- Makes a delivery due now, if its event still exists. Requires the lock on its subscription's
 -- cursor row. The delivery begins a new retry cycle; its attempts and history stay.
--- Its period ends (L22), even if it must still wait for its turn.
+-- Its period ends, even if it must still wait for its turn.
 --
 -- $key_hashes maps the ids of deliveries to the new hashes of their ordering keys.
 update hooks_relay.deliveries delivery
