@@ -7,7 +7,8 @@
 
 -- Replacing (invariant "the newest event wins", ADR 51) -------------------------------------------
 
--- Makes the next claim look at a key. The caller has locked the cursor row, so no note disappears.
+-- Marks a key as changed, for the next claim. The caller has locked the cursor row, so no mark
+-- disappears.
 create or replace function hooks_relay.note_key_once(of_id text, of_key uuid)
     returns void
     language plpgsql set enable_seqscan = off set enable_bitmapscan = off as $$
@@ -25,7 +26,7 @@ $$;
 -- locked the cursor row.
 --
 -- Reads the delivery with the turn and at most 20 others. A key can have any number of replays, or
--- a backlog from before the setting. The note makes claims replace the rest.
+-- a backlog from before the setting. The key is marked as changed, so claims replace the rest.
 create or replace function hooks_relay.replace_before(
     of_id text, of_key uuid, newer_sequence bigint,
     out total int, out due timestamptz, out failing_since timestamptz
@@ -97,7 +98,8 @@ begin
         return 0;
     end if;
 
-    -- Waits for whoever has locked the delivery with the turn, because no further note may follow.
+    -- Waits for whoever has locked the delivery with the turn, because the key may not change
+    -- again.
     perform from hooks_relay.deliveries
     where key_hash = of_key
         and completed_at is null
@@ -292,9 +294,9 @@ when (
     )
 ) execute function hooks_relay.wait_for_turn();
 
--- Leaves a note for the next claim when the delivery with the turn ends, returns to `pending` or
--- loses the turn. It runs before the update, so that `remove_keys` sees the notes of the statement
--- that deletes a subscription.
+-- Marks the key as changed when the delivery with the turn ends, returns to `pending` or
+-- loses the turn. It runs before the update, so that `remove_keys` sees the changed keys of the
+-- statement that deletes a subscription.
 create or replace function hooks_relay.note_key() returns trigger language plpgsql as $$
 begin
     insert into hooks_relay.changed_keys (subscription_id, key_hash)
@@ -311,7 +313,7 @@ when (
     and old.completed_at is null
     and old.next_attempt_at is not null
     and new.state <> 'processing'
-    -- `replace_before` leaves one note for a whole burst.
+    -- `replace_before` marks the key as changed once for a whole burst.
     and new.replaced_by is null
     and (
         new.state <> old.state

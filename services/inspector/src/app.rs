@@ -38,7 +38,7 @@ const HTTP_WORKERS: usize = 2;
 /// How long running requests may take to finish after SIGTERM.
 const DRAIN_SECONDS: u64 = 10;
 /// The memory for connections of callers who have not signed in: about 1,300 idle ones.
-const STRANGER_BYTES: u64 = 32 << 20;
+const UNAUTHENTICATED_BYTES: u64 = 32 << 20;
 /// The memory for the bodies of downloads and exports: enough for the largest body of any preset.
 const DOWNLOAD_BYTES: usize = 64 << 20;
 
@@ -237,7 +237,7 @@ fn serve(listener: TcpListener, skeleton: &Skeleton, state: State) -> std::io::R
     let state = web::Data::new(state);
     let options = ServerOptions::public(
         &skeleton.metrics,
-        STRANGER_BYTES,
+        UNAUTHENTICATED_BYTES,
         &state.config.trusted_proxies,
     );
 

@@ -15,7 +15,7 @@ const SOURCES: &str = "  shop: {verifier: generic_api_key, secret: KEY}";
 const COMPLETE_HEAD: &[u8] = b"GET /nowhere HTTP/1.1\r\nHost: localhost\r\n\r\n";
 const PARTIAL_HEAD: &[u8] = b"GET /nowhere HTTP/1.1\r\nHost: localhost\r\nX-Long: ";
 
-/// Each service, with its memory for the connections of strangers in MiB.
+/// Each service, with its memory for the connections of unauthenticated clients in MiB.
 fn services(relay: &Relay) -> [(&Service, u64); 3] {
     [
         (relay.ingest(), 128),
@@ -163,7 +163,8 @@ async fn sender_behind_a_proxy_displaces_only_its_own_requests_which_count_as_re
         strangers.push(used_connection(relay.ingest()).await);
     }
 
-    // The proxy keeps this connection for others, after it has carried a request of the stranger.
+    // The proxy keeps this connection for others, after it has carried a request of the
+    // unauthenticated client.
     let mut pooled = used_connection(relay.ingest()).await;
     let earlier = request(
         "GET",

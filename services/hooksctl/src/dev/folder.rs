@@ -24,7 +24,7 @@ impl Folder {
         durable::create_folder(&path, Access::Private)
             .with_context(|| format!("{} cannot be made", path.display()))?;
 
-        // A stranger's folder could set the tokens, make PostgreSQL run commands, or link to files
+        // An untrusted folder could set the tokens, make PostgreSQL run commands, or link to files
         // that `dev` overwrites.
         ensure_private_and_no_link(&path).map_err(|reason| {
             let place = path.display();

@@ -1,5 +1,6 @@
 //! The trace span of an accepted request (shared/docs/guides/monitoring.md). Unverified requests
-//! create no span, so that strangers can neither flood the collector nor choose its trace ids.
+//! create no span, so that unauthenticated clients can neither flood the collector nor choose its
+//! trace ids.
 
 use crate::lane::StoreOutcome;
 use crate::store::event::NewEvent;

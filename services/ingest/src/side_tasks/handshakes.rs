@@ -39,8 +39,8 @@ pub struct Handshake {
 /// Queues handshakes to be recorded. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct HandshakeLog {
-    /// Verified handshakes that need a confirmation. They have their own queue, so that strangers
-    /// cannot crowd them out.
+    /// Verified handshakes that need a confirmation. They have their own queue, so that
+    /// unauthenticated clients cannot crowd them out.
     to_confirm: mpsc::Sender<Handshake>,
     others: mpsc::Sender<Handshake>,
 }

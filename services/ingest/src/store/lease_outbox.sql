@@ -9,6 +9,6 @@ set lock_key = excluded.lock_key, leased_until = excluded.leased_until
 -- The lease belongs to this session, or to this process's previous one, which may hang.
 where lease.lock_key in ($lock_key, $previous_key)
     or lease.leased_until < clock_timestamp()
-    -- Its owner's session has ended. A stranger can take that session's lock, but this only delays
-    -- the takeover until the lease ends.
+    -- Its owner's session has ended. Any other role can take that session's lock, but this only
+    -- delays the takeover until the lease ends.
     or pg_try_advisory_xact_lock(lease.lock_key)

@@ -370,7 +370,8 @@ async fn failed_fetch_is_retried_after_a_minute() {
     }
 }
 
-/// What the verifier would fetch for a stranger's message that names this certificate.
+/// What the verifier would fetch for an unauthenticated client's message that names this
+/// certificate.
 fn named_by_stranger(verifier: &Verifier, url: &str) -> Option<KeyRequest> {
     let sent = message("Notification", &[("SigningCertURL", url)], &[]);
     verifier.required_key(&sent.as_request())

@@ -116,7 +116,7 @@ pub async fn poll(
     let db = state.connection().await?;
     let hash = Sha256::digest(device_code.as_bytes()).to_vec();
 
-    // A stranger at the same address must not use up the polls of a pairing.
+    // An unauthenticated client at the same address must not use up the polls of a pairing.
     let poller = match store::pairings::lock_by_device(&db, &hash).await? {
         Some(pairing) => pairing.id.to_string(),
         None => rate_limit::address_key(incoming.origin.address),

@@ -1,6 +1,6 @@
-//! Recognizes the browsers that have signed in to an account, so that strangers cannot use up their
-//! attempts (OWASP's "device cookie"). A browser has one cookie for each account. The cookie
-//! outlasts sessions, and grants no access.
+//! Recognizes the browsers that have signed in to an account, so that unauthenticated clients
+//! cannot use up their attempts (OWASP's "device cookie"). A browser has one cookie for each
+//! account. The cookie outlasts sessions, and grants no access.
 
 use super::random_text;
 use super::store::known_browsers;

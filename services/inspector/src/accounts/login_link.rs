@@ -43,8 +43,8 @@ pub async fn sign_in(
     let db = state.connection().await?;
 
     if !links.consume(code) {
-        // Only failures are limited, because strangers who come through a tunnel have the
-        // developer's address.
+        // Only failures are limited, because unauthenticated clients that come through a tunnel
+        // have the developer's address.
         rate_limit::take_for_address(&db, rate_limit::LOGIN_ADDRESS, &incoming.origin).await?;
         let entry = AuditEntry::new("session.create", "sign-in link").rejected();
         record(&db, &Caller::default().actor(&incoming.origin), entry).await?;

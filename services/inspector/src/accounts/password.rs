@@ -22,11 +22,12 @@ const MAX_BYTES: usize = 256;
 /// A password may contain the first part of an email address if that is shorter than this.
 const MIN_LOCAL_PART_BYTES: usize = 3;
 
-/// Whose password is checked. Each kind has its own queue, so that strangers cannot delay users.
+/// Whose password is checked. Each kind has its own queue, so that unauthenticated clients cannot
+/// delay users.
 #[derive(Debug, Clone, Copy)]
 pub enum Requester {
     /// Has proved nothing yet.
-    Stranger,
+    Unauthenticated,
     /// Has a session, a token, an invite, or the cookie of a known browser.
     Known,
 }
@@ -34,14 +35,14 @@ pub enum Requester {
 /// Computes one hash at a time for each kind of [`Requester`]. A hash takes 19 MiB.
 #[derive(Debug, Clone)]
 pub struct Hasher {
-    strangers: Arc<Semaphore>,
+    unauthenticated: Arc<Semaphore>,
     known: Arc<Semaphore>,
 }
 
 impl Default for Hasher {
     fn default() -> Self {
         Self {
-            strangers: Arc::new(Semaphore::new(1)),
+            unauthenticated: Arc::new(Semaphore::new(1)),
             known: Arc::new(Semaphore::new(1)),
         }
     }
@@ -107,7 +108,7 @@ impl Hasher {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Error> {
         let queue = match requester {
-            Requester::Stranger => &self.strangers,
+            Requester::Unauthenticated => &self.unauthenticated,
             Requester::Known => &self.known,
         };
         let turn = timeout(MAX_WAIT, queue.clone().acquire_owned())
@@ -162,7 +163,9 @@ mod tests {
     use super::*;
 
     async fn accepts(hasher: &Hasher, password: &str, hash: Option<&str>) -> bool {
-        let result = hasher.verify(Requester::Stranger, password, hash).await;
+        let result = hasher
+            .verify(Requester::Unauthenticated, password, hash)
+            .await;
         result.expect("checked")
     }
 
@@ -187,21 +190,21 @@ mod tests {
         let hasher = Hasher::default();
         let (finish, finished) = std::sync::mpsc::channel::<()>();
 
-        let hashing = hasher.off_thread(Requester::Stranger, move || finished.recv());
+        let hashing = hasher.off_thread(Requester::Unauthenticated, move || finished.recv());
         assert!(futures_util::FutureExt::now_or_never(hashing).is_none());
 
-        assert_eq!(hasher.strangers.available_permits(), 0);
+        assert_eq!(hasher.unauthenticated.available_permits(), 0);
         drop(finish);
     }
 
     #[tokio::test]
-    async fn known_requesters_do_not_wait_for_strangers() {
+    async fn known_requesters_do_not_wait_for_unauthenticated_clients() {
         let hasher = Hasher::default();
         let _attack = hasher
-            .strangers
+            .unauthenticated
             .acquire()
             .await
-            .expect("the turn of the strangers");
+            .expect("the turn of unauthenticated clients");
 
         let hash = hasher.hash("correct horse battery").await.expect("a hash");
         let result = hasher

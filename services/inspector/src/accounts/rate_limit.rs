@@ -30,8 +30,8 @@ pub const LOGIN_ACCOUNT: Limit = Limit {
     seconds: 60,
 };
 
-/// Replaces [`LOGIN_ADDRESS`] for a browser that has signed in to the account before. Strangers may
-/// share its address.
+/// Replaces [`LOGIN_ADDRESS`] for a browser that has signed in to the account before.
+/// Unauthenticated clients may share its address.
 pub const LOGIN_BROWSER: Limit = Limit {
     name: "login-browser",
     ..LOGIN_ADDRESS

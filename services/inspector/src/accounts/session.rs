@@ -119,9 +119,9 @@ impl<'a> SignInLimits<'a> {
         }
     }
 
-    fn for_stranger(address: &'a str, account: &'a str) -> Self {
+    fn for_unauthenticated(address: &'a str, account: &'a str) -> Self {
         Self {
-            requester: Requester::Stranger,
+            requester: Requester::Unauthenticated,
             attempts: LOGIN_ADDRESS,
             attempts_subject: address,
             failures: LOGIN_ACCOUNT,
@@ -161,7 +161,7 @@ pub async fn sign_in(
     };
     let limits = match browser_secret {
         Some(secret) => SignInLimits::for_known_browser(secret),
-        None => SignInLimits::for_stranger(&address, &account),
+        None => SignInLimits::for_unauthenticated(&address, &account),
     };
     if let Err(error) = limits.take(&db).await {
         let audit_allowance = rate_limit::take(&db, rate_limit::LIMITED_LOGIN, &address).await;

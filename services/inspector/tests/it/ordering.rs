@@ -362,7 +362,7 @@ async fn failed_deliveries_return_with_the_current_key() {
             replay_both().await;
         }
 
-        // One has the turn, and a note makes the next claim pass it to the earlier event.
+        // One has the turn, and the changed key makes the next claim pass it to the earlier event.
         let counts = "select array[count(*), count(distinct key_hash), count(next_attempt_at)]
             from deliveries
             where subscription_id = $1 and state = 'pending'

@@ -537,7 +537,7 @@ async fn wrong_passwords_do_not_lock_out_a_known_browser() {
     let response = sign_in_with(&app, &laptop, ADA, PASSWORD).await;
     assert_eq!(response.status, 200, "{}", response.text());
 
-    // A new password makes the other browsers strangers.
+    // A new password makes the other browsers unknown.
     let mut ada = parse_browser(&response);
     ada.cookie = format!("{}; {laptop}", ada.cookie);
     let new = "another long phrase";

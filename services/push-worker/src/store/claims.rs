@@ -396,8 +396,8 @@ pub struct TurnPass {
 impl TurnPass {
     /// Prepares the statement. Returns None if no subscription has keys.
     pub async fn prepare(connection: &Connection, quotas: &[Quota]) -> Result<Option<Self>, Error> {
-        // This includes those for which `pick.sql` saw no note, because it looked before it had the
-        // lock.
+        // This includes those for which `pick.sql` saw no changed key, because it looked before it
+        // had the lock.
         let subscription_ids: Vec<SubscriptionId> = quotas
             .iter()
             .filter(|quota| quota.subscription.has_key)
@@ -420,7 +420,7 @@ impl TurnPass {
         }))
     }
 
-    /// Gives the turn to the next delivery of each ordering key that has a note (invariant
+    /// Gives the turn to the next delivery of each ordering key in `changed_keys` (invariant
     /// "one request per key"). Sends everything when it is first polled.
     pub async fn run(
         &self,

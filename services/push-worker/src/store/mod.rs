@@ -7,7 +7,8 @@
 //! - Of the open deliveries with the same ordering key, only one may be sent. It has the key's
 //!   *turn*. The others have no due time: `next_attempt_at` is null (invariant
 //!   "one request per key").
-//! - A *note* is a row of `changed_keys`. It says that a key's turn may have to pass on.
+//! - A *changed key* is a row of `changed_keys`. The key's queue has changed, so another delivery
+//!   may now be first.
 
 mod claimed;
 mod claims;

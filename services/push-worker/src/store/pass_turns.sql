@@ -1,12 +1,12 @@
--- Passes on the turn of each ordering key that has a note in `changed_keys` (invariant
+-- Passes on the turn of each ordering key in `changed_keys` (invariant
 -- "one request per key"). A delivery has the turn if it has a due time. A delivery that loses the
--- turn leaves a new note. Returns the number of replaced deliveries for each subscription that has
--- any (invariant "the newest event wins").
+-- turn marks its key as changed again. Returns the number of replaced deliveries for each
+-- subscription that has any (invariant "the newest event wins").
 --
 -- This transaction must have locked the subscriptions' cursor rows in an earlier statement, so that
 -- this one sees all their deliveries. Locks deliveries in the same order as the recorders.
 with
--- Removes the notes of the subscriptions.
+-- Removes the changed keys of the subscriptions.
 notes as (
     delete from hooks_relay.changed_keys
     where subscription_id = any($subscription_ids::text[])
@@ -46,8 +46,8 @@ key_changes as materialized (
     ) queue
 ),
 
--- Gives each of those a due time, or removes the one that it has. Replacing leaves a note, so the
--- next pass decides about that key.
+-- Gives each of those a due time, or removes the one that it has. Replacing marks the key as
+-- changed, so the next pass decides about that key.
 changed_deliveries as (
     update hooks_relay.deliveries
     set next_attempt_at = case

@@ -92,7 +92,7 @@ pub struct LockedSubscription {
     pub cursor: i64,
     /// The sequence of the source's newest event.
     pub newest: i64,
-    /// Whether a pending delivery or a lost claim is due, or an ordering key has a note.
+    /// Whether a pending delivery or a lost claim is due, or an ordering key's queue has changed.
     pub has_due: bool,
     /// Whether a delivery has lost its claim at least twice in a row (invariant
     /// "lost claims are bounded").

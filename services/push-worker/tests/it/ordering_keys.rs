@@ -26,7 +26,7 @@ const FORGOTTEN: &str = "select count(*) from (
     select from deliveries where completed_at is null and key_hash is not null group by key_hash
     having count(next_attempt_at) = 0 and key_hash not in (select key_hash from changed_keys)) k";
 const OPEN: &str = "select count(*) from deliveries where completed_at is null";
-const NOTES: &str = "select count(*) from changed_keys";
+const CHANGED_KEYS: &str = "select count(*) from changed_keys";
 
 #[tokio::test]
 async fn ok1_each_key_arrives_in_order_despite_failures_and_kills() {
@@ -347,7 +347,7 @@ async fn ok7_removing_the_setting_or_the_subscription_ends_all_waiting() {
             give_back(&keyed.worker, &keyed.claims([1, 3, 4]).await).await;
         }
 
-        assert_eq!(keyed.count(NOTES).await, 0);
+        assert_eq!(keyed.count(CHANGED_KEYS).await, 0);
     }
 }
 

@@ -32,7 +32,7 @@ pub fn read_from(stream: impl Read) -> io::Result<Secret> {
     let text = std::str::from_utf8(&bytes).map_err(|_| {
         invalid(crate::net::tls_error::other_format(&bytes).unwrap_or("is not valid UTF-8 text"))
     })?;
-    // This rejects `/proc/self/environ`, through which a stranger's hooks.yaml could read
+    // This rejects `/proc/self/environ`, through which an untrusted hooks.yaml could read
     // HOOKS_TOKEN. No real secret contains NUL.
     if text.contains('\0') {
         return Err(invalid("contains a NUL byte, so it is not a text"));

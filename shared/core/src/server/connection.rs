@@ -1,5 +1,5 @@
 //! Tracks one connection: its phase, the time limit of that phase, and the memory that it takes
-//! while its client is a stranger, that is, not authenticated.
+//! while its client is unauthenticated.
 
 use super::ServerMetrics;
 use super::quota::Share;
@@ -38,8 +38,8 @@ const BODY_STEP_BYTES: usize = 16 << 10;
 const BYTES_PER_CHUNK: usize = 64;
 /// How many chunks actix can have queued. The shortest chunk has six bytes.
 const MAX_CHUNKS_PER_STEP: usize = 2 * BODY_STEP_BYTES / 6;
-/// The most that the kernel queues for a stranger who does not read: [`UNSENT_BYTES`] and one
-/// segment.
+/// The most that the kernel queues for an unauthenticated client that does not read:
+/// [`UNSENT_BYTES`] and one segment.
 const SEND_QUEUE_BYTES: usize = 80 << 10;
 #[cfg(target_os = "linux")]
 const UNSENT_BYTES: u32 = 16 << 10;
@@ -122,7 +122,7 @@ struct State {
     /// The most memory that a request, and a response, have needed. actix keeps its buffers.
     peak_read_bytes: usize,
     peak_write_bytes: usize,
-    /// All that was written while the client was a stranger.
+    /// All that was written while the client was unauthenticated.
     untrusted_bytes_written: usize,
     budget: Budget,
     /// None while the request is trusted, so that the connection cannot be cut.

@@ -82,7 +82,7 @@ pub struct ServerOptions {
     pub workers: usize,
     /// The memory for all connections that have no trusted request, in bytes. An idle one takes 24
     /// KiB, and an upload about 60.
-    pub stranger_bytes: u64,
+    pub unauthenticated_bytes: u64,
     /// A connection from one of these counts against the sender that its request names.
     pub trusted_proxies: Vec<IpNet>,
     /// The most connections, if the limit of file descriptors allows that many.
@@ -106,7 +106,7 @@ impl ServerOptions {
     pub fn internal() -> Self {
         Self {
             workers: 1,
-            stranger_bytes: 8 << 20,
+            unauthenticated_bytes: 8 << 20,
             trusted_proxies: Vec::new(),
             max_connections: 64,
             drain_seconds: 1,
@@ -120,12 +120,12 @@ impl ServerOptions {
     /// The options for a service's public port. Registers the port's metrics.
     pub fn public(
         metrics: &Arc<Mutex<Registry>>,
-        stranger_bytes: u64,
+        unauthenticated_bytes: u64,
         trusted_proxies: &[IpNet],
     ) -> Self {
         Self {
             workers: std::thread::available_parallelism().map_or(2, usize::from),
-            stranger_bytes,
+            unauthenticated_bytes,
             trusted_proxies: trusted_proxies.to_vec(),
             max_connections: 1_000_000,
             metrics: ServerMetrics::register(metrics),
@@ -175,7 +175,7 @@ impl Server {
         let trusted_proxies = Arc::new(RwLock::new(options.trusted_proxies.clone()));
         let port = Port {
             trusted_proxies: trusted_proxies.clone(),
-            budget: Budget::new(options.stranger_bytes),
+            budget: Budget::new(options.unauthenticated_bytes),
             crowding_threshold,
             stopping: stopping.clone(),
             options: options.clone(),
@@ -297,7 +297,7 @@ struct Port {
     trusted_proxies: Arc<RwLock<Vec<IpNet>>>,
     budget: Budget,
     /// From this number of connections on, each new one closes an old one. It is below actix's
-    /// limit, at which new connections would wait behind those of strangers.
+    /// limit, at which new connections would wait behind those of unauthenticated clients.
     crowding_threshold: usize,
     stopping: CancellationToken,
     options: ServerOptions,

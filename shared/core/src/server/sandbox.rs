@@ -1,7 +1,7 @@
 //! Keeps browsers from running a response.
 //!
 //! Behind a proxy, all services share the origin of the inspector's pages. A handshake echoes what
-//! a stranger has put into a link, and a script in it would act as the user who opens that link.
+//! an attacker has put into a link, and a script in it would act as the user who opens that link.
 
 use actix_web::http::header::{
     CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderMap, HeaderValue, SET_COOKIE,

@@ -77,7 +77,7 @@ async fn expired_secret_is_explained_to_administrators_only() {
     assert!(report.contains("AADSTS7000222"), "{report}");
     assert!(!report.contains(CLIENT_SECRET), "{report}");
 
-    // A success ends the warning, and a stranger's invented code raises none.
+    // A success ends the warning, and an unauthenticated client's invented code raises none.
     setup.sign_in("/login", &json!({})).await;
     server.respond("/token", rejection(400, "invalid_grant", "unknown code"));
     let callback = browser.start("/login", &[]).await.callback();

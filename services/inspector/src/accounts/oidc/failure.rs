@@ -4,7 +4,7 @@ use hooks_push_api::oauth2;
 
 /// Why a sign-in at the provider has failed.
 ///
-/// Strangers can read the messages, so none contains a code or a token.
+/// Unauthenticated clients can read the messages, so none contains a code or a token.
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
     #[error(

@@ -23,8 +23,8 @@ use uuid::Uuid;
 const COOKIE: &str = "oidc";
 /// How long a user may take at the provider.
 const LIFETIME: Duration = Duration::from_secs(600);
-/// The longest path that is stored as the page after a sign-in. Strangers choose it, so a longer
-/// one is dropped.
+/// The longest path that is stored as the page after a sign-in. Unauthenticated clients choose it,
+/// so a longer one is dropped.
 const MAX_NEXT_BYTES: usize = 4096;
 /// The longest reason in the audit log: enough for our message and the provider's explanation.
 const MAX_REASON_CHARS: usize = 800;
@@ -162,8 +162,8 @@ pub async fn finish(context: &RequestContext) -> Result<CallbackOutcome, Error> 
     .await
 }
 
-/// Counts a start. A browser that has signed in before has its own limit, because strangers may
-/// share its address.
+/// Counts a start. A browser that has signed in before has its own limit, because unauthenticated
+/// clients may share its address.
 async fn limit_starts(context: &RequestContext) -> Result<(), Error> {
     let db = context.connection().await?;
     let browser = known_browser::find_for_any_user(&db, &context.incoming).await?;

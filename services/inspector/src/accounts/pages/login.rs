@@ -324,8 +324,8 @@ pub async fn sign_up(context: RequestContext) -> Result<Response, Error> {
 
     match create_user(&context.state, &context.incoming, &signup).await {
         Ok(user) => {
-            // Begin the session directly. Signing in with the password could fail, because a
-            // stranger may have used up the attempts of this address.
+            // Begin the session directly. Signing in with the password could fail, because an
+            // unauthenticated client may have used up the attempts of this address.
             let db = context.connection().await?;
             let signed_in =
                 session::begin(&context.state, &db, &context.incoming, None, user).await?;
