@@ -38,7 +38,7 @@ async fn every_statement_prepares_for_its_role() {
 }
 
 #[tokio::test]
-async fn cl1_locked_delivery_is_skipped() {
+async fn locked_delivery_is_skipped() {
     let rig = Rig::new().await;
     let due = rig.due(2).await;
 
@@ -68,7 +68,7 @@ async fn cl1_locked_delivery_is_skipped() {
 }
 
 #[tokio::test]
-async fn cl2_claims_do_not_wait_for_locks() {
+async fn claims_do_not_wait_for_locks() {
     let rig = Rig::new().await;
     let due = rig.due(1).await;
 
@@ -87,7 +87,7 @@ async fn cl2_claims_do_not_wait_for_locks() {
 }
 
 #[tokio::test]
-async fn cl3_concurrent_claims_do_not_overlap() {
+async fn concurrent_claims_do_not_overlap() {
     let rig = Rig::new().await;
     let due: BTreeSet<DeliveryId> = rig.due(24).await.into_iter().map(|c| c.id).collect();
 
@@ -107,7 +107,7 @@ async fn cl3_concurrent_claims_do_not_overlap() {
 }
 
 #[tokio::test]
-async fn cl4_concurrent_claims_get_as_many_as_they_request() {
+async fn concurrent_claims_get_as_many_as_they_request() {
     let rig = Rig::new().await;
     rig.due(40).await;
 
@@ -142,7 +142,7 @@ async fn claim_concurrently(rig: &Rig, claimers: usize, limit: usize) -> Vec<Vec
 }
 
 #[tokio::test]
-async fn cl5_claim_is_committed() {
+async fn claim_is_committed() {
     let rig = Rig::new().await;
     let claimed = rig.one_claimed(&rig.connection().await).await;
     let row = rig.delivery(&claimed.id).await;
@@ -151,7 +151,7 @@ async fn cl5_claim_is_committed() {
 }
 
 #[tokio::test]
-async fn cl6_delivery_is_not_claimed_during_its_lease() {
+async fn delivery_is_not_claimed_during_its_lease() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
     rig.one_claimed(&connection).await;
@@ -161,7 +161,7 @@ async fn cl6_delivery_is_not_claimed_during_its_lease() {
 }
 
 #[tokio::test]
-async fn cl7_delivery_is_claimed_with_a_new_token_after_its_lease() {
+async fn delivery_is_claimed_with_a_new_token_after_its_lease() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
     let first = rig.one_claimed(&connection).await;
@@ -180,7 +180,7 @@ async fn cl7_delivery_is_claimed_with_a_new_token_after_its_lease() {
 }
 
 #[tokio::test]
-async fn cl7b_lease_ends_at_exactly_its_time() {
+async fn lease_ends_at_exactly_its_time() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
     rig.one_claimed(&connection).await;
@@ -197,7 +197,7 @@ async fn cl7b_lease_ends_at_exactly_its_time() {
 }
 
 #[tokio::test]
-async fn cl8_only_one_worker_takes_over_a_lost_claim() {
+async fn only_one_worker_takes_over_a_lost_claim() {
     let rig = Rig::new().await;
     rig.one_claimed(&rig.connection().await).await;
     rig.advance(61.0).await;
@@ -213,7 +213,7 @@ async fn cl8_only_one_worker_takes_over_a_lost_claim() {
 
 /// After a second loss, one of the deliveries may be the reason why the workers die.
 #[tokio::test]
-async fn cl10_lost_claims_are_taken_over_together_once_and_then_one_at_a_time() {
+async fn lost_claims_are_taken_over_together_once_and_then_one_at_a_time() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
     let all: BTreeSet<DeliveryId> = rig
@@ -267,7 +267,7 @@ async fn cl10_lost_claims_are_taken_over_together_once_and_then_one_at_a_time() 
 }
 
 #[tokio::test]
-async fn cl11_lost_claims_are_taken_over_within_the_usual_limits() {
+async fn lost_claims_are_taken_over_within_the_usual_limits() {
     let rig = Rig::new().await;
     let mut new = NewSubscription::new("one", SOURCE, "http://127.0.0.1:9/");
     new.settings.max_in_flight = 20;
@@ -292,7 +292,7 @@ async fn cl11_lost_claims_are_taken_over_within_the_usual_limits() {
 }
 
 #[tokio::test]
-async fn cl9_delivered_delivery_is_never_claimed() {
+async fn delivered_delivery_is_never_claimed() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
     let claimed = rig.one_claimed(&connection).await;

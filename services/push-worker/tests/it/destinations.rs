@@ -70,7 +70,7 @@ impl Resolver for FixedResolver {
 }
 
 #[tokio::test]
-async fn ds1_internal_addresses_are_blocked_in_every_notation() {
+async fn internal_addresses_are_blocked_in_every_notation() {
     let rig = Rig::new().await;
     let hosts = [
         "inner.test",
@@ -146,7 +146,7 @@ async fn ds1_internal_addresses_are_blocked_in_every_notation() {
 }
 
 #[tokio::test]
-async fn ds1b_subscription_to_internal_address_cannot_be_created() {
+async fn subscription_to_internal_address_cannot_be_created() {
     let rig = Rig::new().await;
     let operator = rig.operator().await;
     let names = FixedResolver::default().response("inner.test", &["192.168.0.7"]);

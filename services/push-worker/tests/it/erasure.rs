@@ -33,7 +33,7 @@ async fn count(rig: &Rig, sql: &str) -> i64 {
 }
 
 #[tokio::test]
-async fn er1_erased_events_leave_the_backlog_and_get_no_delivery() {
+async fn erased_events_leave_the_backlog_and_get_no_delivery() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     subscribe(
@@ -71,7 +71,7 @@ async fn er1_erased_events_leave_the_backlog_and_get_no_delivery() {
 }
 
 #[tokio::test]
-async fn er2_delivery_that_is_created_after_the_erasure_is_cancelled() {
+async fn delivery_that_is_created_after_the_erasure_is_cancelled() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let id = subscribe(
@@ -101,7 +101,7 @@ async fn er2_delivery_that_is_created_after_the_erasure_is_cancelled() {
 }
 
 #[tokio::test]
-async fn er3_response_that_arrives_after_the_erasure_is_not_stored() {
+async fn response_that_arrives_after_the_erasure_is_not_stored() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let gate = Gate::closed();
@@ -142,7 +142,7 @@ async fn er3_response_that_arrives_after_the_erasure_is_not_stored() {
 }
 
 #[tokio::test]
-async fn er4_claimed_event_is_not_sent_if_it_is_erased_while_the_request_waits() {
+async fn claimed_event_is_not_sent_if_it_is_erased_while_the_request_waits() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let gate = Gate::closed();
@@ -177,7 +177,7 @@ async fn er4_claimed_event_is_not_sent_if_it_is_erased_while_the_request_waits()
 }
 
 #[tokio::test]
-async fn er5_subscription_stops_failing_when_its_last_open_delivery_is_erased() {
+async fn subscription_stops_failing_when_its_last_open_delivery_is_erased() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::status(500));
@@ -202,7 +202,7 @@ async fn er5_subscription_stops_failing_when_its_last_open_delivery_is_erased() 
 }
 
 #[tokio::test]
-async fn er6_script_message_is_stored_only_where_an_erasure_removes_it() {
+async fn script_message_is_stored_only_where_an_erasure_removes_it() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let mut new = with_script(&receiver, "one", "throw new Error(webhook.payload.to);");

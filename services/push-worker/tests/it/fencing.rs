@@ -54,7 +54,7 @@ impl Contest {
 }
 
 #[tokio::test]
-async fn fn1_late_success_does_not_override_the_owners_failure() {
+async fn late_success_does_not_override_the_owners_failure() {
     let contest = contest().await;
 
     assert!(!contest.owns(success(&contest.late)).await);
@@ -77,7 +77,7 @@ async fn fn1_late_success_does_not_override_the_owners_failure() {
 }
 
 #[tokio::test]
-async fn fn2_late_failure_does_not_override_the_owners_success() {
+async fn late_failure_does_not_override_the_owners_success() {
     let contest = contest().await;
 
     assert!(!contest.owns(final_failure(&contest.late)).await);
@@ -90,7 +90,7 @@ async fn fn2_late_failure_does_not_override_the_owners_success() {
 }
 
 #[tokio::test]
-async fn fn3_only_the_owners_failure_uses_up_an_attempt() {
+async fn only_the_owners_failure_uses_up_an_attempt() {
     let contest = contest().await;
 
     assert!(!contest.owns(retryable(&contest.late)).await);
@@ -102,7 +102,7 @@ async fn fn3_only_the_owners_failure_uses_up_an_attempt() {
 }
 
 #[tokio::test]
-async fn fn4_attempts_are_numbered_in_the_order_of_recording() {
+async fn attempts_are_numbered_in_the_order_of_recording() {
     let contest = contest().await;
 
     assert_eq!(
@@ -129,7 +129,7 @@ async fn fn4_attempts_are_numbered_in_the_order_of_recording() {
 }
 
 #[tokio::test]
-async fn fn5_concurrent_results_get_two_numbers_and_one_owner() {
+async fn concurrent_results_get_two_numbers_and_one_owner() {
     for _ in 0..5 {
         let contest = contest().await;
         let other = contest.rig.connection().await;
@@ -152,7 +152,7 @@ async fn fn5_concurrent_results_get_two_numbers_and_one_owner() {
 }
 
 #[tokio::test]
-async fn fn5b_results_in_one_batch_get_two_numbers_and_one_owner() {
+async fn results_in_one_batch_get_two_numbers_and_one_owner() {
     let contest = contest().await;
 
     let batch = [success(&contest.owner), final_failure(&contest.late)];
@@ -176,7 +176,7 @@ async fn fn5b_results_in_one_batch_get_two_numbers_and_one_owner() {
 }
 
 #[tokio::test]
-async fn fn6_third_worker_delivers_after_a_late_and_a_dead_one() {
+async fn third_worker_delivers_after_a_late_and_a_dead_one() {
     let contest = contest().await;
 
     assert!(!contest.owns(success(&contest.late)).await);
@@ -188,7 +188,7 @@ async fn fn6_third_worker_delivers_after_a_late_and_a_dead_one() {
 }
 
 #[tokio::test]
-async fn fn7_owner_can_record_after_its_lease_if_nobody_took_over() {
+async fn owner_can_record_after_its_lease_if_nobody_took_over() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
     let a = rig.one_claimed(&connection).await;
@@ -199,7 +199,7 @@ async fn fn7_owner_can_record_after_its_lease_if_nobody_took_over() {
 }
 
 #[tokio::test]
-async fn fn8_late_result_after_delivery_only_adds_an_attempt() {
+async fn late_result_after_delivery_only_adds_an_attempt() {
     for late in [success, retryable, final_failure] {
         let contest = contest().await;
         assert!(contest.owns(success(&contest.owner)).await);
@@ -214,7 +214,7 @@ async fn fn8_late_result_after_delivery_only_adds_an_attempt() {
 }
 
 #[tokio::test]
-async fn fn9_late_success_after_a_replay_only_adds_an_attempt() {
+async fn late_success_after_a_replay_only_adds_an_attempt() {
     let contest = contest().await;
     assert!(contest.owns(final_failure(&contest.owner)).await);
 
@@ -235,7 +235,7 @@ async fn replay(rig: &Rig, id: &str) {
 }
 
 #[tokio::test]
-async fn fn10_late_result_does_not_change_the_due_time() {
+async fn late_result_does_not_change_the_due_time() {
     let contest = contest().await;
     assert!(contest.owns(retryable(&contest.owner)).await);
 
@@ -248,7 +248,7 @@ async fn fn10_late_result_does_not_change_the_due_time() {
 }
 
 #[tokio::test]
-async fn fn11_worker_can_supersede_itself() {
+async fn worker_can_supersede_itself() {
     // Both claims of a contest use the same connection and the same worker name.
     let contest = contest().await;
 
@@ -257,7 +257,7 @@ async fn fn11_worker_can_supersede_itself() {
 }
 
 #[tokio::test]
-async fn fn12_nine_concurrent_results_are_numbered_without_gaps() {
+async fn nine_concurrent_results_are_numbered_without_gaps() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
     let mut claims = vec![rig.one_claimed(&connection).await];
@@ -291,7 +291,7 @@ async fn fn12_nine_concurrent_results_are_numbered_without_gaps() {
 }
 
 #[tokio::test]
-async fn fn13_late_failure_does_not_use_up_the_only_attempt() {
+async fn late_failure_does_not_use_up_the_only_attempt() {
     let contest = contest().await;
 
     assert!(!contest.owns(final_failure(&contest.late)).await);
@@ -300,7 +300,7 @@ async fn fn13_late_failure_does_not_use_up_the_only_attempt() {
 }
 
 #[tokio::test]
-async fn fn14_wrong_token_never_changes_the_state() {
+async fn wrong_token_never_changes_the_state() {
     for state in ["pending", "processing", "delivered", "failed", "cancelled"] {
         let contest = contest().await;
         let operator = contest.rig.operator().await;

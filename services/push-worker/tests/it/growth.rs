@@ -319,7 +319,7 @@ async fn plan_for_an_empty_table_does_not_read_finished_deliveries() {
 }
 
 #[tokio::test]
-async fn wk18_deliveries_of_a_slow_claim_are_checked_again_together() {
+async fn deliveries_of_a_slow_claim_are_checked_again_together() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let gate = Gate::closed();

@@ -110,7 +110,7 @@ async fn wait_for_replaced(keyed: &KeyedSubscription, worker: &Worker, count: i6
 }
 
 #[tokio::test]
-async fn lo1_burst_causes_one_request_for_each_key() {
+async fn burst_causes_one_request_for_each_key() {
     let keyed = latest_only(1_000, "sequence % 10").await;
     let receiver = start_receiver(&keyed).await;
 
@@ -127,7 +127,7 @@ async fn lo1_burst_causes_one_request_for_each_key() {
 }
 
 #[tokio::test]
-async fn lo2_steady_stream_gets_a_request_in_every_period() {
+async fn steady_stream_gets_a_request_in_every_period() {
     let keyed = latest_only(100, "7").await;
 
     let mut sent = Vec::new();
@@ -144,7 +144,7 @@ async fn lo2_steady_stream_gets_a_request_in_every_period() {
 }
 
 #[tokio::test]
-async fn lo3_newest_event_of_each_key_arrives_last_despite_failures_and_kills() {
+async fn newest_event_of_each_key_arrives_last_despite_failures_and_kills() {
     const KEYS: u64 = 13;
     const HANDLER: Duration = Duration::from_millis(200);
     let keyed = KeyedSubscription::new(2 * KEYS as i32, &format!("sequence % {KEYS}")).await;
@@ -195,7 +195,7 @@ async fn lo3_newest_event_of_each_key_arrives_last_despite_failures_and_kills() 
 }
 
 #[tokio::test]
-async fn lo4_event_waits_for_an_open_request_and_for_its_own_period() {
+async fn event_waits_for_an_open_request_and_for_its_own_period() {
     let keyed = latest_only(4, "7").await;
     let first = claim_first(&keyed).await;
 
@@ -218,7 +218,7 @@ async fn lo4_event_waits_for_an_open_request_and_for_its_own_period() {
 }
 
 #[tokio::test]
-async fn lo4_event_replaces_a_waiting_retry_and_is_due_at_the_earlier_time() {
+async fn event_replaces_a_waiting_retry_and_is_due_at_the_earlier_time() {
     for retry in [EARLY_RETRY, LATE_RETRY] {
         let keyed = latest_only(2, "7").await;
         let first = claim_first(&keyed).await;
@@ -232,7 +232,7 @@ async fn lo4_event_replaces_a_waiting_retry_and_is_due_at_the_earlier_time() {
 }
 
 #[tokio::test]
-async fn lo5_all_keys_arrive_after_one_period_at_any_size() {
+async fn all_keys_arrive_after_one_period_at_any_size() {
     // Always more than the 1,000 untried deliveries that a subscription may have.
     let keys = (backlog_size() / 40).max(1_210);
     let keyed = latest_only(keys, "sequence").await;
@@ -250,7 +250,7 @@ async fn lo5_all_keys_arrive_after_one_period_at_any_size() {
 }
 
 #[tokio::test]
-async fn lo6_replay_of_a_replaced_event_neither_waits_nor_is_replaced() {
+async fn replay_of_a_replaced_event_neither_waits_nor_is_replaced() {
     let keyed = latest_only(4, "7").await;
     keyed.create(2).await;
     let targets = ReplayTargets {
@@ -272,7 +272,7 @@ async fn lo6_replay_of_a_replaced_event_neither_waits_nor_is_replaced() {
 }
 
 #[tokio::test]
-async fn lo7_waiting_event_replaces_a_request_that_fails() {
+async fn waiting_event_replaces_a_request_that_fails() {
     for retry in [EARLY_RETRY, LATE_RETRY] {
         let keyed = latest_only(2, "7").await;
         let first = claim_first(&keyed).await;
@@ -287,7 +287,7 @@ async fn lo7_waiting_event_replaces_a_request_that_fails() {
 }
 
 #[tokio::test]
-async fn lo7_last_attempt_fails_the_delivery_only_if_no_newer_event_waits() {
+async fn last_attempt_fails_the_delivery_only_if_no_newer_event_waits() {
     let keyed = latest_only(2, "7").await;
     keyed.change(json!({"on_failure": "stop"})).await;
     let fail_last_attempt = async |claim: &ClaimedDelivery| {
@@ -307,7 +307,7 @@ async fn lo7_last_attempt_fails_the_delivery_only_if_no_newer_event_waits() {
 }
 
 #[tokio::test]
-async fn lo8_all_events_have_one_key_without_an_ordering_key() {
+async fn all_events_have_one_key_without_an_ordering_key() {
     let keyed = latest_only(11, "sequence").await;
     keyed.change(json!({"ordering_key": null})).await;
     keyed.rig.event(b"\xff not JSON", &[]).await;
@@ -322,7 +322,7 @@ async fn lo8_all_events_have_one_key_without_an_ordering_key() {
 }
 
 #[tokio::test]
-async fn lo9_events_without_a_key_are_sent_at_once() {
+async fn events_without_a_key_are_sent_at_once() {
     let keyed = latest_only(3, "case when sequence = 1 then 7 end").await;
     keyed.create(3).await;
 
@@ -331,7 +331,7 @@ async fn lo9_events_without_a_key_are_sent_at_once() {
 }
 
 #[tokio::test]
-async fn lo10_redelivery_by_the_provider_revives_no_replaced_event() {
+async fn redelivery_by_the_provider_revives_no_replaced_event() {
     let keyed = latest_only(2, "7").await;
     keyed.create(2).await;
 
@@ -342,7 +342,7 @@ async fn lo10_redelivery_by_the_provider_revives_no_replaced_event() {
 }
 
 #[tokio::test]
-async fn lo10_pending_event_is_still_replaced_after_its_redelivery() {
+async fn pending_event_is_still_replaced_after_its_redelivery() {
     let keyed = latest_only(2, "7").await;
     keyed.create(1).await;
     redeliver_first(&keyed).await;
@@ -356,7 +356,7 @@ async fn lo10_pending_event_is_still_replaced_after_its_redelivery() {
 }
 
 #[tokio::test]
-async fn lo11_changing_the_key_ends_periods() {
+async fn changing_the_key_ends_periods() {
     let keyed = latest_only(1, "7").await;
     keyed.create(1).await;
     keyed.claims([]).await;
@@ -367,7 +367,7 @@ async fn lo11_changing_the_key_ends_periods() {
 }
 
 #[tokio::test]
-async fn lo11_removing_the_setting_ends_periods_but_keeps_the_order_of_a_key() {
+async fn removing_the_setting_ends_periods_but_keeps_the_order_of_a_key() {
     let keyed = latest_only(3, "sequence % 2").await;
     let first = claim_first(&keyed).await;
     keyed.create(2).await;
@@ -380,7 +380,7 @@ async fn lo11_removing_the_setting_ends_periods_but_keeps_the_order_of_a_key() {
 }
 
 #[tokio::test]
-async fn lo11_removing_the_setting_ends_the_period_without_an_ordering_key() {
+async fn removing_the_setting_ends_the_period_without_an_ordering_key() {
     let keyed = latest_only(2, "sequence").await;
     keyed.change(json!({"ordering_key": null})).await;
     keyed.create(2).await;
@@ -392,7 +392,7 @@ async fn lo11_removing_the_setting_ends_the_period_without_an_ordering_key() {
 }
 
 #[tokio::test]
-async fn lo12_changing_the_setting_leaves_due_times() {
+async fn changing_the_setting_leaves_due_times() {
     let keyed = latest_only(2, "sequence").await;
     keyed.create(1).await;
 
@@ -406,7 +406,7 @@ async fn lo12_changing_the_setting_leaves_due_times() {
 
 /// The event's creation replaces the first few, and claims the rest. The metric must count both.
 #[tokio::test]
-async fn lo13_next_event_replaces_a_backlog_from_before_the_setting() {
+async fn next_event_replaces_a_backlog_from_before_the_setting() {
     let keyed = KeyedSubscription::new(301, "7").await;
     let receiver = start_receiver(&keyed).await;
     keyed.create(300).await;
@@ -423,7 +423,7 @@ async fn lo13_next_event_replaces_a_backlog_from_before_the_setting() {
 }
 
 #[tokio::test]
-async fn lo14_event_that_is_erased_before_its_delivery_exists_replaces_nothing() {
+async fn event_that_is_erased_before_its_delivery_exists_replaces_nothing() {
     let keyed = latest_only(2, "7").await;
     keyed.create(1).await;
 
@@ -434,7 +434,7 @@ async fn lo14_event_that_is_erased_before_its_delivery_exists_replaces_nothing()
 }
 
 #[tokio::test]
-async fn lo15_locked_delivery_is_skipped_and_replaced_by_the_next_claim() {
+async fn locked_delivery_is_skipped_and_replaced_by_the_next_claim() {
     let keyed = latest_only(2, "7").await;
     keyed.create(1).await;
     keyed.rig.advance(PERIOD).await;

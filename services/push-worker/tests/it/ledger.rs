@@ -14,7 +14,7 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn wk12_every_request_is_accounted_for_when_workers_are_killed() {
+async fn every_request_is_accounted_for_when_workers_are_killed() {
     const EVENTS: i32 = 1_000;
     const SUBSCRIPTIONS: i32 = 10;
     let rig = Rig::new().await;

@@ -29,7 +29,7 @@ const OPEN: &str = "select count(*) from deliveries where completed_at is null";
 const CHANGED_KEYS: &str = "select count(*) from changed_keys";
 
 #[tokio::test]
-async fn ok1_each_key_arrives_in_order_despite_failures_and_kills() {
+async fn each_key_arrives_in_order_despite_failures_and_kills() {
     const HANDLER: Duration = Duration::from_millis(20);
     let keyed = KeyedSubscription::new(1_000, "(sequence - 1) / 5").await;
     let receiver = Receiver::start().await;
@@ -82,7 +82,7 @@ async fn ok1_each_key_arrives_in_order_despite_failures_and_kills() {
 }
 
 #[tokio::test]
-async fn ok2_no_key_is_forgotten_beside_operators_erasure_and_expiry() {
+async fn no_key_is_forgotten_beside_operators_erasure_and_expiry() {
     let keyed = &KeyedSubscription::new(400, "sequence % 12").await;
     let is_done = &Cell::new(false);
     let actions = &Cell::new(0);
@@ -205,7 +205,7 @@ fn assert_no_database_error(error: Option<OperatorError>) {
 }
 
 #[tokio::test]
-async fn ok3_next_delivery_starts_whenever_the_result_commits() {
+async fn next_delivery_starts_whenever_the_result_commits() {
     let keyed = KeyedSubscription::new(5, "7").await;
     let recorder = keyed.rig.connection().await;
     keyed.create(1).await;
@@ -236,7 +236,7 @@ async fn ok3_next_delivery_starts_whenever_the_result_commits() {
 }
 
 #[tokio::test]
-async fn ok4_retried_earlier_event_goes_next() {
+async fn retried_earlier_event_goes_next() {
     let keyed = KeyedSubscription::new(3, "7").await;
     keyed.create(3).await;
 
@@ -268,7 +268,7 @@ async fn ok4_retried_earlier_event_goes_next() {
 }
 
 #[tokio::test]
-async fn ok5_erasure_leaves_no_hash_and_frees_other_keys() {
+async fn erasure_leaves_no_hash_and_frees_other_keys() {
     let keyed = KeyedSubscription::new(6, "sequence / 3").await;
     keyed.create(5).await;
     keyed.create_after(1, keyed.erase(6)).await;
@@ -295,7 +295,7 @@ async fn ok5_erasure_leaves_no_hash_and_frees_other_keys() {
 }
 
 #[tokio::test]
-async fn ok6_stuck_key_holds_up_neither_other_keys_nor_events_without_one() {
+async fn stuck_key_holds_up_neither_other_keys_nor_events_without_one() {
     let keyed = KeyedSubscription::new(
         1_210,
         "case when sequence <= 1200 then 1 when sequence > 1203 then 2 end",
@@ -328,7 +328,7 @@ async fn ok6_stuck_key_holds_up_neither_other_keys_nor_events_without_one() {
 }
 
 #[tokio::test]
-async fn ok7_removing_the_setting_or_the_subscription_ends_all_waiting() {
+async fn removing_the_setting_or_the_subscription_ends_all_waiting() {
     for deletes in [false, true] {
         let keyed = KeyedSubscription::new(4, "sequence % 2").await;
         keyed.create(4).await;
@@ -352,7 +352,7 @@ async fn ok7_removing_the_setting_or_the_subscription_ends_all_waiting() {
 }
 
 #[tokio::test]
-async fn ok8_final_failure_stops_the_subscription_if_it_should() {
+async fn final_failure_stops_the_subscription_if_it_should() {
     let keyed = KeyedSubscription::new(2, "7").await;
     keyed.change(json!({"on_failure": "stop"})).await;
     keyed.create(2).await;
@@ -369,7 +369,7 @@ async fn ok8_final_failure_stops_the_subscription_if_it_should() {
 }
 
 #[tokio::test]
-async fn ok9_newest_event_after_a_pause_is_one_that_has_the_turn() {
+async fn newest_event_after_a_pause_is_one_that_has_the_turn() {
     for events in [5, 1_100] {
         let keyed = KeyedSubscription::new(events, "least(sequence, 3)").await;
         keyed.create(600).await;
@@ -385,7 +385,7 @@ async fn ok9_newest_event_after_a_pause_is_one_that_has_the_turn() {
 }
 
 #[tokio::test]
-async fn ok10_wait_is_lagging_unless_it_is_behind_a_failing_delivery() {
+async fn wait_is_lagging_unless_it_is_behind_a_failing_delivery() {
     let keyed = KeyedSubscription::new(4, "7").await;
     keyed.create(4).await;
     let [first] = keyed.claims([1]).await;

@@ -24,7 +24,7 @@ fn is_due_by_the_long_wait(row: &Delivery) -> bool {
 }
 
 #[tokio::test]
-async fn wk1_other_statuses_are_retried_according_to_the_schedule() {
+async fn other_statuses_are_retried_according_to_the_schedule() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let statuses = [500, 502, 503, 408, 425, 429, 400, 401, 404, 301];
@@ -49,7 +49,7 @@ async fn wk1_other_statuses_are_retried_according_to_the_schedule() {
 }
 
 #[tokio::test]
-async fn wk2_timeouts_and_network_errors_are_retried() {
+async fn timeouts_and_network_errors_are_retried() {
     let rig = Rig::new().await;
     let plain = Receiver::start().await;
     let tls = Receiver::start_tls(Certificate::self_signed(&["localhost"])).await;
@@ -124,7 +124,7 @@ async fn wk2_timeouts_and_network_errors_are_retried() {
 }
 
 #[tokio::test]
-async fn wk3_body_does_not_matter_after_a_2xx() {
+async fn body_does_not_matter_after_a_2xx() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond("/truncated", Script::status(200).body("x").truncated(100));
@@ -155,7 +155,7 @@ async fn wk3_body_does_not_matter_after_a_2xx() {
 }
 
 #[tokio::test]
-async fn wk4_status_410_disables_the_subscription_and_is_reported() {
+async fn status_410_disables_the_subscription_and_is_reported() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::status(410));
@@ -217,7 +217,7 @@ async fn wk4_status_410_disables_the_subscription_and_is_reported() {
 }
 
 #[tokio::test]
-async fn wk5_retry_after_is_honoured_up_to_a_day() {
+async fn retry_after_is_honoured_up_to_a_day() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let date = OffsetDateTime::now_utc() + Duration::from_secs(600);
@@ -276,7 +276,7 @@ async fn wk5_retry_after_is_honoured_up_to_a_day() {
 }
 
 #[tokio::test]
-async fn wk6_redirects_are_not_followed() {
+async fn redirects_are_not_followed() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     for status in [301, 302, 303, 307, 308] {
@@ -347,7 +347,7 @@ impl Sender for Panicking {
 }
 
 #[tokio::test]
-async fn wk7_panic_of_the_sender_affects_only_one_delivery() {
+async fn panic_of_the_sender_affects_only_one_delivery() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let mut subscriptions = Vec::new();
@@ -377,7 +377,7 @@ async fn wk7_panic_of_the_sender_affects_only_one_delivery() {
 }
 
 #[tokio::test]
-async fn wk7b_header_that_cannot_be_encoded_affects_only_one_delivery() {
+async fn header_that_cannot_be_encoded_affects_only_one_delivery() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     rig.subscribe("one", &receiver.url("/")).await;

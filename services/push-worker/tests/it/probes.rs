@@ -55,7 +55,7 @@ async fn start(rig: &Rig, paused_sources: &[String]) -> Option<Probe> {
 }
 
 #[tokio::test]
-async fn pr1_one_of_three_workers_probes_and_notices_the_repair() {
+async fn one_of_three_workers_probes_and_notices_the_repair() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond("/in", Script::close());
@@ -87,7 +87,7 @@ async fn pr1_one_of_three_workers_probes_and_notices_the_repair() {
 }
 
 #[tokio::test]
-async fn pr2_only_a_response_after_a_failed_probe_makes_the_oldest_delivery_due() {
+async fn only_a_response_after_a_failed_probe_makes_the_oldest_delivery_due() {
     let rig = outage().await;
     let connection = rig.connection().await;
     let due_after = async |has_failed, retry_after| {
@@ -132,7 +132,7 @@ async fn pr2_only_a_response_after_a_failed_probe_makes_the_oldest_delivery_due(
 }
 
 #[tokio::test]
-async fn pr3_wait_is_a_tenth_of_the_outage_within_limits() {
+async fn wait_is_a_tenth_of_the_outage_within_limits() {
     let rig = outage().await;
     for (age, wait) in [(1, 30), (2_000, 200), (86_400, 600)] {
         set(
@@ -159,7 +159,7 @@ async fn pr3_wait_is_a_tenth_of_the_outage_within_limits() {
 }
 
 #[tokio::test]
-async fn pr4_no_probe_during_a_pause_or_without_an_open_delivery() {
+async fn no_probe_during_a_pause_or_without_an_open_delivery() {
     let rig = outage().await;
     assert!(start(&rig, &[SOURCE.to_owned()]).await.is_none());
 
@@ -185,7 +185,7 @@ async fn pr4_no_probe_during_a_pause_or_without_an_open_delivery() {
 }
 
 #[tokio::test]
-async fn pr5_probes_follow_the_status_retry_after_and_the_destination_policy() {
+async fn probes_follow_the_status_retry_after_and_the_destination_policy() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond_in_turn(

@@ -93,7 +93,7 @@ async fn worker_finishes_open_requests_and_exits_if_claiming_or_filtering_panics
 }
 
 #[tokio::test]
-async fn wk8_event_is_sent_again_if_the_worker_dies_before_recording() {
+async fn event_is_sent_again_if_the_worker_dies_before_recording() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let gate = Gate::closed();
@@ -135,7 +135,7 @@ async fn wk8_event_is_sent_again_if_the_worker_dies_before_recording() {
 
 /// This happens when a laptop sleeps. The worker wakes up after the time limit of the attempt.
 #[tokio::test]
-async fn wk17_response_that_arrived_while_the_worker_was_frozen_counts() {
+async fn response_that_arrived_while_the_worker_was_frozen_counts() {
     const ATTEMPT: Duration = Duration::from_secs(3);
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
@@ -181,7 +181,7 @@ async fn wk17_response_that_arrived_while_the_worker_was_frozen_counts() {
 }
 
 #[tokio::test]
-async fn wk9_sigterm_finishes_open_requests_and_returns_unsent_claims() {
+async fn sigterm_finishes_open_requests_and_returns_unsent_claims() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let gate = Gate::closed();
@@ -224,7 +224,7 @@ async fn wk9_sigterm_finishes_open_requests_and_returns_unsent_claims() {
 }
 
 #[tokio::test]
-async fn wk9b_hanging_request_is_cut_off_at_the_drain_deadline_and_recorded() {
+async fn hanging_request_is_cut_off_at_the_drain_deadline_and_recorded() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::hang());
@@ -241,7 +241,7 @@ async fn wk9b_hanging_request_is_cut_off_at_the_drain_deadline_and_recorded() {
 }
 
 #[tokio::test]
-async fn wk10_wrong_clock_of_a_worker_does_not_affect_leases() {
+async fn wrong_clock_of_a_worker_does_not_affect_leases() {
     for minutes in [5, -5] {
         let rig = Rig::new().await;
         let receiver = Receiver::start().await;
@@ -280,7 +280,7 @@ async fn wk10_wrong_clock_of_a_worker_does_not_affect_leases() {
 }
 
 #[tokio::test]
-async fn wk11_database_restarts_lose_no_deliveries() {
+async fn database_restarts_lose_no_deliveries() {
     let cluster = Cluster::start(ClusterOptions::default()).await;
     let rig = Rig::with(TestDb::on(&cluster).await).await;
     let receiver = Receiver::start().await;
@@ -324,7 +324,7 @@ async fn wk11_database_restarts_lose_no_deliveries() {
 }
 
 #[tokio::test]
-async fn wk13_max_in_flight_holds_across_workers() {
+async fn max_in_flight_holds_across_workers() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::status(200).delay(Duration::from_millis(2500)));
@@ -353,7 +353,7 @@ async fn wk13_max_in_flight_holds_across_workers() {
 }
 
 #[tokio::test]
-async fn wk14_event_that_kills_its_worker_affects_no_other_event() {
+async fn event_that_kills_its_worker_affects_no_other_event() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let mut new = NewSubscription::new("one", SOURCE, &receiver.url("/"));
@@ -408,7 +408,7 @@ async fn wk14_event_that_kills_its_worker_affects_no_other_event() {
 }
 
 #[tokio::test]
-async fn wk15_ordered_subscription_receives_events_in_order_from_four_workers() {
+async fn ordered_subscription_receives_events_in_order_from_four_workers() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond_with("/", |request| {
@@ -466,7 +466,7 @@ async fn wk15_ordered_subscription_receives_events_in_order_from_four_workers() 
 }
 
 #[tokio::test]
-async fn wk16_nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
+async fn nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
     use hooks_core::db::Transaction;
     use hooks_push_worker::store::{self, PickRequest, Quota, TakeRequest};
     for deletes in [true, false] {

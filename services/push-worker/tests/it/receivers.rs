@@ -12,7 +12,7 @@ use serde_json::json;
 use std::time::Duration;
 
 #[tokio::test]
-async fn fn15_late_attempts_do_not_change_the_health_of_the_receiver() {
+async fn late_attempts_do_not_change_the_health_of_the_receiver() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let gate = Gate::closed();

@@ -56,7 +56,7 @@ async fn failed() -> (Rig, Connection, DeliveryId) {
 }
 
 #[tokio::test]
-async fn rp1_replay_begins_a_new_cycle_and_keeps_the_history() {
+async fn replay_begins_a_new_cycle_and_keeps_the_history() {
     let (rig, _, id) = failed().await;
     rig.db
         .execute(
@@ -78,7 +78,7 @@ async fn rp1_replay_begins_a_new_cycle_and_keeps_the_history() {
 }
 
 #[tokio::test]
-async fn rp2_concurrent_retries_begin_one_cycle() {
+async fn concurrent_retries_begin_one_cycle() {
     let (rig, _, id) = failed().await;
     let mut sessions = Vec::new();
     for _ in 0..6 {
@@ -104,7 +104,7 @@ async fn rp2_concurrent_retries_begin_one_cycle() {
 }
 
 #[tokio::test]
-async fn rp4_replayed_delivery_can_be_claimed_at_once() {
+async fn replayed_delivery_can_be_claimed_at_once() {
     let (rig, connection, id) = failed().await;
 
     deliveries::retry(&rig.operator().await, &tester(), &id)
@@ -116,7 +116,7 @@ async fn rp4_replayed_delivery_can_be_claimed_at_once() {
 }
 
 #[tokio::test]
-async fn rp5_a_pending_delivery_is_sent_now_and_starts_a_new_cycle() {
+async fn pending_delivery_is_sent_now_and_starts_a_new_cycle() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
     let operator = rig.operator().await;
@@ -191,7 +191,7 @@ async fn delivery_of_a_paused_subscription_is_not_retried() {
 }
 
 #[tokio::test]
-async fn rp6_replayed_delivery_gets_the_whole_schedule_again() {
+async fn replayed_delivery_gets_the_whole_schedule_again() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
     rig.subscribe("one", "http://127.0.0.1:9/").await;
@@ -208,7 +208,7 @@ async fn rp6_replayed_delivery_gets_the_whole_schedule_again() {
 }
 
 #[tokio::test]
-async fn rp7_claim_after_a_replay_supersedes_those_before_it() {
+async fn claim_after_a_replay_supersedes_those_before_it() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
     let first = rig.one_claimed(&connection).await;

@@ -74,7 +74,7 @@ fn kill_children(worker: &Service) {
 }
 
 #[tokio::test]
-async fn sc1_output_is_signed_by_the_relay_and_the_script_sees_no_credentials() {
+async fn output_is_signed_by_the_relay_and_the_script_sees_no_credentials() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let mut new = with_script(
@@ -170,7 +170,7 @@ async fn sc1_output_is_signed_by_the_relay_and_the_script_sees_no_credentials() 
 }
 
 #[tokio::test]
-async fn sc2_failing_script_sends_nothing_and_the_retry_uses_the_current_script() {
+async fn failing_script_sends_nothing_and_the_retry_uses_the_current_script() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let new = with_script(
@@ -216,7 +216,7 @@ async fn sc2_failing_script_sends_nothing_and_the_retry_uses_the_current_script(
 }
 
 #[tokio::test]
-async fn sc3_ordered_subscription_continues_after_a_cancelled_delivery() {
+async fn ordered_subscription_continues_after_a_cancelled_delivery() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let mut new = with_script(
@@ -248,7 +248,7 @@ async fn sc3_ordered_subscription_continues_after_a_cancelled_delivery() {
 }
 
 #[tokio::test]
-async fn sc4_superseded_worker_cannot_cancel() {
+async fn superseded_worker_cannot_cancel() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
     let first = rig.one_claimed(&connection).await;
@@ -264,7 +264,7 @@ async fn sc4_superseded_worker_cannot_cancel() {
 }
 
 #[tokio::test]
-async fn sc5_loops_memory_exhaustion_and_killed_children_stop_no_other_subscription() {
+async fn loops_memory_exhaustion_and_killed_children_stop_no_other_subscription() {
     const EVENTS: i32 = 200;
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
@@ -336,7 +336,7 @@ async fn sc5_loops_memory_exhaustion_and_killed_children_stop_no_other_subscript
 }
 
 #[tokio::test]
-async fn sc6_delivery_without_a_turn_returns_to_the_queue_and_spends_nothing() {
+async fn delivery_without_a_turn_returns_to_the_queue_and_spends_nothing() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     for n in 0..6 {

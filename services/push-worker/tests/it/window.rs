@@ -33,7 +33,7 @@ async fn waiting(rig: &Rig, count: i32, seconds: f64) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn wn1_four_workers_grow_one_window_up_to_the_ceiling() {
+async fn four_workers_grow_one_window_up_to_the_ceiling() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::status(200).delay(Duration::from_millis(200)));
@@ -63,7 +63,7 @@ async fn wn1_four_workers_grow_one_window_up_to_the_ceiling() {
 }
 
 #[tokio::test]
-async fn wn2_retry_after_pauses_the_subscription_until_its_url_changes() {
+async fn retry_after_pauses_the_subscription_until_its_url_changes() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::status(429).header("Retry-After", "200"));
@@ -103,7 +103,7 @@ async fn wn2_retry_after_pauses_the_subscription_until_its_url_changes() {
 }
 
 #[tokio::test]
-async fn wn3_receiver_that_is_away_gets_few_requests_and_then_everything() {
+async fn receiver_that_is_away_gets_few_requests_and_then_everything() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::reset());
@@ -130,7 +130,7 @@ async fn wn3_receiver_that_is_away_gets_few_requests_and_then_everything() {
 }
 
 #[tokio::test]
-async fn wn4_waiting_retries_block_no_new_events_with_or_without_a_filter() {
+async fn waiting_retries_block_no_new_events_with_or_without_a_filter() {
     for filter in [None, Some(json!("n>=0"))] {
         let rig = Rig::new().await;
         let receiver = Receiver::start().await;
@@ -147,7 +147,7 @@ async fn wn4_waiting_retries_block_no_new_events_with_or_without_a_filter() {
 }
 
 #[tokio::test]
-async fn wn5_retries_get_half_of_the_window_while_new_events_wait() {
+async fn retries_get_half_of_the_window_while_new_events_wait() {
     for (window, new, expected) in [(10, 20, (5, 5)), (1, 20, (0, 1)), (10, 0, (10, 0))] {
         let rig = Rig::new().await;
         rig.subscribe("one", "http://127.0.0.1:9/").await;
@@ -171,7 +171,7 @@ async fn wn5_retries_get_half_of_the_window_while_new_events_wait() {
 }
 
 #[tokio::test]
-async fn wn6_broken_receiver_gets_ten_new_events_per_second() {
+async fn broken_receiver_gets_ten_new_events_per_second() {
     let rig = Rig::new().await;
     rig.subscribe("one", "http://127.0.0.1:9/").await;
     waiting(&rig, 1_000, 3_600.0).await;
@@ -200,7 +200,7 @@ async fn wn6_broken_receiver_gets_ten_new_events_per_second() {
 }
 
 #[tokio::test]
-async fn wn7_events_that_crash_the_handler_do_not_block_a_good_one() {
+async fn events_that_crash_the_handler_do_not_block_a_good_one() {
     let scenario = async |filter| {
         let rig = Rig::new().await;
         let receiver = Receiver::start().await;
@@ -242,7 +242,7 @@ async fn claim_after_pause(rig: &Rig, reason: &str) -> ClaimedDelivery {
 }
 
 #[tokio::test]
-async fn wn8_only_pauses_for_no_response_alternate_between_oldest_and_newest() {
+async fn only_pauses_for_no_response_alternate_between_oldest_and_newest() {
     for (reason, ordered, expected) in [
         ("no_response", false, [1, 9, 2, 8]),
         ("no_response", true, [1, 2, 3, 4]),
@@ -273,7 +273,7 @@ async fn wn8_only_pauses_for_no_response_alternate_between_oldest_and_newest() {
 }
 
 #[tokio::test]
-async fn wn9_event_that_was_tried_first_is_counted_and_sent_once() {
+async fn event_that_was_tried_first_is_counted_and_sent_once() {
     let rig = Rig::new().await;
     rig.subscribe("one", "http://127.0.0.1:9/").await;
     rig.many_events(2).await;
