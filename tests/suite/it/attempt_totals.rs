@@ -100,7 +100,7 @@ async fn batch_with_an_unknown_outcome_counts_once() {
     relay.push_add("shop", "app", &[]).await;
 
     for cut in [Cut::Before, Cut::AfterResponse] {
-        let trip = proxy.cut_when(At::sql_with("into hooks_relay.counted_batches"), cut);
+        let trip = proxy.cut_when(At::statement("store::ADD_TOTALS"), cut);
         store(&relay, 1).await;
         trip.wait(TIMEOUT).await;
     }
@@ -124,7 +124,7 @@ async fn locked_totals_delay_no_delivery() {
     store(&relay, 1).await;
     let is_waiting = "select count(*) > 0 from pg_stat_activity
         where datname = current_database() and wait_event_type = 'Lock'
-            and query like '%batch of counts%'";
+            and query like '/* store::ADD_TOTALS */%'";
     relay.db.wait_for(is_waiting, "true").await;
     store(&relay, 2).await;
     wait_for_finished(&relay, 3).await;

@@ -5,8 +5,8 @@ use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, until};
 
 /// Whether the worker has looked for tests four times, which takes about as many seconds.
-const HAS_POLLED: &str = "select sum(calls) >= 4 from public.pg_stat_statements
-    where query like '%update hooks_relay.subscription_tests%'";
+const HAS_POLLED: &str = "select max(calls) >= 4 from public.pg_stat_statements
+    where query like '%hooks_relay.subscription_tests%'";
 
 /// The statements on the relay's tables that ran repeatedly, and were planned every time.
 const ALWAYS_PLANNED: &str = "select query from public.pg_stat_statements

@@ -116,7 +116,7 @@ async fn prepared_commit_in_a_pipeline_is_cut() {
 async fn statement_is_held_until_the_gate_opens() {
     let (db, proxy, client) = table().await;
     let gate = Gate::closed();
-    let trip = proxy.pause_when(At::sql_with("INSERT INTO t"), gate.clone());
+    let trip = proxy.pause_when(At::statement("insert"), gate.clone());
 
     let inserting =
         tokio::spawn(async move { client.execute("insert into t values (1)", &[]).await });

@@ -9,7 +9,7 @@ use hooks_core::db::{
     Connection, SCHEMA_VERSION, SchemaState, check_schema, describe, transaction,
 };
 use hooks_core::secrets::secret_file;
-use hooks_core::{ExposeSecret as _, Secret, params};
+use hooks_core::{ExposeSecret as _, Secret, query};
 use refinery_core::{Migration, Runner};
 
 /// Every file of `migrations/NNNN_….sql`, in order. `build.rs` writes the list.
@@ -131,11 +131,11 @@ async fn migrate_locked(
 /// Gives an id to a database that logical replication has filled (ADR 17).
 async fn ensure_database_id(connection: &Connection) -> Result<(), tokio_postgres::Error> {
     let lacks_id = connection
-        .row(store::LACKS_DATABASE_ID, &[])
+        .row(query!(store::LACKS_DATABASE_ID))
         .await?
         .is_some();
     if lacks_id {
-        connection.run(store::NEW_DATABASE_ID, &[]).await?;
+        connection.run(query!(store::NEW_DATABASE_ID)).await?;
     }
     Ok(())
 }
@@ -474,10 +474,7 @@ pub async fn store_bootstrap_token(connection: &Connection) -> Result<bool> {
     let id = uuid::Uuid::new_v4();
     let secret_hash = hooks_core::secrets::token::hash(token.expose_secret());
     let inserted_rows = connection
-        .run(
-            store::CREATE_BOOTSTRAP_TOKEN,
-            params!(store::CREATE_BOOTSTRAP_TOKEN { id, secret_hash }),
-        )
+        .run(query!(store::CREATE_BOOTSTRAP_TOKEN { id, secret_hash }))
         .await
         .map_err(readable)?;
     Ok(inserted_rows > 0)

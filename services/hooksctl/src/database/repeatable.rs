@@ -3,7 +3,7 @@
 use super::{failed, store};
 use anyhow::{Result, bail};
 use hooks_core::db::{Connection, FailureKind, failure_kind, transaction};
-use hooks_core::params;
+use hooks_core::query;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -157,13 +157,10 @@ async fn try_apply(
     for file in files {
         connection.batch_execute(file.sql).await?;
         connection
-            .run(
-                store::RECORD_REPEATABLE_FILE,
-                params!(store::RECORD_REPEATABLE_FILE {
-                    path: file.path,
-                    checksum: file.checksum()
-                }),
-            )
+            .run(query!(store::RECORD_REPEATABLE_FILE {
+                path: file.path,
+                checksum: file.checksum()
+            }))
             .await?;
     }
 

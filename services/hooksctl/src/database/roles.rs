@@ -7,7 +7,7 @@ use crate::error::CommandError;
 use crate::output::{hooksctl, with_commands};
 use anyhow::Result;
 use hooks_core::db::{Connection, transaction};
-use hooks_core::{ExposeSecret as _, Secret, params};
+use hooks_core::{ExposeSecret as _, Secret, query};
 
 /// The login roles, without their prefix.
 pub const ROLES: &[&str] = &[
@@ -199,10 +199,7 @@ impl Roles {
         let owner = self.name("owner");
         let logins: Vec<String> = ROLES.iter().map(|role| self.name(role)).collect();
         let row = connection
-            .row(
-                store::FOREIGN_ROLES,
-                params!(store::FOREIGN_ROLES { owner, logins }),
-            )
+            .row(query!(store::FOREIGN_ROLES { owner, logins }))
             .await
             .map_err(failed)?;
         let Some(names) = row.and_then(|row| row.get::<_, Option<String>>("names")) else {
@@ -220,13 +217,10 @@ impl Roles {
     /// Fails if the roles belong to another database, unless this one may take them.
     async fn reject_roles_of_other_installation(&self, connection: &Connection) -> Result<()> {
         let row = connection
-            .row(
-                store::OTHER_INSTALLATIONS,
-                params!(store::OTHER_INSTALLATIONS {
-                    owner: self.name("owner"),
-                    comment: OWNER_COMMENT
-                }),
-            )
+            .row(query!(store::OTHER_INSTALLATIONS {
+                owner: self.name("owner"),
+                comment: OWNER_COMMENT
+            }))
             .await
             .map_err(failed)?;
         let Some(databases) = row.and_then(|row| row.get::<_, Option<String>>("databases")) else {
@@ -353,15 +347,11 @@ impl Roles {
         role: &str,
         password: &Secret,
     ) -> Result<()> {
-        let query = connection.statement(store::PASSWORD_STATEMENT).await?;
         let row = connection
-            .query_one(
-                &query,
-                params!(store::PASSWORD_STATEMENT {
-                    role: self.name(role),
-                    password: password.expose_secret()
-                }),
-            )
+            .one_row(query!(store::PASSWORD_STATEMENT {
+                role: self.name(role),
+                password: password.expose_secret()
+            }))
             .await?;
 
         connection.batch_execute(row.get("statement")).await?;

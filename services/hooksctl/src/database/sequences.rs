@@ -4,7 +4,7 @@
 use super::{failed, store};
 use anyhow::Result;
 use hooks_core::db::{Connection, FromRow};
-use hooks_core::params;
+use hooks_core::query;
 
 /// A row of `sequences.sql`.
 #[derive(FromRow)]
@@ -23,7 +23,7 @@ pub struct LaggingSequence {
 /// Finds the sequences that are behind their columns.
 pub async fn lagging(connection: &Connection) -> Result<Vec<LaggingSequence>> {
     let sequences: Vec<Sequence> = connection
-        .list(store::SEQUENCES, &[])
+        .list(query!(store::SEQUENCES))
         .await
         .map_err(failed)?;
 
@@ -56,13 +56,10 @@ pub async fn raise(connection: &Connection) -> Result<Vec<String>> {
     let mut names = Vec::new();
     for sequence in lagging(connection).await? {
         connection
-            .run(
-                store::RAISE_SEQUENCE,
-                params!(store::RAISE_SEQUENCE {
-                    name: sequence.name,
-                    highest_used: sequence.highest_used
-                }),
-            )
+            .run(query!(store::RAISE_SEQUENCE {
+                name: sequence.name,
+                highest_used: sequence.highest_used
+            }))
             .await
             .map_err(failed)?;
         names.push(sequence.name);

@@ -6,6 +6,7 @@ use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_core::config::{self, Config, ReadConfig, SYSTEM_SOURCE, Service, Source};
 use hooks_core::db::{Connection, ConnectionOptions};
+use hooks_core::query;
 use hooks_core::sources::{Entry, Snapshot};
 use hooks_inspector_api::sources::{self, ManagedBy, SourceStatus, TURNED_OFF};
 use hooks_verify::{Verifier, VerifierSettings};
@@ -101,7 +102,7 @@ pub async fn summaries(
         .map_err(unreadable)?;
 
     let rows = connection
-        .rows(store::LIST_SOURCES, &[])
+        .rows(query!(store::LIST_SOURCES))
         .await
         .map_err(failed)?;
     Ok(rows

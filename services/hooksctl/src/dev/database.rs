@@ -9,7 +9,7 @@ use anyhow::Result;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{Connection, ConnectionOptions, Target};
 use hooks_core::secrets::token::{self, ADMIN_SCOPE, CREDENTIALS_SCOPE};
-use hooks_core::{ExposeSecret as _, Secret, params};
+use hooks_core::{ExposeSecret as _, Secret, query};
 use hooks_inspector_api::TokenKind;
 use uuid::Uuid;
 
@@ -113,10 +113,7 @@ async fn add_managed_scopes(connection: &Connection, tokens: &[&Secret]) -> Resu
         .map(|token| token::hash(token.expose_secret()))
         .collect();
     connection
-        .run(
-            store::ADD_MANAGED_SCOPES,
-            params!(store::ADD_MANAGED_SCOPES { secret_hashes }),
-        )
+        .run(query!(store::ADD_MANAGED_SCOPES { secret_hashes }))
         .await
         .map(drop)
         .map_err(failed)
@@ -148,16 +145,13 @@ async fn store_token(
     token: &Secret,
 ) -> Result<()> {
     connection
-        .run(
-            store::KEEP_TOKEN,
-            params!(store::KEEP_TOKEN {
-                id: Uuid::new_v4(),
-                name,
-                kind: kind.as_str(),
-                scopes,
-                secret_hash: token::hash(token.expose_secret())
-            }),
-        )
+        .run(query!(store::KEEP_TOKEN {
+            id: Uuid::new_v4(),
+            name,
+            kind: kind.as_str(),
+            scopes,
+            secret_hash: token::hash(token.expose_secret())
+        }))
         .await
         .map_err(failed)?;
     Ok(())

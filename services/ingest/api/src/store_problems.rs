@@ -1,6 +1,7 @@
 //! Why ingest cannot store events, for the overview and `hooksctl doctor`.
 
 use hooks_core::db::Connection;
+use hooks_core::query;
 use hooks_core::text_enum;
 
 hooks_core::statements! {
@@ -95,7 +96,7 @@ impl StoreProblem {
 pub async fn store_problems(
     connection: &Connection,
 ) -> Result<Vec<StoreProblem>, tokio_postgres::Error> {
-    let rows = connection.rows(PROBLEMS, &[]).await?;
+    let rows = connection.rows(query!(PROBLEMS)).await?;
     let names = rows.iter().map(|row| row.get("problem"));
     Ok(names.map(StoreProblem::from_name).collect())
 }

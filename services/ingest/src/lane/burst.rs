@@ -7,7 +7,7 @@ use crate::store;
 use crate::store::event::NewEvent;
 use futures_util::join;
 use hooks_core::db::{Connection, pipeline};
-use hooks_core::params;
+use hooks_core::query;
 use tokio_postgres::{Error, Row, Statement};
 
 /// Where an event of a batch is in the log.
@@ -39,17 +39,14 @@ pub async fn append_with_locks(
     parameters: &AppendParameters<'_>,
     columns: &Columns<'_>,
 ) -> Result<Vec<Row>, Error> {
-    let lock = connection.statement(store::LOCK_HEADS).await?;
-    let heads = params!(store::LOCK_HEADS {
+    connection.statement(store::LOCK_HEADS).await?;
+    let lock = query!(store::LOCK_HEADS {
         sources: columns.sources
     });
 
     let statements = async {
         // Each future sends its message when first polled, and `join!` polls them in this order.
-        let (locked, appended) = join!(
-            connection.query(&lock, heads),
-            connection.query(append, parameters)
-        );
+        let (locked, appended) = join!(connection.rows(lock), connection.query(append, parameters));
         locked?;
         appended
     };
@@ -59,19 +56,19 @@ pub async fn append_with_locks(
 /// Writes an event and rolls it back, but commits the lock on its head. This fails or waits
 /// wherever a batch would: for a full disk, a read-only server or a missing standby.
 pub async fn trial(connection: &Connection, event: &NewEvent) -> Result<(), Error> {
-    let lock = connection.statement(store::LOCK_HEADS).await?;
+    connection.statement(store::LOCK_HEADS).await?;
     let append = connection.statement(store::APPEND).await?;
 
     let mut columns = Columns::default();
     columns.push(event, event.window_seconds);
-    let heads = params!(store::LOCK_HEADS {
+    let lock = query!(store::LOCK_HEADS {
         sources: columns.sources
     });
     let parameters = columns.append_parameters();
 
     let statements = async {
         let (locked, saved, appended, undone) = join!(
-            connection.query(&lock, heads),
+            connection.rows(lock),
             connection.batch_execute("savepoint trial"),
             connection.query(&append, &parameters),
             connection.batch_execute("rollback to trial"),

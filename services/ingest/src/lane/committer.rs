@@ -16,6 +16,7 @@ use hooks_core::db::{
     Connection, ConnectionOptions, FailureKind, IDLE_LIMIT, ReconnectingConnection, StoreError,
     describe, failure_kind,
 };
+use hooks_core::query;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -287,7 +288,7 @@ impl Committer {
 
     /// Raises the heads after a promotion or a restore, because append writes nothing until then.
     async fn raise_heads_if_needed(&self, connection: &Connection) -> Result<(), StoreError> {
-        let Some(state) = connection.row(store::DIAGNOSE, &[]).await? else {
+        let Some(state) = connection.row(query!(store::DIAGNOSE)).await? else {
             let message = "log_state is empty; run `hooksctl migrate`";
             return Err(StoreError::Unusable(message.to_owned()));
         };
@@ -296,7 +297,7 @@ impl Committer {
             return Ok(());
         }
 
-        let result = connection.row(store::RAISE_HEADS, &[]).await?;
+        let result = connection.row(query!(store::RAISE_HEADS)).await?;
         if result.is_some_and(|row| row.get("raised")) {
             self.settings.metrics.heads_raised.inc();
             log::warn!(

@@ -5,6 +5,7 @@ use super::batch::Columns;
 use super::burst::{LogPosition, append_with_locks};
 use crate::store;
 use hooks_core::db::{BYTES_PER_SECOND, Connection, pipeline};
+use hooks_core::query;
 use hooks_core::timing::day::Day;
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
@@ -127,7 +128,9 @@ fn days_to_search(jobs: &[Job]) -> i64 {
 
 /// Lists today and `days_back` earlier days, if they have a partition.
 async fn partition_days(connection: &Connection, days_back: i64) -> Result<Vec<Day>, Error> {
-    let rows = connection.rows(store::LOG_DAYS, &[&days_back]).await?;
+    let rows = connection
+        .rows(query!(store::LOG_DAYS { days_back }))
+        .await?;
     Ok(rows.iter().map(|row| row.get("day")).collect())
 }
 

@@ -8,7 +8,7 @@ use crate::store::notifier::Notifier;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{self, Connection, ConnectionOptions, Pool, StoreError, Target};
 use hooks_core::event::ids;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::tasks::restarting;
 use hooks_core::telemetry::admin::Readiness;
 use hooks_ingest_api::store_problems::StoreProblem;
@@ -131,7 +131,7 @@ impl Reporter {
             }
         };
 
-        session.run(store::NAME_SESSION, &[&problem]).await?;
+        session.run(query!(store::NAME_SESSION { problem })).await?;
         Ok(session)
     }
 
@@ -158,16 +158,12 @@ impl Reporter {
 
     async fn announce(&self, event_id: &str, data: &serde_json::Value) -> Result<(), StoreError> {
         let public_url = self.sources.all().snapshot.config().public_url.clone();
-        let values = params!(store::REPORT_OUTAGE {
+        let query = query!(store::REPORT_OUTAGE {
             event_id,
             data,
             public_url
         });
-        self.pool
-            .get()
-            .await?
-            .run(store::REPORT_OUTAGE, values)
-            .await?;
+        self.pool.get().await?.run(query).await?;
 
         self.notifier.sources([SYSTEM_SOURCE]);
         Ok(())

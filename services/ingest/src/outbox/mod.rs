@@ -10,6 +10,7 @@ use crate::intake::state::Ingest;
 use crate::metrics::OutboxLabel;
 use crate::store;
 use hooks_core::db::{Pool, StoreError, Target};
+use hooks_core::query;
 use hooks_core::service::StartError;
 use hooks_core::tasks::restarting;
 use hooks_core::timing::backoff::ReconnectBackoff;
@@ -156,7 +157,9 @@ async fn register(pool: Pool, names: Vec<String>) {
 
 async fn write_names(pool: &Pool, names: &[String]) -> Result<(), StoreError> {
     let connection = pool.get().await?;
-    connection.run(store::LIST_OUTBOXES, &[&names]).await?;
+    connection
+        .run(query!(store::LIST_OUTBOXES { names }))
+        .await?;
     Ok(())
 }
 

@@ -17,7 +17,7 @@ use hooks_core::db::{
 };
 use hooks_core::telemetry::logging::printable;
 use hooks_core::timing::backoff::ReconnectBackoff;
-use hooks_core::{FieldError, params};
+use hooks_core::{FieldError, query};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::panic::AssertUnwindSafe;
@@ -104,7 +104,7 @@ impl PartitionSwitch {
             return;
         }
 
-        match connection.row(store::SWITCH_PARTITION, &[]).await {
+        match connection.row(query!(store::SWITCH_PARTITION)).await {
             Ok(_) => self.deleted_rows = 0,
             // Each attempt delays events by its lock timeout, and pg_dump keeps its lock for hours.
             Err(_) => self.not_before = Instant::now() + CHECK_INTERVAL,
@@ -210,7 +210,7 @@ impl Mover {
         self.check_role(&connection).await?;
 
         let lock_key = self.wait_for_lease(&connection).await?;
-        connection.run(store::RETRY_INVALID, &[]).await?;
+        connection.run(query!(store::RETRY_INVALID)).await?;
 
         let (mut hints, _) = listen(self.target.clone(), "hooks-ingest outbox");
         let mut pace = Pace::new(Instant::now());
@@ -220,7 +220,7 @@ impl Mover {
         loop {
             let was_reloaded = self.reloaded.notified().now_or_never().is_some();
             if was_reloaded {
-                connection.run(store::RETRY_INVALID, &[]).await?;
+                connection.run(query!(store::RETRY_INVALID)).await?;
             }
 
             let is_check_due = was_reloaded || Instant::now() >= next_check;
@@ -246,7 +246,7 @@ impl Mover {
             if let Some(notify_for) = pace.count(moved_count, Instant::now()) {
                 let millis = notify_for.as_millis() as i64;
                 connection
-                    .run(store::ANNOUNCE_LISTENING, &[&millis])
+                    .run(query!(store::ANNOUNCE_LISTENING { millis }))
                     .await?;
             }
 
@@ -273,19 +273,19 @@ impl Mover {
             .pool
             .get()
             .await?
-            .rows(store::RELAY_IDENTITY, &[])
+            .rows(query!(store::RELAY_IDENTITY))
             .await?
             .remove(0);
         let relay_cluster: i64 = relay.try_get("cluster")?;
         let relay_database: &str = relay.try_get("database")?;
         let relay_roles: Vec<Option<&str>> = relay.try_get("roles")?;
 
-        let values = params!(store::MOVER_ROLE {
+        let query = query!(store::MOVER_ROLE {
             relay_cluster,
             relay_database,
             relay_roles
         });
-        let session = connection.rows(store::MOVER_ROLE, values).await?.remove(0);
+        let session = connection.rows(query).await?.remove(0);
         let Some(powerful_role) = session.try_get::<_, Option<&str>>("powerful")? else {
             return Ok(());
         };
@@ -307,7 +307,7 @@ impl Mover {
     async fn wait_for_lease(&self, connection: &Connection) -> Result<i64, StoreError> {
         let lock_key: i64 = rand::random();
         connection
-            .run(store::LOCK_SESSION_KEY, &[&lock_key])
+            .run(query!(store::LOCK_SESSION_KEY { lock_key }))
             .await?;
 
         while !self.take_lease(connection, lock_key).await? {
@@ -322,13 +322,13 @@ impl Mover {
     async fn take_lease(&self, connection: &Connection, lock_key: i64) -> Result<bool, StoreError> {
         let previous_key = self.last_key.load(Ordering::Relaxed);
         let lease_seconds = LEASE.as_secs_f64();
-        let values = params!(store::LEASE_OUTBOX {
+        let query = query!(store::LEASE_OUTBOX {
             lock_key,
             previous_key,
             lease_seconds
         });
 
-        let has_lease = connection.run(store::LEASE_OUTBOX, values).await? > 0;
+        let has_lease = connection.run(query).await? > 0;
         if has_lease {
             self.last_key.store(lock_key, Ordering::Relaxed);
         }
@@ -337,7 +337,7 @@ impl Mover {
 
     /// Notes the age of the oldest event. Returns the problem, if events cannot be moved.
     async fn read_state(&self, connection: &Connection) -> Result<Option<String>, StoreError> {
-        let Some(row) = connection.row(store::OUTBOX_STATE, &[]).await? else {
+        let Some(row) = connection.row(query!(store::OUTBOX_STATE)).await? else {
             return Ok(None);
         };
 
@@ -380,12 +380,12 @@ impl Mover {
             }
         }
 
-        let values = params!(store::ALLOW_PUBLISHERS {
+        let query = query!(store::ALLOW_PUBLISHERS {
             sources,
             roles,
             body_limits
         });
-        connection.run(store::ALLOW_PUBLISHERS, values).await?;
+        connection.run(query).await?;
         Ok(())
     }
 
@@ -418,12 +418,12 @@ impl Mover {
             .unwrap_or(0);
         let max_body_bytes = i32::try_from(largest_limit).unwrap_or(i32::MAX);
 
-        let values = params!(store::TAKE_OUTBOX {
+        let query = query!(store::TAKE_OUTBOX {
             max_rows: MAX_ROWS,
             max_bytes: MAX_BYTES,
             max_body_bytes
         });
-        Ok(connection.rows(store::TAKE_OUTBOX, values).await?)
+        Ok(connection.rows(query).await?)
     }
 
     /// Appends the valid rows to the log, in their order.
@@ -488,12 +488,12 @@ impl Mover {
         log::error!(outbox = self.name.as_str(), position = row.key.position;
             "cannot move an event: {problem}");
 
-        let values = params!(store::MARK_INVALID {
+        let query = query!(store::MARK_INVALID {
             position: row.key.position,
             event_id: row.key.event_id,
             problem
         });
-        connection.run(store::MARK_INVALID, values).await?;
+        connection.run(query).await?;
         Ok(())
     }
 
@@ -522,14 +522,14 @@ impl Mover {
         min_age: Duration,
     ) -> Result<(), StoreError> {
         let min_age_seconds = min_age.as_secs_f64();
-        let values = params!(store::REPORT_OUTBOX {
+        let query = query!(store::REPORT_OUTBOX {
             name: self.name,
             problem,
             min_age_seconds
         });
 
         let connection = self.pool.get().await?;
-        connection.run(store::REPORT_OUTBOX, values).await?;
+        connection.run(query).await?;
         Ok(())
     }
 }
@@ -542,11 +542,11 @@ async fn delete_rows(connection: &Connection, keys: &[RowKey]) -> Result<(), Sto
 
     let positions: Vec<i64> = keys.iter().map(|key| key.position).collect();
     let event_ids: Vec<&str> = keys.iter().map(|key| key.event_id.as_str()).collect();
-    let values = params!(store::DELETE_MOVED {
+    let query = query!(store::DELETE_MOVED {
         positions,
         event_ids
     });
-    let deleted_count = connection.run(store::DELETE_MOVED, values).await?;
+    let deleted_count = connection.run(query).await?;
 
     // Without an error, the mover would read the same rows again and again, without a pause.
     if deleted_count == 0 {

@@ -19,7 +19,7 @@ use hooks_core::config::{Provider, Recover, SYSTEM_SOURCE};
 use hooks_core::db::{Connection, ConnectionOptions, StoreError, Target, connect, notify_or_log};
 use hooks_core::event::ids;
 use hooks_core::net::remote::is_loopback;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::service::StartError;
 use hooks_ingest_api::recovery::RecoveryReport;
 use run::{Pass, Run};
@@ -332,7 +332,7 @@ impl Recovery {
     ) -> Result<bool, StoreError> {
         let name = source.name.as_ref();
         let has_lock = connection
-            .row(store::LOCK, &[&name])
+            .row(query!(store::LOCK { name }))
             .await?
             .is_some_and(|row| row.get("locked"));
         if !has_lock {
@@ -341,7 +341,7 @@ impl Recovery {
 
         // The process that had the lock before may have changed the state.
         let state = connection
-            .row(store::STATES, &[&vec![name]])
+            .row(query!(store::STATES { names: vec![name] }))
             .await?
             .as_ref()
             .map(RecoveryState::from_row);
@@ -354,7 +354,7 @@ impl Recovery {
             Ok(true)
         };
 
-        connection.row(store::UNLOCK, &[&name]).await?;
+        connection.row(query!(store::UNLOCK { name })).await?;
         was_checked
     }
 
@@ -391,13 +391,13 @@ impl Recovery {
         let report_json = json!(report);
 
         if !dry_run {
-            let values = params!(store::SAVE_REPORT {
+            let query = query!(store::SAVE_REPORT {
                 source: name,
                 report: report_json
             });
-            connection.run(store::SAVE_REPORT, values).await?;
+            connection.run(query).await?;
             save_progress(connection, &state, stop.as_ref(), problem.as_deref()).await?;
-            connection.run(store::PURGE, &[&name]).await?;
+            connection.run(query!(store::PURGE { name })).await?;
 
             if let Some(problem) = &problem {
                 self.announce_problem(connection, &state, problem).await?;
@@ -407,12 +407,12 @@ impl Recovery {
         self.count_recovered(name, report.requested + report.fetched);
 
         if let Some(request) = &state.request {
-            let values = params!(store::STORE_RESULT {
+            let query = query!(store::STORE_RESULT {
                 source: name,
                 request_id: request.id,
                 report: report_json
             });
-            connection.run(store::STORE_RESULT, values).await?;
+            connection.run(query).await?;
         } else {
             self.announce_skipped(connection, &state, &report).await?;
         }
@@ -538,14 +538,14 @@ impl Recovery {
             .and_then(|source| source.settings.base_url.clone());
         let event_id = ids::event_id(state.now);
 
-        let values = params!(store::ANNOUNCE {
+        let query = query!(store::ANNOUNCE {
             source: state.source,
             event_type,
             event_id,
             details,
             public_url
         });
-        connection.row(store::ANNOUNCE, values).await?;
+        connection.row(query).await?;
         notify_or_log(connection, SYSTEM_SOURCE).await;
         Ok(())
     }
@@ -556,10 +556,10 @@ async fn load_states(
     connection: &Connection,
     names: &[&str],
 ) -> Result<Vec<RecoveryState>, StoreError> {
-    let mut rows = connection.rows(store::STATES, &[&names]).await?;
+    let mut rows = connection.rows(query!(store::STATES { names })).await?;
     if rows.len() < names.len() {
-        connection.run(store::ENSURE, &[&names]).await?;
-        rows = connection.rows(store::STATES, &[&names]).await?;
+        connection.run(query!(store::ENSURE { names })).await?;
+        rows = connection.rows(query!(store::STATES { names })).await?;
     }
     Ok(rows.iter().map(RecoveryState::from_row).collect())
 }
@@ -573,11 +573,11 @@ async fn take_request(
         return Ok(());
     };
 
-    let values = params!(store::TAKE_REQUEST {
+    let query = query!(store::TAKE_REQUEST {
         source: state.source,
         request_id: request.id
     });
-    connection.run(store::TAKE_REQUEST, values).await?;
+    connection.run(query).await?;
 
     // A real run replaces the current pass, so it must reach at least as far back.
     let until = if request.dry_run {
@@ -616,7 +616,7 @@ async fn save_progress(
         _ => None,
     };
 
-    let values = params!(store::SAVE {
+    let query = query!(store::SAVE {
         source: state.source,
         checked_until: pass.until,
         began_at: pass.began_at,
@@ -626,7 +626,7 @@ async fn save_progress(
         is_manual: pass.is_manual,
         unstored_pages: pass.unstored_pages
     });
-    connection.run(store::SAVE, values).await?;
+    connection.run(query).await?;
     Ok(())
 }
 

@@ -9,7 +9,7 @@ use crate::sources::ReadySource;
 use crate::store::recovery as store;
 use hooks_core::config::{Provider, Retention};
 use hooks_core::db::Connection;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_ingest_api::recovery::RecoveryReport;
 use hooks_verify::Reason;
 use reqwest::StatusCode;
@@ -192,11 +192,11 @@ impl Run<'_> {
         let source = self.source.name.as_ref();
         let provider_ids = provider_ids(deliveries);
 
-        let values = params!(store::ABANDONED {
+        let query = query!(store::ABANDONED {
             source,
             provider_ids
         });
-        let rows = self.connection.rows(store::ABANDONED, values).await?;
+        let rows = self.connection.rows(query).await?;
         Ok(rows.iter().map(|row| row.get("provider_id")).collect())
     }
 
@@ -232,12 +232,12 @@ impl Run<'_> {
         let provider_ids = provider_ids(deliveries);
         let since = earliest - ARRIVED_BEFORE;
 
-        let values = params!(store::IN_LOG {
+        let query = query!(store::IN_LOG {
             source,
             provider_ids,
             since
         });
-        let rows = self.connection.rows(store::IN_LOG, values).await?;
+        let rows = self.connection.rows(query).await?;
         Ok(rows.iter().map(|row| row.get("provider_id")).collect())
     }
 
@@ -304,14 +304,14 @@ impl Run<'_> {
             .collect();
         let times: Vec<OffsetDateTime> = missing.iter().map(|delivery| delivery.at).collect();
 
-        let values = params!(store::ADD {
+        let query = query!(store::ADD {
             source,
             provider_ids,
             attempts,
             delivery_times: times,
             is_manual: pass.is_manual
         });
-        self.connection.run(store::ADD, values).await?;
+        self.connection.run(query).await?;
         Ok(())
     }
 
@@ -371,12 +371,12 @@ impl Run<'_> {
     async fn next_queued(&self) -> Result<Vec<ProviderDelivery>, StopReason> {
         let source = self.source.name.as_ref();
         let retention_cutoff = self.retention_cutoff();
-        let values = params!(store::OPEN {
+        let query = query!(store::OPEN {
             source,
             retention_cutoff,
             is_manual: self.is_manual
         });
-        let rows = self.connection.rows(store::OPEN, values).await?;
+        let rows = self.connection.rows(query).await?;
 
         let deliveries = rows.iter().map(|row| ProviderDelivery {
             id: row.get("provider_id"),
@@ -396,11 +396,11 @@ impl Run<'_> {
 
         let source = self.source.name.as_ref();
         let provider_ids: Vec<&String> = stored_ids.iter().collect();
-        let values = params!(store::ARRIVED {
+        let query = query!(store::ARRIVED {
             source,
             provider_ids
         });
-        self.connection.run(store::ARRIVED, values).await?;
+        self.connection.run(query).await?;
 
         deliveries.retain(|delivery| !stored_ids.contains(&delivery.id));
         Ok(deliveries)
@@ -418,13 +418,13 @@ impl Run<'_> {
         };
         let is_requested = !matches!(change, RequestCount::Undo);
 
-        let values = params!(store::COUNT {
+        let query = query!(store::COUNT {
             source,
             provider_id: delivery.id,
             increment,
             is_requested
         });
-        self.connection.run(store::COUNT, values).await?;
+        self.connection.run(query).await?;
         Ok(())
     }
 }

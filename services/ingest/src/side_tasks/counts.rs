@@ -4,7 +4,7 @@
 
 use crate::store;
 use hooks_core::db::{Pool, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::tasks::restarting;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
@@ -101,23 +101,23 @@ impl RejectionCounts {
             let status = i32::from(rejections.status);
             let age_seconds = rejections.at.elapsed().as_secs_f64();
 
-            let values = params!(store::COUNT_REJECTIONS {
+            let query = query!(store::COUNT_REJECTIONS {
                 source,
                 requests: rejections.requests,
                 age_seconds,
                 status,
                 reason: rejections.reason
             });
-            connection.run(store::COUNT_REJECTIONS, values).await?;
+            connection.run(query).await?;
         }
 
         if !unknown.is_empty() {
             let (names, requests): (Vec<_>, Vec<_>) = unknown.into_iter().unzip();
 
             let connection = pool.get().await?;
-            let values = params!(store::COUNT_UNKNOWN { names, requests });
-            connection.run(store::COUNT_UNKNOWN, values).await?;
-            connection.run(store::PURGE_UNKNOWN, &[]).await?;
+            let query = query!(store::COUNT_UNKNOWN { names, requests });
+            connection.run(query).await?;
+            connection.run(query!(store::PURGE_UNKNOWN)).await?;
         }
         Ok(())
     }

@@ -4,7 +4,7 @@
 use crate::store;
 use crate::store::event::Redelivery;
 use hooks_core::db::{Pool, StoreError, notify_or_log};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::tasks::restarting;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -60,15 +60,15 @@ impl Duplicates {
         }
 
         let connection = self.pool.get().await?;
-        let bound = connection.row(store::BEFORE_DEDUPE_WINDOW, &[]).await?;
+        let bound = connection.row(query!(store::BEFORE_DEDUPE_WINDOW)).await?;
         let received_after: Option<time::OffsetDateTime> = bound.map(|row| row.get("time"));
 
-        let values = params!(store::EVENT_IDS {
+        let query = query!(store::EVENT_IDS {
             source,
             sequences,
             received_after
         });
-        let rows = connection.rows(store::EVENT_IDS, values).await?;
+        let rows = connection.rows(query).await?;
         Ok(rows
             .iter()
             .map(|row| (row.get("sequence"), row.get("event_id")))
@@ -111,13 +111,13 @@ async fn record(
     provider_id: Option<&str>,
 ) -> Result<Redelivery, StoreError> {
     let connection = pool.get().await?;
-    let values = params!(store::RECORD_DUPLICATE {
+    let query = query!(store::RECORD_DUPLICATE {
         source,
         sequence,
         provider,
         provider_id
     });
-    let row = connection.row(store::RECORD_DUPLICATE, values).await?;
+    let row = connection.row(query).await?;
 
     let redelivery = match row.and_then(|row| row.get("redelivered")) {
         None => Redelivery::NotRequested,

@@ -2,7 +2,7 @@
 
 use crate::store;
 use hooks_core::db::{Pool, describe};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::tasks::restarting;
 use hooks_verify::{Fetch, FetchError, FetchRequest};
 use std::sync::Arc;
@@ -91,12 +91,12 @@ async fn confirm_and_record(pool: &Pool, fetch: &dyn Fetch, handshake: Handshake
     let Ok(connection) = pool.get().await else {
         return;
     };
-    let values = params!(store::INSERT_HANDSHAKE {
+    let query = query!(store::INSERT_HANDSHAKE {
         source,
         kind: handshake.kind,
         outcome
     });
-    if let Err(error) = connection.run(store::INSERT_HANDSHAKE, values).await {
+    if let Err(error) = connection.run(query).await {
         log::debug!(source; "cannot record a handshake: {}", describe(&error));
     }
 }

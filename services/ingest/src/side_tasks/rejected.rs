@@ -9,7 +9,7 @@ use hooks_core::db::{Pool, StoreError, describe};
 use hooks_core::event::encode_headers;
 use hooks_core::tasks::restarting;
 use hooks_core::timing::clock::Clock;
-use hooks_core::{Secret, params};
+use hooks_core::{Secret, query};
 use hooks_verify::doctor::{self, Case, Diagnosis};
 use hooks_verify::{OwnedRequest, Rejection, mask};
 use parking_lot::Mutex;
@@ -264,22 +264,19 @@ async fn insert(
     let body = &request.body[..request.body.len().min(MAX_STORED_BYTES)];
 
     connection
-        .run(
-            store::INSERT_REJECTED,
-            params!(store::INSERT_REJECTED {
-                source: rejected.source.name.as_ref(),
-                verdict: diagnosis.verdict,
-                status: i32::from(status),
-                certain: diagnosis.certain,
-                reasons: diagnosis.reasons,
-                method: request.method,
-                target: request.target.as_bytes(),
-                headers: encode_headers(&request.headers),
-                remote_addr: request.remote_addr,
-                body,
-                body_bytes
-            }),
-        )
+        .run(query!(store::INSERT_REJECTED {
+            source: rejected.source.name.as_ref(),
+            verdict: diagnosis.verdict,
+            status: i32::from(status),
+            certain: diagnosis.certain,
+            reasons: diagnosis.reasons,
+            method: request.method,
+            target: request.target.as_bytes(),
+            headers: encode_headers(&request.headers),
+            remote_addr: request.remote_addr,
+            body,
+            body_bytes
+        }))
         .await?;
     Ok(())
 }
@@ -289,7 +286,7 @@ async fn purge(pool: &Pool) {
         return;
     };
 
-    if let Err(error) = connection.run(store::PURGE_REJECTED, &[]).await {
+    if let Err(error) = connection.run(query!(store::PURGE_REJECTED)).await {
         log::debug!("cannot delete old rejected requests: {}", describe(&error));
     }
 }

@@ -4,7 +4,7 @@
 use super::{CurrentSources, ReadySource, ServedSource, Sources};
 use crate::store;
 use hooks_core::db::{Connection, Pool, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_verify::Locations;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
@@ -81,22 +81,22 @@ async fn write_changes(
         last_write.is_some_and(|last_write| Arc::ptr_eq(last_write.snapshot.config(), config));
     if !is_same_file {
         let file_sources: Vec<&String> = config.file_sources().keys().collect();
-        let values = params!(store::EXPECT_NO_OTHERS {
+        let query = query!(store::EXPECT_NO_OTHERS {
             file_sources,
             allows_managed: config.managed_sources
         });
-        connection.run(store::EXPECT_NO_OTHERS, values).await?;
+        connection.run(query).await?;
     }
 
     if !file.is_empty() {
         let rules = Value::Array(file);
-        let values = params!(store::REMEMBER_SOURCES { rules });
-        connection.run(store::REMEMBER_SOURCES, values).await?;
+        let query = query!(store::REMEMBER_SOURCES { rules });
+        connection.run(query).await?;
     }
     if !managed.is_empty() {
         let rules = Value::Array(managed);
-        let values = params!(store::REMEMBER_MANAGED { rules });
-        connection.run(store::REMEMBER_MANAGED, values).await?;
+        let query = query!(store::REMEMBER_MANAGED { rules });
+        connection.run(query).await?;
     }
 
     let handshake_names: Vec<&str> = names
@@ -104,13 +104,15 @@ async fn write_changes(
         .copied()
         .filter(|name| expects_handshake(sources, name))
         .collect();
-    let values = params!(store::EXPECT_HANDSHAKES {
+    let query = query!(store::EXPECT_HANDSHAKES {
         names,
         handshake_names
     });
-    connection.run(store::EXPECT_HANDSHAKES, values).await?;
+    connection.run(query).await?;
 
-    connection.run(store::ENSURE_HEADS, &[&names]).await?;
+    connection
+        .run(query!(store::ENSURE_HEADS { names }))
+        .await?;
     Ok(())
 }
 
@@ -127,12 +129,12 @@ pub async fn record_credentials(
 
     let credentials = Locations::from_verifier(&source.definition.verifier).credentials;
     if !credentials.is_empty() {
-        let values = params!(store::REMEMBER_CREDENTIALS {
+        let query = query!(store::REMEMBER_CREDENTIALS {
             source: source.definition.name,
             paused: source.definition.paused,
             credentials
         });
-        connection.run(store::REMEMBER_CREDENTIALS, values).await?;
+        connection.run(query).await?;
     }
 
     are_recorded.store(true, Ordering::Relaxed);

@@ -6,7 +6,7 @@ use crate::sources::{CapturedSecret, CurrentSources, ReadySource, ServedSource, 
 use crate::store;
 use hooks_core::db::{Connection, FromRow, Pool, StoreError};
 use hooks_core::secrets::sealed::{Keyring, Location};
-use hooks_core::{ExposeSecret as _, Secret, params};
+use hooks_core::{ExposeSecret as _, Secret, query};
 use hooks_ingest_api::HANDSHAKE_WINDOW;
 use hooks_verify::Renewer;
 use parking_lot::Mutex;
@@ -77,14 +77,13 @@ impl Vault {
 
         let sealed_secret = keys.seal(secret, Location::captured(source));
         let window_seconds = HANDSHAKE_WINDOW.as_secs_f64();
-        let values = params!(store::CAPTURE_SECRET {
+        let query = query!(store::CAPTURE_SECRET {
             source,
             sealed_secret,
             window_seconds
         });
         let connection = self.pool.get().await?;
-        let CaptureRow { is_stored, is_late } =
-            connection.one(store::CAPTURE_SECRET, values).await?;
+        let CaptureRow { is_stored, is_late } = connection.one(query).await?;
 
         if is_late {
             self.late_at
@@ -163,7 +162,7 @@ impl Watcher {
     async fn refresh(&mut self) -> Result<(), StoreError> {
         let pool = self.pool.clone();
         let connection = pool.get().await?;
-        let rows: Vec<SecretsRow> = connection.list(store::SOURCE_SECRETS, &[]).await?;
+        let rows: Vec<SecretsRow> = connection.list(query!(store::SOURCE_SECRETS)).await?;
 
         let mut captured = BTreeMap::new();
         for row in &rows {
@@ -247,12 +246,12 @@ impl Watcher {
             .secrets
             .map(|secrets| self.keys.seal(&secrets, location));
         let config_age_seconds = handover.configured_at.elapsed().as_secs_f64();
-        let values = params!(store::HAND_OVER {
+        let query = query!(store::HAND_OVER {
             source: row.source,
             sealed_secrets,
             config_age_seconds
         });
-        connection.run(store::HAND_OVER, values).await?;
+        connection.run(query).await?;
         Ok(())
     }
 

@@ -13,11 +13,11 @@ hooks_core::statements! {
     pub LOCK_HEADS = include_str!("lock_heads.sql");
     pub APPEND = include_str!("append.sql");
 
-    /// The days from $1 days ago to today (UTC) that have a partition, newest first.
+    /// The days from `$days_back` days ago to today (UTC) that have a partition, newest first.
     pub LOG_DAYS =
         "select day::date as day
          from generate_series(
-             (now() at time zone 'UTC')::date - $1::bigint::int,
+             (now() at time zone 'UTC')::date - $days_back::bigint::int,
              (now() at time zone 'UTC')::date,
              interval '1 day') day
          where to_regclass('hooks_relay.events_' || to_char(day, 'YYYYMMDD')) is not null
@@ -31,7 +31,7 @@ hooks_core::statements! {
     pub ENSURE_HEADS =
         "insert into hooks_relay.source_heads (source)
          select distinct source
-         from unnest($1::text[]) source
+         from unnest($names::text[]) source
          order by source
          on conflict (source) do nothing";
 
@@ -54,11 +54,11 @@ hooks_core::statements! {
          order by day";
 
     /// Creates the partition of one UTC day. Must not run inside a transaction that stores events.
-    pub OPEN_DAY = "select hooks_relay.ensure_events_partition($1) as opened";
+    pub OPEN_DAY = "select hooks_relay.ensure_events_partition($day) as opened";
 
     /// Shows in the view `store_problems` why this process cannot store events.
     pub NAME_SESSION =
-        "select set_config('application_name', 'hooks-ingest cannot store: ' || $1, false)";
+        "select set_config('application_name', 'hooks-ingest cannot store: ' || $problem, false)";
 
     /// Stores the event `ingest.recovered`, once for each event id.
     pub REPORT_OUTAGE = "select hooks_relay.report_outage($event_id, $data, $public_url)";
@@ -110,8 +110,8 @@ hooks_core::statements! {
     pub EXPECT_HANDSHAKES = include_str!("expect_handshakes.sql");
     pub CAPTURE_SECRET = include_str!("capture_secret.sql");
 
-    /// The sources to which the publish token with the hash $1 can publish.
-    pub PUBLISH_SCOPES = "select hooks_relay.publish_scopes($1) as scopes";
+    /// The sources to which the publish token with the hash `$hash` can publish.
+    pub PUBLISH_SCOPES = "select hooks_relay.publish_scopes($hash) as scopes";
 
     pub SOURCE_SECRETS = include_str!("source_secrets.sql");
     pub HAND_OVER = include_str!("hand_over.sql");
@@ -130,7 +130,7 @@ hooks_core::statements! {
     pub MOVER_ROLE = include_str!("mover_role.sql");
 
     /// Takes an advisory lock, which shows other processes that this session is alive.
-    pub LOCK_SESSION_KEY = "select pg_try_advisory_lock($1)";
+    pub LOCK_SESSION_KEY = "select pg_try_advisory_lock($lock_key)";
 
     pub LEASE_OUTBOX = include_str!("lease_outbox.sql");
     pub ALLOW_PUBLISHERS = include_str!("allow_publishers.sql");
@@ -160,11 +160,11 @@ hooks_core::statements! {
             (select date_part('epoch', clock_timestamp()) - date_part('epoch', published_at)
              from hooks.outbox order by position limit 1) as age";
 
-    /// Asks publishers to send notifications for the next $1 milliseconds.
+    /// Asks publishers to send notifications for the next `$millis` milliseconds.
     pub ANNOUNCE_LISTENING =
         "select setval(
              'hooks.outbox_listening',
-             (extract(epoch from clock_timestamp()) * 1000)::bigint + $1::bigint)";
+             (extract(epoch from clock_timestamp()) * 1000)::bigint + $millis::bigint)";
 
     /// Switches the outbox to its other partition.
     pub SWITCH_PARTITION = "select hooks.take_turn()::bool limit 1";
@@ -181,12 +181,12 @@ hooks_core::statements! {
                   where schemaname = 'hooks_relay' and tablename = 'events')
              ] as roles";
 
-    /// Keeps one row for each of the outboxes $1, and no others. A row without a recent report then
-    /// shows a problem.
+    /// Keeps one row for each of the outboxes `$names`, and no others. A row without a recent
+    /// report then shows a problem.
     pub LIST_OUTBOXES =
-        "with removed as (delete from hooks_relay.outboxes where name <> all($1::text[]))
+        "with removed as (delete from hooks_relay.outboxes where name <> all($names::text[]))
          insert into hooks_relay.outboxes (name, seen_at)
-         select unnest($1::text[]), now()
+         select unnest($names::text[]), now()
          on conflict do nothing";
 
     /// Records what is wrong with an outbox, or null, unless its last report is too young.
@@ -217,8 +217,7 @@ pub fn append_once(days: &[Day]) -> String {
         .map(|day| day.0.to_string())
         .unwrap_or_default();
 
-    APPEND_ONCE
-        .text
+    hooks_core::db::with_name(APPEND_ONCE.name, APPEND_ONCE.text)
         .replace("{candidates}", &searches.join(" union all "))
         .replace("{today}", &today)
 }

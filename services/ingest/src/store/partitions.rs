@@ -3,6 +3,7 @@
 
 use crate::store;
 use hooks_core::db::{Connection, StoreError, describe};
+use hooks_core::query;
 use time::Date;
 
 /// Creates missing partitions up to a week ahead. Returns true if it created any. Must not run
@@ -13,11 +14,11 @@ use time::Date;
 /// retried on the next call.
 pub async fn create_missing(connection: &Connection) -> Result<bool, StoreError> {
     let mut has_created = false;
-    for row in connection.rows(store::MISSING_DAYS, &[]).await? {
+    for row in connection.rows(query!(store::MISSING_DAYS)).await? {
         let day: Date = row.get("day");
         let is_urgent: bool = row.get("urgent");
 
-        match connection.row(store::OPEN_DAY, &[&day]).await {
+        match connection.row(query!(store::OPEN_DAY { day })).await {
             Ok(_) => {
                 has_created = true;
                 log::info!(day:%; "created a partition of the log");

@@ -1,25 +1,26 @@
 //! The statements that recover events from providers.
 
 hooks_core::statements! {
-    /// Tries to take the lock that every run of source $1 needs. The first key is "recv" in ASCII.
-    pub LOCK = "select pg_try_advisory_lock(1919247222, hashtext($1)) as locked";
-    pub UNLOCK = "select pg_advisory_unlock(1919247222, hashtext($1))";
+    /// Tries to take the lock that every run of source `$name` needs. The first key is "recv" in
+    /// ASCII.
+    pub LOCK = "select pg_try_advisory_lock(1919247222, hashtext($name)) as locked";
+    pub UNLOCK = "select pg_advisory_unlock(1919247222, hashtext($name))";
 
-    /// Creates the missing rows of the sources $1. Their first check reaches back only to now:
-    /// before `recover` was set, events may have gone elsewhere.
+    /// Creates the missing rows of the sources `$names`. Their first check reaches back only to
+    /// now: before `recover` was set, events may have gone elsewhere.
     pub ENSURE =
         "insert into hooks_relay.recoveries (source)
          select source
-         from unnest($1::text[]) source
+         from unnest($names::text[]) source
          on conflict (source) do nothing";
 
-    /// The recovery state of the sources $1.
+    /// The recovery state of the sources `$names`.
     pub STATES =
         "select source, clock_timestamp() as now, checked_until, began_at, cursor, ran_at,
              not_before, problem, is_manual, unstored_pages, request_id, request_since,
              request_dry_run
          from hooks_relay.recoveries
-         where source = any($1::text[])";
+         where source = any($names::text[])";
 
     /// Marks an operator's request as started.
     pub TAKE_REQUEST =
@@ -92,10 +93,10 @@ hooks_core::statements! {
              requested_at = case when $is_requested then clock_timestamp() end
          where source = $source and provider_id = $provider_id";
 
-    /// Deletes the old requests of source $1. Providers repeat deliveries only for a few days.
+    /// Deletes the old requests of source `$name`. Providers repeat deliveries only for a few days.
     pub PURGE =
         "delete from hooks_relay.redelivery_requests
-         where source = $1 and delivered_at < clock_timestamp() - interval '30 days'";
+         where source = $name and delivered_at < clock_timestamp() - interval '30 days'";
 
     /// Reports a problem of a source on `hooks.system`.
     pub ANNOUNCE =

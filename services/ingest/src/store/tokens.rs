@@ -2,6 +2,7 @@
 
 use crate::store;
 use hooks_core::db::{Pool, StoreError};
+use hooks_core::query;
 use hooks_core::secrets::token;
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -40,7 +41,7 @@ impl Tokens {
         let row = pool
             .get()
             .await?
-            .row(store::PUBLISH_SCOPES, &[&hash])
+            .row(query!(store::PUBLISH_SCOPES { hash }))
             .await?;
         let scopes: Option<Vec<String>> = row.and_then(|row| row.get("scopes"));
 

@@ -109,7 +109,7 @@ async fn unconfirmed_commit_is_not_acknowledged_and_its_retry_is_a_duplicate() {
 #[tokio::test]
 async fn connection_lost_between_append_and_commit_acknowledges_only_stored_events() {
     let (relay, proxy) = behind_a_proxy("").await;
-    let trip = proxy.pause_when(At::sql(|sql| sql == "commit"), Gate::closed());
+    let trip = proxy.pause_when(At::statement("commit"), Gate::closed());
 
     let responses = send_twenty(&relay, "d");
     let cut = async {
@@ -136,7 +136,7 @@ async fn connection_lost_between_append_and_commit_acknowledges_only_stored_even
 async fn burst_interrupted_before_commit_is_retried() {
     let (relay, proxy) = behind_a_proxy("").await;
 
-    for (number, statement) in ["begin", "where false", "find_duplicates("]
+    for (number, statement) in ["begin", "store::LOCK_HEADS", "store::APPEND"]
         .into_iter()
         .enumerate()
     {
@@ -147,7 +147,7 @@ async fn burst_interrupted_before_commit_is_retried() {
                 .execute("delete from event_days where source = 'hub'", &[])
                 .await;
 
-            let trip = proxy.cut_when(At::sql_with(statement), cut);
+            let trip = proxy.cut_when(At::statement(statement), cut);
             let responses = send_twenty(&relay, &format!("{statement}-{cut:?}")).await;
 
             assert!(
@@ -188,8 +188,8 @@ async fn one_statement_stores_an_ordinary_batch() {
     let (relay, proxy) = behind_a_proxy("").await;
     let open = Gate::closed();
     open.open();
-    let once = proxy.pause_when(At::sql_with("the whole transaction").always(), open.clone());
-    let burst = proxy.pause_when(At::sql(|sql| sql.starts_with("begin")).always(), open);
+    let once = proxy.pause_when(At::statement("store::APPEND_ONCE").always(), open.clone());
+    let burst = proxy.pause_when(At::statement("begin").always(), open);
 
     let store = async |id: &str, status: u16, number: i64, counts: (usize, usize)| {
         let response = relay

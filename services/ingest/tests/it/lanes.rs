@@ -110,7 +110,7 @@ async fn one_statement_stores_the_new_events_of_a_batch_with_duplicates() {
         let to_plain = async |id| relay.post_signed("plain", &plain(id, b"{}"), b"{}").await;
 
         let requests = async {
-            let bursts = proxy.count(At::sql_with("find_duplicates("));
+            let bursts = proxy.count(At::statement("store::APPEND"));
             let trip = cut.map(|cut| proxy.cut_when(At::commit(), cut));
             let responses = join(
                 join_all(["a", "0", "b", "busy"].map(to_plain)),
@@ -315,7 +315,7 @@ async fn lane_prepares_its_statement_again_on_the_next_day() {
         .await;
     let open = Gate::closed();
     open.open();
-    let bursts = proxy.pause_when(At::sql_with("find_duplicates(").always(), open);
+    let bursts = proxy.pause_when(At::statement("store::APPEND").always(), open);
 
     assert_eq!(store_plain(&relay, "c").await, 3);
     assert_eq!(store_plain(&relay, "d").await, 4);

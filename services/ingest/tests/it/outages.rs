@@ -145,11 +145,11 @@ async fn blackholed_connection_causes_503_and_is_replaced() {
 async fn lane_recovers_from_a_hang_in_any_statement() {
     for (statement, holds_locks) in [
         ("begin", false),
-        ("where false", false),
-        ("find_duplicates(", true),
+        ("store::LOCK_HEADS", false),
+        ("store::APPEND", true),
         ("commit", true),
-        ("as must_raise", false),
-        (".raise_heads()", false),
+        ("store::DIAGNOSE", false),
+        ("store::RAISE_HEADS", false),
     ] {
         let (relay, proxy) = behind_a_proxy().await;
         // Makes append return no rows, so that the lane looks for the cause and repairs it.
@@ -158,13 +158,7 @@ async fn lane_recovers_from_a_hang_in_any_statement() {
             .execute("update log_state set timeline = 'another'", &[])
             .await;
 
-        let at = if statement == "commit" {
-            // The beginning of a transaction has this word too, in `read committed`.
-            At::sql(|sql| sql == "commit")
-        } else {
-            At::sql_with(statement)
-        };
-        let trip = proxy.pause_when(at, Gate::closed());
+        let trip = proxy.pause_when(At::statement(statement), Gate::closed());
         let response = send(&relay, "d").await;
         assert!(
             matches!(response.status, 202 | 503),

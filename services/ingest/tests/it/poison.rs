@@ -115,8 +115,7 @@ async fn unusual_events_do_not_fail_their_batch() {
 /// the next batch.
 async fn as_one_batch(relay: &Relay, proxy: &Proxy, requests: &[Vec<u8>]) -> Vec<RawResponse> {
     let gate = Gate::closed();
-    // The end of lock_heads.sql.
-    let trip = proxy.pause_when(At::sql_with("where false"), gate.clone());
+    let trip = proxy.pause_when(At::statement("store::LOCK_HEADS"), gate.clone());
     let first = post("hub", &hub("first", b"1"), b"1");
     let mut waiting = RawConnection::connect(relay.address(Program::Ingest)).await;
     waiting.send(&first).await.expect("send");

@@ -32,7 +32,7 @@ async fn append_once_prepares_for_the_days_that_exist() {
     let db = TestDb::create().await;
     let client = db.client_for("ingest").await;
     let rows = client
-        .query(store::LOG_DAYS.text, &[&3i64])
+        .query(&number_parameters(store::LOG_DAYS.text), &[&3i64])
         .await
         .expect("days");
     let days: Vec<hooks_core::timing::day::Day> = rows.iter().map(|row| row.get("day")).collect();

@@ -1,6 +1,6 @@
 //! Parses the plans in the server's log and assigns them to requests.
 
-use hooks_core::db::number_parameters;
+use hooks_core::db::{number_parameters, with_name};
 use hooks_testkit::pg::Cluster;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -133,7 +133,7 @@ fn collect_tables(plan: &Value, execution: &mut Execution) {
 static STATEMENTS: LazyLock<Vec<(&str, String)>> = LazyLock::new(|| {
     hooks_inspector::statements()
         .iter()
-        .map(|sql| (sql.name, number_parameters(sql.text)))
+        .map(|sql| (sql.name, with_name(sql.name, &number_parameters(sql.text))))
         .collect()
 });
 

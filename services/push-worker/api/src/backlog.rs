@@ -2,7 +2,7 @@
 //! its URL.
 
 use hooks_core::db::{Connection, transaction};
-use hooks_core::params;
+use hooks_core::query;
 
 /// How many deliveries one transaction changes. Claims for the subscription wait meanwhile.
 const BATCH_SIZE: usize = 2_000;
@@ -11,10 +11,10 @@ hooks_core::statements! {
     /// Lists the pending deliveries that have been tried, oldest event first.
     WAITING =
         "select id from hooks_relay.deliveries
-         where subscription_id = $1 and state = 'pending' and cycle_attempts + unsent > 0
+         where subscription_id = $subscription and state = 'pending' and cycle_attempts + unsent > 0
          order by sequence";
     LOCK_CURSOR =
-        "select from hooks_relay.subscription_cursors where subscription_id = $1 for no key update";
+        "select from hooks_relay.subscription_cursors where subscription_id = $subscription for no key update";
     /// Makes deliveries due, a microsecond apart, so that they keep their order. Locks them in the
     /// same order as the recorders.
     RESTART =
@@ -42,16 +42,14 @@ pub async fn restart(
     connection: &Connection,
     subscription: &str,
 ) -> Result<u64, tokio_postgres::Error> {
-    let rows = connection.rows(WAITING, &[&subscription]).await?;
+    let rows = connection.rows(query!(WAITING { subscription })).await?;
     let ids: Vec<String> = rows.into_iter().map(|row| row.get("id")).collect();
 
     let mut count = 0;
     for delivery_ids in ids.chunks(BATCH_SIZE) {
         let batch = async {
-            connection.run(LOCK_CURSOR, &[&subscription]).await?;
-            connection
-                .run(RESTART, params!(RESTART { delivery_ids }))
-                .await
+            connection.run(query!(LOCK_CURSOR { subscription })).await?;
+            connection.run(query!(RESTART { delivery_ids })).await
         };
         count += transaction(connection, batch).await?;
     }

@@ -5,7 +5,8 @@
 
 use crate::config::PushSettings;
 use hooks_core::config::{Config, Retention, Table};
-use hooks_core::db::{Connection, Sql, StoreError};
+use hooks_core::db::{Connection, Query, StoreError};
+use hooks_core::query;
 use hooks_core::sources::Snapshot;
 use std::collections::HashMap;
 use std::time::Duration;
@@ -81,7 +82,7 @@ impl Retentions {
     ) -> Result<Self, StoreError> {
         let mut comparison = Comparison {
             on_conflict,
-            settings: read_recorded(connection, OF_SETTINGS).await?,
+            settings: read_recorded(connection, query!(OF_SETTINGS)).await?,
             conflicts: Vec::new(),
         };
 
@@ -91,7 +92,7 @@ impl Retentions {
         let audit = comparison.setting(AUDIT, audit);
 
         let snapshot = Snapshot::load(config, connection, None).await?;
-        let mut by_source = read_recorded(connection, OF_SOURCES).await?;
+        let mut by_source = read_recorded(connection, query!(OF_SOURCES)).await?;
         for source in snapshot.iter() {
             let subject = format!("the retention of {}", source.name);
             let recorded = by_source.get(&source.name).copied();
@@ -136,10 +137,10 @@ impl Retentions {
 
 async fn read_recorded(
     connection: &Connection,
-    sql: Sql,
+    query: Query<'_>,
 ) -> Result<HashMap<String, Retention>, StoreError> {
     let mut recorded = HashMap::new();
-    for row in connection.rows(sql, &[]).await? {
+    for row in connection.rows(query).await? {
         recorded.insert(row.get("name"), Retention::from_seconds(row.get("seconds")));
     }
     Ok(recorded)

@@ -7,7 +7,7 @@ use super::statements;
 use hooks_core::db::{Connection, FromRow, describe, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
-use hooks_core::params;
+use hooks_core::query;
 use serde_json::json;
 use time::OffsetDateTime;
 
@@ -28,14 +28,11 @@ pub async fn is_needed(
     partition: &Partition,
 ) -> Result<bool, Error> {
     let row = connection
-        .row(
-            statements::NEEDED_BY_PUSH,
-            params!(statements::NEEDED_BY_PUSH {
-                source,
-                day_start: partition.start(),
-                day_end: partition.end()
-            }),
-        )
+        .row(query!(statements::NEEDED_BY_PUSH {
+            source,
+            day_start: partition.start(),
+            day_end: partition.end()
+        }))
         .await?;
     Ok(row.is_some_and(|row| row.get("needed")))
 }
@@ -51,12 +48,12 @@ pub async fn expire(
     before: OffsetDateTime,
 ) -> Result<u64, Error> {
     let losses = under_cursor_locks(connection, source, async {
-        let params = params!(statements::EXPIRE_BACKLOG {
+        let query = query!(statements::EXPIRE_BACKLOG {
             source,
             received_from: from,
             received_before: before
         });
-        let losses: Vec<Loss> = connection.list(statements::EXPIRE_BACKLOG, params).await?;
+        let losses: Vec<Loss> = connection.list(query).await?;
 
         let with_skipped_events: Vec<&SubscriptionId> = losses
             .iter()
@@ -64,7 +61,9 @@ pub async fn expire(
             .map(|loss| &loss.subscription_id)
             .collect();
         connection
-            .run(statements::KEEP_ORDER, &[&with_skipped_events])
+            .run(query!(statements::KEEP_ORDER {
+                subscription_ids: with_skipped_events
+            }))
             .await?;
         Ok(losses)
     })
@@ -97,7 +96,7 @@ async fn announce(
     let event_id = ids::event_id(OffsetDateTime::now_utc());
     let details = json!({"source": source, "deliveries": loss.deliveries, "events": loss.events});
     let occurrences = i32::try_from(loss.deliveries + loss.events).unwrap_or(i32::MAX);
-    let params = params!(statements::ANNOUNCE_EXPIRED {
+    let query = query!(statements::ANNOUNCE_EXPIRED {
         subscription,
         event_id,
         details,
@@ -105,7 +104,7 @@ async fn announce(
         public_url: settings.public_url
     });
 
-    if let Err(error) = connection.run(statements::ANNOUNCE_EXPIRED, params).await {
+    if let Err(error) = connection.run(query).await {
         log::warn!(
             subscription;
             "could not announce expired events on hooks.system: {}", describe(&error)
@@ -120,10 +119,8 @@ pub async fn under_cursor_locks<T>(
     work: impl Future<Output = Result<T, tokio_postgres::Error>>,
 ) -> Result<T, Error> {
     let locked_work = transaction(connection, async {
-        let params = params!(statements::LOCK_SOURCE_CURSORS { source });
-        connection
-            .rows(statements::LOCK_SOURCE_CURSORS, params)
-            .await?;
+        let query = query!(statements::LOCK_SOURCE_CURSORS { source });
+        connection.rows(query).await?;
         work.await
     });
     Ok(locked_work.await?)

@@ -8,7 +8,7 @@ use super::error::Error;
 use super::progress::MaintenanceRun;
 use super::statements;
 use hooks_core::db::{Connection, FailureKind, FromRow, failure_kind};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::timing::day::Day;
 use std::time::{Duration, Instant};
 use time::Date;
@@ -52,7 +52,7 @@ enum CompactionOutcome {
 pub async fn compact(run: &mut MaintenanceRun<'_>) -> Result<(), Error> {
     let partitions: Vec<PastPartition> = run
         .connection
-        .list(statements::PAST_PARTITIONS, &[])
+        .list(query!(statements::PAST_PARTITIONS))
         .await?;
 
     let mut days_without_space = 0;
@@ -138,7 +138,9 @@ async fn compact_partition(
         }
         Err(Error::Database(error)) if failure_kind(&error) == FailureKind::Cancelled => {
             connection
-                .run(statements::RECORD_VACUUM_TIMEOUT, &[&partition.day])
+                .run(query!(statements::RECORD_VACUUM_TIMEOUT {
+                    day: partition.day
+                }))
                 .await?;
             Ok(CompactionOutcome::TooLarge { unused_bytes })
         }
@@ -148,17 +150,13 @@ async fn compact_partition(
 
 /// Records and returns how many bytes the day's events need.
 async fn measure(connection: &Connection, day: Day) -> Result<i64, Error> {
-    let statement = connection.statement(statements::MEASURE_USAGE).await?;
     let row = connection
-        .query_one(
-            &statement,
-            params!(statements::MEASURE_USAGE {
-                day: day.0,
-                partition_name: day.partition(),
-                day_start: day.start(),
-                day_end: day.end()
-            }),
-        )
+        .one_row(query!(statements::MEASURE_USAGE {
+            day: day.0,
+            partition_name: day.partition(),
+            day_start: day.start(),
+            day_end: day.end()
+        }))
         .await?;
     Ok(row.get("live_bytes"))
 }
@@ -175,23 +173,18 @@ async fn are_deleted_events_visible(connection: &Connection, day: Day) -> Result
 }
 
 async fn has_older_snapshot(connection: &Connection, day: Day) -> Result<bool, Error> {
-    let params = params!(statements::HAS_OLDER_SNAPSHOT { day: day.0 });
-    let row = connection
-        .row(statements::HAS_OLDER_SNAPSHOT, params)
-        .await?;
+    let query = query!(statements::HAS_OLDER_SNAPSHOT { day: day.0 });
+    let row = connection.row(query).await?;
     Ok(row.is_some_and(|row| row.get("found")))
 }
 
 async fn is_being_delivered(connection: &Connection, day: Day) -> Result<bool, Error> {
     let row = connection
-        .row(
-            statements::IS_BEING_DELIVERED,
-            params!(statements::IS_BEING_DELIVERED {
-                day: day.0,
-                day_start: day.start(),
-                day_end: day.end()
-            }),
-        )
+        .row(query!(statements::IS_BEING_DELIVERED {
+            day: day.0,
+            day_start: day.start(),
+            day_end: day.end()
+        }))
         .await?;
     Ok(row.is_some_and(|row| row.get("found")))
 }

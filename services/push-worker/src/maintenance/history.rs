@@ -5,7 +5,7 @@ use super::error::Error;
 use super::progress::MaintenanceRun;
 use super::statements;
 use hooks_core::db::FromRow;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::timing::day::Day;
 use std::time::Duration;
 use time::Date;
@@ -36,7 +36,7 @@ pub async fn purge(run: &mut MaintenanceRun<'_>, retention: Duration) -> Result<
     loop {
         let deleted_rows = run
             .connection
-            .run(statements::PURGE_HISTORY, &[&retention_seconds])
+            .run(query!(statements::PURGE_HISTORY { retention_seconds }))
             .await?;
         run.report.deliveries += deleted_rows;
         if deleted_rows < BATCH_ROWS {
@@ -46,7 +46,9 @@ pub async fn purge(run: &mut MaintenanceRun<'_>, retention: Duration) -> Result<
     }
 
     run.connection
-        .run(statements::PURGE_SUBSCRIPTIONS, &[&retention_seconds])
+        .run(query!(statements::PURGE_SUBSCRIPTIONS {
+            retention_seconds
+        }))
         .await?;
     Ok(())
 }
@@ -64,7 +66,7 @@ pub async fn purge_deleted(
     let day_start = Day(source_day.day).start();
     let day_end = Day(source_day.day).end();
 
-    let params = params!(statements::PURGE_DELIVERIES_OF_DELETED {
+    let query = query!(statements::PURGE_DELIVERIES_OF_DELETED {
         source,
         first_sequence,
         last_sequence,
@@ -72,9 +74,7 @@ pub async fn purge_deleted(
         day_end
     });
     loop {
-        let deleted_rows = connection
-            .run(statements::PURGE_DELIVERIES_OF_DELETED, params)
-            .await?;
+        let deleted_rows = connection.run(query).await?;
         run.report.deliveries += deleted_rows;
         if deleted_rows < BATCH_ROWS {
             break;
@@ -87,16 +87,14 @@ pub async fn purge_deleted(
         }
     }
 
-    let params = params!(statements::PURGE_DUPLICATES_OF_DELETED {
+    let query = query!(statements::PURGE_DUPLICATES_OF_DELETED {
         source,
         first_sequence,
         last_sequence,
         day_start,
         day_end
     });
-    connection
-        .run(statements::PURGE_DUPLICATES_OF_DELETED, params)
-        .await?;
+    connection.run(query).await?;
     Ok(())
 }
 
@@ -108,12 +106,12 @@ pub async fn forget(run: &mut MaintenanceRun<'_>, source_day: &SourceDay) -> Res
 
     let day_start = Day(source_day.day).start();
     let day_end = Day(source_day.day).end();
-    let params = params!(statements::FORGET_DAY {
+    let query = query!(statements::FORGET_DAY {
         source: source_day.source,
         day: source_day.day,
         day_start,
         day_end
     });
-    run.connection.run(statements::FORGET_DAY, params).await?;
+    run.connection.run(query).await?;
     Ok(())
 }

@@ -9,7 +9,7 @@ use super::error::Error;
 use super::report::MaintenanceReport;
 use super::statements;
 use hooks_core::db::{Connection, FailureKind, FromRow, failure_kind};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::timing::day::Day;
 use std::time::Duration;
 use time::{Date, OffsetDateTime};
@@ -58,7 +58,7 @@ pub enum StepOutcome<T = ()> {
 
 /// Lists all partitions, oldest first.
 pub async fn list(connection: &Connection) -> Result<Vec<Partition>, Error> {
-    Ok(connection.list(statements::PARTITIONS, &[]).await?)
+    Ok(connection.list(query!(statements::PARTITIONS)).await?)
 }
 
 /// Creates the partitions of the coming days.
@@ -66,7 +66,7 @@ pub async fn create_ahead(
     connection: &Connection,
     report: &mut MaintenanceReport,
 ) -> Result<(), Error> {
-    for row in connection.rows(statements::DAYS_AHEAD, &[]).await? {
+    for row in connection.rows(query!(statements::DAYS_AHEAD)).await? {
         let day: Date = row.get("day");
         match create(connection, day).await? {
             StepOutcome::Done(is_new) => {
@@ -100,7 +100,7 @@ async fn create(connection: &Connection, day: Date) -> Result<StepOutcome<bool>,
 
 async fn try_create(connection: &Connection, day: Date) -> Result<bool, tokio_postgres::Error> {
     let row = connection
-        .row(statements::CREATE_PARTITION, &[&day])
+        .row(query!(statements::CREATE_PARTITION { day }))
         .await?;
     Ok(row.is_some_and(|row| row.get("created")))
 }
@@ -129,7 +129,7 @@ async fn is_pending(
     connection: &Connection,
     partition: &Partition,
 ) -> Result<bool, tokio_postgres::Error> {
-    let rows = connection.rows(statements::PARTITIONS, &[]).await?;
+    let rows = connection.rows(query!(statements::PARTITIONS)).await?;
     Ok(rows
         .iter()
         .any(|row| row.get::<_, Date>("day") == partition.day && row.get("pending")))
@@ -180,8 +180,8 @@ async fn try_drop(
 
     let day_start = partition.start();
     let day_end = partition.end();
-    let params = params!(statements::OPEN_DELIVERIES { day_start, day_end });
-    let row = connection.row(statements::OPEN_DELIVERIES, params).await?;
+    let query = query!(statements::OPEN_DELIVERIES { day_start, day_end });
+    let row = connection.row(query).await?;
     if row.is_some_and(|row| row.get("open")) {
         connection.batch_execute("commit").await?;
         return Ok(DropOutcome::NeededAgain);

@@ -12,7 +12,7 @@ use super::progress::MaintenanceRun;
 use super::{backlog, statements};
 use hooks_core::config::Retention;
 use hooks_core::db::{Connection, FromRow};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_push_api::retention::Retentions;
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
@@ -141,7 +141,7 @@ async fn expired_days(
     oldest_partition: Option<Date>,
     now: OffsetDateTime,
 ) -> Result<BTreeMap<Date, Vec<SourceDay>>, Error> {
-    let rows = connection.rows(statements::SOURCES, &[]).await?;
+    let rows = connection.rows(query!(statements::SOURCES)).await?;
     let sources: Vec<&str> = rows.iter().map(|row| row.get("source")).collect();
     let cutoffs: Vec<_> = sources
         .iter()
@@ -149,14 +149,11 @@ async fn expired_days(
         .collect();
 
     let days: Vec<SourceDay> = connection
-        .list(
-            statements::EXPIRED_DAYS,
-            params!(statements::EXPIRED_DAYS {
-                sources,
-                cutoffs,
-                oldest_partition
-            }),
-        )
+        .list(query!(statements::EXPIRED_DAYS {
+            sources,
+            cutoffs,
+            oldest_partition
+        }))
         .await?;
 
     let mut by_day: BTreeMap<Date, Vec<SourceDay>> = BTreeMap::new();
@@ -244,12 +241,12 @@ async fn sources_with_events(
 ) -> Result<Vec<SourceWithEvents>, Error> {
     let day_start = partition.start();
     let day_end = partition.end();
-    let params = params!(statements::SOURCES_OF_DAY {
+    let query = query!(statements::SOURCES_OF_DAY {
         sources,
         day_start,
         day_end
     });
-    Ok(connection.list(statements::SOURCES_OF_DAY, params).await?)
+    Ok(connection.list(query).await?)
 }
 
 /// Reads what [`plan_for`] must know about the sources in a partition.
@@ -302,7 +299,7 @@ async fn remove(
             log::info!(day:% = partition.day; "dropped an expired partition of the event log");
             run.report.partitions_dropped.push(partition.day);
             run.connection
-                .run(statements::FORGET_USAGE, &[&partition.day])
+                .run(query!(statements::FORGET_USAGE { day: partition.day }))
                 .await?;
             return forget(run, days.iter().collect()).await;
         }
@@ -357,13 +354,13 @@ async fn delete_expired(
     let day_start = partition.start();
     let day_end = partition.end();
 
-    let params = params!(statements::LAST_BEFORE {
+    let query = query!(statements::LAST_BEFORE {
         source,
         day_start,
         day_end,
         cutoff
     });
-    let row = connection.row(statements::LAST_BEFORE, params).await?;
+    let row = connection.row(query).await?;
     let Some(last_sequence) = row.and_then(|row| row.get::<_, Option<i64>>("sequence")) else {
         return Ok(());
     };
@@ -378,14 +375,14 @@ async fn delete_expired(
     let mut after_sequence = day.first_sequence - 1;
     while after_sequence < last_sequence {
         run.check_time()?;
-        let params = params!(statements::FIND_EXPIRED {
+        let query = query!(statements::FIND_EXPIRED {
             source,
             day_start,
             cutoff,
             after_sequence,
             last_sequence
         });
-        let mut rows: Vec<ExpiredBatch> = connection.list(statements::FIND_EXPIRED, params).await?;
+        let mut rows: Vec<ExpiredBatch> = connection.list(query).await?;
         let Some(batch) = rows.pop() else {
             break;
         };
@@ -398,16 +395,14 @@ async fn delete_expired(
     }
 
     if run.report.events > deleted_count_at_start {
-        let params = params!(statements::PURGE_SEARCH_OF_DELETED {
+        let query = query!(statements::PURGE_SEARCH_OF_DELETED {
             source,
             last_sequence,
             day: day.day,
             day_start,
             day_end
         });
-        connection
-            .run(statements::PURGE_SEARCH_OF_DELETED, params)
-            .await?;
+        connection.run(query).await?;
     }
     Ok(())
 }
@@ -421,16 +416,16 @@ async fn delete_batch(
 ) -> Result<u64, Error> {
     // Compaction must measure the partition again.
     connection
-        .run(statements::FORGET_USAGE, &[&partition.day])
+        .run(query!(statements::FORGET_USAGE { day: partition.day }))
         .await?;
 
-    let params = params!(statements::DELETE_EXPIRED {
+    let query = query!(statements::DELETE_EXPIRED {
         source,
         received_from: batch.received_from,
         received_before: batch.received_before,
         sequences: batch.deletable_sequences
     });
-    let delete = connection.run(statements::DELETE_EXPIRED, params);
+    let delete = connection.run(query);
     backlog::under_cursor_locks(connection, source, delete).await
 }
 

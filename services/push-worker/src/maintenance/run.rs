@@ -6,8 +6,8 @@ use super::report::MaintenanceReport;
 use super::settings::MaintenanceSettings;
 use super::{compaction, history, partition, retention, statements};
 use hooks_core::config::Retention;
-use hooks_core::db::{Connection, ConnectionOptions, Sql, Target, connect};
-use hooks_core::params;
+use hooks_core::db::{Connection, ConnectionOptions, Query, Target, connect};
+use hooks_core::query;
 use hooks_push_api::retention::Retentions;
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ pub async fn open(target: &Target) -> Result<Connection, Error> {
 /// Switches the session to the role that owns the tables.
 async fn become_owner(connection: &Connection) -> Result<(), Error> {
     let row = connection
-        .row(statements::ACCESS, &[])
+        .row(query!(statements::ACCESS))
         .await?
         .ok_or(Error::NoSchema)?;
     if row.get("is_owner") {
@@ -128,13 +128,10 @@ async fn run_locked(
     if report.blocked == 0 {
         let late_after = MIN_LATE_AFTER.max(settings.interval * LATE_AFTER_INTERVALS);
         connection
-            .run(
-                statements::RECORD_COMPLETE_RUN,
-                params!(statements::RECORD_COMPLETE_RUN {
-                    late_after_seconds: late_after.as_secs_f64(),
-                    warnings: report.warnings
-                }),
-            )
+            .run(query!(statements::RECORD_COMPLETE_RUN {
+                late_after_seconds: late_after.as_secs_f64(),
+                warnings: report.warnings
+            }))
             .await?;
     }
     Ok(report)
@@ -165,26 +162,28 @@ async fn purge_tables(
     run: &mut MaintenanceRun<'_>,
     audit_retention: Retention,
 ) -> Result<(), Error> {
-    run.report.tokens = purge(run, statements::PURGE_TOKENS).await?;
-    run.report.replay_requests = purge(run, statements::PURGE_REPLAYS).await?;
-    run.report.stale_instances = purge(run, statements::PURGE_INSTANCES).await?
-        + purge(run, statements::PURGE_LISTENERS).await?;
-    run.report.handshakes = purge(run, statements::PURGE_HANDSHAKES).await?;
+    run.report.tokens = purge(run, query!(statements::PURGE_TOKENS)).await?;
+    run.report.replay_requests = purge(run, query!(statements::PURGE_REPLAYS)).await?;
+    run.report.stale_instances = purge(run, query!(statements::PURGE_INSTANCES)).await?
+        + purge(run, query!(statements::PURGE_LISTENERS)).await?;
+    run.report.handshakes = purge(run, query!(statements::PURGE_HANDSHAKES)).await?;
 
-    let accounts = run.connection.row(statements::PURGE_ACCOUNTS, &[]).await;
+    let accounts = run.connection.row(query!(statements::PURGE_ACCOUNTS)).await;
     if let Some(row) = run.tolerate("accounts", accounts)? {
         run.report.sign_ins = u64::try_from(row.get::<_, i64>("ended")).unwrap_or(0);
     }
 
-    purge(run, statements::CLEAR_ERASED_KEYS).await?;
-    purge(run, statements::PURGE_NOTICES).await?;
-    purge(run, statements::PURGE_TESTS).await?;
-    purge(run, statements::PURGE_INCIDENTS).await?;
+    purge(run, query!(statements::CLEAR_ERASED_KEYS)).await?;
+    purge(run, query!(statements::PURGE_NOTICES)).await?;
+    purge(run, query!(statements::PURGE_TESTS)).await?;
+    purge(run, query!(statements::PURGE_INCIDENTS)).await?;
 
     if let Retention::For(period) = audit_retention {
         let deleted = run
             .connection
-            .run(statements::PURGE_AUDIT, &[&period.as_secs_f64()])
+            .run(query!(statements::PURGE_AUDIT {
+                retention_seconds: period.as_secs_f64()
+            }))
             .await;
         run.report.audit = run.tolerate("audit", deleted)?;
     }
@@ -192,7 +191,7 @@ async fn purge_tables(
 }
 
 /// Runs a statement that deletes, and returns the number of rows. A failure does not stop the run.
-async fn purge(run: &mut MaintenanceRun<'_>, sql: Sql) -> Result<u64, Error> {
-    let deleted = run.connection.run(sql, &[]).await;
-    run.tolerate(sql.name, deleted)
+async fn purge(run: &mut MaintenanceRun<'_>, query: Query<'_>) -> Result<u64, Error> {
+    let deleted = run.connection.run(query).await;
+    run.tolerate(query.sql.name, deleted)
 }

@@ -2,7 +2,7 @@
 
 hooks_core::statements! {
     /// Disables those of the subscriptions that must not skip events.
-    pub KEEP_ORDER = "select hooks_relay.stop_ordered_subscription(id) from unnest($1::text[]) id";
+    pub KEEP_ORDER = "select hooks_relay.stop_ordered_subscription(id) from unnest($subscription_ids::text[]) id";
     /// Records that a run has done all its work, and when the next one is late.
     pub RECORD_COMPLETE_RUN =
         "insert into hooks_relay.last_maintenance (completed_at, late_at, warnings)
@@ -15,9 +15,9 @@ hooks_core::statements! {
     pub MEASURE_USAGE = include_str!("store/measure_usage.sql");
     /// Forgets the measured size of a day, so that it is measured again. It deletes the row,
     /// because that also works on a full disk.
-    pub FORGET_USAGE = "delete from hooks_relay.partition_usage where day = $1";
+    pub FORGET_USAGE = "delete from hooks_relay.partition_usage where day = $day";
     pub RECORD_VACUUM_TIMEOUT =
-        "update hooks_relay.partition_usage set timed_out_at = now() where day = $1";
+        "update hooks_relay.partition_usage set timed_out_at = now() where day = $day";
     pub IS_BEING_DELIVERED = include_str!("store/is_being_delivered.sql");
     pub HAS_OLDER_SNAPSHOT = include_str!("store/has_older_snapshot.sql");
 
@@ -25,7 +25,7 @@ hooks_core::statements! {
     pub DAYS_AHEAD = include_str!("store/days_ahead.sql");
     /// Creates and attaches the partition of one UTC day; false if it existed. Locks the parent
     /// table briefly.
-    pub CREATE_PARTITION = "select hooks_relay.create_events_partition($1::date) as created";
+    pub CREATE_PARTITION = "select hooks_relay.create_events_partition($day::date) as created";
     pub PARTITIONS = include_str!("store/partitions.sql");
 
     /// Lists every source of the log.
@@ -67,16 +67,16 @@ hooks_core::statements! {
         "delete from hooks_relay.deliveries
          where id = any(array(
              select id from hooks_relay.deliveries
-             where created_at < now() - $1::float8 * interval '1 second'
-                 and completed_at < now() - $1::float8 * interval '1 second' limit 5000))";
+             where created_at < now() - $retention_seconds::float8 * interval '1 second'
+                 and completed_at < now() - $retention_seconds::float8 * interval '1 second' limit 5000))";
     /// Deletes subscriptions that operators deleted before the retention period, once they have no
     /// deliveries left. Also deletes the records of backlogs that were cancelled before it.
     pub PURGE_SUBSCRIPTIONS =
         "with expired_backlogs as (
              delete from hooks_relay.cancelled_backlogs
-             where cancelled_at < now() - $1::float8 * interval '1 second')
+             where cancelled_at < now() - $retention_seconds::float8 * interval '1 second')
          delete from hooks_relay.push_subscriptions subscription
-         where deleted_at < now() - $1::float8 * interval '1 second'
+         where deleted_at < now() - $retention_seconds::float8 * interval '1 second'
              and not exists (
                  select from hooks_relay.deliveries delivery
                  where delivery.subscription_id = subscription.id)";
@@ -108,7 +108,7 @@ hooks_core::statements! {
              where place > 20)";
     /// Deletes the audit rows from before the retention period.
     pub PURGE_AUDIT =
-        "delete from hooks_relay.audit where at < now() - $1::float8 * interval '1 second'";
+        "delete from hooks_relay.audit where at < now() - $retention_seconds::float8 * interval '1 second'";
     /// Clears the duplicate keys of erased events, once no `dedupe_window` reaches them.
     pub CLEAR_ERASED_KEYS = "select hooks_relay.clear_erased_keys()";
     /// Deletes rate limits of `hooks.system` events that have not been used for a day.

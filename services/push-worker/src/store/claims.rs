@@ -11,8 +11,8 @@ use super::{
 use futures_util::future::join_all;
 use hooks_core::db::{Connection, FromRow, Transaction};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
-use hooks_core::params;
 use hooks_core::timing::day::Day;
+use hooks_core::{params, query};
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 use time::OffsetDateTime;
@@ -146,7 +146,6 @@ fn read_rows<T: FromRow>(
 
 /// `claim_due.sql` with its parameters, ready to be sent.
 struct DueClaim<'a> {
-    statement: Statement,
     subscription_ids: Vec<&'a SubscriptionId>,
     quotas: Vec<i32>,
     windows: Vec<i32>,
@@ -172,10 +171,9 @@ impl<'a> DueClaim<'a> {
 
         let max_deliveries = quotas.iter().map(|quota| quota.limit).sum();
         let tokens = new_tokens(used_tokens, max_deliveries);
-        let statement = connection.statement(CLAIM_DUE).await?;
+        connection.statement(CLAIM_DUE).await?;
 
         Ok(Some(Self {
-            statement,
             subscription_ids: column(&quotas, |quota| &quota.subscription.id),
             quotas: column(&quotas, |quota| quota.limit as i32),
             windows: column(&quotas, |quota| quota.window as i32),
@@ -186,7 +184,7 @@ impl<'a> DueClaim<'a> {
 
     async fn claim(&self, connection: &Connection, request: &TakeRequest<'_>) -> QueryResult {
         let lease_seconds = request.lease.length.as_secs_f64();
-        let params = params!(CLAIM_DUE {
+        let query = query!(CLAIM_DUE {
             protocol: request.lease.protocol,
             worker: request.lease.worker,
             lease_seconds,
@@ -196,7 +194,7 @@ impl<'a> DueClaim<'a> {
             has_new_events: self.has_new_events,
             tokens: self.tokens,
         });
-        connection.query(&self.statement, params).await
+        connection.rows(query).await
     }
 }
 
@@ -303,7 +301,6 @@ impl<'a> EventLoad<'a> {
 
 /// `load_subscriptions.sql` with its parameter, ready to be sent.
 struct SettingsLoad<'a> {
-    statement: Statement,
     subscription_ids: &'a [&'a SubscriptionId],
 }
 
@@ -317,18 +314,15 @@ impl<'a> SettingsLoad<'a> {
             return Ok(None);
         }
 
-        let statement = connection.statement(LOAD_SUBSCRIPTIONS).await?;
-        Ok(Some(Self {
-            statement,
-            subscription_ids,
-        }))
+        connection.statement(LOAD_SUBSCRIPTIONS).await?;
+        Ok(Some(Self { subscription_ids }))
     }
 
     async fn fetch(&self, connection: &Connection) -> QueryResult {
-        let params = params!(LOAD_SUBSCRIPTIONS {
+        let query = query!(LOAD_SUBSCRIPTIONS {
             subscription_ids: self.subscription_ids
         });
-        connection.query(&self.statement, params).await
+        connection.rows(query).await
     }
 }
 
@@ -388,7 +382,6 @@ pub struct Replacements {
 /// `pass_turns.sql` with its parameters, ready to be sent.
 #[derive(Debug)]
 pub struct TurnPass {
-    statement: Statement,
     subscription_ids: Vec<SubscriptionId>,
     latest_only_ids: Vec<SubscriptionId>,
 }
@@ -412,9 +405,8 @@ impl TurnPass {
             .filter(|quota| quota.subscription.is_latest_only)
             .map(|quota| quota.subscription.id.clone())
             .collect();
-        let statement = connection.statement(PASS_TURNS).await?;
+        connection.statement(PASS_TURNS).await?;
         Ok(Some(Self {
-            statement,
             subscription_ids,
             latest_only_ids,
         }))
@@ -427,7 +419,7 @@ impl TurnPass {
         connection: &Connection,
         protocol: i32,
     ) -> Result<Vec<Replacements>, Error> {
-        let params = params!(PASS_TURNS {
+        let query = query!(PASS_TURNS {
             protocol,
             subscription_ids: self.subscription_ids,
             latest_only_ids: self.latest_only_ids,
@@ -437,8 +429,8 @@ impl TurnPass {
         // whether it is needed would cost more than running it.
         let (first, second) = tokio::join!(
             biased;
-            connection.query(&self.statement, params),
-            connection.query(&self.statement, params),
+            connection.rows(query),
+            connection.rows(query),
         );
         read_rows([first, second])
     }
@@ -450,11 +442,11 @@ pub async fn put_newest_first(
     connection: &Connection,
     subscription: &LockedSubscription,
 ) -> Result<bool, Error> {
-    let params = params!(NEWEST_UNTRIED {
+    let query = query!(NEWEST_UNTRIED {
         subscription_id: subscription.id,
         newest_sequence: subscription.newest
     });
-    let Some(event) = connection.row(NEWEST_UNTRIED, params).await? else {
+    let Some(event) = connection.row(query).await? else {
         return Ok(false);
     };
     let source: &str = event.get("source");
@@ -498,7 +490,7 @@ pub async fn reclaim(
 ) -> Result<Option<ReclaimOutcome>, Error> {
     let token = new_tokens(used_tokens, 1)[0];
     let lease_seconds = lease.length.as_secs_f64();
-    let params = params!(RECLAIM {
+    let query = query!(RECLAIM {
         protocol: lease.protocol,
         worker: lease.worker,
         lease_seconds,
@@ -506,7 +498,7 @@ pub async fn reclaim(
         token,
         max_losses
     });
-    let Some(row) = connection.row(RECLAIM, params).await? else {
+    let Some(row) = connection.row(query).await? else {
         return Ok(None);
     };
 

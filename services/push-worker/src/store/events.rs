@@ -4,8 +4,8 @@ use super::claimed::{ClaimedDelivery, EventKey};
 use super::{ERASED, Error, FETCH_EVENTS};
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::Event;
-use hooks_core::params;
 use hooks_core::timing::day::Day;
+use hooks_core::{params, query};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// An event, perhaps without its body.
@@ -70,12 +70,12 @@ pub async fn find_erased(
     sorted.sort_unstable();
     let ranges = EventRanges::new(&sorted);
 
-    let params = params!(ERASED {
+    let query = query!(ERASED {
         sources: ranges.sources,
         first_sequences: ranges.first_sequences,
         last_sequences: ranges.last_sequences
     });
-    let rows = connection.rows(ERASED, params).await?;
+    let rows = connection.rows(query).await?;
     Ok(rows.iter().map(EventKey::from_row).collect())
 }
 

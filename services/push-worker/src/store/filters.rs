@@ -7,7 +7,7 @@ use bytes::Bytes;
 use hooks_core::db::{BYTES_PER_SECOND, Connection, FromRow};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::{decode_headers, stored_body};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_filter::{Document, EventParts, Index};
 use time::OffsetDateTime;
@@ -40,17 +40,17 @@ pub async fn filtered(
     paused_sources: &[String],
     full_subscription_ids: &[&SubscriptionId],
 ) -> Result<Vec<FilteredSubscription>, Error> {
-    let params = params!(FILTERED {
+    let query = query!(FILTERED {
         protocol,
         paused_sources,
         full_subscription_ids
     });
-    connection.poll_list(FILTERED, params).await
+    connection.poll_list(query).await
 }
 
 /// Whether any subscription has a filter.
 pub async fn has_filters(connection: &Connection) -> Result<bool, Error> {
-    Ok(connection.row(HAS_FILTERS, &[]).await?.is_some())
+    Ok(connection.row(query!(HAS_FILTERS)).await?.is_some())
 }
 
 /// The filter of a subscription, as JSON, and its ordering key.
@@ -68,7 +68,7 @@ pub async fn load_filters(
     connection: &Connection,
     subscriptions: &[&SubscriptionId],
 ) -> Result<Vec<StoredFilter>, Error> {
-    connection.list(FILTERS, &[&subscriptions]).await
+    connection.list(query!(FILTERS { subscriptions })).await
 }
 
 /// An event to which filters are applied.
@@ -121,11 +121,11 @@ pub async fn next_events(
     newest: i64,
     limit: PageLimit,
 ) -> Result<Page, Error> {
-    let params = params!(NEXT_DAY {
+    let query = query!(NEXT_DAY {
         source,
         after_sequence: after
     });
-    let Some(next_day) = connection.row(NEXT_DAY, params).await? else {
+    let Some(next_day) = connection.row(query).await? else {
         // All events up to the newest one have expired.
         return Ok(Page::new(after, newest.max(after), Vec::new()));
     };
@@ -133,18 +133,15 @@ pub async fn next_events(
     let last_of_day: Option<i64> = next_day.get("last_sequence");
 
     let rows = connection
-        .rows(
-            NEXT_EVENTS,
-            params!(NEXT_EVENTS {
-                source,
-                after_sequence: after,
-                day_start: day.start(),
-                day_end: day.end(),
-                max_events: limit.events,
-                max_page_bytes: limit.bytes,
-                max_body_bytes: BYTES_PER_SECOND as i32,
-            }),
-        )
+        .rows(query!(NEXT_EVENTS {
+            source,
+            after_sequence: after,
+            day_start: day.start(),
+            day_end: day.end(),
+            max_events: limit.events,
+            max_page_bytes: limit.bytes,
+            max_body_bytes: BYTES_PER_SECOND as i32,
+        }))
         .await?;
 
     let mut events = Vec::new();
@@ -276,21 +273,18 @@ pub async fn pass_events(
     }
 
     connection
-        .list(
-            PASS_EVENTS,
-            params!(PASS_EVENTS {
-                protocol,
-                subscription_ids: column(moves, |cursor_move| cursor_move.subscription),
-                filter_ids: column(moves, |cursor_move| cursor_move.filter_id),
-                old_cursors: column(moves, |cursor_move| cursor_move.began),
-                new_cursors: column(moves, |cursor_move| cursor_move.reached),
-                is_caught_up: column(moves, |cursor_move| cursor_move.is_newest),
-                delivery_ids: new_ids(matches.len()),
-                match_subscription_ids,
-                match_sequences: column(&matches, |event| event.sequence),
-                match_received_at: column(&matches, |event| event.received_at),
-                match_key_hashes: column(&matches, |event| event.key_hash),
-            }),
-        )
+        .list(query!(PASS_EVENTS {
+            protocol,
+            subscription_ids: column(moves, |cursor_move| cursor_move.subscription),
+            filter_ids: column(moves, |cursor_move| cursor_move.filter_id),
+            old_cursors: column(moves, |cursor_move| cursor_move.began),
+            new_cursors: column(moves, |cursor_move| cursor_move.reached),
+            is_caught_up: column(moves, |cursor_move| cursor_move.is_newest),
+            delivery_ids: new_ids(matches.len()),
+            match_subscription_ids,
+            match_sequences: column(&matches, |event| event.sequence),
+            match_received_at: column(&matches, |event| event.received_at),
+            match_key_hashes: column(&matches, |event| event.key_hash),
+        }))
         .await
 }

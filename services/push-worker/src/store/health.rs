@@ -7,7 +7,7 @@ use crate::work::window::WindowChange;
 use hooks_core::db::{Connection, FromRow, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
-use hooks_core::params;
+use hooks_core::query;
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
@@ -52,7 +52,7 @@ pub async fn update_health(
         health.last.retry_after.map(|wait| wait.as_secs_f64())
     });
     let disable_after_seconds = disable_after.as_secs_f64();
-    let health_params = params!(UPDATE_HEALTH {
+    let query = query!(UPDATE_HEALTH {
         subscription_ids,
         succeeded,
         failures,
@@ -67,16 +67,16 @@ pub async fn update_health(
         lock_cursors(connection, &subscription_ids).await?;
 
         let mut recovered_ids = Vec::new();
-        for row in connection.rows(UPDATE_HEALTH, health_params).await? {
+        for row in connection.rows(query).await? {
             let subscription_id: SubscriptionId = row.get("subscription_id");
             if row.get("recovered") {
                 recovered_ids.push(subscription_id);
             } else {
-                let params = params!(DISABLE {
+                let query = query!(DISABLE {
                     subscription_id,
                     reason: "failing"
                 });
-                connection.run(DISABLE, params).await?;
+                connection.run(query).await?;
             }
         }
         Ok(recovered_ids)
@@ -96,21 +96,18 @@ pub async fn save_windows(
         column(&baselines, |&baseline| Some(seconds_until(baseline?.until)));
 
     let rows = connection
-        .rows(
-            SAVE_WINDOWS,
-            params!(SAVE_WINDOWS {
-                subscription_ids: column(changes, |change| &change.subscription),
-                versions: column(changes, |change| change.version),
-                new_versions: column(changes, |change| change.new_version),
-                sizes: column(changes, |change| change.window.size as i32),
-                reasons: column(changes, |change| change.window.reason),
-                baseline_seconds,
-                baseline_failures,
-                baseline_seconds_left,
-                backoff_seconds: column(changes, |change| change.window.backoff.as_secs_f64()),
-                backoff_seconds_left: column(changes, |change| pause_seconds_left(change)),
-            }),
-        )
+        .rows(query!(SAVE_WINDOWS {
+            subscription_ids: column(changes, |change| &change.subscription),
+            versions: column(changes, |change| change.version),
+            new_versions: column(changes, |change| change.new_version),
+            sizes: column(changes, |change| change.window.size as i32),
+            reasons: column(changes, |change| change.window.reason),
+            baseline_seconds,
+            baseline_failures,
+            baseline_seconds_left,
+            backoff_seconds: column(changes, |change| change.window.backoff.as_secs_f64()),
+            backoff_seconds_left: column(changes, |change| pause_seconds_left(change)),
+        }))
         .await?;
     Ok(rows.iter().map(|row| row.get("subscription_id")).collect())
 }
@@ -137,7 +134,7 @@ pub struct FailingSubscription {
 pub async fn list_longest_failing(
     connection: &Connection,
 ) -> Result<Vec<FailingSubscription>, Error> {
-    connection.list(FAILING, &[]).await
+    connection.list(query!(FAILING)).await
 }
 
 /// Opens or closes some incidents. Returns the type and the subject of each event.
@@ -149,10 +146,10 @@ pub async fn report_incidents(
         .map(|_| ids::event_id(time::OffsetDateTime::now_utc()))
         .collect();
 
-    let params = params!(REPORT_INCIDENTS {
+    let query = query!(REPORT_INCIDENTS {
         event_ids,
         public_url
     });
-    let rows = connection.rows(REPORT_INCIDENTS, params).await?;
+    let rows = connection.rows(query).await?;
     Ok(rows.iter().map(|row| row.get("reported")).collect())
 }

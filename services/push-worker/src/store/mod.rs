@@ -49,7 +49,7 @@ pub use unsent::{cancel, cancel_erased, fail_unsent, give_back, give_back_unknow
 use hooks_core::db::{Connection, DaySql, FromRow, transaction};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::event::ids;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_push_api::LagCause;
 use std::time::Duration;
 use tokio_postgres::types::ToSql;
@@ -87,7 +87,7 @@ hooks_core::statements! {
     /// Selects those of the subscriptions that are active. Runs after a claim was committed, right
     /// before sending (invariant "send only under a valid claim").
     CONFIRM = "select subscription_id, cursor from hooks_relay.subscription_cursors
-         where subscription_id = any($1) and state = 'active'";
+         where subscription_id = any($subscriptions) and state = 'active'";
     /// Finds the erased events within runs of consecutive events.
     ERASED =
         "select run.source, erased.sequence
@@ -110,7 +110,7 @@ hooks_core::statements! {
          from hooks_relay.subscription_cursors cursor_row
          join hooks_relay.push_subscriptions subscription
              on subscription.id = cursor_row.subscription_id
-         where cursor_row.subscription_id = any($1::text[]) and cursor_row.filter_id is not null";
+         where cursor_row.subscription_id = any($subscriptions::text[]) and cursor_row.filter_id is not null";
     /// Finds the day of a source's next event, and the day's last sequence, which is null for the
     /// newest day. Returns no row if no later event is stored.
     NEXT_DAY =
@@ -157,7 +157,7 @@ hooks_core::statements! {
     START_PROBES = include_str!("start_probes.sql");
     FINISH_PROBE = include_str!("finish_probe.sql");
     START_TESTS = include_str!("start_tests.sql");
-    POSTPONE_TEST = "update hooks_relay.subscription_tests set started_at = null where id = $1";
+    POSTPONE_TEST = "update hooks_relay.subscription_tests set started_at = null where id = $id";
     FINISH_TEST =
         "update hooks_relay.subscription_tests
          set outcome = $outcome, status = $status, error = $error, duration_ms = $duration_ms,
@@ -200,8 +200,8 @@ async fn lock_cursors(
     connection: &Connection,
     subscription_ids: &[impl ToSql + Sync],
 ) -> Result<(), Error> {
-    let params = params!(LOCK_CURSORS { subscription_ids });
-    connection.rows(LOCK_CURSORS, params).await?;
+    let query = query!(LOCK_CURSORS { subscription_ids });
+    connection.rows(query).await?;
     Ok(())
 }
 
@@ -230,7 +230,7 @@ async fn under_cursor_locks<T>(
 /// Reads the version of the claim protocol that the database requires (invariant
 /// "outdated workers do nothing").
 pub async fn protocol(connection: &Connection) -> Result<i32, Error> {
-    let row = connection.row(PROTOCOL, &[]).await?;
+    let row = connection.row(query!(PROTOCOL)).await?;
     Ok(row.map_or(0, |row| row.get("version")))
 }
 
@@ -261,7 +261,7 @@ pub struct Lag {
 
 /// Lists the 100 subscriptions with the worst lag.
 pub async fn lag(connection: &Connection) -> Result<Vec<Lag>, Error> {
-    connection.list(LAG, &[]).await
+    connection.list(query!(LAG)).await
 }
 
 /// The last complete run of maintenance, in Unix time. Both are 0 if there was none.
@@ -274,7 +274,7 @@ pub struct LastMaintenance {
 
 /// Reads when maintenance last completed, whichever process ran it.
 pub async fn last_maintenance(connection: &Connection) -> Result<LastMaintenance, Error> {
-    connection.one(LAST_MAINTENANCE, &[]).await
+    connection.one(query!(LAST_MAINTENANCE)).await
 }
 
 /// Reports something about a subscription on `hooks.system`. Returns the sequence of the new event,
@@ -288,7 +288,7 @@ pub async fn announce(
     public_url: Option<&str>,
 ) -> Result<Option<i64>, Error> {
     let event_id = ids::event_id(time::OffsetDateTime::now_utc());
-    let params = params!(ANNOUNCE {
+    let query = query!(ANNOUNCE {
         subscription,
         kind,
         event_id,
@@ -297,7 +297,7 @@ pub async fn announce(
         public_url
     });
 
-    let row = connection.row(ANNOUNCE, params).await?;
+    let row = connection.row(query).await?;
     Ok(row.and_then(|row| row.get("number")))
 }
 
@@ -311,5 +311,5 @@ pub struct SuppressedNotice {
 
 /// Returns the counted reports that may be sent now.
 pub async fn suppressed(connection: &Connection) -> Result<Vec<SuppressedNotice>, Error> {
-    connection.list(SUPPRESSED, &[]).await
+    connection.list(query!(SUPPRESSED)).await
 }

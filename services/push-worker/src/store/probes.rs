@@ -3,7 +3,7 @@
 use super::subscriptions::StoredSubscription;
 use super::{Error, FINISH_PROBE, START_PROBES};
 use hooks_core::db::{Connection, FromRow};
-use hooks_core::params;
+use hooks_core::query;
 use std::time::Duration;
 use time::OffsetDateTime;
 
@@ -26,14 +26,11 @@ pub async fn start_probes(
     paused_sources: &[String],
 ) -> Result<Vec<Probe>, Error> {
     connection
-        .poll_list(
-            START_PROBES,
-            params!(START_PROBES {
-                max_probes: limit as i64,
-                lease_seconds: lease.as_secs_f64(),
-                paused_sources
-            }),
-        )
+        .poll_list(query!(START_PROBES {
+            max_probes: limit as i64,
+            lease_seconds: lease.as_secs_f64(),
+            paused_sources
+        }))
         .await
 }
 
@@ -46,7 +43,7 @@ pub async fn finish_probe(
 ) -> Result<bool, Error> {
     let is_receiver_back = probe.follows_failure && !has_failed;
     let retry_after_seconds = retry_after.unwrap_or_default().as_secs_f64();
-    let params = params!(FINISH_PROBE {
+    let query = query!(FINISH_PROBE {
         subscription_id: probe.subscription.id,
         lease_until: probe.lease_until,
         has_failed,
@@ -54,6 +51,6 @@ pub async fn finish_probe(
         retry_after_seconds
     });
 
-    let changed_deliveries = connection.run(FINISH_PROBE, params).await?;
+    let changed_deliveries = connection.run(query).await?;
     Ok(changed_deliveries > 0)
 }

@@ -10,7 +10,7 @@ use crate::work::result::AttemptResult;
 use crate::work::verdict::Verdict;
 use hooks_core::db::{BEGIN, Connection, FromRow};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason, SubscriptionId};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_push_api::{DueReason, ErrorKind, Outcome, SignatureRenewal};
 use std::collections::HashSet;
 use std::time::Duration;
@@ -53,9 +53,9 @@ pub struct Receipt {
 }
 
 /// Passes [`Columns`] to `RECORD_OWNED` or `RECORD_LATE`, which have the same parameters.
-macro_rules! record_params {
+macro_rules! record_query {
     ($statement:ident, $protocol:ident, $worker:ident, $columns:ident) => {
-        params!($statement {
+        query!($statement {
             protocol: $protocol,
             worker: $worker,
             delivery_ids: $columns.delivery_ids,
@@ -125,8 +125,8 @@ async fn record_owned(
         .collect();
 
     let columns = Columns::new(batch);
-    let params = record_params!(RECORD_OWNED, protocol, worker, columns);
-    let update = connection.list(RECORD_OWNED, params);
+    let query = record_query!(RECORD_OWNED, protocol, worker, columns);
+    let update = connection.list(query);
     under_cursor_locks(connection, &subscriptions_with_failure, update).await
 }
 
@@ -139,21 +139,21 @@ async fn record_late(
     batch: &[&AttemptRecord],
 ) -> Result<Vec<Receipt>, Error> {
     // Prepare both statements first, so that the four messages below need only one round trip.
-    let lock_statement = connection.statement(LOCK_DELIVERIES).await?;
-    let write_statement = connection.statement(RECORD_LATE).await?;
+    connection.statement(LOCK_DELIVERIES).await?;
+    connection.statement(RECORD_LATE).await?;
 
     let columns = Columns::new(batch);
-    let lock_params = params!(LOCK_DELIVERIES {
+    let lock_query = query!(LOCK_DELIVERIES {
         delivery_ids: columns.delivery_ids
     });
-    let write_params = record_params!(RECORD_LATE, protocol, worker, columns);
+    let write_query = record_query!(RECORD_LATE, protocol, worker, columns);
 
     // `biased` polls the futures in this order, so the server runs the statements in this order.
     let (begin, lock, write, commit) = tokio::join!(
         biased;
         connection.batch_execute(BEGIN),
-        connection.query(&lock_statement, lock_params),
-        connection.query(&write_statement, write_params),
+        connection.rows(lock_query),
+        connection.rows(write_query),
         connection.batch_execute("commit"),
     );
     begin?;

@@ -4,7 +4,7 @@ use super::{CONFIRM, DISABLE, Error, PICK, WITH_WORK};
 use crate::work::window::{Baseline, Window};
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_push_api::WindowReason;
 use hooks_push_api::settings::StoredSettings;
@@ -176,14 +176,14 @@ pub async fn with_work(
     connection: &Connection,
     paused_sources: &[String],
 ) -> Result<Vec<SubscriptionId>, Error> {
-    let params = params!(WITH_WORK { paused_sources });
-    let rows: Vec<WithWork> = connection.poll_list(WITH_WORK, params).await?;
+    let query = query!(WITH_WORK { paused_sources });
+    let rows: Vec<WithWork> = connection.poll_list(query).await?;
     Ok(rows.into_iter().map(|row| row.subscription_id).collect())
 }
 
 /// Selects subscriptions with work, and locks their cursor rows.
 pub async fn pick(connection: &Connection, request: &PickRequest<'_>) -> Result<Selection, Error> {
-    let params = params!(PICK {
+    let query = query!(PICK {
         protocol: request.protocol,
         sources: request.sources,
         subscription_ids: request.subscriptions,
@@ -191,7 +191,7 @@ pub async fn pick(connection: &Connection, request: &PickRequest<'_>) -> Result<
         max_subscriptions: request.limit,
         only_proven: request.only_proven,
     });
-    let rows = connection.rows(PICK, params).await?;
+    let rows = connection.rows(query).await?;
 
     let mut selection = Selection::default();
     if let Some(first_row) = rows.first() {
@@ -215,7 +215,7 @@ pub async fn confirm(
     connection: &Connection,
     subscriptions: &[&SubscriptionId],
 ) -> Result<HashMap<SubscriptionId, i64>, Error> {
-    let rows = connection.rows(CONFIRM, &[&subscriptions]).await?;
+    let rows = connection.rows(query!(CONFIRM { subscriptions })).await?;
     let cursors = rows
         .iter()
         .map(|row| (row.get("subscription_id"), row.get("cursor")));
@@ -234,10 +234,10 @@ pub async fn disable_unusable(
     );
 
     let reason = format!("its setting `{column}` cannot be read: set it again");
-    let params = params!(DISABLE {
+    let query = query!(DISABLE {
         subscription_id,
         reason
     });
-    connection.run(DISABLE, params).await?;
+    connection.run(query).await?;
     Ok(())
 }

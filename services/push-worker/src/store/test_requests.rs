@@ -4,7 +4,7 @@ use super::subscriptions::StoredSubscription;
 use super::{Error, FINISH_TEST, POSTPONE_TEST, START_TESTS, whole_millis};
 use crate::work::result::AttemptResult;
 use hooks_core::db::{Connection, FromRow};
-use hooks_core::params;
+use hooks_core::query;
 use std::time::Duration;
 use time::OffsetDateTime;
 
@@ -22,13 +22,13 @@ pub struct Test {
 pub async fn start_tests(connection: &Connection, limit: usize) -> Result<Vec<Test>, Error> {
     let max_tests = limit as i64;
     connection
-        .poll_list(START_TESTS, params!(START_TESTS { max_tests }))
+        .poll_list(query!(START_TESTS { max_tests }))
         .await
 }
 
 /// Lets any worker start the test again.
 pub async fn postpone_test(connection: &Connection, id: &str) -> Result<(), Error> {
-    connection.run(POSTPONE_TEST, &[&id]).await?;
+    connection.run(query!(POSTPONE_TEST { id })).await?;
     Ok(())
 }
 
@@ -41,20 +41,17 @@ pub async fn finish_test(
     has_provider_signature: bool,
 ) -> Result<(), Error> {
     connection
-        .run(
-            FINISH_TEST,
-            params!(FINISH_TEST {
-                id,
-                outcome: result.outcome,
-                status: result.status.map(i32::from),
-                response: result.stored_response(),
-                error: result.error,
-                admin_error: result.admin_error,
-                error_kind: result.error_kind,
-                duration_ms: whole_millis(duration),
-                has_provider_signature,
-            }),
-        )
+        .run(query!(FINISH_TEST {
+            id,
+            outcome: result.outcome,
+            status: result.status.map(i32::from),
+            response: result.stored_response(),
+            error: result.error,
+            admin_error: result.admin_error,
+            error_kind: result.error_kind,
+            duration_ms: whole_millis(duration),
+            has_provider_signature,
+        }))
         .await?;
     Ok(())
 }

@@ -3,7 +3,7 @@
 use super::{ADD_TOTALS, Error, column};
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
-use hooks_core::params;
+use hooks_core::query;
 use time::OffsetDateTime;
 
 /// Which attempts are counted together. Sorts the oldest first.
@@ -48,7 +48,7 @@ pub async fn add_totals(
     let last_sequences = column(batch, |(_, tally)| tally.last_sequence);
     let last_delivery_ids = column(batch, |(_, tally)| &tally.last_delivery_id);
 
-    let params = params!(ADD_TOTALS {
+    let query = query!(ADD_TOTALS {
         worker,
         number,
         sources,
@@ -64,6 +64,6 @@ pub async fn add_totals(
         last_delivery_ids,
     });
 
-    connection.rows(ADD_TOTALS, params).await?;
+    connection.rows(query).await?;
     Ok(())
 }

@@ -8,7 +8,7 @@ use super::{
 };
 use hooks_core::db::{Connection, transaction};
 use hooks_core::event::delivery::{DeliveryId, FailureReason, SubscriptionId};
-use hooks_core::params;
+use hooks_core::query;
 use uuid::Uuid;
 
 /// Gives claims back, so that their deliveries are due again. Returns how many claims were still
@@ -18,11 +18,11 @@ pub async fn give_back(
     delivery_ids: &[DeliveryId],
     tokens: &[Uuid],
 ) -> Result<usize, Error> {
-    let params = params!(GIVE_BACK {
+    let query = query!(GIVE_BACK {
         delivery_ids,
         tokens
     });
-    let rows = connection.rows(GIVE_BACK, params).await?;
+    let rows = connection.rows(query).await?;
     Ok(rows.len())
 }
 
@@ -32,11 +32,11 @@ pub async fn cancel(
     delivery_ids: &[DeliveryId],
     tokens: &[Uuid],
 ) -> Result<usize, Error> {
-    let params = params!(CANCEL {
+    let query = query!(CANCEL {
         delivery_ids,
         tokens
     });
-    let rows = connection.rows(CANCEL, params).await?;
+    let rows = connection.rows(query).await?;
     Ok(rows.len())
 }
 
@@ -46,11 +46,11 @@ pub async fn cancel_erased(
     delivery_ids: &[DeliveryId],
     tokens: &[Uuid],
 ) -> Result<(), Error> {
-    let params = params!(CANCEL_ERASED {
+    let query = query!(CANCEL_ERASED {
         delivery_ids,
         tokens
     });
-    connection.run(CANCEL_ERASED, params).await?;
+    connection.run(query).await?;
     Ok(())
 }
 
@@ -64,11 +64,11 @@ pub async fn give_back_unknown(
         // This waits until the interrupted commit has either succeeded or failed.
         lock_cursors(connection, subscription_ids).await?;
 
-        let params = params!(GIVE_BACK_UNKNOWN {
+        let query = query!(GIVE_BACK_UNKNOWN {
             subscription_ids,
             tokens
         });
-        let rows = connection.rows(GIVE_BACK_UNKNOWN, params).await?;
+        let rows = connection.rows(query).await?;
         Ok(rows.len())
     })
     .await
@@ -86,12 +86,12 @@ pub async fn fail_unsent(
     let tokens: Vec<_> = claims.iter().map(|claim| claim.token).collect();
     let failures = vec![failure; claims.len()];
 
-    let params = params!(FAIL_UNSENT {
+    let query = query!(FAIL_UNSENT {
         delivery_ids,
         tokens,
         failures
     });
-    let update = connection.rows(FAIL_UNSENT, params);
+    let update = connection.rows(query);
     let rows = under_cursor_locks(connection, &subscriptions, update).await?;
     Ok(rows.iter().map(|row| row.get("id")).collect())
 }

@@ -228,7 +228,7 @@ async fn slow_claims_are_planned_again_but_not_each_time() {
     let connection = connect(&target, &ConnectionOptions::service("test"))
         .await
         .expect("a session");
-    let discarded = proxy.count(At::sql_with("discard plans").always());
+    let discarded = proxy.count(At::statement("discard").always());
     let slow = async || {
         connection
             .replan_after(std::time::Duration::from_secs(1))
@@ -339,8 +339,8 @@ async fn deliveries_of_a_slow_claim_are_checked_again_together() {
     give_back(&connection, &claim_up_to(&connection, 200).await).await;
     let url = rig.db.url_for("push_worker");
     let proxy = Proxy::to_database(&url).await;
-    let loading = proxy.pause_when(At::sql_with("between run.first and run.last"), gate.clone());
-    let confirmations = proxy.count(At::sql_with("select subscription_id, cursor from"));
+    let loading = proxy.pause_when(At::statement("store::FETCH_EVENTS"), gate.clone());
+    let confirmations = proxy.count(At::statement("store::CONFIRM"));
     let mut config = rig.config("");
     config.common.database_url = proxy.url(&url).into();
     let worker = rig.start(config, |dependencies| dependencies).await;

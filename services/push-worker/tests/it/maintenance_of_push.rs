@@ -327,7 +327,10 @@ async fn event_that_is_replayed_just_before_its_batch_is_deleted_stays() {
     let url = rig.db.url_for("maintenance");
     let proxy = Proxy::to_database(&url).await;
     let gate = Gate::closed();
-    proxy.pause_when(At::sql_with("for no key update"), gate.clone());
+    proxy.pause_when(
+        At::statement("statements::LOCK_SOURCE_CURSORS"),
+        gate.clone(),
+    );
     let held = hooks_push_worker::maintenance::open(&target(&proxy.url(&url)))
         .await
         .expect("a session");

@@ -1,7 +1,7 @@
 //! Duplicates of stored events, as ingest recorded them (`record_duplicate` in the schema).
 
 use hooks_core::db::{Connection, FromRow};
-use hooks_core::{Timestamp, params};
+use hooks_core::{Timestamp, query};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -32,7 +32,7 @@ pub async fn for_event(
     source: &str,
     sequence: i64,
 ) -> Result<Duplicates, tokio_postgres::Error> {
-    let values = params!(FOR_EVENT { source, sequence });
-    let duplicates = connection.find(FOR_EVENT, values).await?;
+    let query = query!(FOR_EVENT { source, sequence });
+    let duplicates = connection.find(query).await?;
     Ok(duplicates.unwrap_or_default())
 }

@@ -2,7 +2,7 @@
 //! partition.
 
 use hooks_core::db::{Connection, FromRow};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::timing::day::Day;
 use tokio_postgres::Error;
 
@@ -31,8 +31,8 @@ pub async fn day_after(
     source: &str,
     after: i64,
 ) -> Result<Option<DaySpan>, Error> {
-    let values = params!(DAY_AFTER { source, after });
-    connection.find(DAY_AFTER, values).await
+    let query = query!(DAY_AFTER { source, after });
+    connection.find(query).await
 }
 
 /// Finds the day of a sequence, if it was ever assigned.
@@ -44,7 +44,7 @@ pub async fn day_containing(
     source: &str,
     sequence: i64,
 ) -> Result<Option<Day>, Error> {
-    let values = params!(DAY_CONTAINING { source, sequence });
-    let row = connection.row(DAY_CONTAINING, values).await?;
+    let query = query!(DAY_CONTAINING { source, sequence });
+    let row = connection.row(query).await?;
     row.map(|row| row.try_get("day")).transpose()
 }

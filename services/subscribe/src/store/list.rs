@@ -1,7 +1,7 @@
 //! Lists stored events. Each statement reads one partition, and a request reads at most thirty.
 
 use hooks_core::db::{Connection, FromRow};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_subscribe_api::event_days::DaySpan;
 use hooks_subscribe_api::{EventQuery, Order};
@@ -127,7 +127,7 @@ async fn days(
 
     match query.order() {
         Order::NewestFirst => {
-            let values = params!(DAYS_NEWEST {
+            let query = query!(DAYS_NEWEST {
                 source,
                 after,
                 before,
@@ -135,10 +135,10 @@ async fn days(
                 last_day,
                 max_rows
             });
-            connection.list(DAYS_NEWEST, values).await
+            connection.list(query).await
         }
         Order::OldestFirst => {
-            let values = params!(DAYS_OLDEST {
+            let query = query!(DAYS_OLDEST {
                 source,
                 after,
                 before,
@@ -146,7 +146,7 @@ async fn days(
                 last_day,
                 max_rows
             });
-            connection.list(DAYS_OLDEST, values).await
+            connection.list(query).await
         }
     }
 }
@@ -176,7 +176,7 @@ async fn list_day(
 
     match query.order() {
         Order::NewestFirst => {
-            let values = params!(LIST_NEWEST {
+            let query = query!(LIST_NEWEST {
                 source,
                 after,
                 before,
@@ -187,10 +187,10 @@ async fn list_day(
                 event_type: query.event_type,
                 event_id
             });
-            connection.list(LIST_NEWEST, values).await
+            connection.list(query).await
         }
         Order::OldestFirst => {
-            let values = params!(LIST_OLDEST {
+            let query = query!(LIST_OLDEST {
                 source,
                 after,
                 before,
@@ -201,7 +201,7 @@ async fn list_day(
                 event_type: query.event_type,
                 event_id
             });
-            connection.list(LIST_OLDEST, values).await
+            connection.list(query).await
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The `listeners` table, which shows operators the open streams. No logic depends on it.
 
 use hooks_core::db::Connection;
-use hooks_core::params;
+use hooks_core::query;
 use time::OffsetDateTime;
 use tokio_postgres::Error;
 use uuid::Uuid;
@@ -46,7 +46,7 @@ pub async fn upsert_listeners(
     let since: Vec<OffsetDateTime> = rows.iter().map(|row| row.since).collect();
     let cursors: Vec<i64> = rows.iter().map(|row| row.cursor).collect();
 
-    let values = params!(UPSERT_LISTENERS {
+    let query = query!(UPSERT_LISTENERS {
         instance,
         ids,
         token_ids,
@@ -54,7 +54,7 @@ pub async fn upsert_listeners(
         since,
         cursors
     });
-    connection.run(UPSERT_LISTENERS, values).await?;
+    connection.run(query).await?;
     Ok(())
 }
 
@@ -64,10 +64,10 @@ pub async fn delete_listeners(
     instance: Uuid,
     connected_ids: &[Uuid],
 ) -> Result<(), Error> {
-    let values = params!(DELETE_LISTENERS {
+    let query = query!(DELETE_LISTENERS {
         instance,
         connected_ids
     });
-    connection.run(DELETE_LISTENERS, values).await?;
+    connection.run(query).await?;
     Ok(())
 }

@@ -3,7 +3,7 @@
 
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::{Event, stored_body};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_subscribe_api::MissedEvents;
 use hooks_subscribe_api::event_days::day_after;
@@ -14,9 +14,9 @@ use tokio_postgres::{Error, Row};
 use uuid::Uuid;
 
 hooks_core::statements! {
-    /// The newest sequence of each source in $1 (text[]), its arrival time, and whether this server
-    /// is a standby: a pinned connection to a demoted primary keeps working otherwise. Reads at
-    /// most two rows per source by primary key; no locks.
+    /// The newest sequence of each source in `$sources` (text[]), its arrival time, and whether
+    /// this server is a standby: a pinned connection to a demoted primary keeps working otherwise.
+    /// Reads at most two rows per source by primary key; no locks.
     HEADS =
         "select source, last_sequence, last_received_at, pg_is_in_recovery() as standby,
             (select hooks_relay.log_version()) as log_version,
@@ -24,7 +24,7 @@ hooks_core::statements! {
                 (select cardinality(credentials) from hooks_relay.sources where name = head.source),
                 0) as credential_locations
          from hooks_relay.source_heads head
-         where source = any($1)";
+         where source = any($sources)";
 
     /// Counts the sequences that were assigned between `$after` and `$before`, with their range.
     USED =
@@ -44,8 +44,8 @@ hooks_core::statements! {
          order by sequence
          limit 1";
 
-    /// The locations that the verifiers of source $1 have used.
-    LOCATIONS = "select credentials, scheme_headers from hooks_relay.sources where name = $1";
+    /// The locations that the verifiers of source `$source` have used.
+    LOCATIONS = "select credentials, scheme_headers from hooks_relay.sources where name = $source";
 
     USED_SOURCES = "select source from hooks_relay.source_heads where last_sequence > 0";
 
@@ -114,7 +114,7 @@ pub struct HeadRow {
 
 /// Reads the heads of those sources that have one.
 pub async fn heads(connection: &Connection, sources: &[String]) -> Result<Vec<HeadRow>, Error> {
-    let rows = connection.rows(HEADS, &[&sources]).await?;
+    let rows = connection.rows(query!(HEADS { sources })).await?;
     rows.iter().map(head_row).collect()
 }
 
@@ -140,12 +140,12 @@ pub async fn count_between(
     after: i64,
     before: i64,
 ) -> Result<Option<MissedEvents>, Error> {
-    let values = params!(USED {
+    let query = query!(USED {
         source,
         after,
         before
     });
-    let Some(row) = connection.row(USED, values).await? else {
+    let Some(row) = connection.row(query).await? else {
         return Ok(None);
     };
 
@@ -166,11 +166,11 @@ pub async fn count_after(connection: &Connection, source: &str, after: i64) -> R
     };
 
     let before_first = first - 1;
-    let values = params!(COUNT_AFTER {
+    let query = query!(COUNT_AFTER {
         source,
         after: before_first
     });
-    match connection.row(COUNT_AFTER, values).await? {
+    match connection.row(query).await? {
         Some(row) => row.try_get("count"),
         None => Ok(0),
     }
@@ -186,13 +186,13 @@ async fn first_after(
     while let Some(span) = day_after(connection, source, after).await? {
         let day_start = span.day.start();
         let day_end = span.day.end();
-        let values = params!(FIRST_AFTER {
+        let query = query!(FIRST_AFTER {
             source,
             after,
             day_start,
             day_end
         });
-        if let Some(row) = connection.row(FIRST_AFTER, values).await? {
+        if let Some(row) = connection.row(query).await? {
             return row.try_get("sequence").map(Some);
         }
 
@@ -206,7 +206,7 @@ async fn first_after(
 
 /// Reads a value that changes with every erasure.
 pub async fn erasure_revision(connection: &Connection) -> Result<Uuid, Error> {
-    match connection.row(ERASURE_REVISION, &[]).await? {
+    match connection.row(query!(ERASURE_REVISION)).await? {
         Some(row) => row.try_get("change_id"),
         None => Ok(Uuid::nil()),
     }
@@ -222,14 +222,14 @@ pub async fn erased_among(
         return Ok(Vec::new());
     }
 
-    let values = params!(ERASED_AMONG { source, sequences });
-    let rows = connection.rows(ERASED_AMONG, values).await?;
+    let query = query!(ERASED_AMONG { source, sequences });
+    let rows = connection.rows(query).await?;
     rows.iter().map(|row| row.try_get("sequence")).collect()
 }
 
 /// Reads where a source has or had its credentials.
 pub async fn locations(connection: &Connection, source: &str) -> Result<Locations, Error> {
-    let Some(row) = connection.row(LOCATIONS, &[&source]).await? else {
+    let Some(row) = connection.row(query!(LOCATIONS { source })).await? else {
         return Ok(Locations::default());
     };
     Ok(Locations {
@@ -240,7 +240,7 @@ pub async fn locations(connection: &Connection, source: &str) -> Result<Location
 
 /// The sources that have had events, whether or not they are still configured.
 pub async fn used_sources(connection: &Connection) -> Result<Vec<String>, Error> {
-    let rows = connection.rows(USED_SOURCES, &[]).await?;
+    let rows = connection.rows(query!(USED_SOURCES)).await?;
     rows.iter().map(|row| row.try_get("source")).collect()
 }
 
@@ -300,19 +300,16 @@ pub struct PageRow {
 /// Reads the next events after a cursor, oldest first.
 pub async fn page(connection: &Connection, query: &DayQuery<'_>) -> Result<Vec<PageRow>, Error> {
     let rows = connection
-        .rows(
-            PAGE,
-            params!(PAGE {
-                source: query.source,
-                after: query.after,
-                day_start: query.day.start(),
-                day_end: query.day.end(),
-                max_rows: query.max_rows,
-                max_body_bytes: query.max_body_bytes,
-                fresh_from: query.fresh_from,
-                max_bytes: query.max_bytes
-            }),
-        )
+        .rows(query!(PAGE {
+            source: query.source,
+            after: query.after,
+            day_start: query.day.start(),
+            day_end: query.day.end(),
+            max_rows: query.max_rows,
+            max_body_bytes: query.max_body_bytes,
+            fresh_from: query.fresh_from,
+            max_bytes: query.max_bytes
+        }))
         .await?;
     rows.iter().map(page_row).collect()
 }
@@ -320,18 +317,15 @@ pub async fn page(connection: &Connection, query: &DayQuery<'_>) -> Result<Vec<P
 /// Reads the newest events up to and including `query.after`, oldest first. Ignores `fresh_from`.
 pub async fn newest(connection: &Connection, query: &DayQuery<'_>) -> Result<Vec<PageRow>, Error> {
     let rows = connection
-        .rows(
-            NEWEST,
-            params!(NEWEST {
-                source: query.source,
-                through: query.after,
-                day_start: query.day.start(),
-                day_end: query.day.end(),
-                max_rows: query.max_rows,
-                max_body_bytes: query.max_body_bytes,
-                max_bytes: query.max_bytes
-            }),
-        )
+        .rows(query!(NEWEST {
+            source: query.source,
+            through: query.after,
+            day_start: query.day.start(),
+            day_end: query.day.end(),
+            max_rows: query.max_rows,
+            max_body_bytes: query.max_body_bytes,
+            max_bytes: query.max_bytes
+        }))
         .await?;
     rows.iter().rev().map(page_row).collect()
 }
@@ -345,16 +339,13 @@ pub async fn event(
     max_body_bytes: i64,
 ) -> Result<Option<StoredEvent>, Error> {
     let row = connection
-        .row(
-            EVENT,
-            params!(EVENT {
-                source,
-                sequence,
-                day_start: day.start(),
-                day_end: day.end(),
-                max_body_bytes
-            }),
-        )
+        .row(query!(EVENT {
+            source,
+            sequence,
+            day_start: day.start(),
+            day_end: day.end(),
+            max_body_bytes
+        }))
         .await?;
     row.as_ref().map(masked_event).transpose()
 }

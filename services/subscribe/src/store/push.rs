@@ -1,7 +1,7 @@
 //! The push deliveries of an event. This service only reads them.
 
 use hooks_core::db::Connection;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_subscribe_api::EventDelivery;
 use tokio_postgres::Error;
 
@@ -15,6 +15,6 @@ pub async fn deliveries(
     source: &str,
     sequence: i64,
 ) -> Result<Vec<EventDelivery>, Error> {
-    let values = params!(PUSH_STATE { source, sequence });
-    connection.list(PUSH_STATE, values).await
+    let query = query!(PUSH_STATE { source, sequence });
+    connection.list(query).await
 }

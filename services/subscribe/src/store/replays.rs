@@ -1,6 +1,7 @@
 //! Replay requests: an operator asks to send an event again to all current listeners.
 
 use hooks_core::db::{Connection, FromRow};
+use hooks_core::query;
 use time::OffsetDateTime;
 use tokio_postgres::Error;
 
@@ -8,12 +9,12 @@ hooks_core::statements! {
     /// The number of the newest replay request.
     REPLAY_HEAD = "select last_number from hooks_relay.replay_head";
 
-    /// The next 100 replay requests after number $1, in order. Numbers are assigned under the lock
-    /// of the head row, so a lower number never appears after a higher one was read.
+    /// The next 100 replay requests after number `$number`, in order. Numbers are assigned under
+    /// the lock of the head row, so a lower number never appears after a higher one was read.
     REPLAYS =
         "select number, source, sequence, received_at
          from hooks_relay.replay_requests
-         where number > $1
+         where number > $number
          order by number
          limit 100";
 }
@@ -30,7 +31,7 @@ pub struct ReplayRow {
 
 /// Reads the number of the newest request.
 pub async fn replay_head(connection: &Connection) -> Result<i64, Error> {
-    match connection.row(REPLAY_HEAD, &[]).await? {
+    match connection.row(query!(REPLAY_HEAD)).await? {
         Some(row) => row.try_get("last_number"),
         None => Ok(0),
     }
@@ -43,5 +44,5 @@ pub async fn replays(connection: &Connection, number: i64) -> Result<Vec<ReplayR
         return Ok(Vec::new());
     }
 
-    connection.list(REPLAYS, &[&number]).await
+    connection.list(query!(REPLAYS { number })).await
 }

@@ -1,24 +1,24 @@
 //! Bearer tokens. The database stores only their hashes.
 
 use hooks_core::db::{Connection, FromRow};
-use hooks_core::params;
+use hooks_core::query;
 use tokio_postgres::Error;
 use uuid::Uuid;
 
 hooks_core::statements! {
-    /// The valid token with hash $1. `is_use_recorded`: its last use was written within the last
-    /// minute.
+    /// The valid token with hash `$hash`. `is_use_recorded`: its last use was written within the
+    /// last minute.
     FIND_TOKEN =
         "select id, client_id, reads, reads_credentials,
             coalesce(last_used_at > now() - interval '1 minute', false) as is_use_recorded
          from hooks_relay.token_rights
-         where secret_hash = $1";
+         where secret_hash = $hash";
 
-    /// Those of the tokens $1 (uuid[]) that are valid.
+    /// Those of the tokens `$ids` (uuid[]) that are valid.
     VALID_TOKENS =
         "select id, client_id, reads, reads_credentials, true as is_use_recorded
          from hooks_relay.token_rights
-         where id = any($1)";
+         where id = any($ids)";
 
     RECORD_TOKEN_USE = include_str!("record_token_use.sql");
 }
@@ -48,17 +48,17 @@ impl Token {
 
 /// Finds the valid token with this hash.
 pub async fn find_token(connection: &Connection, hash: &[u8]) -> Result<Option<Token>, Error> {
-    connection.find(FIND_TOKEN, &[&hash]).await
+    connection.find(query!(FIND_TOKEN { hash })).await
 }
 
 /// Returns those of the tokens that are still valid.
 pub async fn valid_tokens(connection: &Connection, ids: &[Uuid]) -> Result<Vec<Token>, Error> {
-    connection.list(VALID_TOKENS, &[&ids]).await
+    connection.list(query!(VALID_TOKENS { ids })).await
 }
 
 /// Writes the current time as the last use of the tokens, at most once per minute each.
 pub async fn record_token_use(connection: &Connection, ids: &[Uuid]) -> Result<(), Error> {
-    let values = params!(RECORD_TOKEN_USE { ids });
-    connection.run(RECORD_TOKEN_USE, values).await?;
+    let query = query!(RECORD_TOKEN_USE { ids });
+    connection.run(query).await?;
     Ok(())
 }

@@ -30,7 +30,7 @@ impl StandbyApp {
         let db = TestDb::on(&primary).await;
         let standby = primary.standby().await;
         let link = Proxy::to(standby.address()).await;
-        let pages = link.count(At::sql_with("A source's next events"));
+        let pages = link.count(At::statement("log::PAGE"));
 
         let setup = Setup {
             settings: TINY_RING,

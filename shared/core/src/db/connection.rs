@@ -2,8 +2,8 @@
 //! none waits for ever for a server that is frozen.
 
 use super::silence::Watchdog;
-use super::sql::{DaySql, Sql};
-use super::{FromRow, number_parameters};
+use super::sql::{DaySql, Sql, with_name};
+use super::{FromRow, Query, number_parameters};
 use crate::timing::day::Day;
 use parking_lot::Mutex;
 use std::borrow::Cow;
@@ -159,6 +159,9 @@ impl Connection {
 
     /// Returns the prepared statement. Prepares it on first use.
     ///
+    /// Call this before you send several requests at once: [`Self::rows`] and its siblings send a
+    /// prepared statement when they are first polled, so it keeps its place.
+    ///
     /// # Errors
     /// If the database rejects the statement or the connection is lost.
     /// [`failure_kind`](super::failure_kind) tells which.
@@ -167,7 +170,7 @@ impl Connection {
             return Ok(statement.clone());
         }
 
-        let statement = self.prepare(sql.text).await?;
+        let statement = self.prepare(&with_name(sql.name, sql.text)).await?;
         self.cache().insert(sql.text.into(), statement.clone());
         Ok(statement)
     }
@@ -198,7 +201,8 @@ impl Connection {
             return Ok(statement.clone());
         }
 
-        let statement = self.prepare(&sql.text_for(table)).await?;
+        let text = with_name(sql.name, &sql.text_for(table));
+        let statement = self.prepare(&text).await?;
         self.cache().insert(key.into(), statement.clone());
         Ok(statement)
     }
@@ -224,34 +228,35 @@ impl Connection {
     /// # Errors
     /// If the database rejects the statement or the connection is lost.
     /// [`failure_kind`](super::failure_kind) tells which.
-    pub async fn rows(&self, sql: Sql, params: &[&(dyn ToSql + Sync)]) -> Result<Vec<Row>, Error> {
-        let statement = self.statement(sql).await?;
-        self.query(&statement, params).await
+    pub async fn rows(&self, query: Query<'_>) -> Result<Vec<Row>, Error> {
+        let statement = self.statement(query.sql).await?;
+        self.query(&statement, query.parameters).await
     }
 
     /// Runs a statement that returns at most one row.
     ///
     /// # Errors
     /// As [`Self::rows`], and if there are several rows.
-    pub async fn row(
-        &self,
-        sql: Sql,
-        params: &[&(dyn ToSql + Sync)],
-    ) -> Result<Option<Row>, Error> {
-        let statement = self.statement(sql).await?;
-        self.query_opt(&statement, params).await
+    pub async fn row(&self, query: Query<'_>) -> Result<Option<Row>, Error> {
+        let statement = self.statement(query.sql).await?;
+        self.query_opt(&statement, query.parameters).await
+    }
+
+    /// Runs a statement that returns exactly one row.
+    ///
+    /// # Errors
+    /// As [`Self::row`], and if there is no row.
+    pub async fn one_row(&self, query: Query<'_>) -> Result<Row, Error> {
+        let statement = self.statement(query.sql).await?;
+        self.query_one(&statement, query.parameters).await
     }
 
     /// Runs a statement and reads its rows into a struct.
     ///
     /// # Errors
     /// As [`Self::rows`], and if a column is missing or has another type.
-    pub async fn list<T: FromRow>(
-        &self,
-        sql: Sql,
-        params: &[&(dyn ToSql + Sync)],
-    ) -> Result<Vec<T>, Error> {
-        let rows = self.rows(sql, params).await?;
+    pub async fn list<T: FromRow>(&self, query: Query<'_>) -> Result<Vec<T>, Error> {
+        let rows = self.rows(query).await?;
         rows.iter().map(T::try_from_row).collect()
     }
 
@@ -259,12 +264,8 @@ impl Connection {
     ///
     /// # Errors
     /// As [`Self::list`], and if there are several rows.
-    pub async fn find<T: FromRow>(
-        &self,
-        sql: Sql,
-        params: &[&(dyn ToSql + Sync)],
-    ) -> Result<Option<T>, Error> {
-        let row = self.row(sql, params).await?;
+    pub async fn find<T: FromRow>(&self, query: Query<'_>) -> Result<Option<T>, Error> {
+        let row = self.row(query).await?;
         row.as_ref().map(T::try_from_row).transpose()
     }
 
@@ -272,13 +273,8 @@ impl Connection {
     ///
     /// # Errors
     /// As [`Self::find`], and if there is no row.
-    pub async fn one<T: FromRow>(
-        &self,
-        sql: Sql,
-        params: &[&(dyn ToSql + Sync)],
-    ) -> Result<T, Error> {
-        let statement = self.statement(sql).await?;
-        T::try_from_row(&self.query_one(&statement, params).await?)
+    pub async fn one<T: FromRow>(&self, query: Query<'_>) -> Result<T, Error> {
+        T::try_from_row(&self.one_row(query).await?)
     }
 
     /// Runs a statement and returns the number of changed rows.
@@ -286,9 +282,9 @@ impl Connection {
     /// # Errors
     /// If the database rejects the statement or the connection is lost.
     /// [`failure_kind`](super::failure_kind) tells which.
-    pub async fn run(&self, sql: Sql, params: &[&(dyn ToSql + Sync)]) -> Result<u64, Error> {
-        let statement = self.statement(sql).await?;
-        self.execute(&statement, params).await
+    pub async fn run(&self, query: Query<'_>) -> Result<u64, Error> {
+        let statement = self.statement(query.sql).await?;
+        self.execute(&statement, query.parameters).await
     }
 
     /// Records that the connection carries this many bytes in one piece. See

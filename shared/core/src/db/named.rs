@@ -2,19 +2,54 @@
 //!
 //! PostgreSQL knows only numbered parameters. A name's number is its rank by first appearance in
 //! the statement. [`number_parameters`] applies that rule to the text, and
-//! [`params!`](crate::params) to the values. The macro's checks run in the compiler, so they use
+//! [`query!`](crate::query) to the values. The macro's checks run in the compiler, so they use
 //! loops instead of iterators.
 
+use super::Sql;
+use std::fmt::Debug;
 use tokio_postgres::types::ToSql;
 
 /// The value of one parameter.
 pub type Parameter<'a> = &'a (dyn ToSql + Sync);
 
-/// Passes a statement's parameters by name, in any order.
+/// A statement with the values of its parameters. [`query!`](crate::query) creates it.
+#[derive(Clone, Copy)]
+pub struct Query<'a> {
+    /// The statement.
+    pub sql: Sql,
+    /// The values, in the order of the parameters' numbers.
+    pub parameters: &'a [Parameter<'a>],
+}
+
+/// Leaves out the values, which may be secret.
+impl Debug for Query<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.sql.fmt(f)
+    }
+}
+
+/// Joins a statement and its parameters, which are passed by name and in any order, into a
+/// [`Query`](crate::db::Query).
 ///
-/// `params!(FIND { source, limit: page.size })` borrows `source` for `$source`, and `page.size` for
-/// `$limit`. `FIND` is a constant of type [`Sql`](crate::db::Sql) or [`DaySql`](crate::db::DaySql).
-/// A missing, unknown or repeated name fails the build.
+/// `query!(FIND { source, limit: page.size })` borrows `source` for `$source`, and `page.size` for
+/// `$limit`. `query!(COUNT)` is for a statement without parameters. A missing, unknown or repeated
+/// name fails the build.
+#[macro_export]
+macro_rules! query {
+    ($($sql:ident)::+) => {{
+        const _: [usize; 0] = $crate::db::named::order_of($($sql)::+.text, &[]);
+        $crate::db::Query { sql: $($sql)::+, parameters: &[] }
+    }};
+    ($($sql:ident)::+ { $($values:tt)+ }) => {
+        $crate::db::Query {
+            sql: $($sql)::+,
+            parameters: $crate::params!($($sql)::+ { $($values)+ }),
+        }
+    };
+}
+
+/// As [`query!`](crate::query), but returns only the parameters. It is for statements whose text is
+/// completed at run time, such as a [`DaySql`](crate::db::DaySql).
 #[macro_export]
 macro_rules! params {
     (@value $name:ident) => { $name };
@@ -109,7 +144,8 @@ struct Occurrence<'a> {
 
 /// Finds the first named parameter outside `--` comments and quotes.
 ///
-/// Block comments and dollar quotes are not recognised. Statements with parameters have neither.
+/// Block comments and dollar quotes are not recognised. Neither may contain a dollar sign before a
+/// letter.
 const fn next_parameter(sql: &str) -> Option<Occurrence<'_>> {
     let mut rest = sql.as_bytes();
     loop {
@@ -173,7 +209,7 @@ mod tests {
     fn values_follow_the_order_of_the_statement() {
         let source = "shop";
 
-        let values = format!("{:?}", params!(FIND { source, limit: 5 }));
+        let values = format!("{:?}", query!(FIND { source, limit: 5 }).parameters);
 
         assert_eq!(values, r#"[5, "shop"]"#);
     }

@@ -4,7 +4,7 @@ use super::CHANNEL;
 use super::connection::Connection;
 
 crate::statements! {
-    NOTIFY = "select pg_notify($1, $2)";
+    NOTIFY = "select pg_notify($channel, $payload)";
 }
 
 /// Sends `payload` on the channel.
@@ -12,7 +12,12 @@ crate::statements! {
 /// # Errors
 /// If the connection is lost or read-only.
 pub async fn notify(connection: &Connection, payload: &str) -> Result<(), tokio_postgres::Error> {
-    connection.run(NOTIFY, &[&CHANNEL, &payload]).await?;
+    connection
+        .run(crate::query!(NOTIFY {
+            channel: CHANNEL,
+            payload
+        }))
+        .await?;
     Ok(())
 }
 

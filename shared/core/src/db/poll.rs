@@ -1,7 +1,7 @@
 //! Polls: statements that a timer repeats, and that mostly find nothing. Planning one takes about
 //! ten times as long as running it, so they keep their plans.
 
-use super::{Connection, FromRow, Parameter, Sql};
+use super::{Connection, FromRow, Query};
 use futures_util::future::join3;
 use std::time::Instant;
 use tokio_postgres::Error;
@@ -26,19 +26,15 @@ impl Connection {
     ///
     /// # Errors
     /// As [`Self::list`].
-    pub async fn poll_list<T: FromRow>(
-        &self,
-        sql: Sql,
-        params: &[Parameter<'_>],
-    ) -> Result<Vec<T>, Error> {
-        let statement = self.statement(sql).await?;
+    pub async fn poll_list<T: FromRow>(&self, query: Query<'_>) -> Result<Vec<T>, Error> {
+        let statement = self.statement(query.sql).await?;
         let started_at = Instant::now();
 
         // `join3` sends all three at once and in this order, so a caller that stops waiting leaves
         // no transaction open.
         let (begun, rows, committed) = join3(
             self.batch_execute(BEGIN),
-            self.query(&statement, params),
+            self.query(&statement, query.parameters),
             self.batch_execute(COMMIT),
         )
         .await;

@@ -1,6 +1,7 @@
 //! Checks whether the database schema fits this build. Only `hooksctl migrate` changes the schema.
 
 use super::connection::Connection;
+use crate::query;
 
 /// The newest migration that this build knows.
 pub const SCHEMA_VERSION: i32 = 7;
@@ -68,14 +69,14 @@ crate::statements! {
 /// If the database cannot be read. A missing schema is a state, not an error.
 pub async fn check_schema(connection: &Connection) -> Result<SchemaState, tokio_postgres::Error> {
     let exists = connection
-        .row(EXISTS, &[])
+        .row(query!(EXISTS))
         .await?
         .is_some_and(|row| row.get("exists"));
     if !exists {
         return Ok(SchemaState::Missing);
     }
 
-    let Some(row) = connection.row(VERSION, &[]).await? else {
+    let Some(row) = connection.row(query!(VERSION)).await? else {
         return Ok(SchemaState::Missing);
     };
 

@@ -3,9 +3,9 @@
 /// A statement that connections prepare once and cache.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Sql {
-    /// Its module and its constant, such as `audit::LIST`. Tests find statements by this name.
+    /// Its module and its constant, such as `audit::LIST`. It is sent with the statement.
     pub name: &'static str,
-    /// The SQL, with named or numbered parameters.
+    /// The SQL, with named parameters.
     pub text: &'static str,
 }
 
@@ -30,6 +30,14 @@ impl Sql {
             text,
         }
     }
+}
+
+/// Puts a statement's name before its text, as in `/* audit::LIST */ select …`.
+///
+/// Operators see the name in PostgreSQL's log and in `pg_stat_activity`, which keeps only a
+/// statement's first kilobyte. Tests recognise statements by it.
+pub fn with_name(name: &str, text: &str) -> String {
+    format!("/* {name} */ {text}")
 }
 
 /// A statement that reads the events of one day. It names that day's partition, because a

@@ -3,6 +3,7 @@
 //! standby cannot promise that, they use the primary.
 
 use super::{ConnectionOptions, FromRow, Pool, PooledConnection, StoreError, Target, pool};
+use crate::query;
 use crate::tasks::restarting;
 use crate::telemetry::admin::{Metrics, Readiness};
 use prometheus_client::metrics::gauge::Gauge;
@@ -188,10 +189,10 @@ impl Standby {
 
     /// Takes a connection, and waits until its server has replayed what the primary has written.
     async fn caught_up(&self) -> Result<PooledConnection, StoreError> {
-        let primary: PrimaryState = self.primary.get().await?.one(WRITTEN, &[]).await?;
+        let primary: PrimaryState = self.primary.get().await?.one(query!(WRITTEN)).await?;
         let connection = self.pool.get().await?;
         let deadline = Instant::now() + MAX_LAG;
-        let parameters = crate::params!(REPLAYED {
+        let query = crate::query!(REPLAYED {
             position: primary.position,
             timeline: primary.timeline,
             cluster: primary.cluster,
@@ -199,7 +200,7 @@ impl Standby {
         });
 
         loop {
-            let state: StandbyState = connection.one(REPLAYED, parameters).await?;
+            let state: StandbyState = connection.one(query).await?;
             if let Some(problem) = state.problem() {
                 return Err(StoreError::Unusable(problem.to_owned()));
             }

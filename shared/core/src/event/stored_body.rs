@@ -1,7 +1,7 @@
 //! Loads the body of one event, with enough time for its size.
 
 use crate::db::{BYTES_PER_SECOND, Connection, FromRow, pipeline};
-use crate::params;
+use crate::query;
 use crate::timing::day::Day;
 use bytes::Bytes;
 use tokio_postgres::{Error, Row};
@@ -39,33 +39,32 @@ pub async fn load(
     sequence: i64,
     day: Day,
 ) -> Result<Option<Body>, Error> {
-    let statement = connection.statement(BODY).await?;
     let start = day.start();
     let end = day.end();
 
     // Most bodies are small enough for the usual time limits.
     let max_bytes = BYTES_PER_SECOND as i32;
-    let parameters = params!(BODY {
+    let query = query!(BODY {
         source,
         sequence,
         start,
         end,
         max_bytes
     });
-    let size = match connection.find::<Body>(BODY, parameters).await? {
+    let size = match connection.find::<Body>(query).await? {
         Some(body) if body.size > max_bytes => body.size,
         small_or_missing => return Ok(small_or_missing),
     };
 
     // Read a large one again, with time limits for its size.
-    let parameters = params!(BODY {
+    let query = query!(BODY {
         source,
         sequence,
         start,
         end,
         max_bytes: size
     });
-    let reading = connection.query_opt(&statement, parameters);
+    let reading = connection.row(query);
     let Some(row) = pipeline(connection, size as usize, reading).await? else {
         return Ok(None);
     };

@@ -4,7 +4,7 @@
 use super::settings::{RetentionSettings, ServiceConfig};
 use crate::config::Service;
 use crate::db::{Pool, StoreError};
-use crate::params;
+use crate::query;
 use crate::tasks::restarting;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -29,7 +29,7 @@ crate::statements! {
         "insert into hooks_relay.retention_settings (name, retention)
          values ($name, make_interval(secs => $seconds))
          on conflict (name) do update set retention = excluded.retention";
-    REMOVE = "delete from hooks_relay.service_instances where id = $1";
+    REMOVE = "delete from hooks_relay.service_instances where id = $id";
 }
 
 /// The identity of this process.
@@ -120,7 +120,7 @@ impl Instance {
             }
 
             if let Ok(connection) = pool.get().await {
-                let _ = connection.run(REMOVE, &[&self.id]).await;
+                let _ = connection.run(query!(REMOVE { id: self.id })).await;
             }
         }))
     }
@@ -140,17 +140,14 @@ impl Instance {
             for (name, retention) in &applied.retention {
                 let seconds = retention.seconds();
                 connection
-                    .run(
-                        RECORD_RETENTION,
-                        params!(RECORD_RETENTION { name, seconds }),
-                    )
+                    .run(query!(RECORD_RETENTION { name, seconds }))
                     .await?;
             }
             *recorded = applied.retention.clone();
         }
 
         let service = self.service.name();
-        let parameters = params!(HEARTBEAT {
+        let query = query!(HEARTBEAT {
             id: self.id,
             service,
             version: env!("CARGO_PKG_VERSION"),
@@ -158,7 +155,7 @@ impl Instance {
             max_connections,
             revision: applied.revision
         });
-        connection.run(HEARTBEAT, parameters).await?;
+        connection.run(query).await?;
         Ok(())
     }
 }

@@ -7,7 +7,7 @@ use super::record::{Inputs, Record};
 use super::store::{self, DEFINITIONS, DEFINITIONS_WITH_SECRETS, Revision, Version};
 use crate::config::{Config, Service};
 use crate::db::{Connection, Pool, StoreError};
-use crate::params;
+use crate::query;
 use crate::secrets::sealed::Keyring;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, HashSet};
@@ -198,7 +198,7 @@ impl Loader {
     /// The revision is read before the rows, so they may be newer than it says, but never older.
     pub async fn load(&self, connection: &Connection) -> Result<Arc<Snapshot>, StoreError> {
         let _loading = self.loading.lock().await;
-        let revision: Revision = connection.one(store::REVISION, &[]).await?;
+        let revision: Revision = connection.one(query!(store::REVISION)).await?;
         let poll = Poll {
             row: revision,
             received_at: Instant::now(),
@@ -211,16 +211,14 @@ impl Loader {
             return Ok(self.current());
         }
 
-        let versions: Vec<Version> = connection.list(store::VERSIONS, &[]).await?;
+        let versions: Vec<Version> = connection.list(query!(store::VERSIONS)).await?;
         let names = self.state.lock().changed_names(&versions);
         let rows = if self.reads_secrets {
-            let parameters = params!(DEFINITIONS_WITH_SECRETS { names });
-            connection
-                .rows(DEFINITIONS_WITH_SECRETS, parameters)
-                .await?
+            let query = query!(DEFINITIONS_WITH_SECRETS { names });
+            connection.rows(query).await?
         } else {
-            let parameters = params!(DEFINITIONS { names });
-            connection.rows(DEFINITIONS, parameters).await?
+            let query = query!(DEFINITIONS { names });
+            connection.rows(query).await?
         };
 
         let mut state = self.state.lock();

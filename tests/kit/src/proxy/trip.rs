@@ -48,7 +48,13 @@ pub fn is_commit(sql: &str) -> bool {
         .next()
         .unwrap_or_default();
     last_statement.trim().eq_ignore_ascii_case("commit")
-        || sql.contains("This one statement is the whole transaction")
+        || statement_name(sql) == "store::APPEND_ONCE"
+}
+
+/// Returns the name in `/* store::PICK */ select …`, or else the first word.
+fn statement_name(sql: &str) -> &str {
+    let named = sql.strip_prefix("/* ").unwrap_or(sql);
+    named.split_whitespace().next().unwrap_or_default()
 }
 
 impl At {
@@ -62,10 +68,11 @@ impl At {
         }
     }
 
-    /// The execution of a statement that contains `text` (case-insensitive).
-    pub fn sql_with(text: &str) -> Self {
-        let text = text.to_lowercase();
-        Self::sql(move |sql| sql.to_lowercase().contains(&text))
+    /// The execution of the statement with this name, such as `store::PICK`. A statement that is
+    /// sent without a name goes by its first word, such as `begin`.
+    pub fn statement(name: &str) -> Self {
+        let name = name.to_owned();
+        Self::sql(move |sql| statement_name(sql) == name)
     }
 
     /// A COMMIT, alone or at the end of a batch, or the statement of ingest that is a whole

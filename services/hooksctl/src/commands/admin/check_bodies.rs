@@ -9,7 +9,7 @@ use crate::output::fields::json_line;
 use crate::output::{Screen, line};
 use anyhow::{Context, Result};
 use hooks_core::db::{Connection, ConnectionOptions, FromRow};
-use hooks_core::params;
+use hooks_core::query;
 use serde::Serialize;
 use time::Date;
 
@@ -82,7 +82,7 @@ struct Totals {
 
 async fn days(connection: &Connection, source: Option<&str>) -> Result<Vec<SourceDay>> {
     let mut days: Vec<SourceDay> = connection
-        .list(store::DAYS, &[])
+        .list(query!(store::DAYS))
         .await
         .map_err(database::failed)?;
 
@@ -107,16 +107,13 @@ async fn check_day(
     let mut after = 0i64;
     loop {
         let rows = connection
-            .rows(
-                store::HASHES,
-                params!(store::HASHES {
-                    source: day.source,
-                    after,
-                    day_start,
-                    day_end,
-                    limit: page
-                }),
-            )
+            .rows(query!(store::HASHES {
+                source: day.source,
+                after,
+                day_start,
+                day_end,
+                limit: page
+            }))
             .await
             .map_err(database::failed)?;
         for row in &rows {

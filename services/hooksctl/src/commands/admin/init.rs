@@ -9,7 +9,7 @@ use crate::output::{hooksctl, line, note, rfc3339};
 use anyhow::Result;
 use hooks_core::ExposeSecret as _;
 use hooks_core::db::{ConnectionOptions, transaction};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::store::audit::{self, Actor, AuditEntry};
 use hooks_inspector_api::{Role, invite};
 use serde::Serialize;
@@ -63,15 +63,12 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
 
     let create = async {
         let row = connection
-            .row(
-                store::CREATE_ADMIN_INVITE,
-                params!(store::CREATE_ADMIN_INVITE {
-                    id,
-                    code_hash: hash,
-                    lifetime_seconds: seconds,
-                    force: args.force
-                }),
-            )
+            .row(query!(store::CREATE_ADMIN_INVITE {
+                id,
+                code_hash: hash,
+                lifetime_seconds: seconds,
+                force: args.force
+            }))
             .await?;
         if row.is_some() {
             let entry = AuditEntry::new("invite.create", format!("invite:{id}"))

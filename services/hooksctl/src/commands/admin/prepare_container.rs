@@ -7,7 +7,7 @@ use crate::whole_config::WholeConfig;
 use anyhow::{Result, anyhow, bail, ensure};
 use hooks_core::config::{self, Service};
 use hooks_core::db::{Connection, ConnectionOptions, Target};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::secrets::sealed::{Keyring, Location};
 use hooks_core::service::production;
 use std::path::PathBuf;
@@ -85,7 +85,7 @@ async fn check_connection_limit(connection: &Connection, config: &WholeConfig) -
         + config.inspector.max_connections;
 
     let row = connection
-        .row(store::OWN_CONNECTION_LIMIT, &[])
+        .row(query!(store::OWN_CONNECTION_LIMIT))
         .await
         .map_err(database::failed)?;
     let limit: Option<i64> = row.and_then(|row| row.get("connections"));
@@ -103,11 +103,8 @@ async fn check_connection_limit(connection: &Connection, config: &WholeConfig) -
 
 /// Records the built-in file, and fails if the database was run with another one.
 async fn record_built_in_file(connection: &Connection, config_hash: &str) -> Result<()> {
-    let parameters = params!(store::RECORD_BUILT_IN_FILE { config_hash });
-    let recorded_rows = connection
-        .run(store::RECORD_BUILT_IN_FILE, parameters)
-        .await
-        .map_err(database::failed)?;
+    let query = query!(store::RECORD_BUILT_IN_FILE { config_hash });
+    let recorded_rows = connection.run(query).await.map_err(database::failed)?;
 
     ensure!(
         recorded_rows > 0,
@@ -121,7 +118,7 @@ async fn record_built_in_file(connection: &Connection, config_hash: &str) -> Res
 /// prevent the start.
 async fn keys_fit(connection: &Connection, keyring: &Keyring) -> Result<bool> {
     let subscriptions = connection
-        .rows(store::SAMPLE_PUSH_SECRETS, &[])
+        .rows(query!(store::SAMPLE_PUSH_SECRETS))
         .await
         .map_err(database::failed)?;
     if !subscriptions.is_empty() {
@@ -136,7 +133,7 @@ async fn keys_fit(connection: &Connection, keyring: &Keyring) -> Result<bool> {
 
     // Decrypting a source's secret needs its whole definition, so only the key's id is compared.
     let sources = connection
-        .rows(store::SAMPLE_SOURCE_SECRETS, &[])
+        .rows(query!(store::SAMPLE_SOURCE_SECRETS))
         .await
         .map_err(database::failed)?;
     let has_key = sources

@@ -7,7 +7,7 @@ use crate::output::fields::json_line;
 use crate::output::{hooksctl, note};
 use anyhow::Result;
 use hooks_core::db::{Connection, ConnectionOptions, FromRow};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::secrets::sealed::{Keyring, Location, OpenError};
 use hooks_core::sources::{Binding, SecretField};
 use hooks_push_api::encrypted_settings;
@@ -44,7 +44,7 @@ pub async fn run(global: &Global) -> Result<()> {
 /// subscriptions changed.
 async fn reseal_push(connection: &Connection, keyring: &Keyring) -> Result<u64> {
     let rows = connection
-        .rows(store::PUSH_SECRETS, &[])
+        .rows(query!(store::PUSH_SECRETS))
         .await
         .map_err(database::failed)?;
 
@@ -63,7 +63,7 @@ async fn reseal_push(connection: &Connection, keyring: &Keyring) -> Result<u64> 
         let previous_secret = reseal(keyring, old_previous_secret, location("previous_secret"))?;
         let settings = reseal(keyring, old_settings, location(encrypted_settings::COLUMN))?;
 
-        let parameters = params!(store::RESEAL_PUSH {
+        let query = query!(store::RESEAL_PUSH {
             id,
             secret,
             previous_secret,
@@ -72,10 +72,7 @@ async fn reseal_push(connection: &Connection, keyring: &Keyring) -> Result<u64> 
             old_previous_secret,
             old_settings
         });
-        let updated_rows = connection
-            .run(store::RESEAL_PUSH, parameters)
-            .await
-            .map_err(database::failed)?;
+        let updated_rows = connection.run(query).await.map_err(database::failed)?;
         if updated_rows == 0 {
             let message =
                 format!("the subscription {id} was edited in the meantime; run this command again");
@@ -127,7 +124,7 @@ struct SourceSecrets {
 /// Encrypts the secrets of sources with the first key. Returns how many sources changed.
 async fn reseal_sources(connection: &Connection, keyring: &Keyring) -> Result<u64> {
     let sources: Vec<SourceSecrets> = connection
-        .list(store::SOURCE_SECRETS, &[])
+        .list(query!(store::SOURCE_SECRETS))
         .await
         .map_err(database::failed)?;
 
@@ -157,17 +154,14 @@ async fn reseal_of_ingest(
     let captured = reseal(keyring, old_captured, Location::captured(source))?;
     let for_renewal = reseal(keyring, old_for_renewal, Location::for_renewal(source))?;
 
-    let parameters = params!(store::RESEAL_SOURCE {
+    let query = query!(store::RESEAL_SOURCE {
         source,
         captured,
         for_renewal,
         old_captured,
         old_for_renewal
     });
-    connection
-        .run(store::RESEAL_SOURCE, parameters)
-        .await
-        .map_err(database::failed)
+    connection.run(query).await.map_err(database::failed)
 }
 
 /// Encrypts the secrets of a managed source. Nothing reads the expired ones, so they stay as they
@@ -209,7 +203,7 @@ async fn reseal_managed(
         return Ok(0);
     }
 
-    let parameters = params!(store::RESEAL_MANAGED {
+    let query = query!(store::RESEAL_MANAGED {
         source,
         signing,
         verify_token,
@@ -218,10 +212,7 @@ async fn reseal_managed(
         old_verify_token: old.verify_token,
         old_recover_key: old.recover_key
     });
-    let updated_rows = connection
-        .run(store::RESEAL_MANAGED, parameters)
-        .await
-        .map_err(database::failed)?;
+    let updated_rows = connection.run(query).await.map_err(database::failed)?;
     if updated_rows == 0 {
         let message =
             format!("the source {source} was edited in the meantime; run this command again");

@@ -16,7 +16,7 @@ use hooks_core::config::Listen;
 use hooks_core::db::{
     Connection, ConnectionOptions, SchemaState, Target, check_schema, connect_to_report,
 };
-use hooks_core::params;
+use hooks_core::query;
 use hooks_ingest_api::store_problems::store_problems;
 use hooks_inspector_api::problems::ProblemKind;
 use hooks_push_api::retention::{OnConflict, Retentions};
@@ -156,7 +156,11 @@ async fn server(
     took: &str,
     report: &mut DoctorReport,
 ) -> Result<()> {
-    let Some(row) = connection.row(store::SERVER, &[]).await.map_err(failed)? else {
+    let Some(row) = connection
+        .row(query!(store::SERVER))
+        .await
+        .map_err(failed)?
+    else {
         return Ok(());
     };
 
@@ -225,7 +229,7 @@ async fn compare_clock(connection: &Connection, report: &mut DoctorReport) -> Re
 /// The effect lasts, because an event never gets an earlier time than the one before it.
 async fn future_events(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let rows = connection
-        .rows(store::FUTURE_HEADS, &[])
+        .rows(query!(store::FUTURE_HEADS))
         .await
         .map_err(failed)?;
 
@@ -245,7 +249,7 @@ async fn future_events(connection: &Connection, report: &mut DoctorReport) -> Re
 /// Reports requests that got a 404, most often because of a typo in the provider's settings.
 async fn unknown_sources(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let rows = connection
-        .rows(store::UNKNOWN_SOURCES, &[])
+        .rows(query!(store::UNKNOWN_SOURCES))
         .await
         .map_err(failed)?;
     if rows.is_empty() {
@@ -269,7 +273,7 @@ async fn unknown_sources(connection: &Connection, report: &mut DoctorReport) -> 
 
 /// Reports the alerts that have not ended, in place of the inspector's list.
 async fn open_incidents(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
-    let rows = match connection.rows(store::OPEN_INCIDENTS, &[]).await {
+    let rows = match connection.rows(query!(store::OPEN_INCIDENTS)).await {
         Ok(rows) => rows,
         // The role of a service may lack the right.
         Err(error) => return report.add(Finding::skipped("alerts", failed(error).to_string())),
@@ -290,7 +294,7 @@ async fn open_incidents(connection: &Connection, report: &mut DoctorReport) -> R
 /// Reports providers that ingest cannot ask for undelivered events.
 async fn recovery(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let rows = connection
-        .rows(store::FAILED_RECOVERIES, &[])
+        .rows(query!(store::FAILED_RECOVERIES))
         .await
         .map_err(failed)?;
 
@@ -315,12 +319,9 @@ async fn outboxes(
         .flat_map(|config| config.outboxes.keys())
         .collect();
     let rows = connection
-        .rows(
-            store::OUTBOXES,
-            params!(store::OUTBOXES {
-                configured_names: configured
-            }),
-        )
+        .rows(query!(store::OUTBOXES {
+            configured_names: configured
+        }))
         .await
         .map_err(failed)?;
 
@@ -346,7 +347,7 @@ async fn outboxes(
 /// disk is full.
 async fn maintenance(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let last = connection
-        .row(store::LAST_MAINTENANCE, &[])
+        .row(query!(store::LAST_MAINTENANCE))
         .await
         .map_err(failed)?;
 
@@ -463,7 +464,7 @@ async fn listen(
 /// Raises the event numbers of all sources, after a failover or a restore.
 async fn raise_numbers(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     connection
-        .row(store::RAISE_HEADS, &[])
+        .row(query!(store::RAISE_HEADS))
         .await
         .map_err(failed)?;
 
@@ -473,7 +474,11 @@ async fn raise_numbers(connection: &Connection, report: &mut DoctorReport) -> Re
 
 /// Checks whether the server was promoted since event numbers were last assigned.
 async fn timeline(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
-    let Some(row) = connection.row(store::TIMELINE, &[]).await.map_err(failed)? else {
+    let Some(row) = connection
+        .row(query!(store::TIMELINE))
+        .await
+        .map_err(failed)?
+    else {
         return Ok(());
     };
     let remembered: Option<String> = row.get("remembered");

@@ -6,11 +6,16 @@ use crate::database::{failed, store};
 use crate::output::hooksctl;
 use anyhow::Result;
 use hooks_core::db::Connection;
+use hooks_core::query;
 use hooks_inspector_api::problems::ProblemKind;
 
 /// Reports a restored dump, until somebody runs `doctor --after-restore`.
 pub async fn examine(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
-    let Some(row) = connection.row(store::RESTORE, &[]).await.map_err(failed)? else {
+    let Some(row) = connection
+        .row(query!(store::RESTORE))
+        .await
+        .map_err(failed)?
+    else {
         return Ok(());
     };
     let is_restored: Option<bool> = row.get("is_restored");

@@ -10,6 +10,7 @@ use crate::discovery::DevFolder;
 use crate::output::{Hint, duration, printable};
 use anyhow::Result;
 use hooks_core::db::{Connection, FromRow};
+use hooks_core::query;
 use hooks_core::telemetry::admin::TIME_HEADER;
 use hooks_ingest_api::store_problems::StoreProblem;
 use hooks_inspector_api::problems::ProblemKind;
@@ -229,7 +230,7 @@ impl Instance {
 /// Checks the rows in which running services report themselves.
 pub async fn instances(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let instances: Vec<Instance> = connection
-        .list(store::INSTANCES, &[])
+        .list(query!(store::INSTANCES))
         .await
         .map_err(failed)?;
     let alive: Vec<&Instance> = instances
@@ -247,7 +248,7 @@ pub async fn instances(connection: &Connection, report: &mut DoctorReport) -> Re
     }
 
     let limit = connection
-        .row(store::CONNECTION_LIMIT, &[])
+        .row(query!(store::CONNECTION_LIMIT))
         .await
         .map_err(failed)?;
     if let Some(row) = limit {

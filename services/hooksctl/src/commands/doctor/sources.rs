@@ -9,7 +9,7 @@ use crate::output::words::describe_remaining_push;
 use crate::output::{hooksctl, printable};
 use anyhow::Result;
 use hooks_core::db::Connection;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::problems::ProblemKind;
 use hooks_inspector_api::sources::{ManagedBy, SourceStatus};
@@ -93,12 +93,9 @@ pub async fn services_behind(connection: &Connection) -> Result<Option<Finding>>
     let deadline = Instant::now() + CATCH_UP_TIME;
     loop {
         let rows = connection
-            .rows(
-                store::SERVICES_BEHIND,
-                params!(store::SERVICES_BEHIND {
-                    max_silent_seconds: MAX_SILENCE_SECONDS
-                }),
-            )
+            .rows(query!(store::SERVICES_BEHIND {
+                max_silent_seconds: MAX_SILENCE_SECONDS
+            }))
             .await
             .map_err(failed)?;
         if rows.is_empty() {

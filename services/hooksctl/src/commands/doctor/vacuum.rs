@@ -7,6 +7,7 @@ use crate::database::{failed, store};
 use crate::output::{printable, rfc3339};
 use anyhow::Result;
 use hooks_core::db::{Connection, FromRow};
+use hooks_core::query;
 
 /// Checks for each thing that can keep PostgreSQL from vacuuming.
 pub async fn examine(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
@@ -18,7 +19,7 @@ pub async fn examine(connection: &Connection, report: &mut DoctorReport) -> Resu
 
 async fn old_transaction(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let row = connection
-        .row(store::OLD_TRANSACTION, &[])
+        .row(query!(store::OLD_TRANSACTION))
         .await
         .map_err(failed)?;
     let Some(row) = row else {
@@ -44,7 +45,7 @@ async fn old_transaction(connection: &Connection, report: &mut DoctorReport) -> 
 
 async fn prepared_transactions(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let rows = connection
-        .rows(store::OLD_PREPARED_TRANSACTIONS, &[])
+        .rows(query!(store::OLD_PREPARED_TRANSACTIONS))
         .await
         .map_err(failed)?;
 
@@ -62,7 +63,7 @@ async fn prepared_transactions(connection: &Connection, report: &mut DoctorRepor
 
 async fn standby_queries(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let rows = connection
-        .rows(store::OLD_STANDBY_QUERIES, &[])
+        .rows(query!(store::OLD_STANDBY_QUERIES))
         .await
         .map_err(failed)?;
 
@@ -87,7 +88,7 @@ struct Slot {
 
 async fn replication_slots(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let slots: Vec<Slot> = connection
-        .list(store::OLD_SLOTS, &[])
+        .list(query!(store::OLD_SLOTS))
         .await
         .map_err(failed)?;
 

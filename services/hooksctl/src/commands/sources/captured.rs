@@ -8,7 +8,7 @@ use crate::output::{hooksctl, line, note, rfc3339};
 use anyhow::Result;
 use hooks_core::ExposeSecret as _;
 use hooks_core::db::{Connection, ConnectionOptions};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::secrets::sealed::Location;
 use hooks_inspector_api::store::audit::Actor;
 use hooks_inspector_api::store::captured;
@@ -47,10 +47,7 @@ pub async fn show(global: &Global, SourceArg { source }: &SourceArg) -> Result<(
     let connection = connection().await?;
 
     let row = connection
-        .row(
-            store::CAPTURED_SECRET,
-            params!(store::CAPTURED_SECRET { source }),
-        )
+        .row(query!(store::CAPTURED_SECRET { source }))
         .await
         .map_err(database::failed)?;
     let row = row.ok_or_else(|| none_captured(source))?;
@@ -70,13 +67,10 @@ pub async fn show(global: &Global, SourceArg { source }: &SourceArg) -> Result<(
     // Write the audit log first: no secret is shown without a record.
     let captured_at: OffsetDateTime = row.get("captured_at");
     let inserted_rows = connection
-        .run(
-            store::RECORD_SECRET_SHOWN,
-            params!(store::RECORD_SECRET_SHOWN {
-                source,
-                captured_at
-            }),
-        )
+        .run(query!(store::RECORD_SECRET_SHOWN {
+            source,
+            captured_at
+        }))
         .await
         .map_err(database::failed)?;
     if inserted_rows == 0 {

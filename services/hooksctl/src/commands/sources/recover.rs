@@ -9,7 +9,7 @@ use crate::interrupt::unless_interrupted;
 use crate::output::{line, note};
 use anyhow::Result;
 use hooks_core::Timestamp;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_ingest_api::recovery::{Recovery, RecoveryReport, RecoveryRequest};
 use hooks_inspector_api::store::audit::Actor;
 use hooks_inspector_api::store::recovery::{self, FINISHED_WITHIN};
@@ -127,13 +127,10 @@ async fn request_in_database(source: &str, request: RecoveryRequest) -> Result<R
         return Ok(result);
     }
 
-    db.run(
-        store::WITHDRAW_RECOVERY,
-        params!(store::WITHDRAW_RECOVERY {
-            source,
-            request_id: id
-        }),
-    )
+    db.run(query!(store::WITHDRAW_RECOVERY {
+        source,
+        request_id: id
+    }))
     .await
     .map_err(database::failed)?;
     Err(CommandError::unreachable(unnoticed_message(source)).into())

@@ -6,7 +6,7 @@ use crate::error::CommandError;
 use anyhow::{Context, Result};
 use hooks_core::ExposeSecret as _;
 use hooks_core::db::{Connection, ConnectionOptions, notify_or_log, transaction};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::secrets::token;
 use hooks_inspector_api::TokenKind;
 use hooks_inspector_api::accounts::{CreatedToken, NewToken, Token};
@@ -24,7 +24,7 @@ async fn open() -> Result<Connection> {
 /// Writes the audit log in the name of the database role, because there is no user.
 async fn record(connection: &Connection, entry: AuditEntry) -> Result<(), tokio_postgres::Error> {
     let role: String = connection
-        .row(store::SESSION_USER, &[])
+        .row(query!(store::SESSION_USER))
         .await?
         .map(|row| row.get("name"))
         .unwrap_or_default();
@@ -50,23 +50,20 @@ pub async fn create(request: &NewToken) -> Result<CreatedToken> {
     let lifetime = expires_in_seconds.map(|seconds| seconds as f64);
 
     let sources = connection
-        .rows(store::SOURCE_CREDENTIALS, &[scopes])
+        .rows(query!(store::SOURCE_CREDENTIALS { scopes }))
         .await
         .map_err(database::failed)?;
 
     let insertion = transaction(&connection, async {
         let tokens: Vec<Token> = connection
-            .list(
-                store::CREATE_TOKEN,
-                params!(store::CREATE_TOKEN {
-                    id,
-                    name,
-                    kind,
-                    scopes,
-                    secret_hash: hash,
-                    lifetime_seconds: lifetime
-                }),
-            )
+            .list(query!(store::CREATE_TOKEN {
+                id,
+                name,
+                kind,
+                scopes,
+                secret_hash: hash,
+                lifetime_seconds: lifetime
+            }))
             .await?;
 
         let details = json!({"name": name, "kind": kind, "scopes": scopes, "owner_user_id": null});
@@ -105,10 +102,7 @@ pub async fn create(request: &NewToken) -> Result<CreatedToken> {
 pub async fn list(include_inactive: bool) -> Result<Vec<Token>> {
     open()
         .await?
-        .list(
-            store::LIST_TOKENS,
-            params!(store::LIST_TOKENS { include_inactive }),
-        )
+        .list(query!(store::LIST_TOKENS { include_inactive }))
         .await
         .map_err(database::failed)
 }
@@ -131,7 +125,7 @@ pub async fn revoke(id: Uuid) -> Result<String> {
     let connection = open().await?;
 
     let revocation = transaction(&connection, async {
-        let row = connection.row(store::REVOKE_TOKEN, &[&id]).await?;
+        let row = connection.row(query!(store::REVOKE_TOKEN { id })).await?;
         if row.as_ref().is_some_and(|row| row.get("is_changed")) {
             let entry = AuditEntry::new("token.revoke", format!("token:{id}"));
             record(&connection, entry).await?;

@@ -39,7 +39,7 @@ hooks_core::statements! {
 
     /// The parts of a request in which these sources have had their credentials.
     pub SOURCE_CREDENTIALS =
-        "select name, credentials from hooks_relay.sources where name = any($1) order by name";
+        "select name, credentials from hooks_relay.sources where name = any($scopes) order by name";
 
     /// The tokens, newest first.
     pub LIST_TOKENS =
@@ -55,7 +55,7 @@ hooks_core::statements! {
     pub REVOKE_TOKEN =
         "update hooks_relay.tokens
             set revoked_at = coalesce(revoked_at, now())
-         where id = $1
+         where id = $id
          returning name, revoked_at = now() as is_changed";
 
     /// The role that has connected.

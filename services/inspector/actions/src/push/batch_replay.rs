@@ -8,7 +8,7 @@ use super::store::statements::{
     BUSY_SUBSCRIPTIONS, CHECK_BATCH, END_BACKOFF, LAGGING_RECIPIENTS, LOCK_BATCH,
 };
 use hooks_core::db::{Connection, FromRow, notify_or_log, transaction};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::bulk_replay::{BulkReplay, BusySubscription, SubscriptionBatch};
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
@@ -65,12 +65,12 @@ pub async fn replay_batch(
             return Ok(result);
         }
 
-        let params = params!(LOCK_BATCH {
+        let query = query!(LOCK_BATCH {
             subscription_id: recipient.id,
             source,
             sequences: result.queued
         });
-        db.run(LOCK_BATCH, params).await?;
+        db.run(query).await?;
 
         let mut events = events.to_vec();
         events.retain(|event| result.queued.binary_search(&event.sequence).is_ok());
@@ -78,7 +78,10 @@ pub async fn replay_batch(
 
         // Later batches respect a receiver that asks for a pause.
         if request.cursor.is_none() {
-            db.run(END_BACKOFF, &[&recipient.id]).await?;
+            db.run(query!(END_BACKOFF {
+                subscription_id: recipient.id
+            }))
+            .await?;
         }
 
         record(db, actor, audit_entry(source, &result)).await?;
@@ -133,14 +136,14 @@ async fn plan(
     let sequences: Vec<i64> = events.iter().map(|event| event.sequence).collect();
     let day_start = day.start();
     let day_end = day.end();
-    let params = params!(CHECK_BATCH {
+    let query = query!(CHECK_BATCH {
         subscription_id: recipient.id,
         source: request.source,
         sequences,
         day_start,
         day_end
     });
-    let rows: Vec<EventStatus> = db.list(CHECK_BATCH, params).await?;
+    let rows: Vec<EventStatus> = db.list(query).await?;
     let statuses: HashMap<_, _> = rows.iter().map(|row| (row.sequence, row)).collect();
 
     for event in events {
@@ -187,13 +190,13 @@ pub async fn lagging_positions(
     last_sequence: i64,
 ) -> Result<HashMap<String, i64>, OperatorError> {
     let subscription_ids = ids_of(recipients);
-    let params = params!(LAGGING_RECIPIENTS {
+    let query = query!(LAGGING_RECIPIENTS {
         subscription_ids,
         source,
         last_sequence
     });
 
-    let rows: Vec<Position> = db.list(LAGGING_RECIPIENTS, params).await?;
+    let rows: Vec<Position> = db.list(query).await?;
     Ok(rows.into_iter().map(|row| (row.id, row.sequence)).collect())
 }
 
@@ -208,10 +211,10 @@ pub async fn backlogs(
     newest: i64,
 ) -> Result<Vec<BusySubscription>, OperatorError> {
     let subscription_ids = ids_of(recipients);
-    let params = params!(BUSY_SUBSCRIPTIONS {
+    let query = query!(BUSY_SUBSCRIPTIONS {
         subscription_ids,
         source,
         newest
     });
-    Ok(db.list(BUSY_SUBSCRIPTIONS, params).await?)
+    Ok(db.list(query).await?)
 }

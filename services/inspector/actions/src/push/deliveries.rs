@@ -11,7 +11,7 @@ use super::transaction::{lock, lock_live};
 use hooks_core::db::{Connection, FromRow, notify_or_log, transaction};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_core::timing::day::Day;
-use hooks_core::{FieldError, params};
+use hooks_core::{FieldError, query};
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use hooks_push_api::{LatestOnly, SubscriptionState};
 use serde_json::json;
@@ -122,19 +122,20 @@ pub async fn retry(db: &Connection, actor: &Actor, id: &DeliveryId) -> Result<()
         keys.check(db).await?;
         let day = Day::containing(delivery.received_at);
         let mut changed = db
-            .run(
-                RETRY_DELIVERY,
-                params!(RETRY_DELIVERY {
-                    id,
-                    day_start: day.start(),
-                    day_end: day.end(),
-                    key_hashes: Json(&keys.hashes)
-                }),
-            )
+            .run(query!(RETRY_DELIVERY {
+                id,
+                day_start: day.start(),
+                day_end: day.end(),
+                key_hashes: Json(&keys.hashes)
+            }))
             .await?;
 
         if changed > 0 || delivery.state == DeliveryState::Pending {
-            changed += db.run(END_BACKOFF, &[&delivery.subscription_id]).await?;
+            changed += db
+                .run(query!(END_BACKOFF {
+                    subscription_id: delivery.subscription_id
+                }))
+                .await?;
         }
         if changed > 0 {
             record(db, actor, AuditEntry::new("delivery.retry", id)).await?;
@@ -238,20 +239,17 @@ async fn retry_groups(
     filter: &BulkFilter,
 ) -> Result<Vec<RetryGroup>, OperatorError> {
     let groups = db
-        .list(
-            PLAN_RETRY,
-            params!(PLAN_RETRY {
-                subscription_id: filter.subscription,
-                source: filter.source,
-                from: filter.from,
-                until: filter.until,
-                last_status: filter.status,
-                ids: filter.ids,
-                state: filter.state,
-                within_sources: filter.within,
-                cause: filter.cause_text()
-            }),
-        )
+        .list(query!(PLAN_RETRY {
+            subscription_id: filter.subscription,
+            source: filter.source,
+            from: filter.from,
+            until: filter.until,
+            last_status: filter.status,
+            ids: filter.ids,
+            state: filter.state,
+            within_sources: filter.within,
+            cause: filter.cause_text()
+        }))
         .await?;
     Ok(groups)
 }
@@ -314,18 +312,15 @@ async fn send_now(
     summary: &mut RetrySummary,
 ) -> Result<(), OperatorError> {
     let waiting = db
-        .rows(
-            PICK_WAITING,
-            params!(PICK_WAITING {
-                subscription_id: filter.subscription,
-                source: filter.source,
-                from: filter.from,
-                until: filter.until,
-                last_status: filter.status,
-                ids: filter.ids,
-                cause: filter.cause_text()
-            }),
-        )
+        .rows(query!(PICK_WAITING {
+            subscription_id: filter.subscription,
+            source: filter.source,
+            from: filter.from,
+            until: filter.until,
+            last_status: filter.status,
+            ids: filter.ids,
+            cause: filter.cause_text()
+        }))
         .await?;
     let ids: Vec<String> = waiting.into_iter().map(|row| row.get("id")).collect();
 
@@ -335,8 +330,11 @@ async fn send_now(
             let action = Action::Deliveries(filter.source.as_deref());
             authorize(db, actor, subscription, action).await?;
 
-            db.run(END_BACKOFF, &[&filter.subscription]).await?;
-            let rows = db.rows(SEND_NOW, params!(SEND_NOW { ids: batch })).await?;
+            db.run(query!(END_BACKOFF {
+                subscription_id: filter.subscription
+            }))
+            .await?;
+            let rows = db.rows(query!(SEND_NOW { ids: batch })).await?;
             audit_retries(db, actor, filter, rows.len() as i64).await?;
             Ok::<_, OperatorError>(rows)
         })
@@ -392,7 +390,10 @@ async fn retry_failed_batch(
 
         let received_times = batch.retry(db).await?;
         if !received_times.is_empty() {
-            db.run(END_BACKOFF, &[subscription]).await?;
+            db.run(query!(END_BACKOFF {
+                subscription_id: subscription
+            }))
+            .await?;
             audit_retries(db, actor, filter, received_times.len() as i64).await?;
         }
         Ok(received_times)
@@ -431,20 +432,17 @@ impl FailedBatch {
         after_id: &str,
     ) -> Result<Self, OperatorError> {
         let rows = db
-            .rows(
-                PICK_FAILED,
-                params!(PICK_FAILED {
-                    subscription_id: filter.subscription,
-                    source: filter.source,
-                    from: filter.from,
-                    until: filter.until,
-                    last_status: filter.status,
-                    ids: filter.ids,
-                    cause: filter.cause_text(),
-                    after_id,
-                    limit: BATCH_SIZE
-                }),
-            )
+            .rows(query!(PICK_FAILED {
+                subscription_id: filter.subscription,
+                source: filter.source,
+                from: filter.from,
+                until: filter.until,
+                last_status: filter.status,
+                ids: filter.ids,
+                cause: filter.cause_text(),
+                after_id,
+                limit: BATCH_SIZE
+            }))
             .await?;
 
         let last_of_full_batch = rows.get(BATCH_SIZE as usize - 1);
@@ -501,17 +499,14 @@ impl FailedBatch {
             let sequences: Vec<_> = group.iter().map(|delivery| delivery.sequence).collect();
 
             let rows = db
-                .rows(
-                    RETRY_PICKED,
-                    params!(RETRY_PICKED {
-                        ids,
-                        source,
-                        sequences,
-                        day_start: day.start(),
-                        day_end: day.end(),
-                        key_hashes: Json(&self.keys.hashes)
-                    }),
-                )
+                .rows(query!(RETRY_PICKED {
+                    ids,
+                    source,
+                    sequences,
+                    day_start: day.start(),
+                    day_end: day.end(),
+                    key_hashes: Json(&self.keys.hashes)
+                }))
                 .await?;
             for row in rows {
                 received_times.push(row.get("received_at"));
@@ -534,12 +529,15 @@ pub async fn cancel(db: &Connection, actor: &Actor, id: &DeliveryId) -> Result<(
         let action = Action::Deliveries(Some(&delivery.source));
         authorize(db, actor, &delivery.subscription_id, action).await?;
 
-        if db.row(CANCEL_DELIVERY, &[&id]).await?.is_none() {
+        if db.row(query!(CANCEL_DELIVERY { id })).await?.is_none() {
             return Err(OperatorError::NotCancellable {
                 state: find(db, id).await?.state,
             });
         }
-        db.run(END_FAILING, &[&delivery.subscription_id]).await?;
+        db.run(query!(END_FAILING {
+            subscription_id: delivery.subscription_id
+        }))
+        .await?;
 
         record(db, actor, AuditEntry::new("delivery.cancel", id)).await?;
         Ok(())
@@ -587,7 +585,10 @@ async fn cancel_in_batches(
 
             let count = cancel_batch(db, scope, state).await?;
             if count < BATCH_SIZE {
-                db.run(END_FAILING, &[&subscription]).await?;
+                db.run(query!(END_FAILING {
+                    subscription_id: subscription
+                }))
+                .await?;
             }
 
             // An action that cancels nothing still gets one audit row.
@@ -621,23 +622,23 @@ async fn cancel_batch(
     let limit = BATCH_SIZE;
 
     let rows = if state == DeliveryState::Failed {
-        let params = params!(CANCEL_FAILED {
+        let query = query!(CANCEL_FAILED {
             subscription_id,
             source,
             from,
             until,
             limit
         });
-        db.rows(CANCEL_FAILED, params).await?
+        db.rows(query).await?
     } else {
-        let params = params!(CANCEL_WHERE {
+        let query = query!(CANCEL_WHERE {
             subscription_id,
             source,
             from,
             until,
             limit
         });
-        db.rows(CANCEL_WHERE, params).await?
+        db.rows(query).await?
     };
     Ok(rows.len() as i64)
 }
@@ -648,7 +649,7 @@ async fn cancel_batch(
 /// # Errors
 /// If a statement fails.
 pub async fn backlog(db: &Connection, subscription: &SubscriptionId) -> Result<i64, OperatorError> {
-    let row = db.row(COUNT_BACKLOG, &[&subscription]).await?;
+    let row = db.row(query!(COUNT_BACKLOG { subscription })).await?;
     Ok(row.map_or(0, |row| row.get("behind")))
 }
 
@@ -666,10 +667,10 @@ pub async fn cancel_backlog(
         authorize(db, actor, subscription, Action::SkipBacklog).await?;
 
         let count = backlog(db, subscription).await?;
-        let params = params!(SKIP_BACKLOG {
+        let query = query!(SKIP_BACKLOG {
             subscription_id: subscription
         });
-        db.run(SKIP_BACKLOG, params).await?;
+        db.run(query).await?;
 
         if count > 0 {
             let entry = AuditEntry::new("delivery.cancel_many", subscription).affected(count);
@@ -686,7 +687,11 @@ pub async fn cancel_backlog(
 /// [`OperatorError::NoDelivery`] if the delivery does not exist.
 pub async fn is_excluded(db: &Connection, id: &DeliveryId) -> Result<bool, OperatorError> {
     let delivery = find(db, id).await?;
-    let recipient = db.find(RECIPIENT, &[&delivery.subscription_id]).await?;
+    let recipient = db
+        .find(query!(RECIPIENT {
+            subscription_id: delivery.subscription_id
+        }))
+        .await?;
     delivery.is_excluded(db, recipient.as_ref()).await
 }
 
@@ -740,7 +745,11 @@ struct NewKeyHashes {
 impl NewKeyHashes {
     async fn of(db: &Connection, subscription: &SubscriptionId) -> Result<Self, OperatorError> {
         Ok(Self {
-            recipient: db.find(RECIPIENT, &[subscription]).await?,
+            recipient: db
+                .find(query!(RECIPIENT {
+                    subscription_id: subscription
+                }))
+                .await?,
             hashes: BTreeMap::new(),
         })
     }
@@ -779,7 +788,7 @@ impl NewKeyHashes {
 }
 
 async fn find(db: &Connection, id: &DeliveryId) -> Result<StoredDelivery, OperatorError> {
-    db.find(FIND_DELIVERY, &[&id])
+    db.find(query!(FIND_DELIVERY { id }))
         .await?
         .ok_or_else(|| OperatorError::NoDelivery(id.to_owned()))
 }

@@ -8,7 +8,7 @@ use crate::event_log::schemes::Schemes;
 use crate::phrases::{backing_off, capped, counted, duration, state_cause};
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason};
-use hooks_core::{Timestamp, params};
+use hooks_core::{Timestamp, query};
 use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, QueuePosition, UnsentTry};
 use hooks_push_api::{
     DueReason, RetrySchedule, SignatureRenewal, SigningScheme, SubscriptionState, WindowReason,
@@ -80,9 +80,7 @@ pub async fn show_all(
     schedule: &RetrySchedule,
     schemes: Option<&Schemes>,
 ) -> Result<Vec<DeliveryDetail>, OperatorError> {
-    let mut all_conditions: Vec<SendConditions> = db
-        .list(SHOW_DELIVERY, params!(SHOW_DELIVERY { ids }))
-        .await?;
+    let mut all_conditions: Vec<SendConditions> = db.list(query!(SHOW_DELIVERY { ids })).await?;
     let deliveries = by_ids(db, ids).await?;
     // Read after the deliveries, so that none lacks an attempt that it counts.
     let mut attempts = attempts(db, ids).await?;
@@ -150,12 +148,12 @@ async fn stale_signature_age(
         return Ok(None);
     }
 
-    let params = params!(SIGNED_AT {
+    let query = query!(SIGNED_AT {
         source: delivery.source,
         sequence: delivery.sequence,
         received_at: delivery.received_at.0
     });
-    let row = db.row(SIGNED_AT, params).await?;
+    let row = db.row(query).await?;
     let signed_at: Option<OffsetDateTime> = row.and_then(|row| row.get("provider_timestamp"));
 
     let age = signed_at.map(|signed_at| last_attempt.started_at.0 - signed_at);

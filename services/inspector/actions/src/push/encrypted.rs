@@ -4,6 +4,7 @@ use super::error::OperatorError;
 use super::store::statements::ENCRYPTED_SETTINGS;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_core::query;
 use hooks_core::secrets::sealed::{Keyring, OpenError};
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::encrypted::EncryptedSettings;
@@ -18,7 +19,7 @@ pub(super) async fn read(
     keyring: &Keyring,
     id: &SubscriptionId,
 ) -> Result<Result<EncryptedSettings, OpenError>, OperatorError> {
-    let row = db.row(ENCRYPTED_SETTINGS, &[&vec![id]]).await?;
+    let row = db.row(query!(ENCRYPTED_SETTINGS { ids: vec![id] })).await?;
     let ciphertext = row.as_ref().and_then(|row| row.get("encrypted_settings"));
     Ok(open(keyring, id, ciphertext))
 }
@@ -44,7 +45,7 @@ pub async fn add_masked(
     }
 
     let ids: Vec<_> = by_id.keys().collect();
-    let rows = db.rows(ENCRYPTED_SETTINGS, &[&ids]).await?;
+    let rows = db.rows(query!(ENCRYPTED_SETTINGS { ids })).await?;
     for row in rows {
         let id: SubscriptionId = row.get("id");
         if let Ok(decrypted) = open(keyring, &id, row.get("encrypted_settings"))

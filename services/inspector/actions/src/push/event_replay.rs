@@ -8,7 +8,7 @@ use super::transaction::lock_live;
 use hooks_core::db::{Connection, notify_or_log, transaction};
 use hooks_core::event::delivery::DeliveryId;
 use hooks_core::event::ids;
-use hooks_core::{FieldError, params};
+use hooks_core::{FieldError, query};
 use hooks_inspector_api::events::{PushTargets, ReplayResult, ReplayTargets};
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use hooks_subscribe_api::event_days::day_containing;
@@ -151,7 +151,10 @@ async fn queue(
         };
         let mut deliveries = queue_events(db, recipient, source, &[event]).await?;
         let delivery = deliveries.pop().ok_or(OperatorError::InFlight)?;
-        db.run(END_BACKOFF, &[&subscription]).await?;
+        db.run(query!(END_BACKOFF {
+            subscription_id: subscription
+        }))
+        .await?;
 
         let details = json!({
             "source": source,
@@ -197,7 +200,7 @@ pub(super) async fn queue_events(
     let matches: Vec<_> = events.iter().map(|event| event.is_match).collect();
     let key_hashes: Vec<_> = events.iter().map(|event| event.key_hash).collect();
 
-    let params = params!(REPLAY_EVENT {
+    let query = query!(REPLAY_EVENT {
         subscription_id: recipient.id,
         filter_id: recipient.filter_id,
         source,
@@ -207,7 +210,7 @@ pub(super) async fn queue_events(
         matches,
         key_hashes
     });
-    let rows = db.rows(REPLAY_EVENT, params).await?;
+    let rows = db.rows(query).await?;
 
     // A matching event that the statement leaves out is sent anyway, but an excluded one is not.
     if rows.len() < events.len() && matches.contains(&false) {
@@ -225,17 +228,17 @@ async fn replay_to_listeners(
     event: ReplayableEvent<'_>,
 ) -> Result<(), OperatorError> {
     transaction(db, async {
-        let head = db.row(LOCK_REPLAY_HEAD, &[]).await?;
+        let head = db.row(query!(LOCK_REPLAY_HEAD)).await?;
         let number: i64 = head.map_or(1, |row| row.get("last_number"));
 
-        let params = params!(INSERT_REPLAY_REQUEST {
+        let query = query!(INSERT_REPLAY_REQUEST {
             number,
             source: event.source,
             sequence: event.sequence,
             received_at: event.received_at,
             requested_by: actor.name
         });
-        db.run(INSERT_REPLAY_REQUEST, params).await?;
+        db.run(query).await?;
 
         let subject = format!("{}/{}", event.source, event.sequence);
         record(
@@ -264,15 +267,12 @@ async fn require_replayable<'a>(
         .await?
         .ok_or_else(missing)?;
     let row = db
-        .row(
-            FIND_EVENT,
-            params!(FIND_EVENT {
-                source,
-                sequence,
-                day_start: day.start(),
-                day_end: day.end()
-            }),
-        )
+        .row(query!(FIND_EVENT {
+            source,
+            sequence,
+            day_start: day.start(),
+            day_end: day.end()
+        }))
         .await?;
     let row = row.ok_or_else(missing)?;
 

@@ -7,6 +7,7 @@ use crate::event_log::store::events;
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::body_memory;
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_core::query;
 use hooks_filter::{Document, Filter};
 use hooks_push_api::{KeyRule, OrderingKey};
 use serde_json::Value;
@@ -28,14 +29,16 @@ pub struct Recipient {
 impl Recipient {
     /// Reads a subscription. Fails if it is deleted.
     pub(super) async fn find(db: &Connection, id: &SubscriptionId) -> Result<Self, OperatorError> {
-        db.find(RECIPIENT, &[&id])
-            .await?
-            .ok_or_else(|| OperatorError::NoSubscription(id.clone()))
+        db.find(query!(RECIPIENT {
+            subscription_id: id
+        }))
+        .await?
+        .ok_or_else(|| OperatorError::NoSubscription(id.clone()))
     }
 
     /// Reads all subscriptions of a source that are not deleted.
     pub(super) async fn all(db: &Connection, source: &str) -> Result<Vec<Self>, OperatorError> {
-        Ok(db.list(RECIPIENTS, &[&source]).await?)
+        Ok(db.list(query!(RECIPIENTS { source })).await?)
     }
 
     /// Whether it has a filter or an ordering key, which need an event's headers and body.

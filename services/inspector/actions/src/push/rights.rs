@@ -4,7 +4,7 @@ use super::error::OperatorError;
 use super::store::statements::ACTOR_RIGHTS;
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::store::audit::Actor;
 
@@ -89,12 +89,12 @@ pub(super) async fn authorize(
         return Ok(Role::Admin);
     }
 
-    let params = params!(ACTOR_RIGHTS {
+    let query = query!(ACTOR_RIGHTS {
         subscription_id: subscription,
         token_id: actor.token_id,
         session_id: actor.session_id
     });
-    let rights: Option<Rights> = db.find(ACTOR_RIGHTS, params).await?;
+    let rights: Option<Rights> = db.find(query).await?;
     let rights = rights
         .filter(|rights| rights.sees_source)
         .ok_or_else(|| OperatorError::NoSubscription(subscription.clone()))?;

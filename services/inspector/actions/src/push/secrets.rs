@@ -9,7 +9,7 @@ use super::transaction::lock;
 use hooks_core::db::{Connection, notify_or_log, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::secrets::sealed::Location;
-use hooks_core::{ExposeSecret as _, FieldError, Secret, params};
+use hooks_core::{ExposeSecret as _, FieldError, Secret, query};
 use hooks_inspector_api::push::Subscription;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_push_api::SigningScheme;
@@ -38,7 +38,7 @@ pub async fn rotate_secret(
 
     let secret = transaction(db, async {
         lock(db, id).await?;
-        let row = db.row(SECRETS, &[&Some(id)]).await?;
+        let row = db.row(query!(SECRETS { id: Some(id) })).await?;
         let row = row.ok_or_else(|| OperatorError::NoSubscription(id.to_owned()))?;
 
         let signing: SigningScheme = row.get("signing");
@@ -61,15 +61,12 @@ pub async fn rotate_secret(
             Some(context.keyring.seal(&current_secret, location))
         };
 
-        db.run(
-            ROTATE_SECRET,
-            params!(ROTATE_SECRET {
-                id,
-                secret: sealed_secret,
-                previous_secret,
-                overlap_seconds: overlap.as_secs_f64()
-            }),
-        )
+        db.run(query!(ROTATE_SECRET {
+            id,
+            secret: sealed_secret,
+            previous_secret,
+            overlap_seconds: overlap.as_secs_f64()
+        }))
         .await?;
 
         let details = json!({"overlap_seconds": overlap.as_secs()});

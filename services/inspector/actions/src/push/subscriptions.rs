@@ -12,7 +12,7 @@ use crate::event_log::store::time_limit::allow_longer;
 use hooks_core::db::{Connection, notify_or_log, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
-use hooks_core::{ExposeSecret as _, FieldError, Secret, params};
+use hooks_core::{ExposeSecret as _, FieldError, Secret, query};
 use hooks_http1::destination::origin;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::push::{SettingsChange, Subscription, UpdatedSubscription};
@@ -113,7 +113,7 @@ async fn insert(
         StartPosition::After(sequence) => Some(sequence),
     };
 
-    let params = params!(INSERT_SUBSCRIPTION {
+    let query = query!(INSERT_SUBSCRIPTION {
         id,
         source: new.source,
         name: new.settings.name,
@@ -123,10 +123,7 @@ async fn insert(
         declared: new.declared,
         start_after
     });
-    let row = db
-        .row(INSERT_SUBSCRIPTION, params)
-        .await
-        .map_err(write_error)?;
+    let row = db.row(query).await.map_err(write_error)?;
     let row = row.ok_or_else(|| OperatorError::NoSource(new.source.clone()))?;
 
     let cursor: i64 = row.get("cursor");
@@ -154,15 +151,12 @@ async fn write_settings(
         .with_encrypted(EncryptedSettings::default());
 
     let updated_rows = db
-        .run(
-            WRITE_SETTINGS,
-            params!(WRITE_SETTINGS {
-                id,
-                settings: Json(plain),
-                encrypted_settings: sealed,
-                encrypted_names: encrypted.names()
-            }),
-        )
+        .run(query!(WRITE_SETTINGS {
+            id,
+            settings: Json(plain),
+            encrypted_settings: sealed,
+            encrypted_names: encrypted.names()
+        }))
         .await;
 
     match updated_rows {
@@ -191,11 +185,11 @@ pub async fn list(
     db: &Connection,
     source: Option<&str>,
 ) -> Result<Vec<Subscription>, OperatorError> {
-    let params = params!(LIST_SUBSCRIPTIONS {
+    let query = query!(LIST_SUBSCRIPTIONS {
         source,
         id: None::<&str>
     });
-    Ok(db.list(LIST_SUBSCRIPTIONS, params).await?)
+    Ok(db.list(query).await?)
 }
 
 /// Finds the source of the subscription with this name.
@@ -203,7 +197,7 @@ pub async fn list(
 /// # Errors
 /// If a statement fails.
 pub async fn source_of(db: &Connection, name: &str) -> Result<Option<String>, OperatorError> {
-    let row = db.row(SOURCE_OF, &[&name]).await?;
+    let row = db.row(query!(SOURCE_OF { name })).await?;
     Ok(row.map(|row| row.get("source")))
 }
 
@@ -212,11 +206,11 @@ pub async fn source_of(db: &Connection, name: &str) -> Result<Option<String>, Op
 /// # Errors
 /// [`OperatorError::NoSubscription`] if it does not exist.
 pub async fn show(db: &Connection, id: &SubscriptionId) -> Result<Subscription, OperatorError> {
-    let params = params!(LIST_SUBSCRIPTIONS {
+    let query = query!(LIST_SUBSCRIPTIONS {
         source: None::<&str>,
         id
     });
-    let subscription = db.find(LIST_SUBSCRIPTIONS, params).await?;
+    let subscription = db.find(query).await?;
     subscription.ok_or_else(|| OperatorError::NoSubscription(id.to_owned()))
 }
 
@@ -408,7 +402,7 @@ pub async fn update(
         record(db, &context.actor, entry).await?;
 
         if edit.changes_url() {
-            db.run(RESET_WINDOW, &[&id]).await?;
+            db.run(query!(RESET_WINDOW { id })).await?;
         }
         Ok::<_, OperatorError>(edit)
     })
@@ -435,7 +429,7 @@ async fn check_current_secret(
     id: &SubscriptionId,
     signing: &SigningScheme,
 ) -> Result<(), OperatorError> {
-    let Some(row) = db.row(SECRETS, &[&Some(id)]).await? else {
+    let Some(row) = db.row(query!(SECRETS { id: Some(id) })).await? else {
         return Ok(());
     };
 
@@ -518,14 +512,14 @@ async fn set_state(
         lock(db, id).await?;
         let is_admin = authorize(db, actor, id, Action::PauseOrResume).await? == Role::Admin;
 
-        let params = params!(SET_STATE {
+        let query = query!(SET_STATE {
             id,
             state,
             reason,
             actor: actor.name,
             is_admin
         });
-        if db.row(SET_STATE, params).await?.is_none() {
+        if db.row(query).await?.is_none() {
             return Err(OperatorError::NoSubscription(id.to_owned()));
         }
 
@@ -550,11 +544,11 @@ pub async fn delete(
         lock(db, id).await?;
 
         let _extra_time = allow_longer(db).await?;
-        let params = params!(DELETE_SUBSCRIPTION {
+        let query = query!(DELETE_SUBSCRIPTION {
             id,
             actor: actor.name
         });
-        let row = db.row(DELETE_SUBSCRIPTION, params).await?;
+        let row = db.row(query).await?;
         let row = row.ok_or_else(|| OperatorError::NoSubscription(id.to_owned()))?;
         let cancelled: i64 = row.get("cancelled");
 

@@ -8,7 +8,7 @@ use super::transaction::lock_live;
 use hooks_core::db::{Connection, notify_or_log, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::push::SubscriptionTest;
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
@@ -30,11 +30,11 @@ pub async fn request(
         lock_live(db, subscription).await?;
         authorize(db, actor, subscription, Action::Test).await?;
 
-        let params = params!(INSERT_TEST {
+        let query = query!(INSERT_TEST {
             id,
             subscription_id: subscription
         });
-        db.run(INSERT_TEST, params).await?;
+        db.run(query).await?;
 
         record(db, actor, AuditEntry::new("push.test", subscription)).await?;
         Ok::<_, OperatorError>(())
@@ -59,10 +59,10 @@ pub async fn show(
     role: Role,
 ) -> Result<Option<SubscriptionTest>, OperatorError> {
     let is_admin = role == Role::Admin;
-    let params = params!(SHOW_TEST {
+    let query = query!(SHOW_TEST {
         id,
         subscription_id: subscription,
         is_admin
     });
-    Ok(db.find(SHOW_TEST, params).await?)
+    Ok(db.find(query).await?)
 }

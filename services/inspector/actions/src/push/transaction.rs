@@ -4,7 +4,7 @@ use super::error::OperatorError;
 use super::store::statements::LOCK_CURSOR;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_push_api::SubscriptionState;
 
 /// Locks a subscription's cursor row and returns the subscription's state. Waits for a running
@@ -13,8 +13,8 @@ pub(super) async fn lock(
     db: &Connection,
     subscription_id: &SubscriptionId,
 ) -> Result<SubscriptionState, OperatorError> {
-    let params = params!(LOCK_CURSOR { subscription_id });
-    let Some(row) = db.row(LOCK_CURSOR, params).await? else {
+    let query = query!(LOCK_CURSOR { subscription_id });
+    let Some(row) = db.row(query).await? else {
         return Err(OperatorError::NoSubscription(subscription_id.to_owned()));
     };
     Ok(row.get("state"))

@@ -2,7 +2,7 @@
 
 use crate::audit::AuditOutcome;
 use hooks_core::db::Connection;
-use hooks_core::params;
+use hooks_core::query;
 use serde_json::Value;
 use std::net::IpAddr;
 use uuid::Uuid;
@@ -99,7 +99,7 @@ pub async fn record(
     actor: &Actor,
     entry: AuditEntry,
 ) -> Result<(), tokio_postgres::Error> {
-    let params = params!(RECORD_AUDIT {
+    let query = query!(RECORD_AUDIT {
         actor: actor.name,
         user_id: actor.user_id,
         token_id: actor.token_id,
@@ -113,6 +113,6 @@ pub async fn record(
         details: entry.details
     });
 
-    connection.run(RECORD_AUDIT, params).await?;
+    connection.run(query).await?;
     Ok(())
 }

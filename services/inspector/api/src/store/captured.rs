@@ -3,7 +3,7 @@
 
 use crate::store::audit::{Actor, AuditEntry, record};
 use hooks_core::db::{Connection, transaction};
-use hooks_core::{Timestamp, params};
+use hooks_core::{Timestamp, query};
 use hooks_ingest_api::HANDSHAKE_WINDOW;
 use serde_json::json;
 use time::OffsetDateTime;
@@ -24,11 +24,11 @@ pub async fn renew(
 ) -> Result<Option<OffsetDateTime>, tokio_postgres::Error> {
     transaction(connection, async {
         let window_seconds = HANDSHAKE_WINDOW.as_secs_f64();
-        let params = params!(RENEW_SECRET {
+        let query = query!(RENEW_SECRET {
             source,
             window_seconds
         });
-        let Some(row) = connection.row(RENEW_SECRET, params).await? else {
+        let Some(row) = connection.row(query).await? else {
             return Ok(None);
         };
         let until = row.try_get("renewable_until")?;

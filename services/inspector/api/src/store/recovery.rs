@@ -3,7 +3,7 @@
 
 use crate::store::audit::{self, Actor, AuditEntry};
 use hooks_core::db::{Connection, transaction};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_ingest_api::recovery::{Recovery, RecoveryRequest, RequestedRecovery};
 use serde_json::json;
 use std::time::Duration;
@@ -26,7 +26,7 @@ hooks_core::statements! {
         "select ran_at, report, problem, request_id, requested_at, result_request_id, result_at,
              result
          from hooks_relay.recoveries
-         where source = $1";
+         where source = $source";
 }
 
 /// Requests a run, in place of one that has not started. Returns None if ingest does not recover
@@ -44,13 +44,13 @@ pub async fn request(
     let since_seconds = f64::from(request.since_seconds);
 
     transaction(db, async {
-        let params = params!(REQUEST_RECOVERY {
+        let query = query!(REQUEST_RECOVERY {
             source,
             request_id,
             since_seconds,
             dry_run: request.dry_run
         });
-        if db.run(REQUEST_RECOVERY, params).await? == 0 {
+        if db.run(query).await? == 0 {
             return Ok(None);
         }
 
@@ -67,7 +67,7 @@ pub async fn request(
 /// # Errors
 /// If the statement fails.
 pub async fn state(db: &Connection, source: &str) -> Result<Recovery, Error> {
-    let Some(row) = db.row(RECOVERY, &[&source]).await? else {
+    let Some(row) = db.row(query!(RECOVERY { source })).await? else {
         return Ok(Recovery::default());
     };
 

@@ -2,18 +2,18 @@
 
 use hooks_core::Timestamp;
 use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::accounts::Invite;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
 hooks_core::statements! {
-    /// The state of the invite whose code has the hash $1.
+    /// The state of the invite whose code has the hash `$code_hash`.
     LOOK =
         "select id, role, scopes, consumed_at is not null as consumed, connects_user,
              hooks_relay.invite_has_ended(invites) as expired
-         from hooks_relay.invites where code_hash = $1";
+         from hooks_relay.invites where code_hash = $code_hash";
 
     CLAIM = include_str!("invites_claim.sql");
 
@@ -28,14 +28,14 @@ hooks_core::statements! {
         "update hooks_relay.invites set consumed_at = now()
          where bootstrap and consumed_at is null";
 
-    /// Ends the unused invites of the user $1, so that they stay ended if the user gets the rights
-    /// back.
+    /// Ends the unused invites of the user `$user`, so that they stay ended if the user gets the
+    /// rights back.
     END_BY_CREATOR = "update hooks_relay.invites set expires_at = now()
-         where created_by = $1 and consumed_at is null and expires_at > now()";
+         where created_by = $user and consumed_at is null and expires_at > now()";
 
-    /// Ends the unused links that connect the user $1.
+    /// Ends the unused links that connect the user `$user`.
     END_CONNECT_LINKS = "update hooks_relay.invites set expires_at = now()
-         where connects_user = $1 and consumed_at is null and expires_at > now()";
+         where connects_user = $user and consumed_at is null and expires_at > now()";
 
     /// Creates an invite. It expires after its lifetime, but no later than `$not_after`.
     CREATE =
@@ -73,35 +73,35 @@ pub struct InviteState {
 
 /// Reads the invite without locking it.
 pub async fn find(db: &Connection, code_hash: &[u8]) -> Result<Option<InviteState>, StoreError> {
-    Ok(db.find(LOOK, &[&code_hash]).await?)
+    Ok(db.find(query!(LOOK { code_hash })).await?)
 }
 
 /// Locks the invite until the end of the transaction.
 pub async fn claim(db: &Connection, id: Uuid) -> Result<Option<InviteState>, StoreError> {
-    Ok(db.find(CLAIM, params!(CLAIM { id })).await?)
+    Ok(db.find(query!(CLAIM { id })).await?)
 }
 
 /// Marks an invite as used by a user. Unused bootstrap invites end at the same time.
 pub async fn consume(db: &Connection, id: Uuid, user_id: Uuid) -> Result<(), StoreError> {
-    db.run(CONSUME, params!(CONSUME { id, user_id })).await?;
+    db.run(query!(CONSUME { id, user_id })).await?;
     Ok(())
 }
 
 /// Ends the unused invites for the first administrator, because there is one now.
 pub async fn end_bootstrap(db: &Connection) -> Result<(), StoreError> {
-    db.run(END_BOOTSTRAP, &[]).await?;
+    db.run(query!(END_BOOTSTRAP)).await?;
     Ok(())
 }
 
 /// Ends the unused links that connect a user to single sign-on.
 pub async fn end_connect_links(db: &Connection, user: Uuid) -> Result<(), StoreError> {
-    db.run(END_CONNECT_LINKS, &[&user]).await?;
+    db.run(query!(END_CONNECT_LINKS { user })).await?;
     Ok(())
 }
 
 /// Ends the unused invites that a user created.
 pub async fn end_by_creator(db: &Connection, user: Uuid) -> Result<(), StoreError> {
-    db.run(END_BY_CREATOR, &[&user]).await?;
+    db.run(query!(END_BY_CREATOR { user })).await?;
     Ok(())
 }
 
@@ -130,7 +130,7 @@ pub struct Validity {
 
 /// Creates an invite.
 pub async fn create(db: &Connection, new: &InviteRecord<'_>) -> Result<Validity, StoreError> {
-    let params = params!(CREATE {
+    let query = query!(CREATE {
         id: new.id,
         code_hash: new.code_hash,
         role: new.role,
@@ -141,7 +141,7 @@ pub async fn create(db: &Connection, new: &InviteRecord<'_>) -> Result<Validity,
         not_after: new.not_after,
         connects_user: new.connects_user
     });
-    Ok(db.one(CREATE, params).await?)
+    Ok(db.one(query).await?)
 }
 
 /// Invites older than `before`, newest first.
@@ -152,13 +152,13 @@ pub async fn list(
     limit: i64,
 ) -> Result<Vec<Invite>, StoreError> {
     let (before_at, before_id) = before.unzip();
-    let params = params!(LIST {
+    let query = query!(LIST {
         consumed,
         before_at,
         before_id,
         limit
     });
-    Ok(db.list(LIST, params).await?)
+    Ok(db.list(query).await?)
 }
 
 /// The result of a revocation.
@@ -175,7 +175,7 @@ pub async fn revoke(
     id: Option<Uuid>,
     code_hash: &[u8],
 ) -> Result<Revocation, StoreError> {
-    let Some(row) = db.row(REVOKE, params!(REVOKE { id, code_hash })).await? else {
+    let Some(row) = db.row(query!(REVOKE { id, code_hash })).await? else {
         return Ok(Revocation::NotFound);
     };
 

@@ -1,7 +1,7 @@
 //! The browsers that have signed in to an account.
 
 use hooks_core::db::{Connection, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use std::time::Duration;
 use uuid::Uuid;
 
@@ -39,12 +39,12 @@ pub async fn exists(
     within: Duration,
 ) -> Result<bool, StoreError> {
     let within_seconds = within.as_secs_f64();
-    let params = params!(FIND {
+    let query = query!(FIND {
         user_id,
         secret_hash: hash,
         within_seconds
     });
-    let row = db.row(FIND, params).await?;
+    let row = db.row(query).await?;
     Ok(row.is_some())
 }
 
@@ -55,13 +55,12 @@ pub async fn record(
     hash: &[u8],
     limit: i64,
 ) -> Result<(), StoreError> {
-    let params = params!(RECORD {
+    let query = query!(RECORD {
         user_id,
         secret_hash: hash
     });
-    db.run(RECORD, params).await?;
-    db.run(KEEP_NEWEST, params!(KEEP_NEWEST { user_id, limit }))
-        .await?;
+    db.run(query).await?;
+    db.run(query!(KEEP_NEWEST { user_id, limit })).await?;
     Ok(())
 }
 
@@ -71,10 +70,10 @@ pub async fn keep_one(
     user_id: Uuid,
     hash: Option<&[u8]>,
 ) -> Result<(), StoreError> {
-    let params = params!(KEEP_ONE {
+    let query = query!(KEEP_ONE {
         user_id,
         secret_hash: hash
     });
-    db.run(KEEP_ONE, params).await?;
+    db.run(query).await?;
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! Token buckets. Each is stored as the time at which it will be full again.
 
 use hooks_core::db::{Connection, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 
 hooks_core::statements! {
     /// Takes one attempt from a bucket that has room for `$burst`, and regains one every
@@ -36,12 +36,12 @@ pub async fn take(
 ) -> Result<Option<f64>, StoreError> {
     let burst = f64::from(burst);
     let seconds = f64::from(seconds);
-    let params = params!(TAKE {
+    let query = query!(TAKE {
         key,
         burst,
         seconds
     });
-    if db.row(TAKE, params).await?.is_some() {
+    if db.row(query).await?.is_some() {
         return Ok(None);
     }
 
@@ -68,18 +68,17 @@ async fn wait_seconds(
     burst: f64,
     seconds: f64,
 ) -> Result<Option<f64>, StoreError> {
-    let params = params!(WAIT {
+    let query = query!(WAIT {
         key,
         burst,
         seconds
     });
-    let row = db.row(WAIT, params).await?;
+    let row = db.row(query).await?;
     Ok(row.map(|row| row.try_get("wait")).transpose()?)
 }
 
 pub async fn give_back(db: &Connection, key: &str, seconds: u32) -> Result<(), StoreError> {
     let seconds = f64::from(seconds);
-    db.run(GIVE_BACK, params!(GIVE_BACK { key, seconds }))
-        .await?;
+    db.run(query!(GIVE_BACK { key, seconds })).await?;
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! Single sign-on: open requests, the identities of users, and the policy.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::accounts::{SignInFailure, StoppingToken};
 use hooks_inspector_api::config::OidcSettings;
 use std::time::Duration;
@@ -19,9 +19,10 @@ hooks_core::statements! {
          values ($cookie_hash, $invite_id, $session_id, $email, $next_path,
              now() + make_interval(secs => $lifetime_seconds))";
 
-    /// Deletes and returns the request of the cookie with the hash $1, unless it has expired.
+    /// Deletes and returns the request of the cookie with the hash `$cookie_hash`, unless it has
+    /// expired.
     TAKE =
-        "delete from hooks_relay.oidc_requests where cookie_hash = $1 and expires_at > now()
+        "delete from hooks_relay.oidc_requests where cookie_hash = $cookie_hash and expires_at > now()
          returning invite_id, session_id, email, next_path";
 
     /// Locks the user with this identity, so that a sign-in cannot undo a reset of their password.
@@ -37,11 +38,11 @@ hooks_core::statements! {
              password_hash = $password_hash
          where id = $user_id";
 
-    /// The issuer of the user $1. No row if they are not connected.
-    ISSUER = "select oidc_issuer from hooks_relay.users where id = $1 and oidc_issuer is not null";
+    /// The issuer of the user `$user`. No row if they are not connected.
+    ISSUER = "select oidc_issuer from hooks_relay.users where id = $user and oidc_issuer is not null";
 
-    /// A row if the user $1 must sign in at the provider.
-    UNVERIFIED = "select id from hooks_relay.unverified_users where id = $1";
+    /// A row if the user `$user` must sign in at the provider.
+    UNVERIFIED = "select id from hooks_relay.unverified_users where id = $user";
 
     /// A row if `SET_POLICY` would change anything.
     POLICY_DIFFERS =
@@ -72,11 +73,11 @@ hooks_core::statements! {
          set verified_until = verified_at + make_interval(secs => $recheck_seconds)
          where verified_until > verified_at + make_interval(secs => $recheck_seconds)";
 
-    /// The active users who are not connected to the issuer $1. If that is null, those who are
-    /// connected to any.
+    /// The active users who are not connected to the issuer `$issuer`. If that is null, those who
+    /// are connected to any.
     UNCONNECTED =
         "select email from hooks_relay.users
-         where oidc_issuer is distinct from $1 and deactivated_at is null
+         where oidc_issuer is distinct from $issuer and deactivated_at is null
          order by lower(email) limit 500";
 
     /// Personal tokens that were used in the last day, and stop within two.
@@ -89,12 +90,12 @@ hooks_core::statements! {
              and (tokens.expires_at is null or tokens.expires_at > users.verified_until)
          order by users.verified_until, tokens.id limit 500";
 
-    /// The newest audit entry with the subject $1, unless somebody has signed in at the provider
-    /// since.
+    /// The newest audit entry with the subject `$subject`, unless somebody has signed in at the
+    /// provider since.
     LAST_FAILURE =
         "select newest.at, newest.details ->> 'reason' as reason
          from (
-             select at, details from hooks_relay.audit where subject = $1 order by id desc limit 1
+             select at, details from hooks_relay.audit where subject = $subject order by id desc limit 1
          ) as newest
          where newest.details ? 'reason'
              and not exists (select from hooks_relay.users where verified_at > newest.at)";
@@ -119,7 +120,7 @@ pub async fn create(
     lifetime: Duration,
 ) -> Result<(), StoreError> {
     let lifetime_seconds = lifetime.as_secs_f64();
-    let params = params!(CREATE {
+    let query = query!(CREATE {
         cookie_hash,
         invite_id: request.invite_id,
         session_id: request.session_id,
@@ -127,7 +128,7 @@ pub async fn create(
         next_path: request.next_path,
         lifetime_seconds
     });
-    db.run(CREATE, params).await?;
+    db.run(query).await?;
     Ok(())
 }
 
@@ -136,7 +137,7 @@ pub async fn take(
     db: &Connection,
     cookie_hash: &[u8],
 ) -> Result<Option<PendingSignIn>, StoreError> {
-    Ok(db.find(TAKE, &[&cookie_hash]).await?)
+    Ok(db.find(query!(TAKE { cookie_hash })).await?)
 }
 
 /// Locks the user who is connected to this identity, and returns their id.
@@ -145,8 +146,8 @@ pub async fn lock_user(
     issuer: &str,
     subject: &str,
 ) -> Result<Option<Uuid>, StoreError> {
-    let params = params!(LOCK_USER { issuer, subject });
-    let row = db.row(LOCK_USER, params).await?;
+    let query = query!(LOCK_USER { issuer, subject });
+    let row = db.row(query).await?;
     Ok(row.map(|row| row.try_get("id")).transpose()?)
 }
 
@@ -159,26 +160,26 @@ pub async fn verify(
     password_hash: &str,
 ) -> Result<(), StoreError> {
     let recheck_seconds = settings.recheck_after.as_secs_f64();
-    let params = params!(VERIFY {
+    let query = query!(VERIFY {
         user_id: user,
         issuer: settings.issuer,
         subject,
         recheck_seconds,
         password_hash
     });
-    db.run(VERIFY, params).await?;
+    db.run(query).await?;
     Ok(())
 }
 
 /// The issuer to which a user is connected, if any.
 pub async fn issuer(db: &Connection, user: Uuid) -> Result<Option<String>, StoreError> {
-    let row = db.row(ISSUER, &[&user]).await?;
+    let row = db.row(query!(ISSUER { user })).await?;
     Ok(row.map(|row| row.try_get("oidc_issuer")).transpose()?)
 }
 
 /// Whether the user has no access until they sign in at the provider.
 pub async fn is_unverified(db: &Connection, user: Uuid) -> Result<bool, StoreError> {
-    Ok(db.row(UNVERIFIED, &[&user]).await?.is_some())
+    Ok(db.row(query!(UNVERIFIED { user })).await?.is_some())
 }
 
 /// Stores the policy if it differs from the stored one.
@@ -191,17 +192,17 @@ pub async fn set_policy(
 ) -> Result<(), StoreError> {
     let recheck_seconds = recheck_after.map(|time| time.as_secs_f64());
 
-    let params = params!(POLICY_DIFFERS {
+    let query = query!(POLICY_DIFFERS {
         required_issuer,
         recheck_seconds
     });
-    let difference = db.row(POLICY_DIFFERS, params).await?;
+    let difference = db.row(query).await?;
     if difference.is_some() {
-        let params = params!(SET_POLICY {
+        let query = query!(SET_POLICY {
             required_issuer,
             recheck_seconds
         });
-        db.run(SET_POLICY, params).await?;
+        db.run(query).await?;
     }
     Ok(())
 }
@@ -211,16 +212,20 @@ pub async fn unconnected_emails(
     db: &Connection,
     issuer: Option<&str>,
 ) -> Result<Vec<String>, StoreError> {
-    let rows = db.rows(UNCONNECTED, &[&issuer]).await?;
+    let rows = db.rows(query!(UNCONNECTED { issuer })).await?;
     rows.iter().map(|row| Ok(row.try_get("email")?)).collect()
 }
 
 /// The tokens in use that soon stop working, unless their owner signs in at the provider.
 pub async fn stopping_tokens(db: &Connection) -> Result<Vec<StoppingToken>, StoreError> {
-    Ok(db.list(STOPPING, &[]).await?)
+    Ok(db.list(query!(STOPPING)).await?)
 }
 
 /// The provider's last failure, unless a sign-in has succeeded since.
 pub async fn last_failure(db: &Connection) -> Result<Option<SignInFailure>, StoreError> {
-    Ok(db.find(LAST_FAILURE, &[&PROVIDER_SUBJECT]).await?)
+    Ok(db
+        .find(query!(LAST_FAILURE {
+            subject: PROVIDER_SUBJECT
+        }))
+        .await?)
 }

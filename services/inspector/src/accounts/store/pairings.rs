@@ -1,7 +1,7 @@
 //! Pairings of command lines with accounts.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::accounts::PairingState;
 use std::net::IpAddr;
 use time::OffsetDateTime;
@@ -18,12 +18,12 @@ hooks_core::statements! {
 
     LOCK_BY_DEVICE = include_str!("pairings_lock_by_device.sql");
 
-    /// The pairing with the user code $1.
+    /// The pairing with the user code `$user_code`.
     BY_CODE =
         "select id, state, expires_at <= now() as expired, requested_scopes, granted_scopes,
              user_id,
              created_at, address, user_agent
-         from hooks_relay.pairings where user_code = $1";
+         from hooks_relay.pairings where user_code = $user_code";
 
     /// Approves a pending pairing with the scopes that a user grants.
     APPROVE =
@@ -31,11 +31,11 @@ hooks_core::statements! {
          set state = 'approved', user_id = $user_id, granted_scopes = $scopes
          where id = $id and state = 'pending' and expires_at > now()";
 
-    /// Denies the pairing $1.
-    DENY = "update hooks_relay.pairings set state = 'denied' where id = $1 and state = 'pending'";
+    /// Denies the pairing `$id`.
+    DENY = "update hooks_relay.pairings set state = 'denied' where id = $id and state = 'pending'";
 
-    /// Marks the pairing $1 as done, when its token is fetched.
-    FINISH = "update hooks_relay.pairings set state = 'done' where id = $1 and state = 'approved'";
+    /// Marks the pairing `$id` as done, when its token is fetched.
+    FINISH = "update hooks_relay.pairings set state = 'done' where id = $id and state = 'approved'";
 }
 
 #[derive(Debug)]
@@ -64,7 +64,7 @@ pub struct Pairing {
 
 pub async fn create(db: &Connection, new: &NewPairing<'_>) -> Result<(), StoreError> {
     let lifetime_seconds = f64::from(new.lifetime_seconds);
-    let params = params!(CREATE {
+    let query = query!(CREATE {
         id: new.id,
         device_hash: new.device_hash,
         user_code: new.user_code,
@@ -73,7 +73,7 @@ pub async fn create(db: &Connection, new: &NewPairing<'_>) -> Result<(), StoreEr
         address: new.address,
         user_agent: new.user_agent
     });
-    db.run(CREATE, params).await?;
+    db.run(query).await?;
     Ok(())
 }
 
@@ -82,12 +82,12 @@ pub async fn lock_by_device(
     db: &Connection,
     device_hash: &[u8],
 ) -> Result<Option<Pairing>, StoreError> {
-    let params = params!(LOCK_BY_DEVICE { device_hash });
-    Ok(db.find(LOCK_BY_DEVICE, params).await?)
+    let query = query!(LOCK_BY_DEVICE { device_hash });
+    Ok(db.find(query).await?)
 }
 
 pub async fn by_code(db: &Connection, user_code: &str) -> Result<Option<Pairing>, StoreError> {
-    Ok(db.find(BY_CODE, &[&user_code]).await?)
+    Ok(db.find(query!(BY_CODE { user_code })).await?)
 }
 
 /// Approves a pairing. Returns false if it is no longer pending.
@@ -97,20 +97,20 @@ pub async fn approve(
     user_id: Uuid,
     scopes: &[String],
 ) -> Result<bool, StoreError> {
-    let params = params!(APPROVE {
+    let query = query!(APPROVE {
         id,
         user_id,
         scopes
     });
-    Ok(db.run(APPROVE, params).await? == 1)
+    Ok(db.run(query).await? == 1)
 }
 
 /// Denies a pairing. Returns false if it is no longer pending.
 pub async fn deny(db: &Connection, id: Uuid) -> Result<bool, StoreError> {
-    Ok(db.run(DENY, &[&id]).await? == 1)
+    Ok(db.run(query!(DENY { id })).await? == 1)
 }
 
 /// Marks an approved pairing as done. Returns false if the token was already fetched.
 pub async fn finish(db: &Connection, id: Uuid) -> Result<bool, StoreError> {
-    Ok(db.run(FINISH, &[&id]).await? == 1)
+    Ok(db.run(query!(FINISH { id })).await? == 1)
 }

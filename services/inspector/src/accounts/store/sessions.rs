@@ -1,18 +1,18 @@
 //! Browser sessions.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use std::net::IpAddr;
 use std::time::Duration;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
 hooks_core::statements! {
-    /// The session $1, unless it has expired or its user must sign in at the provider.
+    /// The session `$id`, unless it has expired or its user must sign in at the provider.
     FIND =
         "select user_id, secret_hash,
              extract(epoch from now() - last_used_at)::float8 as idle_seconds
-         from hooks_relay.sessions where id = $1 and expires_at > now()
+         from hooks_relay.sessions where id = $id and expires_at > now()
              and not exists (
                  select from hooks_relay.unverified_users where unverified_users.id = user_id)";
 
@@ -39,10 +39,10 @@ hooks_core::statements! {
         "delete from hooks_relay.sessions
          where user_id = $user_id and ($except_id::uuid is null or id <> $except_id)";
 
-    /// The sessions of the user $1 that have not expired, last used first.
+    /// The sessions of the user `$user_id` that have not expired, last used first.
     LIST =
         "select id, created_at, last_used_at, expires_at, address, user_agent
-         from hooks_relay.sessions where user_id = $1 and expires_at > now()
+         from hooks_relay.sessions where user_id = $user_id and expires_at > now()
          order by last_used_at desc limit 200";
 }
 
@@ -76,12 +76,12 @@ pub struct SessionRow {
 }
 
 pub async fn find(db: &Connection, id: Uuid) -> Result<Option<ActiveSession>, StoreError> {
-    Ok(db.find(FIND, &[&id]).await?)
+    Ok(db.find(query!(FIND { id })).await?)
 }
 
 pub async fn create(db: &Connection, new: &NewSession<'_>) -> Result<(), StoreError> {
     let ttl_seconds = new.ttl.as_secs_f64();
-    let params = params!(CREATE {
+    let query = query!(CREATE {
         id: new.id,
         user_id: new.user_id,
         secret_hash: new.secret_hash,
@@ -89,20 +89,19 @@ pub async fn create(db: &Connection, new: &NewSession<'_>) -> Result<(), StoreEr
         address: new.address,
         user_agent: new.user_agent
     });
-    db.run(CREATE, params).await?;
+    db.run(query).await?;
     Ok(())
 }
 
 pub async fn prolong(db: &Connection, id: Uuid, ttl: Duration) -> Result<(), StoreError> {
     let ttl_seconds = ttl.as_secs_f64();
-    db.run(PROLONG, params!(PROLONG { id, ttl_seconds }))
-        .await?;
+    db.run(query!(PROLONG { id, ttl_seconds })).await?;
     Ok(())
 }
 
 /// Ends a session. With `owner`, only a session of that user. False if there was none.
 pub async fn delete(db: &Connection, id: Uuid, owner: Option<Uuid>) -> Result<bool, StoreError> {
-    Ok(db.run(DELETE, params!(DELETE { id, owner })).await? == 1)
+    Ok(db.run(query!(DELETE { id, owner })).await? == 1)
 }
 
 /// Ends all sessions of a user. Returns their number.
@@ -116,10 +115,10 @@ pub async fn delete_by_user(
     user_id: Uuid,
     except_id: Option<Uuid>,
 ) -> Result<u64, StoreError> {
-    let params = params!(DELETE_BY_USER { user_id, except_id });
-    Ok(db.run(DELETE_BY_USER, params).await?)
+    let query = query!(DELETE_BY_USER { user_id, except_id });
+    Ok(db.run(query).await?)
 }
 
 pub async fn list(db: &Connection, user_id: Uuid) -> Result<Vec<SessionRow>, StoreError> {
-    Ok(db.list(LIST, &[&user_id]).await?)
+    Ok(db.list(query!(LIST { user_id })).await?)
 }

@@ -1,27 +1,27 @@
 //! Bearer tokens. Only the hash of a token's text is stored.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::TokenKind;
 use hooks_inspector_api::accounts::{Token, TokenOwner};
 use time::OffsetDateTime;
 use uuid::Uuid;
 
 hooks_core::statements! {
-    /// The token whose text has the hash $1, and why it has ended, if it has.
+    /// The token whose text has the hash `$secret_hash`, and why it has ended, if it has.
     FIND =
         "select id, name, kind, scopes, owner_id, created_by, created_at, expires_at, revoked_at,
              last_used_at,
              case when revoked_at is not null then 'revoked'
                   when expires_at <= now() then 'expired' end as ended
          from hooks_relay.tokens
-         where secret_hash = $1";
+         where secret_hash = $secret_hash";
 
-    /// Records that the token $1 is used. Writes at most once per minute, and does not wait for a
-    /// synchronous standby.
+    /// Records that the token `$id` is used. Writes at most once per minute, and does not wait for
+    /// a synchronous standby.
     NOTE_USE =
         "update hooks_relay.tokens set last_used_at = now()
-         where id = $1 and (last_used_at is null or last_used_at < now() - interval '1 minute')
+         where id = $id and (last_used_at is null or last_used_at < now() - interval '1 minute')
              and set_config('synchronous_commit', 'local', true) <> ''";
 
     /// Creates a token. It expires after `$lifetime_seconds` or at `$not_after`, whichever comes
@@ -34,37 +34,37 @@ hooks_core::statements! {
          returning id, name, kind, scopes, owner_id, created_by, created_at, expires_at, revoked_at,
              last_used_at";
 
-    /// What the token $1 may do now. No row if it has ended.
+    /// What the token `$id` may do now. No row if it has ended.
     RIGHTS =
         "select is_admin, is_operator, reads, client_id
-         from hooks_relay.token_rights where id = $1";
+         from hooks_relay.token_rights where id = $id";
 
-    /// The valid tokens without an owner that the user $1 created.
+    /// The valid tokens without an owner that the user `$user` created.
     CREATED_BY =
         "select id, name, kind, scopes, owner_id, created_by, created_at, expires_at, revoked_at,
              last_used_at
          from hooks_relay.tokens
-         where created_by = $1 and owner_id is null
+         where created_by = $user and owner_id is null
              and id in (select id from hooks_relay.token_rights)
          order by created_at, id";
 
     LIST = include_str!("tokens_list.sql");
 
-    /// The token $1, even if it has ended.
+    /// The token `$id`, even if it has ended.
     GET =
         "select id, name, kind, scopes, owner_id, created_by, created_at, expires_at, revoked_at,
              last_used_at
-         from hooks_relay.tokens where id = $1";
+         from hooks_relay.tokens where id = $id";
 
     /// Revokes a token. If `$owner` is not null, only if it belongs to that user.
     REVOKE =
         "update hooks_relay.tokens set revoked_at = now()
          where id = $id and revoked_at is null and ($owner::uuid is null or owner_id = $owner)";
 
-    /// Revokes all tokens of the user $1.
+    /// Revokes all tokens of the user `$owner`.
     REVOKE_BY_OWNER =
         "update hooks_relay.tokens set revoked_at = now()
-         where owner_id = $1 and revoked_at is null";
+         where owner_id = $owner and revoked_at is null";
 }
 
 /// A token to store.
@@ -97,12 +97,12 @@ pub struct Rights {
 
 /// What a token may do now. None if it has ended, or if its owner is deactivated.
 pub async fn rights(db: &Connection, id: Uuid) -> Result<Option<Rights>, StoreError> {
-    Ok(db.find(RIGHTS, &[&id]).await?)
+    Ok(db.find(query!(RIGHTS { id })).await?)
 }
 
 /// The valid tokens without an owner that a user created.
 pub async fn created_by(db: &Connection, user: Uuid) -> Result<Vec<Token>, StoreError> {
-    Ok(db.list(CREATED_BY, &[&user]).await?)
+    Ok(db.list(query!(CREATED_BY { user })).await?)
 }
 
 /// A token that may have ended.
@@ -115,7 +115,7 @@ pub struct StoredToken {
 
 /// The token whose text has this hash.
 pub async fn find(db: &Connection, secret_hash: &[u8]) -> Result<Option<StoredToken>, StoreError> {
-    let Some(row) = db.row(FIND, &[&secret_hash]).await? else {
+    let Some(row) = db.row(query!(FIND { secret_hash })).await? else {
         return Ok(None);
     };
 
@@ -127,12 +127,12 @@ pub async fn find(db: &Connection, secret_hash: &[u8]) -> Result<Option<StoredTo
 
 /// Records that the token is used, at most once per minute.
 pub async fn note_use(db: &Connection, id: Uuid) -> Result<(), StoreError> {
-    db.run(NOTE_USE, &[&id]).await?;
+    db.run(query!(NOTE_USE { id })).await?;
     Ok(())
 }
 
 pub async fn create(db: &Connection, new: &TokenRecord<'_>) -> Result<Token, StoreError> {
-    let params = params!(CREATE {
+    let query = query!(CREATE {
         id: new.id,
         name: new.name,
         kind: new.kind,
@@ -143,7 +143,7 @@ pub async fn create(db: &Connection, new: &TokenRecord<'_>) -> Result<Token, Sto
         created_by: new.created_by,
         not_after: new.not_after
     });
-    Ok(db.one(CREATE, params).await?)
+    Ok(db.one(query).await?)
 }
 
 /// Selects tokens, newest first.
@@ -166,7 +166,7 @@ pub async fn list(db: &Connection, filter: &TokenFilter) -> Result<Vec<Token>, S
     };
     let (before_at, before_id) = filter.before.unzip();
 
-    let params = params!(LIST {
+    let query = query!(LIST {
         only_ownerless,
         owner,
         kind: filter.kind,
@@ -175,19 +175,19 @@ pub async fn list(db: &Connection, filter: &TokenFilter) -> Result<Vec<Token>, S
         before_id,
         limit: filter.limit
     });
-    Ok(db.list(LIST, params).await?)
+    Ok(db.list(query).await?)
 }
 
 pub async fn get(db: &Connection, id: Uuid) -> Result<Option<Token>, StoreError> {
-    Ok(db.find(GET, &[&id]).await?)
+    Ok(db.find(query!(GET { id })).await?)
 }
 
 /// Revokes a token. With `owner`, only a token of that user. False if there was nothing to revoke.
 pub async fn revoke(db: &Connection, id: Uuid, owner: Option<Uuid>) -> Result<bool, StoreError> {
-    Ok(db.run(REVOKE, params!(REVOKE { id, owner })).await? == 1)
+    Ok(db.run(query!(REVOKE { id, owner })).await? == 1)
 }
 
 /// Revokes all tokens of a user. Returns their number.
 pub async fn revoke_by_owner(db: &Connection, owner: Uuid) -> Result<u64, StoreError> {
-    Ok(db.run(REVOKE_BY_OWNER, &[&owner]).await?)
+    Ok(db.run(query!(REVOKE_BY_OWNER { owner })).await?)
 }

@@ -1,22 +1,22 @@
 //! Users.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::accounts::{UpdateUserRequest, User};
 use time::OffsetDateTime;
 use uuid::Uuid;
 
 hooks_core::statements! {
-    /// The user $1.
+    /// The user `$id`.
     GET =
         "select id, email, name, role, scopes, created_at, deactivated_at from hooks_relay.users
-         where id = $1";
+         where id = $id";
 
-    /// The user with the email address $1, in any case, and their password hash.
+    /// The user with the email address `$email`, in any case, and their password hash.
     BY_EMAIL =
         "select id, email, name, role, scopes, created_at, deactivated_at, password_hash
-         from hooks_relay.users where lower(email) = lower($1)";
+         from hooks_relay.users where lower(email) = lower($email)";
 
     /// Creates a user. Inserts nothing if the address is taken.
     CREATE =
@@ -49,15 +49,15 @@ hooks_core::statements! {
 
     LOCK_ADMINS = include_str!("users_lock_admins.sql");
 
-    /// Deactivates the user $1, unless they already are.
+    /// Deactivates the user `$id`, unless they already are.
     DEACTIVATE =
         "update hooks_relay.users set deactivated_at = now()
-         where id = $1 and deactivated_at is null";
+         where id = $id and deactivated_at is null";
 
-    /// Reactivates the user $1, if they are deactivated.
+    /// Reactivates the user `$id`, if they are deactivated.
     REACTIVATE =
         "update hooks_relay.users set deactivated_at = null
-         where id = $1 and deactivated_at is not null";
+         where id = $id and deactivated_at is not null";
 
     /// The active administrator who was created first.
     FIRST_ADMIN =
@@ -85,7 +85,7 @@ pub fn new_user(email: &str, name: &str, role: Role, sources: &[String]) -> User
 }
 
 pub async fn get(db: &Connection, id: Uuid) -> Result<Option<User>, StoreError> {
-    Ok(db.find(GET, &[&id]).await?)
+    Ok(db.find(query!(GET { id })).await?)
 }
 
 /// The user with this id, unless they are deactivated.
@@ -104,7 +104,7 @@ pub struct UserCredentials {
 
 /// The user with this email address, in any case.
 pub async fn by_email(db: &Connection, email: &str) -> Result<Option<UserCredentials>, StoreError> {
-    let Some(row) = db.row(BY_EMAIL, &[&email]).await? else {
+    let Some(row) = db.row(query!(BY_EMAIL { email })).await? else {
         return Ok(None);
     };
 
@@ -116,7 +116,7 @@ pub async fn by_email(db: &Connection, email: &str) -> Result<Option<UserCredent
 
 /// Stores a new user. Returns false if the address is taken.
 pub async fn create(db: &Connection, user: &User, password_hash: &str) -> Result<bool, StoreError> {
-    let params = params!(CREATE {
+    let query = query!(CREATE {
         id: user.id,
         email: user.email,
         name: user.name,
@@ -124,7 +124,7 @@ pub async fn create(db: &Connection, user: &User, password_hash: &str) -> Result
         sources: user.sources,
         password_hash
     });
-    let inserted_rows = db.run(CREATE, params).await?;
+    let inserted_rows = db.run(query).await?;
     Ok(inserted_rows == 1)
 }
 
@@ -135,7 +135,7 @@ pub async fn list(
     after: &str,
     limit: i64,
 ) -> Result<Vec<User>, StoreError> {
-    Ok(db.list(LIST, params!(LIST { role, after, limit })).await?)
+    Ok(db.list(query!(LIST { role, after, limit })).await?)
 }
 
 pub async fn update(
@@ -143,13 +143,13 @@ pub async fn update(
     id: Uuid,
     change: &UpdateUserRequest,
 ) -> Result<Option<User>, StoreError> {
-    let params = params!(UPDATE {
+    let query = query!(UPDATE {
         id,
         name: change.name,
         role: change.role,
         sources: change.sources
     });
-    Ok(db.find(UPDATE, params).await?)
+    Ok(db.find(query).await?)
 }
 
 pub async fn set_password(
@@ -157,34 +157,33 @@ pub async fn set_password(
     id: Uuid,
     password_hash: &str,
 ) -> Result<bool, StoreError> {
-    let params = params!(SET_PASSWORD { id, password_hash });
-    Ok(db.run(SET_PASSWORD, params).await? == 1)
+    let query = query!(SET_PASSWORD { id, password_hash });
+    Ok(db.run(query).await? == 1)
 }
 
 /// Locks the active administrators in a fixed order, so that two of them cannot remove each other
 /// at the same time.
 pub async fn lock_admins(db: &Connection) -> Result<Vec<Uuid>, StoreError> {
-    let rows = db.rows(LOCK_ADMINS, &[]).await?;
+    let rows = db.rows(query!(LOCK_ADMINS)).await?;
     rows.iter().map(|row| Ok(row.try_get("id")?)).collect()
 }
 
 /// Deactivates a user. Returns false if they already are deactivated.
 pub async fn deactivate(db: &Connection, id: Uuid) -> Result<bool, StoreError> {
-    Ok(db.run(DEACTIVATE, &[&id]).await? == 1)
+    Ok(db.run(query!(DEACTIVATE { id })).await? == 1)
 }
 
 /// Reactivates a user. Returns false if they are active.
 pub async fn reactivate(db: &Connection, id: Uuid) -> Result<bool, StoreError> {
-    Ok(db.run(REACTIVATE, &[&id]).await? == 1)
+    Ok(db.run(query!(REACTIVATE { id })).await? == 1)
 }
 
 /// The active administrator who was created first.
 pub async fn first_admin(db: &Connection) -> Result<Option<User>, StoreError> {
-    Ok(db.find(FIRST_ADMIN, &[]).await?)
+    Ok(db.find(query!(FIRST_ADMIN)).await?)
 }
 
 /// Whether any user exists.
 pub async fn any(db: &Connection) -> Result<bool, StoreError> {
-    let statement = db.statement(ANY).await?;
-    Ok(db.query_one(&statement, &[]).await?.try_get("there_are")?)
+    Ok(db.one_row(query!(ANY)).await?.try_get("there_are")?)
 }

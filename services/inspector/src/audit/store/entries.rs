@@ -1,7 +1,7 @@
 //! The audit log. Rows are only added.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::audit::AuditOutcome;
 use serde_json::Value;
 use std::collections::HashMap;
@@ -18,13 +18,13 @@ hooks_core::statements! {
         "select (select id from hooks_relay.audit order by id limit 1) as lowest,
              (select id from hooks_relay.audit order by id desc limit 1) as highest";
 
-    /// The first row with an id of at least $1.
-    AT = "select id, at from hooks_relay.audit where id >= $1 order by id limit 1";
+    /// The first row with an id of at least `$id`.
+    AT = "select id, at from hooks_relay.audit where id >= $id order by id limit 1";
 
     /// What was done to each of the given subjects, at most 20 rows each.
     FOR_SUBJECTS =
         "select entry.*
-         from unnest($1::text[]) as requested (subject)
+         from unnest($subjects::text[]) as requested (subject)
          cross join lateral (
              select id, at, actor, user_id, token_id, session_id, address, request_id, action,
                  subject, outcome, affected, details
@@ -161,7 +161,7 @@ async fn list(
     ids: Range<i64>,
 ) -> Result<Vec<AuditRow>, StoreError> {
     let limit = filter.limit + 1;
-    let params = params!(LIST {
+    let query = query!(LIST {
         actor: filter.actor,
         actor_id: filter.actor_id,
         action: filter.action,
@@ -174,7 +174,7 @@ async fn list(
         limit
     });
 
-    Ok(db.list(LIST, params).await?)
+    Ok(db.list(query).await?)
 }
 
 /// What was done to these subjects.
@@ -182,12 +182,12 @@ pub async fn by_subjects(
     db: &Connection,
     subjects: &[String],
 ) -> Result<Vec<AuditRow>, StoreError> {
-    Ok(db.list(FOR_SUBJECTS, &[&subjects]).await?)
+    Ok(db.list(query!(FOR_SUBJECTS { subjects })).await?)
 }
 
 /// Reads the range that contains all ids. Returns `None` if the audit log is empty.
 async fn all_ids(db: &Connection) -> Result<Option<Range<i64>>, StoreError> {
-    let Some(row) = db.row(BOUNDS, &[]).await? else {
+    let Some(row) = db.row(query!(BOUNDS)).await? else {
         return Ok(None);
     };
 
@@ -209,7 +209,7 @@ async fn first_at(
 ) -> Result<i64, StoreError> {
     while low < high {
         let middle = low + (high - low) / 2;
-        let Some(row) = db.row(AT, &[&middle]).await? else {
+        let Some(row) = db.row(query!(AT { id: middle })).await? else {
             high = middle;
             continue;
         };
@@ -230,7 +230,7 @@ pub async fn names(db: &Connection, ids: &[&str]) -> Result<HashMap<String, Stri
     let uuids: Vec<Uuid> = ids.iter().filter_map(|id| id.parse().ok()).collect();
     let texts: Vec<String> = ids.iter().map(|id| id.to_lowercase()).collect();
 
-    db.rows(NAMES, params!(NAMES { uuids, texts }))
+    db.rows(query!(NAMES { uuids, texts }))
         .await?
         .iter()
         .map(|row| Ok((row.try_get("id")?, row.try_get("name")?)))

@@ -3,7 +3,7 @@
 use crate::event_log::store::time_limit::allow_longer;
 use crate::events::store::index;
 use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::{Timestamp, params};
+use hooks_core::{Timestamp, query};
 use hooks_inspector_api::erasure::{ErasureResult, EventKey, NewErasure, PlannedEvent};
 use hooks_subscribe_api::event_days::day_containing;
 use std::ops::Range;
@@ -61,7 +61,7 @@ pub(super) async fn contents(
     after: i64,
     received: Range<OffsetDateTime>,
 ) -> Result<Vec<EventContent>, StoreError> {
-    let params = params!(CONTENTS {
+    let query = query!(CONTENTS {
         source,
         after_sequence: after,
         from: received.start,
@@ -69,7 +69,7 @@ pub(super) async fn contents(
         limit: BATCH_EVENTS,
         max_bytes: BATCH_BYTES
     });
-    Ok(db.list(CONTENTS, params).await?)
+    Ok(db.list(query).await?)
 }
 
 /// A rejected request with everything that can contain its sender's text.
@@ -93,14 +93,14 @@ pub(super) async fn rejected_contents(
     let from = from.map(OffsetDateTime::from);
     let until = until.map(OffsetDateTime::from);
 
-    let params = params!(REJECTED {
+    let query = query!(REJECTED {
         after_id: after,
         sources,
         from,
         until,
         limit: BATCH_REJECTED
     });
-    Ok(db.list(REJECTED, params).await?)
+    Ok(db.list(query).await?)
 }
 
 /// Finds an event. Returns `None` if it is missing or erased.
@@ -113,15 +113,12 @@ pub(super) async fn find(
     };
 
     let intact_event = db
-        .find(
-            INTACT,
-            params!(INTACT {
-                source: event.source,
-                sequence: event.sequence,
-                day_start: day.start(),
-                day_end: day.end()
-            }),
-        )
+        .find(query!(INTACT {
+            source: event.source,
+            sequence: event.sequence,
+            day_start: day.start(),
+            day_end: day.end()
+        }))
         .await?;
     Ok(intact_event)
 }
@@ -135,8 +132,8 @@ pub(super) async fn returning_day(
     let from = from.map(OffsetDateTime::from);
     let until = until.map(OffsetDateTime::from);
 
-    let params = params!(RETURNING_DAY { from, until });
-    let row = db.row(RETURNING_DAY, params).await?;
+    let query = query!(RETURNING_DAY { from, until });
+    let row = db.row(query).await?;
     Ok(row.map(|row| row.try_get("day")).transpose()?)
 }
 
@@ -156,10 +153,10 @@ pub(super) async fn erase(
     // The index comes first, because deliveries wait from the next statement on.
     index::remove(db, &erasure.events).await?;
 
-    let params = params!(ERASE {
+    let query = query!(ERASE {
         sources,
         sequences,
         rejected_ids: erasure.rejected_requests
     });
-    Ok(db.find(ERASE, params).await?.unwrap_or_default())
+    Ok(db.find(query).await?.unwrap_or_default())
 }

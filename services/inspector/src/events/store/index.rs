@@ -6,7 +6,7 @@ use crate::events::search::postings::{
 };
 use bytes::Bytes;
 use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::erasure::EventKey;
 use hooks_subscribe_api::event_days::{DaySpan, day_after};
 use std::collections::BTreeMap;
@@ -26,15 +26,15 @@ hooks_core::statements! {
     /// Both end with the transaction, because a pooler passes sessions on. The commit need not wait
     /// for the disk: a crash loses index and progress together, so the lost part is indexed again.
     TRY_LOCK =
-        "select pg_try_advisory_xact_lock($1) as locked,
+        "select pg_try_advisory_xact_lock($lock_key) as locked,
              set_config('synchronous_commit', 'off', true)";
 
-    LOCK = "select pg_advisory_xact_lock($1)";
+    LOCK = "select pg_advisory_xact_lock($lock_key)";
 
-    /// Sets `lock_timeout` to $1 for this transaction, and returns its earlier value.
+    /// Sets `lock_timeout` to `$timeout` for this transaction, and returns its earlier value.
     SWAP_LOCK_TIMEOUT =
         "with before as materialized (select current_setting('lock_timeout') as earlier)
-         select earlier, set_config('lock_timeout', $1, true) from before";
+         select earlier, set_config('lock_timeout', $timeout, true) from before";
 
     BEHIND = include_str!("index_behind.sql");
 
@@ -115,8 +115,7 @@ hooks_core::statements! {
 
 /// Takes the indexer's lock for this transaction. False if another process has it.
 pub async fn try_lock(db: &Connection) -> Result<bool, StoreError> {
-    let statement = db.statement(TRY_LOCK).await?;
-    let row = db.query_one(&statement, &[&LOCK_KEY]).await?;
+    let row = db.one_row(query!(TRY_LOCK { lock_key: LOCK_KEY })).await?;
     Ok(row.try_get("locked")?)
 }
 
@@ -133,12 +132,12 @@ pub struct IndexBacklog {
 /// The sources whose index is behind. Each source costs two index look-ups.
 pub async fn backlogs(db: &Connection) -> Result<Vec<IndexBacklog>, StoreError> {
     let source: Option<&str> = None;
-    Ok(db.poll_list(BEHIND, params!(BEHIND { source })).await?)
+    Ok(db.poll_list(query!(BEHIND { source })).await?)
 }
 
 /// How far the index of one source is behind. None if it is complete.
 pub async fn backlog(db: &Connection, source: &str) -> Result<Option<IndexBacklog>, StoreError> {
-    Ok(db.find(BEHIND, params!(BEHIND { source })).await?)
+    Ok(db.find(query!(BEHIND { source })).await?)
 }
 
 /// The data of an event that the index needs.
@@ -171,7 +170,7 @@ pub async fn page(
     let max_body_bytes = crate::events::search::MAX_INDEXED_BODY;
     let day_start = day.start();
     let day_end = day.end();
-    let params = params!(PAGE {
+    let query = query!(PAGE {
         source,
         after,
         day_start,
@@ -179,7 +178,7 @@ pub async fn page(
         limit,
         max_body_bytes
     });
-    Ok(db.list(PAGE, params).await?)
+    Ok(db.list(query).await?)
 }
 
 /// Adds the entries of events up to sequence `last`. Call this in a transaction.
@@ -191,12 +190,12 @@ pub async fn add(
 ) -> Result<(), StoreError> {
     let first = block_start(last);
     let piece = postings.piece();
-    let params = params!(PIECE_BYTES {
+    let query = query!(PIECE_BYTES {
         source,
         first,
         last
     });
-    let row = db.row(PIECE_BYTES, params).await?;
+    let row = db.row(query).await?;
     let stored_bytes: i64 = match row {
         Some(row) => row.try_get("bytes")?,
         None => 0,
@@ -208,12 +207,12 @@ pub async fn add(
     }
 
     // Replace the pieces of the block with slices.
-    let params = params!(TAKE_PIECES {
+    let query = query!(TAKE_PIECES {
         source,
         first,
         last
     });
-    let pieces = db.rows(TAKE_PIECES, params).await?;
+    let pieces = db.rows(query).await?;
     for row in pieces {
         postings.add_stored(row.try_get("terms")?);
     }
@@ -230,13 +229,13 @@ async fn insert(
     slices: &[i16],
     terms: &[Vec<u8>],
 ) -> Result<(), StoreError> {
-    let params = params!(ADD {
+    let query = query!(ADD {
         source,
         slices,
         last,
         terms
     });
-    db.run(ADD, params).await?;
+    db.run(query).await?;
     Ok(())
 }
 
@@ -268,12 +267,12 @@ async fn remove_from_block(
     events: &EventSet,
 ) -> Result<(), StoreError> {
     let first = block_start(last);
-    let params = params!(BLOCK_PARTS {
+    let query = query!(BLOCK_PARTS {
         source,
         first,
         last
     });
-    let rows: Vec<IndexRow> = db.list(BLOCK_PARTS, params).await?;
+    let rows: Vec<IndexRow> = db.list(query).await?;
 
     let mut slices = Vec::new();
     let mut last_sequences = Vec::new();
@@ -288,26 +287,32 @@ async fn remove_from_block(
         tokio::task::yield_now().await;
     }
 
-    let params = params!(REPLACE {
+    let query = query!(REPLACE {
         source,
         slices,
         last_sequences,
         terms
     });
-    db.run(REPLACE, params).await?;
+    db.run(query).await?;
     Ok(())
 }
 
 /// Waits for the indexer's lock. A block of large events takes the indexer longer than the usual
 /// limit for locks.
 async fn lock(db: &Connection) -> Result<(), StoreError> {
-    let swap = db.statement(SWAP_LOCK_TIMEOUT).await?;
-    let row = db.query_one(&swap, &[&LOCK_TIMEOUT]).await?;
+    let row = db
+        .one_row(query!(SWAP_LOCK_TIMEOUT {
+            timeout: LOCK_TIMEOUT
+        }))
+        .await?;
     let usual_timeout: String = row.try_get("earlier")?;
 
-    db.run(LOCK, &[&LOCK_KEY]).await?;
+    db.run(query!(LOCK { lock_key: LOCK_KEY })).await?;
 
-    db.query_one(&swap, &[&usual_timeout]).await?;
+    db.one_row(query!(SWAP_LOCK_TIMEOUT {
+        timeout: usual_timeout
+    }))
+    .await?;
     Ok(())
 }
 
@@ -319,11 +324,11 @@ pub async fn split_off_unindexed(
 ) -> Result<Vec<SequenceRange>, StoreError> {
     let sources: Vec<&str> = ranges.iter().map(|range| range.source.as_str()).collect();
     let last_sequences: Vec<i64> = ranges.iter().map(|range| range.last).collect();
-    let params = params!(INDEXED {
+    let query = query!(INDEXED {
         sources,
         last_sequences
     });
-    let rows = db.rows(INDEXED, params).await?;
+    let rows = db.rows(query).await?;
 
     let mut rest = Vec::new();
     for (range, row) in ranges.iter_mut().zip(rows) {
@@ -362,11 +367,11 @@ pub async fn read(
     let after: Vec<i64> = ranges.iter().map(|range| range.after).collect();
     let last: Vec<i64> = ranges.iter().map(|range| range.last).collect();
 
-    let params = params!(READ {
+    let query = query!(READ {
         sources,
         after_sequences: after,
         last_sequences: last,
         slices
     });
-    Ok(db.list(READ, params).await?)
+    Ok(db.list(query).await?)
 }

@@ -1,7 +1,7 @@
 //! Stores the responses to creating requests for a day.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 
 hooks_core::statements! {
     /// Claims a key for a request. A claim without a response after a minute belongs to a crashed
@@ -15,18 +15,18 @@ hooks_core::statements! {
          where claim.status is null and claim.created_at < now() - interval '1 minute'
              or claim.created_at < now() - interval '1 day'";
 
-    /// The request and response stored under the key $1.
+    /// The request and response stored under the key `$key_hash`.
     FIND =
         "select request_hash, status, response from hooks_relay.idempotency_keys
-         where key_hash = $1";
+         where key_hash = $key_hash";
 
     /// Stores the response to the request with this key.
     FINISH =
         "update hooks_relay.idempotency_keys set status = $status, response = $response
          where key_hash = $key_hash";
 
-    /// Releases the key $1 after a failed request, which may be sent again.
-    FORGET = "delete from hooks_relay.idempotency_keys where key_hash = $1 and status is null";
+    /// Releases the key `$key_hash` after a failed request, which may be sent again.
+    FORGET = "delete from hooks_relay.idempotency_keys where key_hash = $key_hash and status is null";
 }
 
 /// The row of a key. It has no status and no response while the first request is running.
@@ -43,15 +43,15 @@ pub async fn begin(
     key_hash: &[u8],
     request_hash: &[u8],
 ) -> Result<bool, StoreError> {
-    let params = params!(BEGIN {
+    let query = query!(BEGIN {
         key_hash,
         request_hash
     });
-    Ok(db.run(BEGIN, params).await? == 1)
+    Ok(db.run(query).await? == 1)
 }
 
 pub async fn find(db: &Connection, key_hash: &[u8]) -> Result<Option<StoredResponse>, StoreError> {
-    Ok(db.find(FIND, &[&key_hash]).await?)
+    Ok(db.find(query!(FIND { key_hash })).await?)
 }
 
 pub async fn finish(
@@ -60,16 +60,16 @@ pub async fn finish(
     status: i32,
     response: &[u8],
 ) -> Result<(), StoreError> {
-    let params = params!(FINISH {
+    let query = query!(FINISH {
         key_hash,
         status,
         response
     });
-    db.run(FINISH, params).await?;
+    db.run(query).await?;
     Ok(())
 }
 
 pub async fn forget(db: &Connection, key_hash: &[u8]) -> Result<(), StoreError> {
-    db.run(FORGET, &[&key_hash]).await?;
+    db.run(query!(FORGET { key_hash })).await?;
     Ok(())
 }

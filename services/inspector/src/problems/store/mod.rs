@@ -2,7 +2,7 @@
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::overview::Rejections;
 use hooks_inspector_api::problems::ProblemQuery;
 use hooks_inspector_api::push::MIN_UNMATCHED;
@@ -18,10 +18,10 @@ hooks_core::statements! {
     SERVICE_FACTS = include_str!("services.sql");
     REJECTIONS = include_str!("rejections.sql");
 
-    /// The outboxes that ingest knows, and the configured ones ($1).
+    /// The outboxes that ingest knows, and the configured ones (`$configured`).
     OUTBOX_FACTS =
         "select name, diagnosis.problem, outbox.healthy_at
-         from hooks_relay.outbox_problems($1) diagnosis
+         from hooks_relay.outbox_problems($configured) diagnosis
          left join hooks_relay.outboxes outbox using (name)";
 
     /// Returns a row if the database is a restored dump.
@@ -30,10 +30,10 @@ hooks_core::statements! {
     OPEN_INCIDENTS =
         "select kind, subject, since from hooks_relay.incidents where closed_at is null";
 
-    /// A subscription of one of the sources $1, or of any.
+    /// A subscription of one of the sources `$visible`, or of any.
     ANY_SUBSCRIPTION =
         "select id from hooks_relay.push_subscriptions
-         where deleted_at is null and ($1::text[] is null or source = any($1))
+         where deleted_at is null and ($visible::text[] is null or source = any($visible))
          limit 1";
 }
 
@@ -112,14 +112,14 @@ pub async fn subscriptions(
         Some(_) => None,
         None => query.source.as_deref(),
     };
-    let params = params!(SUBSCRIPTION_FACTS {
+    let query = query!(SUBSCRIPTION_FACTS {
         id: query.subscription,
         source,
         visible,
         min_unmatched: MIN_UNMATCHED,
         with_incidents
     });
-    Ok(db.list(SUBSCRIPTION_FACTS, params).await?)
+    Ok(db.list(query).await?)
 }
 
 /// Whether one of the `visible` sources, or any source, has a subscription.
@@ -127,7 +127,10 @@ pub async fn has_subscriptions(
     db: &Connection,
     visible: Option<&[String]>,
 ) -> Result<bool, StoreError> {
-    Ok(db.row(ANY_SUBSCRIPTION, &[&visible]).await?.is_some())
+    Ok(db
+        .row(query!(ANY_SUBSCRIPTION { visible }))
+        .await?
+        .is_some())
 }
 
 /// The state of a source.
@@ -150,9 +153,7 @@ pub async fn sources(
     db: &Connection,
     source: Option<&str>,
 ) -> Result<HashMap<String, SourceFacts>, StoreError> {
-    let rows: Vec<SourceFacts> = db
-        .list(SOURCE_FACTS, params!(SOURCE_FACTS { source }))
-        .await?;
+    let rows: Vec<SourceFacts> = db.list(query!(SOURCE_FACTS { source })).await?;
     Ok(rows
         .into_iter()
         .map(|row| (row.source.clone(), row))
@@ -164,7 +165,7 @@ pub async fn rejections(
     db: &Connection,
     since: OffsetDateTime,
 ) -> Result<Vec<Rejections>, StoreError> {
-    Ok(db.list(REJECTIONS, params!(REJECTIONS { since })).await?)
+    Ok(db.list(query!(REJECTIONS { since })).await?)
 }
 
 /// The state of a service's processes.
@@ -178,7 +179,7 @@ pub struct ServiceFacts {
 }
 
 pub async fn services(db: &Connection) -> Result<Vec<ServiceFacts>, StoreError> {
-    Ok(db.list(SERVICE_FACTS, &[]).await?)
+    Ok(db.list(query!(SERVICE_FACTS)).await?)
 }
 
 /// The state of an outbox.
@@ -193,7 +194,7 @@ pub async fn outboxes(
     db: &Connection,
     configured: &[&String],
 ) -> Result<Vec<OutboxFacts>, StoreError> {
-    Ok(db.list(OUTBOX_FACTS, &[&configured]).await?)
+    Ok(db.list(query!(OUTBOX_FACTS { configured })).await?)
 }
 
 /// A problem that an alert has reported, and whose end no alert has reported yet.
@@ -206,10 +207,10 @@ pub struct Incident {
 }
 
 pub async fn open_incidents(db: &Connection) -> Result<Vec<Incident>, StoreError> {
-    Ok(db.list(OPEN_INCIDENTS, &[]).await?)
+    Ok(db.list(query!(OPEN_INCIDENTS)).await?)
 }
 
 /// Whether the database is a restored dump for which nobody has run `doctor --after-restore`.
 pub async fn is_restored(db: &Connection) -> Result<bool, StoreError> {
-    Ok(db.row(RESTORED, &[]).await?.is_some())
+    Ok(db.row(query!(RESTORED)).await?.is_some())
 }

@@ -1,7 +1,7 @@
 //! Connected listeners and running processes.
 
 use hooks_core::db::{Connection, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::overview::Process;
 use hooks_inspector_api::sources::Listener;
 use time::OffsetDateTime;
@@ -29,7 +29,7 @@ hooks_core::statements! {
 
 /// The listeners that are connected now, of one source or all.
 pub async fn listeners(db: &Connection, source: Option<&str>) -> Result<Vec<Listener>, StoreError> {
-    Ok(db.list(LISTENERS, params!(LISTENERS { source })).await?)
+    Ok(db.list(query!(LISTENERS { source })).await?)
 }
 
 /// Whether the source had a listener around that time. Samples miss short connections, and old
@@ -39,11 +39,11 @@ pub async fn had_listener(
     source: &str,
     at: OffsetDateTime,
 ) -> Result<bool, StoreError> {
-    let sample = db.row(SAMPLED, params!(SAMPLED { source, at })).await?;
+    let sample = db.row(query!(SAMPLED { source, at })).await?;
     Ok(sample.is_some())
 }
 
 /// The processes of all services that have reported within the last hour.
 pub async fn processes(db: &Connection) -> Result<Vec<Process>, StoreError> {
-    Ok(db.list(PROCESSES, &[]).await?)
+    Ok(db.list(query!(PROCESSES)).await?)
 }

@@ -1,8 +1,8 @@
 //! The rows of managed sources. Triggers raise the revision and notify the services.
 
 use hooks_core::config::{Recover, Retention, Source};
-use hooks_core::db::{Connection, FromRow, Sql, StoreError};
-use hooks_core::params;
+use hooks_core::db::{Connection, FromRow, Query, StoreError};
+use hooks_core::query;
 use hooks_core::secrets::sealed::SealedDigest;
 use hooks_verify::Locations;
 use serde_json::{Map, Value};
@@ -11,17 +11,17 @@ use tokio_postgres::types::{FromSqlOwned, Json, ToSql};
 hooks_core::statements! {
     LOCK = "select hooks_relay.lock_sources()";
 
-    /// The managed sources, including deleted ones; only $1 if it is not null.
+    /// The managed sources, including deleted ones; only `$only` if it is not null.
     LIST =
         "select name, verifier, settings, deleted_at is not null as is_deleted, problem,
              has_verify_token,
              coalesce(cardinality(secrets_until), 0) > 0 as has_secret
-         from hooks_relay.managed_sources where $1::text is null or name = $1";
+         from hooks_relay.managed_sources where $only::text is null or name = $only";
 
-    /// Whether a source of either kind has ever had the name $1.
+    /// Whether a source of either kind has ever had the name `$name`.
     WAS_USED =
-        "select exists (select from hooks_relay.sources where name = $1)
-             or exists (select from hooks_relay.source_heads where source = $1) as value";
+        "select exists (select from hooks_relay.sources where name = $name)
+             or exists (select from hooks_relay.source_heads where source = $name) as value";
 
     COUNT =
         "select count(*) as value from hooks_relay.sources
@@ -32,7 +32,7 @@ hooks_core::statements! {
     /// Subscriptions need the head of their source, also while no ingest runs.
     ADD_HEAD =
         "insert into hooks_relay.source_heads (source)
-         select $1 where not exists (select from hooks_relay.source_heads where source = $1)
+         select $name where not exists (select from hooks_relay.source_heads where source = $name)
          on conflict do nothing";
 
     /// Sets the retention of a deleted source. `$retention_text` is the setting, such as `7d`.
@@ -52,33 +52,33 @@ hooks_core::statements! {
     /// Marks a source as deleted. A trigger erases its secrets.
     DELETE =
         "update hooks_relay.sources set deleted_at = now(), settings = settings - 'recover'
-         where name = $1";
+         where name = $name";
 
     /// Deletes a managed source that hooks.yaml overrides. The row stays for the source of the
     /// file, and a trigger erases the secrets that it does not use.
     DELETE_OVERRIDDEN =
         "update hooks_relay.sources set verifier = null, settings = '{}', created_at = null
-         where name = $1";
+         where name = $name";
 
     SET_RECOVER_KEY = "select hooks_relay.set_recover_key($name, $sealed)";
 
     ADD_SECRET = "select hooks_relay.add_source_secret($name, $sealed, $overlap_seconds) as value";
 
-    SECRET_DIGEST = "select header, sha256 from hooks_relay.source_secret_digest($1)";
+    SECRET_DIGEST = "select header, sha256 from hooks_relay.source_secret_digest($name)";
 
     SET_VERIFY_TOKEN = "select hooks_relay.set_verify_token($name, $sealed)";
 
-    ERASE_SECRETS = "select hooks_relay.erase_source_secrets($1)";
+    ERASE_SECRETS = "select hooks_relay.erase_source_secrets($name)";
 
     REVISION = "select revision as value from hooks_relay.source_revision";
 
-    /// Whether all running processes use the revision $1. They report every ten seconds. As on the
-    /// overview, one that has been silent for 30 seconds counts as dead, so a crash delays changes
-    /// only for that long.
+    /// Whether all running processes use the revision `$revision`. They report every ten seconds.
+    /// As on the overview, one that has been silent for 30 seconds counts as dead, so a crash
+    /// delays changes only for that long.
     IS_APPLIED =
         "select not exists (
              select from hooks_relay.service_instances
-             where seen_at > now() - interval '30 seconds' and (revision is null or revision < $1)
+             where seen_at > now() - interval '30 seconds' and (revision is null or revision < $revision)
          ) as value";
 }
 
@@ -119,13 +119,13 @@ impl StoredSource {
 
 /// Waits for other changes of sources, and blocks them until the transaction ends.
 pub async fn lock(db: &Connection) -> Result<(), StoreError> {
-    db.run(LOCK, &[]).await?;
+    db.run(query!(LOCK)).await?;
     Ok(())
 }
 
 /// All managed sources, including deleted ones, or only the one with this name.
 pub async fn list(db: &Connection, only: Option<&str>) -> Result<Vec<StoredSource>, StoreError> {
-    Ok(db.list(LIST, &[&only]).await?)
+    Ok(db.list(query!(LIST { only })).await?)
 }
 
 /// A managed source that is not deleted.
@@ -136,7 +136,7 @@ pub async fn find(db: &Connection, name: &str) -> Result<Option<StoredSource>, S
 
 /// Whether a managed source, or one in hooks.yaml, has ever had this name.
 pub async fn was_used(db: &Connection, name: &str) -> Result<bool, StoreError> {
-    value(db, WAS_USED, &[&name]).await
+    value(db, query!(WAS_USED { name })).await
 }
 
 /// The number of managed sources that are not deleted.
@@ -159,7 +159,7 @@ pub async fn save(
     let settings = Json(settings);
     let retention_seconds = source.retention.seconds();
     let expect_every_seconds = source.expect_every.map(|every| every.as_secs_f64());
-    let params = params!(SAVE {
+    let query = query!(SAVE {
         name: source.name,
         verifier,
         settings,
@@ -169,9 +169,9 @@ pub async fn save(
         credentials,
         scheme_headers
     });
-    db.run(SAVE, params).await?;
+    db.run(query).await?;
 
-    db.run(ADD_HEAD, &[&source.name]).await?;
+    db.run(query!(ADD_HEAD { name: source.name })).await?;
     Ok(())
 }
 
@@ -184,12 +184,12 @@ pub async fn set_retention(
     retention_text: Option<&str>,
 ) -> Result<(), StoreError> {
     let retention_seconds = retention.seconds();
-    let params = params!(SET_RETENTION {
+    let query = query!(SET_RETENTION {
         name,
         retention_seconds,
         retention_text
     });
-    db.run(SET_RETENTION, params).await?;
+    db.run(query).await?;
     Ok(())
 }
 
@@ -201,21 +201,21 @@ pub async fn last_retention(
     default: Retention,
 ) -> Result<Option<String>, StoreError> {
     let default_seconds = default.seconds();
-    let params = params!(LAST_RETENTION {
+    let query = query!(LAST_RETENTION {
         name,
         default_seconds
     });
-    let mut rows: Vec<ValueRow<String>> = db.list(LAST_RETENTION, params).await?;
+    let mut rows: Vec<ValueRow<String>> = db.list(query).await?;
     Ok(rows.pop().map(|row| row.value))
 }
 
 pub async fn delete(db: &Connection, name: &str) -> Result<(), StoreError> {
-    db.run(DELETE, &[&name]).await?;
+    db.run(query!(DELETE { name })).await?;
     Ok(())
 }
 
 pub async fn delete_overridden(db: &Connection, name: &str) -> Result<(), StoreError> {
-    db.run(DELETE_OVERRIDDEN, &[&name]).await?;
+    db.run(query!(DELETE_OVERRIDDEN { name })).await?;
     Ok(())
 }
 
@@ -228,12 +228,12 @@ pub async fn add_secret(
     overlap_seconds: u32,
 ) -> Result<bool, StoreError> {
     let overlap_seconds = f64::from(overlap_seconds);
-    let params = params!(ADD_SECRET {
+    let query = query!(ADD_SECRET {
         name,
         sealed,
         overlap_seconds
     });
-    value(db, ADD_SECRET, params).await
+    value(db, query).await
 }
 
 /// The digest of the source's newest secret, if it has one.
@@ -241,7 +241,7 @@ pub async fn secret_digest(
     db: &Connection,
     name: &str,
 ) -> Result<Option<SealedDigest>, StoreError> {
-    let Some(row) = db.row(SECRET_DIGEST, &[&name]).await? else {
+    let Some(row) = db.row(query!(SECRET_DIGEST { name })).await? else {
         return Ok(None);
     };
     Ok(Some(SealedDigest {
@@ -256,8 +256,7 @@ pub async fn set_verify_token(
     name: &str,
     sealed: Option<&[u8]>,
 ) -> Result<(), StoreError> {
-    db.run(SET_VERIFY_TOKEN, params!(SET_VERIFY_TOKEN { name, sealed }))
-        .await?;
+    db.run(query!(SET_VERIFY_TOKEN { name, sealed })).await?;
     Ok(())
 }
 
@@ -267,13 +266,12 @@ pub async fn set_recover_key(
     name: &str,
     sealed: Option<&[u8]>,
 ) -> Result<(), StoreError> {
-    db.run(SET_RECOVER_KEY, params!(SET_RECOVER_KEY { name, sealed }))
-        .await?;
+    db.run(query!(SET_RECOVER_KEY { name, sealed })).await?;
     Ok(())
 }
 
 pub async fn erase_secrets(db: &Connection, name: &str) -> Result<(), StoreError> {
-    db.run(ERASE_SECRETS, &[&name]).await?;
+    db.run(query!(ERASE_SECRETS { name })).await?;
     Ok(())
 }
 
@@ -284,7 +282,7 @@ pub async fn revision(db: &Connection) -> Result<i64, StoreError> {
 
 /// Whether all running processes use this revision or a later one.
 pub async fn is_applied(db: &Connection, revision: i64) -> Result<bool, StoreError> {
-    value(db, IS_APPLIED, &[&revision]).await
+    value(db, query!(IS_APPLIED { revision })).await
 }
 
 #[derive(FromRow)]
@@ -293,10 +291,6 @@ struct ValueRow<T: FromSqlOwned> {
 }
 
 /// Runs a statement that returns one row with the column `value`.
-async fn value<T: FromSqlOwned>(
-    db: &Connection,
-    sql: Sql,
-    params: &[&(dyn ToSql + Sync)],
-) -> Result<T, StoreError> {
-    Ok(db.one::<ValueRow<T>>(sql, params).await?.value)
+async fn value<T: FromSqlOwned>(db: &Connection, query: Query<'_>) -> Result<T, StoreError> {
+    Ok(db.one::<ValueRow<T>>(query).await?.value)
 }

@@ -2,7 +2,7 @@
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::decode_headers;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::sources::RejectedRequest;
 use hooks_verify::Header;
 
@@ -47,7 +47,7 @@ pub async fn list(
     source: Option<&str>,
     before: Option<i64>,
 ) -> Result<Vec<RejectedRequest>, StoreError> {
-    Ok(db.list(LIST, params!(LIST { source, before })).await?)
+    Ok(db.list(query!(LIST { source, before })).await?)
 }
 
 /// The request with this id, or the newest one.
@@ -56,7 +56,7 @@ pub async fn show(
     source: &str,
     id: Option<i64>,
 ) -> Result<Option<(RejectedRequest, RequestContent)>, StoreError> {
-    let rows = db.rows(SHOW, params!(SHOW { source, id })).await?;
+    let rows = db.rows(query!(SHOW { source, id })).await?;
     let Some(row) = rows.first() else {
         return Ok(None);
     };

@@ -2,7 +2,7 @@
 //! values.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use std::ops::RangeInclusive;
 use time::{Duration, OffsetDateTime};
 
@@ -17,7 +17,7 @@ hooks_core::statements! {
 
 /// Takes this minute's samples, unless another process has.
 pub async fn take(db: &Connection) -> Result<(), StoreError> {
-    db.run(TAKE, &[]).await?;
+    db.run(query!(TAKE)).await?;
     Ok(())
 }
 
@@ -36,12 +36,12 @@ pub async fn read(
     subject: &str,
     since: OffsetDateTime,
 ) -> Result<Vec<Sample>, StoreError> {
-    let params = params!(READ {
+    let query = query!(READ {
         series,
         subject,
         since
     });
-    Ok(db.list(READ, params).await?)
+    Ok(db.list(query).await?)
 }
 
 /// For each subject, the newest sample of every step between two times, oldest first.
@@ -55,14 +55,14 @@ pub async fn steps(
     let from = period.start();
     let until = period.end();
     let step_seconds = step.as_seconds_f64();
-    let params = params!(STEPS {
+    let query = query!(STEPS {
         series,
         subjects,
         from,
         until,
         step_seconds
     });
-    Ok(db.list(STEPS, params).await?)
+    Ok(db.list(query).await?)
 }
 
 #[derive(FromRow)]
@@ -77,12 +77,12 @@ pub async fn beginning(
     subjects: &[&str],
     since: OffsetDateTime,
 ) -> Result<Option<OffsetDateTime>, StoreError> {
-    let params = params!(BEGINNING {
+    let query = query!(BEGINNING {
         series,
         subjects,
         since
     });
-    let row: Beginning = db.one(BEGINNING, params).await?;
+    let row: Beginning = db.one(query).await?;
     Ok(row.at)
 }
 
@@ -92,7 +92,7 @@ pub async fn first_sequences(
     sources: &[&str],
     since: OffsetDateTime,
 ) -> Result<Vec<Sample>, StoreError> {
-    Ok(db.list(FIRST, params!(FIRST { since, sources })).await?)
+    Ok(db.list(query!(FIRST { since, sources })).await?)
 }
 
 /// The pending deliveries of all subscriptions.
@@ -106,5 +106,5 @@ pub struct Backlog {
 }
 
 pub async fn backlog(db: &Connection) -> Result<Backlog, StoreError> {
-    Ok(db.one(BACKLOG, &[]).await?)
+    Ok(db.one(query!(BACKLOG)).await?)
 }

@@ -1,7 +1,7 @@
 //! Sources in the log, their handshakes and secrets received from providers.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_ingest_api::HANDSHAKE_WINDOW;
 use hooks_inspector_api::sources::Handshake;
@@ -19,26 +19,26 @@ hooks_core::statements! {
              and received_at < $day_end
              and received_at >= $since::timestamptz";
 
-    /// The newest handshakes of source $1.
+    /// The newest handshakes of source `$source`.
     HANDSHAKES =
-        "select at, kind, outcome from hooks_relay.handshakes where source = $1
+        "select at, kind, outcome from hooks_relay.handshakes where source = $source
          order by id desc limit 20";
 
-    /// When the provider of source $1 sent its secret in a handshake, and until when it may replace
-    /// it.
+    /// When the provider of source `$source` sent its secret in a handshake, and until when it may
+    /// replace it.
     CAPTURED =
-        "select captured_at, renewable_until from hooks_relay.captured_secrets where source = $1";
+        "select captured_at, renewable_until from hooks_relay.captured_secrets where source = $source";
 
-    /// Since when source $1 accepts a first handshake, if it still waits for one.
+    /// Since when source `$source` accepts a first handshake, if it still waits for one.
     HANDSHAKE_OPENED =
         "select handshake_opened_at from hooks_relay.sources
-         where name = $1 and expects_handshake
-             and not exists (select from hooks_relay.captured_secrets where source = $1)";
+         where name = $source and expects_handshake
+             and not exists (select from hooks_relay.captured_secrets where source = $source)";
 
     LOCATIONS = "select name, credentials, scheme_headers from hooks_relay.sources";
 
     SOURCE_LOCATIONS =
-        "select credentials, scheme_headers from hooks_relay.sources where name = $1";
+        "select credentials, scheme_headers from hooks_relay.sources where name = $source";
 }
 
 /// The newest sequence of a source, and when it arrived.
@@ -66,7 +66,7 @@ pub async fn heads(db: &Connection) -> Result<Vec<Head>, StoreError> {
 
 /// The heads of all sources, or only of the one with this name.
 pub async fn select_heads(db: &Connection, only: Option<&str>) -> Result<Vec<Head>, StoreError> {
-    Ok(db.list(HEADS, params!(HEADS { source: only })).await?)
+    Ok(db.list(query!(HEADS { source: only })).await?)
 }
 
 /// Those of these sources whose first event was received since then.
@@ -87,13 +87,13 @@ pub async fn young(
     for day in days.take_while(|day| day.start() <= now) {
         let day_start = day.start();
         let day_end = day.end();
-        let params = params!(YOUNG {
+        let query = query!(YOUNG {
             sources,
             day_start,
             day_end,
             since
         });
-        let rows = db.rows(YOUNG, params).await?;
+        let rows = db.rows(query).await?;
         for row in rows {
             young_sources.push(row.try_get("source")?);
         }
@@ -103,7 +103,7 @@ pub async fn young(
 
 /// The newest handshakes of a source.
 pub async fn handshakes(db: &Connection, source: &str) -> Result<Vec<Handshake>, StoreError> {
-    Ok(db.list(HANDSHAKES, &[&source]).await?)
+    Ok(db.list(query!(HANDSHAKES { source })).await?)
 }
 
 /// Information about a secret that a provider sent in a handshake. Never the secret itself.
@@ -119,7 +119,7 @@ pub async fn captured_secret(
     db: &Connection,
     source: &str,
 ) -> Result<Option<CapturedSecret>, StoreError> {
-    Ok(db.find(CAPTURED, &[&source]).await?)
+    Ok(db.find(query!(CAPTURED { source })).await?)
 }
 
 /// Until when the source accepts its first handshake. None if it does not wait for one.
@@ -127,7 +127,7 @@ pub async fn first_handshake_until(
     db: &Connection,
     source: &str,
 ) -> Result<Option<OffsetDateTime>, StoreError> {
-    let Some(row) = db.row(HANDSHAKE_OPENED, &[&source]).await? else {
+    let Some(row) = db.row(query!(HANDSHAKE_OPENED { source })).await? else {
         return Ok(None);
     };
 
@@ -138,12 +138,12 @@ pub async fn first_handshake_until(
 /// Where each source has or had its credentials.
 pub async fn locations(db: &Connection) -> Result<BTreeMap<String, Locations>, StoreError> {
     let read = |row: &tokio_postgres::Row| Ok((row.try_get("name")?, read_locations(row)?));
-    db.rows(LOCATIONS, &[]).await?.iter().map(read).collect()
+    db.rows(query!(LOCATIONS)).await?.iter().map(read).collect()
 }
 
 /// As [`locations`], for one source. Empty if the table does not have it.
 pub async fn source_locations(db: &Connection, source: &str) -> Result<Locations, StoreError> {
-    match db.row(SOURCE_LOCATIONS, &[&source]).await? {
+    match db.row(query!(SOURCE_LOCATIONS { source })).await? {
         Some(row) => read_locations(&row),
         None => Ok(Locations::default()),
     }

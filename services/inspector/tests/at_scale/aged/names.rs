@@ -15,7 +15,7 @@ static DEFINITION: LazyLock<Regex> = LazyLock::new(|| {
     ))
 });
 /// Comments, white space and Rust's escapes.
-static LAYOUT: LazyLock<Regex> = LazyLock::new(|| pattern(r"--.*|[\s\\;]+"));
+static LAYOUT: LazyLock<Regex> = LazyLock::new(|| pattern(r"--.*|/\*.*?\*/|[\s\\;]+"));
 /// PostgreSQL replaces constants with parameters, and a `DaySql` names a partition.
 static VARIABLE: LazyLock<Regex> =
     LazyLock::new(|| pattern(r"\$[0-9]+|(hooks_relay\.)?events_[0-9]{8}"));

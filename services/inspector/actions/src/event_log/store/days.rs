@@ -1,7 +1,7 @@
 //! Finds the days on which sources have events.
 
 use hooks_core::db::{Connection, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::timing::day::Day;
 use time::Date;
 
@@ -29,15 +29,12 @@ pub async fn days(
     // One extra day tells whether there is a next page.
     let limit = MAX_DAYS + 1;
     let rows = db
-        .rows(
-            DAYS,
-            params!(DAYS {
-                sources,
-                from,
-                to,
-                limit
-            }),
-        )
+        .rows(query!(DAYS {
+            sources,
+            from,
+            to,
+            limit
+        }))
         .await?;
 
     rows.iter().map(|row| Ok(row.try_get("day")?)).collect()

@@ -2,7 +2,7 @@
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::Event;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_subscribe_api::event_days::day_containing;
 use std::collections::HashSet;
 use time::OffsetDateTime;
@@ -48,15 +48,12 @@ pub async fn show(
     };
 
     let mut events = db
-        .list(
-            SHOW,
-            params!(SHOW {
-                source,
-                sequence,
-                day_start: day.start(),
-                day_end: day.end()
-            }),
-        )
+        .list(query!(SHOW {
+            source,
+            sequence,
+            day_start: day.start(),
+            day_end: day.end()
+        }))
         .await?;
     Ok(events.pop())
 }
@@ -70,9 +67,7 @@ pub async fn among(
     events: &[(&str, i64)],
 ) -> Result<HashSet<(String, i64)>, StoreError> {
     let (sources, sequences): (Vec<&str>, Vec<i64>) = events.iter().copied().unzip();
-    let rows = db
-        .rows(AMONG, params!(AMONG { sources, sequences }))
-        .await?;
+    let rows = db.rows(query!(AMONG { sources, sequences })).await?;
 
     rows.iter()
         .map(|row| Ok((row.try_get("source")?, row.try_get("sequence")?)))

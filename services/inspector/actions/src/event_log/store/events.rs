@@ -4,7 +4,7 @@ use bytes::Bytes;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::Event;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::events::PushState;
 use hooks_subscribe_api::duplicates::{self, Duplicates};
@@ -163,20 +163,17 @@ pub async fn ranges(
     filter: &DayFilter<'_>,
 ) -> Result<Vec<SequenceRange>, StoreError> {
     let mut ranges: Vec<SequenceRange> = db
-        .list(
-            RANGES,
-            params!(RANGES {
-                sources: filter.sources,
-                day: filter.day.0,
-                day_start: filter.day.start(),
-                day_end: filter.day.end(),
-                from: filter.from,
-                until: filter.until,
-                position_at: filter.below.map(|position| position.at),
-                position_source: filter.below.map(|position| &position.source),
-                position_sequence: filter.below.map(|position| position.sequence)
-            }),
-        )
+        .list(query!(RANGES {
+            sources: filter.sources,
+            day: filter.day.0,
+            day_start: filter.day.start(),
+            day_end: filter.day.end(),
+            from: filter.from,
+            until: filter.until,
+            position_at: filter.below.map(|position| position.at),
+            position_source: filter.below.map(|position| &position.source),
+            position_sequence: filter.below.map(|position| position.sequence)
+        }))
         .await?;
 
     ranges.retain(|range| range.after < range.last);
@@ -198,17 +195,14 @@ pub async fn list(
     let last_sequences: Vec<i64> = ranges.iter().map(|range| range.last).collect();
 
     let events = db
-        .list(
-            LIST,
-            params!(LIST {
-                sources,
-                after_sequences,
-                last_sequences,
-                day_start: day.start(),
-                day_end: day.end(),
-                limit
-            }),
-        )
+        .list(query!(LIST {
+            sources,
+            after_sequences,
+            last_sequences,
+            day_start: day.start(),
+            day_end: day.end(),
+            limit
+        }))
         .await?;
     Ok(events)
 }
@@ -268,18 +262,15 @@ pub async fn hits(
         .unzip();
 
     let hits = db
-        .list(
-            SEARCH,
-            params!(SEARCH {
-                sources,
-                sequences,
-                day_start: day.start(),
-                day_end: day.end(),
-                limit,
-                with_bodies,
-                max_bytes: MAX_HIT_BYTES
-            }),
-        )
+        .list(query!(SEARCH {
+            sources,
+            sequences,
+            day_start: day.start(),
+            day_end: day.end(),
+            limit,
+            with_bodies,
+            max_bytes: MAX_HIT_BYTES
+        }))
         .await?;
     Ok(hits)
 }
@@ -317,16 +308,13 @@ pub async fn show_on_day(
     max_body_bytes: i64,
 ) -> Result<Option<(Event, i64)>, StoreError> {
     let row = db
-        .row(
-            SHOW,
-            params!(SHOW {
-                source,
-                sequence,
-                day_start: day.start(),
-                day_end: day.end(),
-                max_body_bytes
-            }),
-        )
+        .row(query!(SHOW {
+            source,
+            sequence,
+            day_start: day.start(),
+            day_end: day.end(),
+            max_body_bytes
+        }))
         .await?;
     let Some(row) = row else {
         return Ok(None);
@@ -350,17 +338,14 @@ pub async fn newest(
     max_bytes: i64,
 ) -> Result<Vec<Event>, StoreError> {
     let events = db
-        .list(
-            NEWEST,
-            params!(NEWEST {
-                source,
-                before_sequence,
-                day_start: day.start(),
-                day_end: day.end(),
-                limit,
-                max_bytes
-            }),
-        )
+        .list(query!(NEWEST {
+            source,
+            before_sequence,
+            day_start: day.start(),
+            day_end: day.end(),
+            limit,
+            max_bytes
+        }))
         .await?;
     Ok(events)
 }
@@ -395,12 +380,12 @@ pub async fn push_states(
     let sequences: Vec<i64> = rows.iter().map(|row| row.sequence).collect();
 
     let mut states = HashMap::new();
-    let params = params!(PUSH {
+    let query = query!(PUSH {
         sources,
         sequences,
         subscription_id
     });
-    for row in db.rows(PUSH, params).await? {
+    for row in db.rows(query).await? {
         let event_key = (row.try_get("source")?, row.try_get("sequence")?);
         states.insert(event_key, PushState::try_from_row(&row)?);
     }
@@ -420,16 +405,13 @@ pub async fn after(
     day: Day,
 ) -> Result<Vec<EventRow>, StoreError> {
     let events = db
-        .list(
-            AFTER,
-            params!(AFTER {
-                source,
-                after_sequence,
-                last_sequence,
-                from: day.start() - time::Duration::DAY,
-                until: day.end()
-            }),
-        )
+        .list(query!(AFTER {
+            source,
+            after_sequence,
+            last_sequence,
+            from: day.start() - time::Duration::DAY,
+            until: day.end()
+        }))
         .await?;
     Ok(events)
 }
@@ -453,7 +435,7 @@ pub async fn subscription_choice(
     db: &Connection,
     id: &SubscriptionId,
 ) -> Result<Option<SubscriptionChoice>, StoreError> {
-    Ok(db.find(SUBSCRIPTION, params!(SUBSCRIPTION { id })).await?)
+    Ok(db.find(query!(SUBSCRIPTION { id })).await?)
 }
 
 /// Lists the first subscriptions of these sources, by name.
@@ -465,8 +447,8 @@ pub async fn subscription_choices(
     sources: &[&str],
     limit: i64,
 ) -> Result<Vec<SubscriptionChoice>, StoreError> {
-    let params = params!(SUBSCRIPTIONS { sources, limit });
-    Ok(db.list(SUBSCRIPTIONS, params).await?)
+    let query = query!(SUBSCRIPTIONS { sources, limit });
+    Ok(db.list(query).await?)
 }
 
 /// Reads the oldest events in a range of a day. Headers and bodies are read only `with_content`.
@@ -482,7 +464,7 @@ pub async fn oldest(
 ) -> Result<Vec<SearchHit>, StoreError> {
     let day_start = day.start();
     let day_end = day.end();
-    let params = params!(OLDEST {
+    let query = query!(OLDEST {
         source: range.source,
         after_sequence: range.after,
         last_sequence: range.last,
@@ -492,7 +474,7 @@ pub async fn oldest(
         with_content,
         max_bytes: MAX_HIT_BYTES
     });
-    Ok(db.list(OLDEST, params).await?)
+    Ok(db.list(query).await?)
 }
 
 /// The last sequence before a time, or the newest without one. None if the source is unknown.
@@ -504,8 +486,6 @@ pub async fn last_before(
     source: &str,
     at: Option<OffsetDateTime>,
 ) -> Result<Option<i64>, StoreError> {
-    let row = db
-        .row(LAST_BEFORE, params!(LAST_BEFORE { source, at }))
-        .await?;
+    let row = db.row(query!(LAST_BEFORE { source, at })).await?;
     Ok(row.map(|row| row.get("sequence")))
 }

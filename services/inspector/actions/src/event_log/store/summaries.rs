@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_core::timing::day::Day;
 
 hooks_core::statements! {
@@ -55,17 +55,14 @@ pub async fn read(
     let with_body: Vec<bool> = events.iter().map(|event| event.with_body).collect();
 
     let inputs = db
-        .list(
-            READ,
-            params!(READ {
-                sources,
-                sequences,
-                with_body,
-                day_start: day.start(),
-                day_end: day.end(),
-                max_body_bytes
-            }),
-        )
+        .list(query!(READ {
+            sources,
+            sequences,
+            with_body,
+            day_start: day.start(),
+            day_end: day.end(),
+            max_body_bytes
+        }))
         .await?;
     Ok(inputs)
 }

@@ -4,7 +4,7 @@
 use crate::push::cause::Cause;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::push::{Attempt, Delivery, MAX_COUNTED, Subscription};
 use time::OffsetDateTime;
 
@@ -70,7 +70,7 @@ hooks_core::statements! {
         "select delivery_id, number, started_at, duration_ms, outcome, status, error, error_kind,
              url, worker, late, response, signature
          from hooks_relay.attempts
-         where delivery_id = any($1)
+         where delivery_id = any($deliveries)
          order by number desc, delivery_id
          limit 500";
 
@@ -95,7 +95,7 @@ pub const SCAN_LIMIT: i64 = 2_000;
 /// # Errors
 /// If a statement fails.
 pub async fn by_ids(db: &Connection, ids: &[DeliveryId]) -> Result<Vec<Delivery>, StoreError> {
-    Ok(db.list(BY_IDS, params!(BY_IDS { ids })).await?)
+    Ok(db.list(query!(BY_IDS { ids })).await?)
 }
 
 /// Selects deliveries, newest first.
@@ -247,7 +247,7 @@ async fn scan_subscription(
     filter: &DeliveryFilter<'_>,
 ) -> Result<Vec<DeliveryPosition>, StoreError> {
     let limit = filter.scan_limit();
-    let params = params!(FOR_SUBSCRIPTION {
+    let query = query!(FOR_SUBSCRIPTION {
         subscription_id,
         source,
         before_sequence: filter.before_sequence,
@@ -257,7 +257,7 @@ async fn scan_subscription(
         limit
     });
 
-    Ok(db.list(FOR_SUBSCRIPTION, params).await?)
+    Ok(db.list(query).await?)
 }
 
 async fn scan_all(
@@ -275,7 +275,7 @@ async fn scan_all(
     let limit = filter.scan_limit();
 
     if state == Some(DeliveryState::Failed) {
-        let params = params!(NEWEST_FAILED {
+        let query = query!(NEWEST_FAILED {
             before_id,
             state,
             from,
@@ -283,9 +283,9 @@ async fn scan_all(
             sources,
             limit
         });
-        Ok(db.list(NEWEST_FAILED, params).await?)
+        Ok(db.list(query).await?)
     } else {
-        let params = params!(NEWEST {
+        let query = query!(NEWEST {
             before_id,
             state,
             from,
@@ -293,7 +293,7 @@ async fn scan_all(
             sources,
             limit
         });
-        Ok(db.list(NEWEST, params).await?)
+        Ok(db.list(query).await?)
     }
 }
 
@@ -331,11 +331,11 @@ pub async fn failures(
     db: &Connection,
     subscription: &SubscriptionId,
 ) -> Result<Failures, StoreError> {
-    let params = params!(FAILURES {
+    let query = query!(FAILURES {
         subscription_id: subscription,
         limit: MAX_COUNTED
     });
-    let rows: Vec<UndeliveredRow> = db.list(FAILURES, params).await?;
+    let rows: Vec<UndeliveredRow> = db.list(query).await?;
 
     let failed = rows
         .iter()
@@ -358,9 +358,7 @@ pub async fn ids_by_event(
     source: &str,
     sequence: i64,
 ) -> Result<Vec<DeliveryId>, StoreError> {
-    let rows = db
-        .rows(FOR_EVENT, params!(FOR_EVENT { source, sequence }))
-        .await?;
+    let rows = db.rows(query!(FOR_EVENT { source, sequence })).await?;
     rows.iter().map(|row| Ok(row.try_get("id")?)).collect()
 }
 
@@ -377,12 +375,12 @@ pub async fn skipped_by(
         .iter()
         .map(|subscription| &subscription.id)
         .collect();
-    let params = params!(SKIPPED_BY {
+    let query = query!(SKIPPED_BY {
         subscription_ids,
         sequence
     });
 
-    let rows = db.rows(SKIPPED_BY, params).await?;
+    let rows = db.rows(query).await?;
     rows.iter()
         .map(|row| Ok(row.try_get("subscription_id")?))
         .collect()
@@ -396,7 +394,7 @@ pub async fn attempts(
     db: &Connection,
     deliveries: &[DeliveryId],
 ) -> Result<Vec<(DeliveryId, Attempt)>, StoreError> {
-    let rows = db.rows(ATTEMPTS, &[&deliveries]).await?;
+    let rows = db.rows(query!(ATTEMPTS { deliveries })).await?;
     rows.iter()
         .map(|row| Ok((row.try_get("delivery_id")?, Attempt::try_from_row(row)?)))
         .collect()
@@ -434,13 +432,13 @@ pub async fn count_failed(
     db: &Connection,
     scope: CancelScope<'_>,
 ) -> Result<CancelPlan, StoreError> {
-    let params = params!(COUNT_FAILED {
+    let query = query!(COUNT_FAILED {
         subscription_id: scope.subscription_id,
         source: scope.source,
         from: scope.from,
         until: scope.until
     });
-    Ok(db.one(COUNT_FAILED, params).await?)
+    Ok(db.one(query).await?)
 }
 
 /// Counts the pending deliveries in a scope.
@@ -451,11 +449,11 @@ pub async fn count_pending(
     db: &Connection,
     scope: CancelScope<'_>,
 ) -> Result<CancelPlan, StoreError> {
-    let params = params!(COUNT_PENDING {
+    let query = query!(COUNT_PENDING {
         subscription_id: scope.subscription_id,
         source: scope.source,
         from: scope.from,
         until: scope.until
     });
-    Ok(db.one(COUNT_PENDING, params).await?)
+    Ok(db.one(query).await?)
 }

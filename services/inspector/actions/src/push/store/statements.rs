@@ -5,7 +5,7 @@ hooks_core::statements! {
     pub(crate) WRITE_SETTINGS = include_str!("write_settings.sql");
 
     pub(crate) SOURCE_OF =
-        "select source from hooks_relay.push_subscriptions where name = $1 and deleted_at is null";
+        "select source from hooks_relay.push_subscriptions where name = $name and deleted_at is null";
 
     pub(crate) ROTATE_SECRET = include_str!("rotate_secret.sql");
 
@@ -14,13 +14,13 @@ hooks_core::statements! {
         "select id, secret, previous_secret, signing,
              coalesce(previous_secret_until > clock_timestamp(), false) as previous_holds
          from hooks_relay.push_subscriptions
-         where ($1::text is null or id = $1) and deleted_at is null
+         where ($id::text is null or id = $id) and deleted_at is null
          order by id";
 
     /// The encrypted settings of the given subscriptions.
     pub(crate) ENCRYPTED_SETTINGS =
         "select id, encrypted_settings from hooks_relay.push_subscriptions
-         where id = any($1::text[])";
+         where id = any($ids::text[])";
 
     pub(crate) LOCK_CURSOR = include_str!("lock_cursor.sql");
     pub(crate) ACTOR_RIGHTS = include_str!("actor_rights.sql");
@@ -30,7 +30,7 @@ hooks_core::statements! {
     pub(crate) END_BACKOFF =
         "update hooks_relay.subscription_cursors
          set backoff_until = null, backoff_seconds = 0, window_version = window_version + 1
-         where subscription_id = $1 and backoff_until > clock_timestamp()";
+         where subscription_id = $subscription_id and backoff_until > clock_timestamp()";
 
     /// As [`END_BACKOFF`], and forgets what is known about the receiver.
     pub(crate) RESET_WINDOW =
@@ -38,7 +38,7 @@ hooks_core::statements! {
          set backoff_until = null, backoff_seconds = 0, window_version = window_version + 1,
              window_size = 10, window_reason = null, baseline_seconds = null,
              baseline_failures = null, baseline_until = null, probe_at = null
-         where subscription_id = $1";
+         where subscription_id = $id";
 
     pub(crate) DELETE_SUBSCRIPTION = include_str!("delete_subscription.sql");
     pub(crate) LIST_SUBSCRIPTIONS = include_str!("list_subscriptions.sql");
@@ -46,7 +46,7 @@ hooks_core::statements! {
     /// The subscription, event and state of a delivery.
     pub(crate) FIND_DELIVERY =
         "select id, subscription_id, source, sequence, received_at, state, matched_filter_id
-         from hooks_relay.deliveries where id = $1";
+         from hooks_relay.deliveries where id = $id";
 
     pub(crate) RETRY_DELIVERY = include_str!("retry_delivery.sql");
     pub(crate) PLAN_RETRY = include_str!("plan_retry.sql");
@@ -78,14 +78,14 @@ hooks_core::statements! {
     pub(crate) CANCEL_DELIVERY =
         "update hooks_relay.deliveries
          set state = 'cancelled', completed_at = clock_timestamp()
-         where id = $1 and state = 'pending'
+         where id = $id and state = 'pending'
          returning id";
 
     pub(crate) CANCEL_FAILED = include_str!("cancel_failed.sql");
     pub(crate) CANCEL_WHERE = include_str!("cancel_where.sql");
 
     /// How many events a subscription has not reached yet.
-    pub(crate) COUNT_BACKLOG = "select behind from hooks_relay.subscription_lag($1)";
+    pub(crate) COUNT_BACKLOG = "select behind from hooks_relay.subscription_lag($subscription)";
 
     pub(crate) SKIP_BACKLOG = include_str!("skip_backlog.sql");
 
@@ -93,9 +93,9 @@ hooks_core::statements! {
     /// counts as the first. Requires the lock on its cursor row.
     pub(crate) END_FAILING =
         "update hooks_relay.subscription_cursors set failing_since = null
-         where subscription_id = $1 and failing_since is not null and (
+         where subscription_id = $subscription_id and failing_since is not null and (
              select id from hooks_relay.deliveries
-             where subscription_id = $1 and state in ('pending', 'processing')
+             where subscription_id = $subscription_id and state in ('pending', 'processing')
              order by coalesce(claim_expires_at, next_attempt_at) limit 1) is null";
 
     /// The filter and the ordering key of a subscription, unless it is deleted.
@@ -105,7 +105,7 @@ hooks_core::statements! {
          from hooks_relay.push_subscriptions subscription
          join hooks_relay.subscription_cursors cursor_row
              on cursor_row.subscription_id = subscription.id
-         where subscription.id = $1 and subscription.deleted_at is null";
+         where subscription.id = $subscription_id and subscription.deleted_at is null";
 
     /// As [`RECIPIENT`], for all subscriptions of a source.
     pub(crate) RECIPIENTS =
@@ -114,7 +114,7 @@ hooks_core::statements! {
                  where subscription_id = subscription.id
              ) as filter_id
          from hooks_relay.push_subscriptions subscription
-         where source = $1 and deleted_at is null
+         where source = $source and deleted_at is null
          order by name";
 
     pub(crate) REPLAY_EVENT = include_str!("replay_event.sql");

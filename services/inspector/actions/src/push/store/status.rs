@@ -2,7 +2,7 @@
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::BlockedKey;
 use hooks_push_api::settings::{StoredSettings, SubscriptionSettings};
@@ -21,12 +21,12 @@ hooks_core::statements! {
          from hooks_relay.deliveries delivery
          join hooks_relay.push_subscriptions subscription
              on subscription.id = delivery.subscription_id and subscription.source = delivery.source
-         where delivery.id = $1 and subscription.ordering_key is not null";
+         where delivery.id = $id and subscription.ordering_key is not null";
 
     ACTIVITY = include_str!("status.sql");
     BLOCKED_KEYS =
         "select delivery_id, sequence, since as failing_since, waiting, null::text as key
-         from hooks_relay.blocked_keys($1)";
+         from hooks_relay.blocked_keys($subscription_id)";
 }
 
 /// What a subscription is sending, and how its newest attempts went.
@@ -72,7 +72,7 @@ pub async fn activity(
     limit: i64,
 ) -> Result<HashMap<SubscriptionId, Activity>, StoreError> {
     let mut activities = HashMap::new();
-    for row in db.rows(ACTIVITY, params!(ACTIVITY { ids, limit })).await? {
+    for row in db.rows(query!(ACTIVITY { ids, limit })).await? {
         let id = row.try_get("subscription_id")?;
         activities.insert(id, Activity::try_from_row(&row)?);
     }
@@ -105,14 +105,14 @@ pub async fn page(
     positions: std::ops::Range<i64>,
 ) -> Result<Vec<ListedSubscription>, StoreError> {
     let limit = positions.end - positions.start;
-    let params = params!(PAGE {
+    let query = query!(PAGE {
         first_ids,
         source,
         visible,
         limit,
         offset: positions.start
     });
-    Ok(db.list(PAGE, params).await?)
+    Ok(db.list(query).await?)
 }
 
 /// Where to find the ordering key of a delivery.
@@ -129,7 +129,7 @@ pub(crate) async fn keyed_delivery(
     db: &Connection,
     id: &DeliveryId,
 ) -> Result<Option<KeyedDelivery>, StoreError> {
-    Ok(db.find(KEYED_DELIVERY, &[id]).await?)
+    Ok(db.find(query!(KEYED_DELIVERY { id })).await?)
 }
 
 /// Lists up to 20 blocked keys, without their values.
@@ -143,5 +143,9 @@ pub(crate) async fn blocked_keys(
     if !subscription.settings.has_keys() {
         return Ok(Vec::new());
     }
-    Ok(db.list(BLOCKED_KEYS, &[&subscription.id]).await?)
+    Ok(db
+        .list(query!(BLOCKED_KEYS {
+            subscription_id: subscription.id
+        }))
+        .await?)
 }

@@ -2,7 +2,7 @@
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::DeliveryId;
-use hooks_core::params;
+use hooks_core::query;
 use hooks_inspector_api::push::Subscription;
 use std::ops::Range;
 use time::{Duration, OffsetDateTime};
@@ -71,12 +71,12 @@ pub async fn read(
     };
 
     let minutes = length.whole_minutes();
-    let params = params!(READ {
+    let query = query!(READ {
         sources,
         subscription_id,
         minutes,
         from: range.start,
         until: range.end
     });
-    Ok(db.list(READ, params).await?)
+    Ok(db.list(query).await?)
 }
