@@ -191,11 +191,8 @@ pub fn push_state(paint: Paint, source: &str, push: &PushState) -> String {
         marked(Mark::Retry, &format!("Retrying: {name}{status}"))
     } else if push.pending > 0 {
         format!("Pending: {name}")
-    } else if push.is_cancelled() && push.subscription.is_some() {
-        format!("Cancelled: {name}")
     } else if push.is_cancelled() {
-        // 1.0.0-rc.2 does not name the subscription.
-        "Cancelled".to_owned()
+        format!("Cancelled: {name}")
     } else if push.delivered > 0 {
         marked(Mark::Good, "Delivered")
     } else if let Some(sequence) = push.replaced_by {

@@ -226,7 +226,6 @@ async fn every_kind_of_problem_has_a_case() {
     );
 }
 
-/// 1.0.0-rc.2 responds with 404.
 #[tokio::test]
 async fn commands_show_nothing_as_healthy_without_the_list() {
     let relay = crate::support::whole_relay("  own: {verifier: publish}").await;

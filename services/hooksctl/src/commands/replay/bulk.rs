@@ -4,7 +4,7 @@ use super::plan::{self, ReplayPlan};
 use super::{Args, ReplayScope};
 use crate::args::Global;
 use crate::client::Inspector;
-use crate::error::{CommandError, Exit, ExitExt as _};
+use crate::error::CommandError;
 use crate::interrupt::unless_interrupted;
 use crate::output::delivery::{is_stopped, resume};
 use crate::output::{Hint, Screen, done, hooksctl, note, printable, quoted, step, with_commands};
@@ -68,11 +68,7 @@ impl<'a> Replay<'a> {
             dry_run: true,
             ..request.clone()
         };
-        let mut batch = match inspector.replay_batch(&dry_run).await {
-            // An inspector of 1.0.0-rc.2 lacks the route.
-            Err(error) if error.is_exit(Exit::NotFound) => return Ok(None),
-            batch => batch?,
-        };
+        let mut batch = inspector.replay_batch(&dry_run).await?;
 
         // The first response fixes the end of the replay.
         let remaining = within(&numbers, batch.range.first, batch.range.last);

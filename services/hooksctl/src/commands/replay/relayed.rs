@@ -181,7 +181,7 @@ async fn report_inactive_subscriptions(inspector: &Inspector, args: &Args) -> Re
 fn too_many() -> CommandError {
     CommandError::usage(format!(
         "these are more than {MAX_EVENTS} events: choose fewer. Only --subscription alone takes \
-         more, with an inspector newer than 1.0.0-rc.2"
+         more"
     ))
 }
 

@@ -126,11 +126,7 @@ impl From<NewSubscription> for CreateSubscriptionRequest {
             start,
             secret,
             declared,
-            settings: SettingsChange {
-                // 1.0.0-rc.2 rejects this member, even if it is null.
-                latest_only: settings.latest_only.map(Some),
-                ..SettingsChange::from(settings)
-            },
+            settings: SettingsChange::from(settings),
         }
     }
 }
@@ -157,17 +153,6 @@ mod tests {
 
         assert_eq!(change, json!({"where": null, "max_in_flight": 2}));
         assert!(SettingsChange::between(&old, &old).is_empty());
-    }
-
-    #[test]
-    fn creation_names_latest_only_only_if_it_is_set() {
-        let mut new = NewSubscription::new("n", "s", "https://example.com");
-        let plain = json!(CreateSubscriptionRequest::from(new.clone()));
-        assert_eq!(plain.get("latest_only"), None);
-
-        new.settings.latest_only = "60s".parse().ok();
-        let waiting = json!(CreateSubscriptionRequest::from(new));
-        assert_eq!(waiting["latest_only"], "1m");
     }
 
     #[test]
