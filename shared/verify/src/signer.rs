@@ -4,6 +4,7 @@
 use crate::SettingsError;
 use crate::config::fields::ValidationReport;
 use crate::config::plan::{self, Table};
+use crate::config::scheme_type::{SchemeType, SignatureType};
 use crate::config::settings::VerifierSettings;
 use crate::message::{Message, SigningChanges};
 use crate::schemes::{self, Scheme};
@@ -115,13 +116,25 @@ fn signing_table(verifier: &Value) -> Result<Table, SettingsError> {
 }
 
 fn has_shared_secret(table: &Table) -> bool {
-    let text = |key: &str| table.map.get(key).and_then(Value::as_str);
-    match text("type") {
-        Some("jws") => text("algorithm") == Some("HS256"),
-        kind => !matches!(
-            kind,
-            Some("ed25519" | "ecdsa_p256_sha256" | "ip" | "paypal" | "publish" | "sns")
-        ),
+    let Some(scheme_type) = table.scheme_type() else {
+        // Compiling the table reports the invalid type.
+        return true;
+    };
+
+    match scheme_type {
+        SchemeType::Jws => table.map.get("algorithm").and_then(Value::as_str) == Some("HS256"),
+        SchemeType::Signature(SignatureType::Hmac | SignatureType::Hash)
+        | SchemeType::Token
+        | SchemeType::Basic
+        | SchemeType::Adyen
+        | SchemeType::Braintree
+        | SchemeType::Contentful
+        | SchemeType::Twilio => true,
+        SchemeType::Signature(SignatureType::Ed25519 | SignatureType::EcdsaP256)
+        | SchemeType::Ip
+        | SchemeType::PayPal
+        | SchemeType::Publish
+        | SchemeType::Sns => false,
     }
 }
 
@@ -134,8 +147,24 @@ pub fn can_sign(verifier: &Value) -> bool {
 /// Whether a [`Signer`] for this verifier puts the secret itself into a request, instead of a
 /// signature.
 pub fn sends_secret(verifier: &Value) -> bool {
-    signing_table(verifier)
-        .is_ok_and(|table| matches!(table.scheme_type(), Some("token" | "basic")))
+    let table = signing_table(verifier).ok();
+    let Some(scheme_type) = table.and_then(|table| table.scheme_type()) else {
+        return false;
+    };
+
+    match scheme_type {
+        SchemeType::Token | SchemeType::Basic => true,
+        SchemeType::Signature(_)
+        | SchemeType::Jws
+        | SchemeType::Adyen
+        | SchemeType::Braintree
+        | SchemeType::Contentful
+        | SchemeType::Ip
+        | SchemeType::PayPal
+        | SchemeType::Publish
+        | SchemeType::Sns
+        | SchemeType::Twilio => false,
+    }
 }
 
 /// Whether a request can have signatures from several secrets in this scheme.

@@ -113,7 +113,6 @@ fn secret(reference: &str) -> Result<Secret, CommandError> {
 mod tests {
     use super::*;
     use crate::client::receiver::Target;
-    use crate::forwarding::suggestion::only_its_provider_signs;
     use bytes::Bytes;
     use hooks_http1::Request;
     use serde_json::Value;
@@ -199,7 +198,7 @@ mod tests {
         for preset in hooks_verify::presets() {
             let secret = option_secret(preset.name);
             let signing = parse_scheme_and_secret(&format!("{}:{secret}", preset.name));
-            if only_its_provider_signs(preset.verifier) {
+            if !hooks_verify::can_sign(preset.verifier) {
                 assert!(signing.is_err(), "{}", preset.name);
                 continue;
             }

@@ -159,7 +159,7 @@ pub fn verifier(source: &sources::Source) -> Option<&Value> {
 
 /// Whether a managed source has `verifier: publish`.
 pub fn is_published(source: &sources::Source) -> bool {
-    verifier(source).is_some_and(|verifier| verifier == "publish" || verifier["type"] == "publish")
+    verifier(source).is_some_and(hooks_verify::is_published)
 }
 
 /// Loads the file, or the defaults if there is none. Managed sources need no file.

@@ -4,8 +4,7 @@
 use super::Attempt;
 use crate::client::stream::Message;
 use hooks_core::event::header;
-use hooks_verify::{Locations, Preset, presets};
-use serde_json::Value;
+use hooks_verify::{Locations, Preset, can_sign, presets};
 use time::{Duration, OffsetDateTime};
 
 /// The age from which the SDKs of Stripe, Slack and Standard Webhooks reject a signature.
@@ -59,7 +58,7 @@ impl FreshSignature {
         };
 
         match best_match {
-            Some(preset) if only_its_provider_signs(preset.verifier) => Self::Impossible,
+            Some(preset) if !can_sign(preset.verifier) => Self::Impossible,
             Some(preset) => Self::Preset(preset.name),
             None => Self::UnknownPreset,
         }
@@ -111,13 +110,4 @@ fn reads_same_headers(preset: &Preset, message: &Message) -> bool {
         && source_headers
             .iter()
             .all(|name| preset_headers.contains(name))
-}
-
-/// Whether a scheme signs with a private key, or does not sign at all.
-pub fn only_its_provider_signs(verifier: &Value) -> bool {
-    match verifier["type"].as_str() {
-        Some("ed25519" | "ecdsa_p256_sha256" | "sns" | "paypal" | "ip") => true,
-        Some("jws") => verifier["algorithm"] == "ES256",
-        _ => false,
-    }
 }

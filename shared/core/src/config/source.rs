@@ -199,7 +199,7 @@ impl Source {
 
     /// Whether your own applications publish the events (`verifier: publish`).
     pub fn is_published(&self) -> bool {
-        self.verifier == "publish" || self.verifier["type"] == "publish"
+        hooks_verify::is_published(&self.verifier)
     }
 
     /// The settings of the verifier: the source's own and the top-level ones. Ingest and

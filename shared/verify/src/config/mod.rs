@@ -3,4 +3,5 @@
 pub(crate) mod fields;
 pub(crate) mod plan;
 pub(crate) mod responses;
+pub(crate) mod scheme_type;
 pub(crate) mod settings;

@@ -2,16 +2,13 @@
 //! override theirs, and separates alternatives from combinations.
 
 use super::fields::{Fields, ValidationReport};
+use super::scheme_type::{PUBLISH, SchemeType};
 use crate::SettingsError;
 use crate::presets;
 use serde_json::{Map, Value};
 
 /// Deepest nesting of combinations.
 const MAX_DEPTH: usize = 4;
-
-/// The verifier of a source whose events your own applications publish. It is not a preset, because
-/// no provider sends them.
-const PUBLISH: &str = "publish";
 
 /// The parts of a verifier and how they are combined.
 #[derive(Debug)]
@@ -43,9 +40,9 @@ impl Table {
         }
     }
 
-    /// The value of `type`, such as `hmac`.
-    pub(crate) fn scheme_type(&self) -> Option<&str> {
-        self.map.get("type").and_then(Value::as_str)
+    /// The value of `type`. `None` if it is missing or unknown.
+    pub(crate) fn scheme_type(&self) -> Option<SchemeType> {
+        self.map.get("type").and_then(SchemeType::from_value)
     }
 
     pub(crate) fn fields<'a>(&'a self, report: &'a ValidationReport) -> Fields<'a> {

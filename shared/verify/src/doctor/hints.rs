@@ -4,6 +4,7 @@
 use super::{Case, Hypothesis, scheme};
 use crate::config::fields::{ValidationReport, texts};
 use crate::config::plan::{self, Table};
+use crate::config::scheme_type::SchemeType;
 use crate::presets::presets;
 use crate::request::RequestView;
 use crate::request::selector::{Selector, peek_first};
@@ -109,7 +110,7 @@ pub(super) fn missing(case: &Case<'_>) -> Vec<String> {
     // not a signature.
     let is_sns = tables
         .iter()
-        .any(|table| table.scheme_type() == Some("sns"));
+        .any(|table| table.scheme_type() == Some(SchemeType::Sns));
     let in_headers = !expected_headers.is_empty() && !is_sns;
     if in_headers
         && expected_headers
@@ -198,11 +199,21 @@ fn presets_with_present_headers(
 fn signature_headers(table: &Table) -> Vec<Selector> {
     let listed = |key: &str| table.map.get(key).and_then(texts).unwrap_or_default();
     let built_in = match table.scheme_type() {
-        Some("twilio") => "header:X-Twilio-Signature",
-        Some("contentful") => "header:X-Contentful-Signature",
-        Some("paypal") => "header:PAYPAL-TRANSMISSION-SIG",
-        Some("sns") => "header:x-amz-sns-message-type",
-        _ => "",
+        Some(SchemeType::Twilio) => "header:X-Twilio-Signature",
+        Some(SchemeType::Contentful) => "header:X-Contentful-Signature",
+        Some(SchemeType::PayPal) => "header:PAYPAL-TRANSMISSION-SIG",
+        Some(SchemeType::Sns) => "header:x-amz-sns-message-type",
+        Some(
+            SchemeType::Signature(_)
+            | SchemeType::Jws
+            | SchemeType::Token
+            | SchemeType::Basic
+            | SchemeType::Adyen
+            | SchemeType::Braintree
+            | SchemeType::Ip
+            | SchemeType::Publish,
+        )
+        | None => "",
     };
 
     let texts = listed("signature")

@@ -2,6 +2,7 @@
 
 use super::{Case, Hypothesis, with_keys};
 use crate::config::plan;
+use crate::config::scheme_type::{SchemeType, SignatureType};
 use crate::config::settings::VerifierSettings;
 use crate::presets;
 use serde_json::{Value, json};
@@ -151,8 +152,23 @@ pub(super) fn from_other_presets(case: &Case<'_>) -> Vec<Hypothesis> {
 /// schemes.
 fn is_signed(verifier: &Value) -> bool {
     let first = verifier.get(0).unwrap_or(verifier);
-    matches!(
-        first["type"].as_str(),
-        Some("hmac" | "hash" | "jws" | "twilio" | "adyen" | "contentful")
-    )
+    let Some(scheme_type) = SchemeType::from_value(&first["type"]) else {
+        return false;
+    };
+
+    match scheme_type {
+        SchemeType::Signature(SignatureType::Hmac | SignatureType::Hash)
+        | SchemeType::Jws
+        | SchemeType::Adyen
+        | SchemeType::Contentful
+        | SchemeType::Twilio => true,
+        SchemeType::Signature(SignatureType::Ed25519 | SignatureType::EcdsaP256)
+        | SchemeType::Token
+        | SchemeType::Basic
+        | SchemeType::Braintree
+        | SchemeType::Ip
+        | SchemeType::PayPal
+        | SchemeType::Publish
+        | SchemeType::Sns => false,
+    }
 }

@@ -5,6 +5,7 @@ use super::mac::{Hash, MacKey, Sink};
 use super::spec::{KeyEncoding, KeySpec};
 use crate::ExposeSecret as _;
 use crate::config::fields::config_name;
+use crate::config::scheme_type::SignatureType;
 use crate::schemes::check::CompileContext;
 use crate::verdict::Rejection;
 use ed25519_dalek::VerifyingKey as Ed25519Key;
@@ -45,7 +46,7 @@ pub(crate) struct SharedKey {
 
 impl Algorithm {
     /// Reads the algorithm and its keys. `kind` is the table's `type`.
-    pub(crate) fn compile(kind: &str, context: &CompileContext<'_>) -> Option<Self> {
+    pub(crate) fn compile(kind: SignatureType, context: &CompileContext<'_>) -> Option<Self> {
         let fields = context.fields;
         let hash = fields
             .one_of("algorithm", &Hash::NAMES)
@@ -61,7 +62,7 @@ impl Algorithm {
 
         let not_public = || "is not a public key of this type".into();
         Some(match kind {
-            "hmac" => {
+            SignatureType::Hmac => {
                 let keys = context.keys(&spec, |key| {
                     if key.len() < SHORT_KEY_BYTES {
                         fields
@@ -78,7 +79,7 @@ impl Algorithm {
                     keys,
                 }
             }
-            "hash" => {
+            SignatureType::Hash => {
                 let keys = context.keys(&spec, |secret| {
                     Ok(SharedKey {
                         mac: MacKey::without_key(hash),
@@ -90,10 +91,12 @@ impl Algorithm {
                     keys,
                 }
             }
-            "ed25519" => {
+            SignatureType::Ed25519 => {
                 Self::Ed25519(context.keys(&spec, |key| ed25519_key(&key).ok_or_else(not_public)))
             }
-            _ => Self::EcdsaP256(context.keys(&spec, |key| p256_key(&key).ok_or_else(not_public))),
+            SignatureType::EcdsaP256 => {
+                Self::EcdsaP256(context.keys(&spec, |key| p256_key(&key).ok_or_else(not_public)))
+            }
         })
     }
 
@@ -197,13 +200,13 @@ fn pairs<'p, K>(
 /// Reports a public key where a shared secret is needed, and the reverse.
 ///
 /// If a public key were used as a shared secret, anyone could sign.
-fn reject_wrong_key_kind(kind: &str, context: &CompileContext<'_>) {
+fn reject_wrong_key_kind(kind: SignatureType, context: &CompileContext<'_>) {
     let (wrong_prefix, message) = match kind {
-        "hmac" | "hash" => (
+        SignatureType::Hmac | SignatureType::Hash => (
             "whpk_",
             "is a public key (whpk_), which cannot be used as a shared secret",
         ),
-        _ => (
+        SignatureType::Ed25519 | SignatureType::EcdsaP256 => (
             "whsec_",
             "is a shared secret (whsec_), where a public key is needed",
         ),

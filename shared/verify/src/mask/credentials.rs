@@ -4,6 +4,7 @@
 
 use crate::config::fields::texts;
 use crate::config::plan::{self, Table};
+use crate::config::scheme_type::SchemeType;
 use crate::presets::presets;
 use crate::request::selector::Selector;
 use crate::schemes::special::SIGNED_HEADERS;
@@ -93,7 +94,7 @@ pub(crate) fn scheme_headers(verifier: &Value) -> Vec<String> {
         for template in signed_templates(&table) {
             selectors.extend(template.fields().cloned());
         }
-        if table.scheme_type() == Some("contentful") {
+        if table.scheme_type() == Some(SchemeType::Contentful) {
             selectors.push(Selector::Header(SIGNED_HEADERS.to_owned()));
         }
     }
@@ -138,16 +139,32 @@ fn event_credentials(table: &Table) -> Vec<String> {
     let has_body_hash = map.get("body_hash").is_some_and(|hash| !hash.is_null());
 
     match table.scheme_type() {
-        Some("token") => owned_texts(map.get("from")),
-        Some("basic") => vec!["header:Authorization".into()],
+        Some(SchemeType::Token) => owned_texts(map.get("from")),
+        Some(SchemeType::Basic) => vec!["header:Authorization".into()],
         // A token that does not cover the body is valid for every body.
-        Some("jws") if !has_body_hash => owned_texts(map.get("signature")),
-        // A signature of only a time, a URL or headers is also valid for every body.
-        _ if signed_templates(table).any(|template| template.ignores_body()) => {
-            owned_texts(map.get("signature"))
-        }
-        _ => Vec::new(),
+        Some(SchemeType::Jws) if !has_body_hash => owned_texts(map.get("signature")),
+        Some(
+            SchemeType::Signature(_)
+            | SchemeType::Jws
+            | SchemeType::Adyen
+            | SchemeType::Braintree
+            | SchemeType::Contentful
+            | SchemeType::Ip
+            | SchemeType::PayPal
+            | SchemeType::Publish
+            | SchemeType::Sns
+            | SchemeType::Twilio,
+        )
+        | None => reusable_signatures(table),
     }
+}
+
+/// The places of a signature of only a time, a URL or headers, which is valid for every body.
+fn reusable_signatures(table: &Table) -> Vec<String> {
+    if signed_templates(table).any(|template| template.ignores_body()) {
+        return owned_texts(table.map.get("signature"));
+    }
+    Vec::new()
 }
 
 /// The locations of the weak signatures that a verifier defines with `signed`. Those in the body

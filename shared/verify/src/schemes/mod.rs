@@ -16,6 +16,7 @@ mod token;
 pub(crate) mod transform;
 
 use crate::config::fields::Fields;
+use crate::config::scheme_type::SchemeType;
 use crate::config::settings::VerifierSettings;
 use crate::handshake::{self, Challenge, OpenTexts};
 use crate::message::{Message, SigningChanges};
@@ -557,19 +558,37 @@ fn split_around<'b>(body: &'b [u8], part: &[u8]) -> Option<(&'b [u8], &'b [u8])>
 /// Compiles the check for the table's `type`.
 fn compile_check(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
     let fields = context.fields;
-    let Some(kind) = fields.text("type") else {
+    let Some(name) = fields.text("type") else {
         if !fields.has("type") {
             fields.error("type", "is required, unless `preset` names a provider");
         }
         return None;
     };
 
-    match kind {
-        "hmac" | "hash" | "ed25519" | "ecdsa_p256_sha256" => signature::compile(context, kind),
-        "jws" => jws::compile(context),
-        "token" => token::compile(context),
-        "basic" => basic::compile(context),
-        other => special::compile(other, context),
+    let Some(scheme_type) = SchemeType::from_name(name) else {
+        let advice = crate::presets::advice(name)
+            .map(|advice| format!("; {advice}"))
+            .unwrap_or_default();
+        fields.error(
+            "type",
+            format!("`{name}` is not a type of verifier{advice}"),
+        );
+        return None;
+    };
+
+    match scheme_type {
+        SchemeType::Signature(kind) => signature::compile(context, kind),
+        SchemeType::Jws => jws::compile(context),
+        SchemeType::Token => token::compile(context),
+        SchemeType::Basic => basic::compile(context),
+        SchemeType::Adyen => special::adyen::compile(context),
+        SchemeType::Braintree => special::braintree::compile(context),
+        SchemeType::Contentful => special::contentful::compile(context),
+        SchemeType::Ip => special::ip::compile(context),
+        SchemeType::PayPal => special::paypal::compile(context),
+        SchemeType::Publish => Some(Box::new(special::publish::NoWebhooks)),
+        SchemeType::Sns => special::sns::compile(context),
+        SchemeType::Twilio => special::twilio::compile(context),
     }
 }
 

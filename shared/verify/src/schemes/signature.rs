@@ -7,6 +7,7 @@ use super::signature_header::{Format, OfferedSignatures};
 use super::template::{Piece, Template, TemplateValues};
 use super::timestamp::TimeUnit;
 use crate::config::fields::Fields;
+use crate::config::scheme_type::SignatureType;
 use crate::handshake::OpenTexts;
 use crate::keys::algorithm::{Algorithm, any_equal};
 use crate::keys::encoding::Encoding;
@@ -41,7 +42,7 @@ struct SignatureCheck {
     secrets_are_newest_first: bool,
 }
 
-pub(crate) fn compile(context: &CompileContext<'_>, kind: &str) -> Option<Box<dyn Check>> {
+pub(crate) fn compile(context: &CompileContext<'_>, kind: SignatureType) -> Option<Box<dyn Check>> {
     let fields = context.fields;
     let signature = fields.parsed("signature", Selector::parse);
     if signature.is_empty() {
@@ -124,7 +125,7 @@ fn parse_requirement(rule: &Value) -> Result<(Selector, String), SettingsError> 
 }
 
 /// Reports templates that do not fit the scheme's type, or that need a URL which is not set.
-fn check_templates(context: &CompileContext<'_>, kind: &str, templates: &[Template]) {
+fn check_templates(context: &CompileContext<'_>, kind: SignatureType, templates: &[Template]) {
     let fields = context.fields;
     if templates.is_empty() && !fields.has("signed") {
         fields.error("signed", "must define what is signed, such as \"{body}\"");
@@ -132,10 +133,10 @@ fn check_templates(context: &CompileContext<'_>, kind: &str, templates: &[Templa
 
     for template in templates {
         let has_secret = template.contains(&Piece::Secret);
-        if has_secret && kind != "hash" {
+        if has_secret && kind != SignatureType::Hash {
             fields.error("signed", "{secret} is only for type hash");
         }
-        if !has_secret && kind == "hash" {
+        if !has_secret && kind == SignatureType::Hash {
             fields.error("signed", "must contain {secret} for type hash");
         }
 

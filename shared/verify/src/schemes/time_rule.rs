@@ -3,6 +3,7 @@
 use super::check::{TimeFrom, TimeRule};
 use super::timestamp::{TimeLimits, TimeUnit};
 use crate::config::fields::{Fields, ValidationReport};
+use crate::config::scheme_type::SchemeType;
 use crate::config::settings::VerifierSettings;
 use crate::request::selector::Selector;
 use serde_json::{Map, Value};
@@ -59,8 +60,25 @@ impl LimitSetting {
 
 /// Whether this table reads a signed time. Some types do so without a `timestamp` key.
 pub(crate) fn reads_time(table: &Map<String, Value>) -> bool {
-    let kind = table.get("type").and_then(Value::as_str);
-    table.contains_key("timestamp") || matches!(kind, Some("contentful" | "paypal" | "sns"))
+    if table.contains_key("timestamp") {
+        return true;
+    }
+    let Some(scheme_type) = table.get("type").and_then(SchemeType::from_value) else {
+        return false;
+    };
+
+    match scheme_type {
+        SchemeType::Contentful | SchemeType::PayPal | SchemeType::Sns => true,
+        SchemeType::Signature(_)
+        | SchemeType::Jws
+        | SchemeType::Token
+        | SchemeType::Basic
+        | SchemeType::Adyen
+        | SchemeType::Braintree
+        | SchemeType::Ip
+        | SchemeType::Publish
+        | SchemeType::Twilio => false,
+    }
 }
 
 /// Reads where a scheme's time is, and which limits apply to it.

@@ -3,6 +3,7 @@
 mod combine;
 mod doctor;
 mod handshakes;
+mod locations;
 mod mutation;
 mod partial;
 mod presets;

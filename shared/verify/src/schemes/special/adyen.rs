@@ -34,7 +34,7 @@ struct Adyen {
     keys: Vec<MacKey>,
 }
 
-pub(super) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
+pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
     let keys = context.keys(&KeySpec::hex(), |key| Ok(MacKey::new(Hash::Sha256, &key)));
     Some(Box::new(Adyen { keys }))
 }

@@ -29,7 +29,7 @@ struct Braintree {
     challenge: Regex,
 }
 
-pub(super) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
+pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
     let Some(public_key) = public_key(context) else {
         context.fields.error(
             "public_key",

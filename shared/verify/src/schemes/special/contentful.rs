@@ -52,7 +52,7 @@ struct Contentful {
     address: Address,
 }
 
-pub(super) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
+pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
     let keys = context.keys(&KeySpec::TEXT, |key| match key.len() {
         SECRET_LENGTH => Ok(MacKey::new(Hash::Sha256, &key)),
         _ => Err(format!("must have {SECRET_LENGTH} characters").into()),

@@ -16,7 +16,7 @@ struct AllowList {
     networks: Vec<IpNet>,
 }
 
-pub(super) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
+pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
     let fields = context.fields;
     let table_networks = fields.parsed("allow", network);
     let networks = if fields.has("allow") {

@@ -1,48 +1,24 @@
 //! Schemes that the declarative format cannot express.
 
-mod adyen;
-mod braintree;
-mod contentful;
-mod ip;
-mod paypal;
-mod publish;
-mod sns;
-mod twilio;
+pub(super) mod adyen;
+pub(super) mod braintree;
+pub(super) mod contentful;
+pub(super) mod ip;
+pub(super) mod paypal;
+pub(super) mod publish;
+pub(super) mod sns;
+pub(super) mod twilio;
 
 pub(crate) use contentful::SIGNED_HEADERS;
 
 pub(crate) use ip::network;
 
-use super::check::{Check, CompileContext};
+use super::check::CompileContext;
 use crate::keys::certificate::Certificate;
 use crate::keys::store::{KeyRequest, KeyStore};
 use crate::verdict::{Reason, Rejection};
 use std::sync::Arc;
 use time::OffsetDateTime;
-
-/// Compiles the check for the type `kind`. Reports an error if there is no such type.
-pub(crate) fn compile(kind: &str, context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
-    match kind {
-        "adyen" => adyen::compile(context),
-        "braintree" => braintree::compile(context),
-        "contentful" => contentful::compile(context),
-        "ip" => ip::compile(context),
-        "paypal" => paypal::compile(context),
-        "publish" => Some(Box::new(publish::NoWebhooks)),
-        "sns" => sns::compile(context),
-        "twilio" => twilio::compile(context),
-        _ => {
-            let advice = crate::presets::advice(kind)
-                .map(|advice| format!("; {advice}"))
-                .unwrap_or_default();
-            context.fields.error(
-                "type",
-                format!("`{kind}` is not a type of verifier{advice}"),
-            );
-            None
-        }
-    }
-}
 
 /// The certificates of a scheme: a configured one, or those fetched from the provider.
 #[derive(Debug)]

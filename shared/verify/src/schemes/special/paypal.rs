@@ -24,7 +24,7 @@ struct Paypal {
     certificates: super::Certificates,
 }
 
-pub(super) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
+pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
     let fields = context.fields;
     let mut webhook_ids = fields.owned_texts("webhook_id");
     for secret in context.secrets {

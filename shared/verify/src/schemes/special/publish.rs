@@ -8,7 +8,7 @@ use time::{Duration, OffsetDateTime};
 
 /// The check that no request passes.
 #[derive(Debug)]
-pub(super) struct NoWebhooks;
+pub(crate) struct NoWebhooks;
 
 impl Check for NoWebhooks {
     fn is_present(&self, _view: &RequestView<'_>) -> Result<bool, Rejection> {

@@ -50,7 +50,7 @@ struct Sns {
     certificates: super::Certificates,
 }
 
-pub(super) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
+pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
     let fields = context.fields;
     let mut topics = fields.owned_texts("topic_arns");
     for secret in context.secrets {

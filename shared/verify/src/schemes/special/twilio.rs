@@ -30,7 +30,7 @@ struct Twilio {
     address: Address,
 }
 
-pub(super) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
+pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
     let fields = context.fields;
     let shared_keys = fields.entries(
         "shared_keys",

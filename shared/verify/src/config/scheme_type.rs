@@ -1,0 +1,71 @@
+//! The values of a table's `type`.
+
+use serde_json::Value;
+
+/// The verifier of a source whose events your own applications publish. It is not a preset, because
+/// no provider sends them.
+pub(super) const PUBLISH: &str = "publish";
+
+/// How a scheme authenticates a request. `shared/docs/reference/verifiers.md` describes each type.
+///
+/// Match it without a wildcard. A new type then does not compile until every rule covers it, such
+/// as where its requests have a credential.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SchemeType {
+    Signature(SignatureType),
+    Jws,
+    Token,
+    Basic,
+    Adyen,
+    Braintree,
+    Contentful,
+    Ip,
+    PayPal,
+    Publish,
+    Sns,
+    Twilio,
+}
+
+/// The types that sign the text which `signed` defines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SignatureType {
+    Hmac,
+    Hash,
+    Ed25519,
+    EcdsaP256,
+}
+
+impl SchemeType {
+    /// The type with this name in the configuration, if there is one.
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
+        Some(match name {
+            "hmac" => Self::Signature(SignatureType::Hmac),
+            "hash" => Self::Signature(SignatureType::Hash),
+            "ed25519" => Self::Signature(SignatureType::Ed25519),
+            "ecdsa_p256_sha256" => Self::Signature(SignatureType::EcdsaP256),
+            "jws" => Self::Jws,
+            "token" => Self::Token,
+            "basic" => Self::Basic,
+            "adyen" => Self::Adyen,
+            "braintree" => Self::Braintree,
+            "contentful" => Self::Contentful,
+            "ip" => Self::Ip,
+            "paypal" => Self::PayPal,
+            PUBLISH => Self::Publish,
+            "sns" => Self::Sns,
+            "twilio" => Self::Twilio,
+            _ => return None,
+        })
+    }
+
+    /// As [`Self::from_name`], for the value of `type`.
+    pub(crate) fn from_value(value: &Value) -> Option<Self> {
+        Self::from_name(value.as_str()?)
+    }
+}
+
+/// Whether your own applications publish the events of a source with this verifier.
+pub fn is_published(verifier: &Value) -> bool {
+    let name = verifier.get("type").unwrap_or(verifier);
+    SchemeType::from_value(name) == Some(SchemeType::Publish)
+}
