@@ -36,18 +36,16 @@ async fn backlog_behind_the_cursor_shows_in_alerts_metrics_and_commands() {
     }
     relay.receiver.wait_for(10, TIMEOUT).await;
 
-    let six_hours_later = r#"update subscription_cursors set state_at = now() - interval '1 day';
-        update push_subscriptions set name = 'the "shop"';
-        update events set received_at = now() - interval '6 hours';
-        update deliveries set received_at = now() - interval '6 hours';
-        update event_days set day = ((now() - interval '6 hours') at time zone 'UTC')::date"#;
+    let old_subscription = r#"update subscription_cursors set state_at = now() - interval '1 day';
+        update push_subscriptions set name = 'the "shop"'"#;
     relay
         .db
         .client()
         .await
-        .batch_execute(six_hours_later)
+        .batch_execute(old_subscription)
         .await
         .expect("moved");
+    relay.db.age_events("door", "6 hours").await;
 
     let text = "Subscription the \"shop\" has been lagging for 6 hours, because the receiver \
         does not keep up. 40 events are waiting.";

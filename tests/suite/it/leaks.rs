@@ -128,18 +128,9 @@ async fn removed_or_changed_source_keeps_its_credentials_and_its_retention() {
         .await;
 
     relay.stop().await;
-    let age = "select create_events_partition(current_date - 90);
-        update events set received_at = current_date - 90 + time '12:00';
-        update event_days set day = current_date - 90";
-    relay
-        .db
-        .client()
-        .await
-        .batch_execute(&format!(
-            "set role hooks_owner; set timezone = 'UTC'; {age}"
-        ))
-        .await
-        .expect("aged");
+    for source in ["lab", "changed", "hooks.system"] {
+        relay.db.age_events(source, "90 days").await;
+    }
 
     let args = [
         "--maintain-once",

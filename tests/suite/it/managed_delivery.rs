@@ -62,25 +62,6 @@ async fn maintain(relay: &Relay, source: &str) -> i64 {
         .get(0)
 }
 
-/// Makes the events of a source two hours old. The previous day may need its partition for that.
-async fn age_events(relay: &Relay, source: &str) {
-    let script = format!(
-        "set role hooks_owner;
-         select create_events_partition(((now() - interval '2 hours') at time zone 'UTC')::date);
-         update events set received_at = now() - interval '2 hours' where source = '{source}';
-         update event_days set day = ((now() - interval '2 hours') at time zone 'UTC')::date
-         where source = '{source}'
-         and day = (select min(day) from event_days where source = '{source}')"
-    );
-    relay
-        .db
-        .client()
-        .await
-        .batch_execute(&script)
-        .await
-        .expect("the events move");
-}
-
 #[tokio::test]
 async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
     let relay = whole_relay(IN_FILE).await;
@@ -149,7 +130,7 @@ async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
         "{alert}"
     );
 
-    age_events(&relay, "pay").await;
+    relay.db.age_events("pay", "2 hours").await;
     assert_eq!(maintain(&relay, "pay").await, 2);
 
     change(&relay, "PATCH", "/pay", json!({"retention": "1h"})).await;
@@ -415,7 +396,7 @@ async fn managed_source_pauses_and_finishes_its_deliveries_after_it_is_deleted()
             .all(|request| request.header("X-Gate").is_none())
     );
 
-    age_events(&relay, "gate").await;
+    relay.db.age_events("gate", "2 hours").await;
     assert_eq!(maintain(&relay, "gate").await, 1);
     change(&relay, "PATCH", "/gate", json!({"retention": "1h"})).await;
     assert_eq!(maintain(&relay, "gate").await, 0);

@@ -275,16 +275,9 @@ async fn delivery_waits_a_minute_for_a_missing_secret_and_then_says_why() {
 
     stop(relay.worker()).await;
     let minute_later =
-        "update push_subscriptions set updated_at = updated_at - interval '1 minute';
-        update events set received_at = received_at - interval '1 minute';
-        update deliveries set received_at = received_at - interval '1 minute'";
-    relay
-        .db
-        .client()
-        .await
-        .batch_execute(minute_later)
-        .await
-        .expect("moved");
+        "update push_subscriptions set updated_at = updated_at - interval '1 minute'";
+    relay.db.execute(minute_later, &[]).await;
+    relay.db.age_events("pay", "1 minute").await;
     relay.start(&[Program::PushWorker]).await;
 
     assert_eq!(

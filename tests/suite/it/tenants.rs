@@ -171,17 +171,7 @@ async fn redelivery_needs_a_match_of_the_current_filter() {
         .await;
     expect(&relay, "shop/1:1 shop/2:1").await;
 
-    let age = "select ensure_events_partition((now() at time zone 'UTC')::date - 1);
-        update events set received_at = received_at - interval '24 hours';
-        update deliveries set received_at = received_at - interval '24 hours';
-        update event_days set day = day - 1";
-    relay
-        .db
-        .client()
-        .await
-        .batch_execute(age)
-        .await
-        .expect("older events");
+    relay.db.age_events("shop", "1 day").await;
 
     let redeliver =
         "select bool_and(record_duplicate('shop', n, 'github')) from generate_series(1, 3) n";

@@ -8,16 +8,7 @@ async fn received_at_never_decreases_after_a_clock_jump() {
     assert_eq!(store_plain(&relay, "one").await, 1);
 
     // Simulate a server clock that was a day ahead when the newest event arrived.
-    let client = relay.db.client().await;
-    client
-        .batch_execute(
-            "update events set received_at = received_at + interval '1 day';
-             update event_days set day = day + 1;
-             update source_heads set last_received_at = last_received_at + interval '1 day'
-                 where source = 'plain'",
-        )
-        .await
-        .expect("move the clock");
+    relay.db.age_events("plain", "-1 day").await;
 
     for (number, id) in ["two", "three"].into_iter().enumerate() {
         assert_eq!(store_plain(&relay, id).await, number as i64 + 2);
@@ -69,16 +60,7 @@ async fn first_event_of_a_day_closes_the_previous_day() {
         store_plain(&relay, id).await;
     }
 
-    let client = relay.db.client().await;
-    client
-        .batch_execute(
-            "update events set received_at = received_at - interval '1 day';
-             update event_days set day = day - 1;
-             update source_heads set last_received_at = last_received_at - interval '1 day'
-                 where source = 'plain'",
-        )
-        .await
-        .expect("move the clock");
+    relay.db.age_events("plain", "1 day").await;
 
     assert_eq!(store_plain(&relay, "three").await, 3);
 

@@ -10,22 +10,6 @@ use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::sign::{self, now};
 use hooks_testkit::{TIMEOUT, until};
 
-/// Makes all events of a source, and its head, older.
-async fn age(relay: &Relay, source: &str, by: &str) {
-    let client = relay.db.client().await;
-    let sql = format!(
-        "select create_events_partition(day::date)
-            from generate_series(now() - interval '4 days', now(), interval '1 day') day;
-         update events set received_at = received_at - interval '{by}' where source = '{source}';
-         update source_heads set last_received_at = last_received_at - interval '{by}'
-             where source = '{source}';"
-    );
-    client
-        .batch_execute(&sql)
-        .await
-        .unwrap_or_else(|error| panic!("{sql}: {error:?}"));
-}
-
 /// Sources whose requests have neither an id nor a signed time. GitLab sends an id only since
 /// version 17.4.
 const WITHOUT_ID: &str = "
@@ -71,7 +55,7 @@ async fn without_id_and_time_only_the_same_key_and_body_are_a_duplicate() {
     }
 
     for (hours, expected) in [("23 hours", 6), ("2 hours", 9)] {
-        age(&relay, "off", hours).await;
+        relay.db.age_events("off", hours).await;
         assert_eq!(send(&relay, "off", key_a, "open").await, expected);
     }
 }
@@ -208,7 +192,12 @@ enum WritePath {
 }
 
 async fn assert_windows(path: WritePath) {
-    let with_bursts = path == WritePath::Burst;
+    // A source's next batch takes a burst unless its open day is today.
+    let choose_path = if path == WritePath::Burst {
+        "delete from event_days"
+    } else {
+        "update event_days set day = (now() at time zone 'UTC')::date where last_sequence is null"
+    };
     let relay = ingest_with(&format!(
         "dedupe_window: 2h{SOURCES}
   short: {{verifier: github, secret: s3cret-of-the-tests, dedupe_window: 90s}}
@@ -217,6 +206,7 @@ async fn assert_windows(path: WritePath) {
           secret: s3cret-of-the-tests, dedupe_window: 1h}}"
     ))
     .await;
+    create_past_days(&relay).await;
 
     for (source, just_inside, to_just_outside) in [
         ("hub", "1 hour 59 minutes 30 seconds", "35 seconds"),
@@ -233,12 +223,8 @@ async fn assert_windows(path: WritePath) {
         .concat();
 
         for (older, expected) in [("0", 1), (just_inside, 1), (to_just_outside, 2), ("0", 2)] {
-            age(&relay, source, older).await;
-            // Without its day, the source's next batch takes a burst.
-            relay
-                .db
-                .execute("delete from event_days where $1", &[&with_bursts])
-                .await;
+            relay.db.age_events(source, older).await;
+            relay.db.execute(choose_path, &[]).await;
 
             assert_eq!(
                 relay.post_signed(source, &headers, b"x").await.sequence(),
@@ -254,11 +240,14 @@ async fn default_dedupe_window_is_one_day() {
     let relay = start_ingest().await;
     relay.post_signed("hub", &hub("d", b"x"), b"x").await;
 
-    age(&relay, "hub", "23 hours 59 minutes 30 seconds").await;
+    relay
+        .db
+        .age_events("hub", "23 hours 59 minutes 30 seconds")
+        .await;
     let response = relay.post_signed("hub", &hub("d", b"x"), b"x").await;
     assert_eq!(response.sequence(), 1);
 
-    age(&relay, "hub", "35 seconds").await;
+    relay.db.age_events("hub", "35 seconds").await;
     let response = relay.post_signed("hub", &hub("d", b"x"), b"x").await;
     assert_eq!(response.sequence(), 2);
 }
@@ -280,15 +269,6 @@ async fn dedupe_window_off_stores_every_request() {
     let mut numbers: Vec<_> = responses.iter().map(RawResponse::sequence).collect();
     numbers.sort_unstable();
     assert_eq!(numbers, (1..=20).collect::<Vec<_>>());
-}
-
-/// Like `age`, but also moves the source's day. The source must have only one event.
-async fn age_with_its_day(relay: &Relay, source: &str, by: &str) {
-    age(relay, source, by).await;
-    let sql =
-        "update event_days set day = (select (received_at at time zone 'UTC')::date from events
-        where source = $1 and sequence = 1) where source = $1";
-    relay.db.query(sql, &[&source]).await;
 }
 
 #[tokio::test]
@@ -359,7 +339,7 @@ async fn github_redelivery_redelivers_the_event() {
     assert_eq!(post().await, "");
     assert_eq!(post().await, rejected, "too early");
 
-    age_with_its_day(&relay, "hub", "11 seconds").await;
+    relay.db.age_events("hub", "11 seconds").await;
     let mut responses = futures_util::future::join_all((0..8).map(|_| post())).await;
     responses.sort_unstable();
     assert_eq!(responses[0], "already stored as 1, delivered again\n");
@@ -433,7 +413,7 @@ async fn mailgun_token_is_stored_once_whatever_the_window() {
         assert_eq!(response.sequence(), 1);
 
         // A signature can be valid for two days, because its time may be a day ahead.
-        age(&relay, source, "47 hours").await;
+        relay.db.age_events(source, "47 hours").await;
         let forged = mail(time, "7ab", "failed");
         let fields = format!(
             "timestamp={time}&token=%37ab&signature={}",

@@ -1,7 +1,7 @@
 //! After its 503, a webhook stays in memory and is stored when the database returns.
 
 use crate::support::{
-    SECRET, SOURCES, age_events, bare, create_past_days, event_count, hub, ingest_on, launch, post,
+    SECRET, SOURCES, bare, create_past_days, event_count, hub, ingest_on, launch, post,
     resend_until_accepted, wait_for_body_bytes, wait_for_metric,
 };
 use futures_util::future::join_all;
@@ -418,7 +418,7 @@ async fn retry_that_another_process_has_stored_is_recognised_and_not_redelivered
     .await;
 
     create_past_days(&outage.relay).await;
-    age_events(&outage.relay, "1 minute").await;
+    db.age_events("hub", "1 minute").await;
     outage.end().await;
 
     outage.wait_for_outcome("duplicate", 1).await;
@@ -441,14 +441,11 @@ async fn held_duplicate_stays_one_although_its_window_ends_during_the_outage() {
         outage.reject_github("other", id).await;
     }
 
-    outage
-        .relay
-        .db
-        .execute(
-            "update events set received_at = now() - interval '24 hours'",
-            &[],
-        )
-        .await;
+    let db = &outage.relay.db;
+    let sql = "select (received_at + interval '24 hours' - now())::text from events
+        where source = 'hub'";
+    let rest_of_window: String = db.query_one(sql, &[]).await.get(0);
+    db.age_events("hub", &rest_of_window).await;
     outage.end().await;
 
     assert_eq!(event_count(&outage.relay, "hub").await, 1);
@@ -465,13 +462,10 @@ async fn webhooks_held_over_midnight_open_the_new_day() {
     outage.reject_github("hub", "held").await;
 
     // The day ends, and nobody has created the partition of the next one.
-    let midnight = "update events set received_at = received_at - interval '1 day';
-        update event_days set day = day - 1;
-        update source_heads set last_received_at = last_received_at - interval '1 day'
-            where source = 'hub';
-        do $$ begin
-            execute 'drop table events_' || to_char(now() at time zone 'UTC', 'YYYYMMDD');
-        end $$";
+    db.age_events("hub", "1 day").await;
+    let midnight = "do $$ begin
+        execute 'drop table events_' || to_char(now() at time zone 'UTC', 'YYYYMMDD');
+    end $$";
     db.client()
         .await
         .batch_execute(midnight)

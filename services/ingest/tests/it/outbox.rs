@@ -1,9 +1,7 @@
 //! Publishing in a transaction of the application: `migrations/outbox.sql`, and the mover in
 //! ingest.
 
-use crate::support::{
-    age_events, create_past_days, event_count, ingest_on, ingest_with, wait_for_body_bytes,
-};
+use crate::support::{create_past_days, event_count, ingest_on, ingest_with, wait_for_body_bytes};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::ROLE_PASSWORD;
 use hooks_testkit::process::{Signal, run};
@@ -512,7 +510,7 @@ async fn old_event_that_waits_for_its_lane_is_not_stored_twice() {
     publish_changed(&app, same_row).await;
     wait_empty(&app).await;
 
-    age_events(&relay, "1 hour 10 seconds").await;
+    relay.db.age_events("shop", "1 hour 10 seconds").await;
     publish_changed(
         &app,
         &format!("{same_row}, published_at = now() - interval '1 hour'"),

@@ -3,7 +3,7 @@
 use crate::provider::github::{GitHub, HOOK, TOKEN};
 use crate::provider::stripe::{KEY, Stripe};
 use crate::support::{
-    age_events, create_past_days, event_count, hub, ingest_on, ingest_with, launch, start_ingest,
+    create_past_days, event_count, hub, ingest_on, ingest_with, launch, start_ingest,
     wait_for_metric,
 };
 use hooks_testkit::db::TestDb;
@@ -208,13 +208,7 @@ async fn erased_event_is_neither_recovered_nor_stored_again_nor_redelivered() {
     .await;
 
     // Only a duplicate after ten seconds requests a redelivery.
-    relay
-        .db
-        .execute(
-            "update events set received_at = received_at - interval '11 seconds'",
-            &[],
-        )
-        .await;
+    relay.db.age_events("hub", "11 seconds").await;
     provider.send("erased").await;
 
     let counts = "select (select count(*) from events where source = 'hub'),
@@ -415,13 +409,7 @@ async fn requested_delivery_of_a_stored_event_is_an_ordinary_duplicate() {
     };
 
     send().await;
-    relay
-        .db
-        .execute(
-            "update events set received_at = received_at - interval '11 seconds'",
-            &[],
-        )
-        .await;
+    relay.db.age_events("hub", "11 seconds").await;
 
     let insert = "insert into redelivery_requests values ('hub', 'd-1', '1', now(), 1, now())";
     relay.db.execute(insert, &[]).await;
@@ -494,7 +482,7 @@ async fn stripe_events_are_fetched_signed_and_marked() {
     .await;
 
     // Stripe's own retries are duplicates, although their bodies differ and they come days later.
-    age_events(&relay, "2 days").await;
+    relay.db.age_events("pay", "2 days").await;
     let statuses = stripe.retry(relay.address(Program::Ingest)).await;
     assert!(statuses.iter().all(|status| *status == 200), "{statuses:?}");
     assert_eq!(event_count(&relay, "pay").await, 252);
@@ -621,9 +609,8 @@ async fn list_continues_at_the_page_that_failed() {
 async fn redelivery_of_an_older_event_is_not_missing() {
     let provider = GitHub::start().await;
     let relay = start(&provider, "").await;
-    create_past_days(&relay).await;
     provider.send("d-1").await;
-    age_events(&relay, "5 hours").await;
+    relay.db.age_events("hub", "5 hours").await;
 
     assert_recovers(&relay, &[], "1 sent, 1 in the log, 0 requested again").await;
 }

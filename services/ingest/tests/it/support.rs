@@ -78,8 +78,8 @@ pub async fn event_count(relay: &Relay, source: &str) -> i64 {
         .get(0)
 }
 
-/// Creates the partitions for [`age_events`]. Call it before the first event, because lanes
-/// remember the days.
+/// Creates the partitions of the last three days. Call it before the first event, because
+/// lanes remember the days.
 pub async fn create_past_days(relay: &Relay) {
     let sql = "set role hooks_owner;
         select create_events_partition((now() at time zone 'UTC')::date - n)
@@ -91,17 +91,6 @@ pub async fn create_past_days(relay: &Relay) {
         .batch_execute(sql)
         .await
         .expect("partitions");
-}
-
-/// Moves the arrival of all events back by an SQL interval of at most two days.
-pub async fn age_events(relay: &Relay, by: &str) {
-    relay
-        .db
-        .execute(
-            "update events set received_at = received_at - $1::text::interval",
-            &[&by],
-        )
-        .await;
 }
 
 /// Ends a load and checks that every acknowledged event is stored. Returns how many events were

@@ -1,6 +1,6 @@
 //! The less common requests of providers: late retries, subaccounts and other methods.
 
-use crate::support::{SECRET, age_events, create_past_days, event_count, ingest_with};
+use crate::support::{SECRET, create_past_days, event_count, ingest_with};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::relay::{Program, Relay};
@@ -73,7 +73,7 @@ async fn late_linear_retry_is_stored_once_whatever_its_id_and_time() {
         assert_eq!(post("a", -1, "create", "w").await.text(), "future\n");
         assert_eq!(post("a", 7, "create", "w").await.sequence(), 1);
 
-        age_events(&relay, "8 hours").await;
+        relay.db.age_events(source, "8 hours").await;
         for (id, hours_ago) in [("a", 7), ("forged", 7), ("", 7), ("a", 0)] {
             assert_eq!(
                 post(id, hours_ago, "create", "w").await.sequence(),

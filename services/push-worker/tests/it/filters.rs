@@ -487,16 +487,7 @@ async fn replay_respects_the_filter_even_if_it_is_unreadable() {
     assert_eq!(delivered(&rig, &matching).await, BTreeSet::from([1]));
 
     // A provider that requests a redelivery means everybody who had the event.
-    rig.db
-        .client()
-        .await
-        .batch_execute(
-            "select ensure_events_partition((now() - interval '1 day')::date);
-             update events set received_at = received_at - interval '1 day';
-             update event_days set day = day - 1",
-        )
-        .await
-        .expect("an older event");
+    rig.db.age_events(SOURCE, "1 day").await;
     let redelivered = rig
         .db
         .query_one("select record_duplicate($1, 1, 'github')", &[&SOURCE])

@@ -13,7 +13,7 @@ async fn behind() -> (Rig, SubscriptionId) {
     let rig = Rig::new().await;
     let id = rig.subscribe("one", "http://127.0.0.1:9/").await;
     rig.many_events(100).await;
-    age_events(&rig, 20).await;
+    rig.db.age_events(SOURCE, "20 minutes").await;
 
     let sql = "update subscription_cursors set state_at = now() - interval '1 hour';
         insert into sources (name) values ('render');
@@ -25,15 +25,6 @@ async fn behind() -> (Rig, SubscriptionId) {
 
 async fn run(rig: &Rig, sql: &str) {
     rig.db.client().await.batch_execute(sql).await.expect(sql);
-}
-
-async fn age_events(rig: &Rig, minutes: u32) {
-    let at = format!("(now() - interval '{minutes} minutes')");
-    let sql = format!(
-        "update events set received_at = {at} where source = '{SOURCE}';
-         update event_days set day = ({at} at time zone 'UTC')::date where source = '{SOURCE}'"
-    );
-    run(rig, &sql).await;
 }
 
 async fn lag(rig: &Rig, id: &SubscriptionId) -> Lag {
@@ -100,7 +91,8 @@ async fn incident_ends_only_below_five_minutes() {
     let (rig, id) = behind().await;
     assert_eq!(reported(&rig).await, format!("subscription.lagging {id}"));
 
-    age_events(&rig, 6).await;
+    // The events become six minutes old.
+    rig.db.age_events(SOURCE, "-14 minutes").await;
     for state in ["active", "paused", "active"] {
         run(
             &rig,
@@ -111,7 +103,8 @@ async fn incident_ends_only_below_five_minutes() {
     }
     assert!(lag(&rig, &id).await.limited_by.is_some());
 
-    age_events(&rig, 3).await;
+    // The events become three minutes old.
+    rig.db.age_events(SOURCE, "-3 minutes").await;
     assert_eq!(reported(&rig).await, format!("subscription.caught_up {id}"));
 }
 

@@ -74,13 +74,7 @@ async fn claim_after(keyed: &KeyedSubscription, seconds: f64, sequence: i64) -> 
 /// Lets the provider send the first event again.
 async fn redeliver_first(keyed: &KeyedSubscription) {
     // Only a late duplicate counts as a redelivery.
-    let age = "set role hooks_owner;
-        select create_events_partition(day - 1) from event_days;
-        reset role;
-        update events set received_at = received_at - interval '24 hours';
-        update deliveries set received_at = received_at - interval '24 hours';
-        update event_days set day = day - 1";
-    keyed.run(age).await;
+    keyed.rig.db.age_events(SOURCE, "1 day").await;
     let redeliver = "select record_duplicate($1, 1, 'github')";
     let is_redelivery: bool = keyed.rig.db.query_one(redeliver, &[&SOURCE]).await.get(0);
     assert!(is_redelivery);

@@ -1,4 +1,5 @@
 //! Stores events without ingest: many at once, old ones, or such that no provider would send.
+//! Also makes stored events older.
 
 use std::net::IpAddr;
 
@@ -8,6 +9,7 @@ use tokio_postgres::{Client, Error};
 use crate::db::TestDb;
 use crate::sql::NumberedSql;
 
+const AGE: &str = include_str!("age.sql");
 const APPEND: &str = include_str!("append.sql");
 
 /// The fields of an event that tests choose.
@@ -108,5 +110,18 @@ impl TestDb {
             event.insert(client, bodies, copies).await
         })
         .await
+    }
+}
+
+impl TestDb {
+    /// Moves the arrival of a source's events back by an SQL interval, such as `2 hours`, or
+    /// forward by a negative one. Partitions, days, deliveries and the source's head follow.
+    /// Nothing may store events of the source meanwhile.
+    pub async fn age_events(&self, source: &str, by: &str) {
+        let sql = AGE.replace("{source}", source).replace("{by}", by);
+        self.with_idle("age events", async |client| {
+            client.batch_execute(&sql).await
+        })
+        .await;
     }
 }

@@ -187,14 +187,7 @@ pub const INDEPENDENT: &[Case] = &[
             Store(5, "cus_fine"),
             AGE_STATE,
             Await("select count(*) > 0 from deliveries where source = 'NAME' and attempts = 1"),
-            Sql(
-                "select ensure_events_partition((now() at time zone 'UTC')::date - 1);
-                update events set received_at = now() - interval '1 hour' where source = 'NAME';
-                update deliveries set received_at = now() - interval '1 hour' where source = 'NAME';
-                delete from event_days where source = 'NAME';
-                insert into event_days (source, day, first_sequence)
-                values ('NAME', ((now() - interval '1 hour') at time zone 'UTC')::date, 1)",
-            ),
+            AgeEvents("1 hour"),
         ],
         repair: &[Run("push update NAME --rate 1000")],
         alert: Some("subscription.lagging"),

@@ -27,6 +27,8 @@ pub enum Step {
     FailToStore,
     /// Sends this many requests without the key.
     Forge(usize),
+    /// Makes the source's events older by this SQL interval.
+    AgeEvents(&'static str),
     Sql(&'static str),
     /// Waits until the query returns true.
     Await(&'static str),
@@ -88,6 +90,7 @@ impl Step {
                     assert_eq!(relay.post(name, &[], b"{}").await.status, 401);
                 }
             }
+            Self::AgeEvents(by) => relay.db.age_events(name, by).await,
             Self::Sql(sql) => {
                 let client = relay.db.client().await;
                 client.batch_execute(&fill(sql)).await.expect(sql);
