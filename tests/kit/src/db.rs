@@ -6,9 +6,9 @@ use std::time::Duration;
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, Error, Row};
 
-use crate::pg::{self, Cluster, ROLE_PASSWORD, ROLES, TEMPLATE};
+use crate::pg::{self, Cluster, ROLE_PASSWORD, ROLES, TEMPLATE, TEMPLATE_DAY};
 use crate::sql::NumberedSql;
-use crate::{TIMEOUT, until};
+use crate::{TIMEOUT, midnight, until};
 
 /// How long to try to drop a test's database.
 const DROP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -29,8 +29,11 @@ impl TestDb {
         Self::on(&Cluster::shared().await).await
     }
 
-    /// Creates a migrated database on `cluster`.
+    /// Creates a migrated database on `cluster`. In the last minute of a day in UTC, it first
+    /// waits for midnight, so that a short test can count days and partitions.
     pub async fn on(cluster: &Cluster) -> Self {
+        midnight::wait_if_near().await;
+
         let db = Self::named_on(cluster);
         let admin = cluster.superuser_client("postgres").await;
 
@@ -43,6 +46,14 @@ impl TestDb {
             .await
             .unwrap_or_else(|error| panic!("{create}: {error:?}"));
         copy_database_properties(&admin, &db.name).await;
+
+        if TEMPLATE_DAY.get() != Some(&midnight::today()) {
+            let client = db.client().await;
+            client
+                .batch_execute(midnight::RENEW_PARTITIONS)
+                .await
+                .expect("today's partitions");
+        }
 
         db
     }

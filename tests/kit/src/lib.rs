@@ -16,6 +16,7 @@ pub mod gate;
 pub mod generated;
 pub mod http;
 pub mod load;
+mod midnight;
 pub mod nasty;
 pub mod panics;
 pub mod pg;

@@ -11,8 +11,8 @@ mod watchdog;
 pub use binaries::{BINDIR_VARIABLE, bindir};
 pub use cluster::{Cluster, ClusterOptions, StopMode};
 pub use directory::DIR_VARIABLE;
-pub(crate) use seed::TEMPLATE;
 pub use seed::{ROLE_PASSWORD, ROLES, role_password_env};
+pub(crate) use seed::{TEMPLATE, TEMPLATE_DAY};
 
 /// The superuser of every test cluster.
 pub const SUPERUSER: &str = "postgres";

@@ -16,6 +16,8 @@ use crate::sign::hmac_sha256;
 
 /// The migrated database that every test's database is cloned from. It accepts no connections.
 pub(crate) const TEMPLATE: &str = "hooks_template";
+/// The day in UTC on which the migration of [`TEMPLATE`] began.
+pub(crate) static TEMPLATE_DAY: std::sync::OnceLock<time::Date> = std::sync::OnceLock::new();
 /// The password of every login role in test clusters.
 pub const ROLE_PASSWORD: &str = "kit-role";
 /// The login roles, without their prefix `hooks_`.
@@ -83,6 +85,8 @@ fn run_initdb(server: &Server) {
 
 /// Creates and migrates the template database, and sets the passwords of all roles.
 async fn migrate(server: &Server) -> Result<(), String> {
+    TEMPLATE_DAY.get_or_init(crate::midnight::today);
+
     let describe = |error: tokio_postgres::Error| format!("{error:?}");
     let admin = connect(&server.url("postgres")).await.map_err(describe)?;
     admin
