@@ -27,8 +27,9 @@ docker compose --env-file "$scratch/own.env" "${production[@]}" config -q
 merged() { HOOKS_MAINTENANCE_PASSWORD=of-maintenance docker compose --env-file "$scratch/own.env" "${production[@]}" config | sed -n "/^  $1:\$/,/^  [a-z]/p"; }
 grep -q of-maintenance <<< "$(merged maintenance)" || fault "maintenance does not get its password"
 workers=$(merged push-worker)
-grep -q hooks_push_worker <<< "$workers" && ! grep -qE 'of-maintenance|hooks_maintenance' <<< "$workers" \
-  || fault "the push-workers get the role of maintenance"
+if ! grep -q hooks_push_worker <<< "$workers" || grep -qE 'of-maintenance|hooks_maintenance' <<< "$workers"; then
+  fault "the push-workers get the role of maintenance"
+fi
 # Prints the images of hooks in a Compose project, with the example's variables and those in $1.
 images() {
   cat .env.example "$scratch/own.env" - <<< "$1" > "$scratch/images.env"
@@ -44,7 +45,7 @@ docker-compose --env-file .env.example config -q
 docker-compose --env-file /own.env -f docker-compose.yml -f deploy/docker-compose.production.yml config -q
 echo "read by $(docker-compose version --short), too"'
 # The compose files must use every variable in .env.example.
-named=$(grep -ohE '\$\{[A-Z_]+' docker-compose.yml deploy/docker-compose.production.yml | tr -d '${' | sort -u)
+named=$(grep -ohE '\$\{[A-Z_]+' docker-compose.yml deploy/docker-compose.production.yml | tr -d '{$' | sort -u)
 offered=$(grep -oE '^(# )?[A-Z_]+=' .env.example | tr -d '# =' | sort -u)
 for name in $offered; do grep -qx "$name" <<< "$named" || fault ".env.example: no compose file uses $name"; done
 
@@ -52,10 +53,12 @@ for name in $offered; do grep -qx "$name" <<< "$named" || fault ".env.example: n
 within operators 'promtool check rules deploy/prometheus/rules.yml
 promtool test rules deploy/prometheus/rules.test.yml
 promtool check config --syntax-only deploy/prometheus/prometheus.yml'
-for alert in $(sed -n 's/.*- alert: //p' deploy/prometheus/rules.yml); do
+alerts=$(sed -n 's/.*- alert: //p' deploy/prometheus/rules.yml)
+for alert in $alerts; do
   grep -A1 "alertname: $alert\$" deploy/prometheus/rules.test.yml | grep -q exp_alerts || fault "$alert fires in no test"
 done
 
+# shellcheck disable=SC2016 # The container's shell expands the variables.
 within operators 'caddy validate --adapter caddyfile --config deploy/proxy/Caddyfile 2>&1 | tail -1
 # Again with its example of a group.
 sed "s/# ~/~/" deploy/proxy/Caddyfile > /tmp/Caddyfile

@@ -10,6 +10,7 @@ address=$(getent ahostsv4 "$(uname -n)" | awk 'NR == 1 { print $1 }') || { echo 
 export OWN_ADDRESS=$address
 PROXY_PORT=$(free_port)
 export PROXY_PORT
+# shellcheck disable=SC2034 # start_usual_relay reads it.
 MORE_SOURCES=$(for name in basic identities paths proxied tokens renewals github signed hostile leaks; do
   echo "  $name: {verifier: github, secret: secret-of-the-provider}"
 done)

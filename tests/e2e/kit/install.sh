@@ -76,6 +76,7 @@ pip_install() {
 # conda_packages NAME=VERSION …: installs programs from conda-forge. Sets conda_bin, their folder in the cache.
 conda_packages() {
   local conda prefix=$cache/hooks-${1%%=*}
+  # shellcheck disable=SC2034 # The test reads it.
   conda_bin=$prefix/bin
   [ "$(cat "$prefix/installed" 2>/dev/null)" != "$*" ] || return 0
   conda=$(type -P micromamba mamba conda | head -n 1) || true

@@ -7,6 +7,7 @@ need node nodejs mkfs.xfs xfsprogs pgrep procps
 unpack_pgbouncer() {
   [ ! -x "$1/run" ] || return 0
   local mirror libraries
+  # shellcheck disable=SC2016 # apt-get expands it.
   mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Codename: bookworm' | sed -n 1p)
   rm -rf "$1"
   mmdebstrap --quiet --variant=extract --include=pgbouncer trixie "$1" \

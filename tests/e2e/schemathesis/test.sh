@@ -44,7 +44,7 @@ config=$folder/browser.toml
   printf '\n[auth.openapi.session]\napi_key = "%s"\n' "${cookie#*=}"
   printf '\n[auth.openapi.csrf]\napi_key = "%s"\n' "$csrf"
 } >"$config"
-browser=(--header "Origin: $inspector" --phases examples,coverage,fuzzing --max-examples 20)
+browser=(--header "Origin: $inspector" --phases "examples,coverage,fuzzing" --max-examples 20)
 # Ending sessions is tested separately, too, because the run needs its own session.
 check "a user in a browser" "${browser[@]}" --include-path-regex '^/api/(me|auth)' \
   --exclude-operation-id signOut --exclude-operation-id endMySession
