@@ -13,13 +13,33 @@ struct Asset {
     text: &'static str,
 }
 
+/// The style sheet. The order matters: of two equally specific rules, the later one wins.
+const STYLE: &str = concat!(
+    include_str!("../../assets/style/base.css"),
+    include_str!("../../assets/style/layout.css"),
+    include_str!("../../assets/style/tables.css"),
+    include_str!("../../assets/style/status.css"),
+    include_str!("../../assets/style/setup.css"),
+    include_str!("../../assets/style/forms.css"),
+    include_str!("../../assets/style/details.css"),
+    include_str!("../../assets/style/plots.css"),
+    include_str!("../../assets/style/live.css"),
+    include_str!("../../assets/style/narrow.css"),
+    include_str!("../../assets/style/overview.css"),
+    include_str!("../../assets/style/guide.css"),
+    include_str!("../../assets/style/event-lists.css"),
+    include_str!("../../assets/style/event.css"),
+    include_str!("../../assets/style/shortcuts.css"),
+    include_str!("../../assets/style/events-narrow.css"),
+);
+
 /// The style comes first and the icon last. All between them are scripts.
 const ALL: [Asset; 9] = [
     Asset {
         name: "style",
         extension: "css",
         media: "text/css; charset=utf-8",
-        text: include_str!("../../assets/style.css"),
+        text: STYLE,
     },
     Asset {
         name: "page",

@@ -236,7 +236,7 @@ async fn invalid_form_keeps_everything_but_secrets() {
 async fn every_provider_in_the_form_can_be_added() {
     let ada = Admin::open("").await;
     let form = ada.page("/sources?new").await;
-    let styles = include_str!("../../assets/style.css");
+    let styles = include_str!("../../assets/style/setup.css").replace('"', "");
 
     for field in form
         .split(r#"data-field=""#)
@@ -245,7 +245,7 @@ async fn every_provider_in_the_form_can_be_added() {
     {
         assert!(
             styles.contains(&format!("[data-field={field}]")),
-            "style.css never hides {field}"
+            "setup.css never hides {field}"
         );
     }
 
