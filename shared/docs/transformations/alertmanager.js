@@ -2,8 +2,12 @@
 // Subscribe with --ordered, so that the end of an incident never arrives before its start.
 
 const INCIDENTS = [
-  "subscription.failing", "subscription.lagging", "subscription.blocked",
-  "source.rejecting", "source.silent", "outbox.stalled",
+  "subscription.failing",
+  "subscription.lagging",
+  "subscription.blocked",
+  "source.rejecting",
+  "source.silent",
+  "outbox.stalled",
 ];
 const HOUR = 60 * 60 * 1000;
 
@@ -20,12 +24,14 @@ function handler(webhook) {
   // hooks reports an incident only once, and Alertmanager resolves an alert without `endsAt` after five minutes.
   const duration = ended ? 0 : INCIDENTS.includes(type) ? 7 * 24 * HOUR : HOUR;
 
-  webhook.payload = [{
-    labels: { alertname: ended ?? type, job: "hooks", subscription, source, outbox },
-    annotations: { summary: text },
-    startsAt: data?.since ?? at,
-    endsAt: new Date(Date.parse(at) + duration).toISOString(),
-    generatorURL: link,
-  }];
+  webhook.payload = [
+    {
+      labels: { alertname: ended ?? type, job: "hooks", subscription, source, outbox },
+      annotations: { summary: text },
+      startsAt: data?.since ?? at,
+      endsAt: new Date(Date.parse(at) + duration).toISOString(),
+      generatorURL: link,
+    },
+  ];
   return webhook;
 }

@@ -56,16 +56,31 @@ export async function ownSourcesOnly({ relay, admin: ada, member: bob, step }) {
 }
 
 export async function audit({ admin: ada, step }) {
-  const actions = ["user.create", "invite.create", "invite.consume", "session.create", "push.create", "event.replay_to_listeners",
-    "delivery.retry_many", "push.paused", "push.active"];
+  const actions = [
+    "user.create",
+    "invite.create",
+    "invite.consume",
+    "session.create",
+    "push.create",
+    "event.replay_to_listeners",
+    "delivery.retry_many",
+    "push.paused",
+    "push.active",
+  ];
   for (const action of actions) {
     await go(ada, `/audit?action=${action}`);
-    assert.ok(await ada.locator(`tbody [title^="${action}"]`).count() > 0, `the audit log has no ${action}`);
+    assert.ok(
+      (await ada.locator(`tbody [title^="${action}"]`).count()) > 0,
+      `the audit log has no ${action}`,
+    );
   }
   await go(ada, "/audit?action=event.");
-  assert.ok(await ada.locator("tbody").getByTitle("ada@example.com").count() > 0, "who replayed");
+  assert.ok((await ada.locator("tbody").getByTitle("ada@example.com").count()) > 0, "who replayed");
   step("the audit log contains all actions");
-  const tokyo = await newPage({ timezoneId: "Asia/Tokyo", storageState: await ada.context().storageState() });
+  const tokyo = await newPage({
+    timezoneId: "Asia/Tokyo",
+    storageState: await ada.context().storageState(),
+  });
   await go(tokyo, "/audit");
   await tokyo.getByLabel("Since").fill("2026-01-02T09:00:00");
   await press(tokyo, "Show");

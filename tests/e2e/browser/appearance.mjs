@@ -23,21 +23,35 @@ export const history = `
   union all select 'pending', s.id, t, greatest(0, round((90 * sin(n / 230.0))::numeric)) from day, push_subscriptions s
   union all select 'lag_seconds', s.id, t, greatest(0, 400 * sin(n / 230.0)) from day, push_subscriptions s
   on conflict do nothing;
-  update push_subscriptions set created_at = created_at - interval '1 day'`.replace("insert into", `with day as (
+  update push_subscriptions set created_at = created_at - interval '1 day'`.replace(
+  "insert into",
+  `with day as (
     select date_trunc('minute', now()) - make_interval(mins => 1440 - n) as t, n from generate_series(1, 1439) n
     where n not between 400 and 460)
-  insert into`);
+  insert into`,
+);
 
 /** Returns what axe finds on the current page, with its default rules or with the given ones. */
 export async function findings(on, rules) {
-  if (!await on.evaluate(() => "axe" in window)) await on.evaluate(axe);
-  const found = await on.evaluate((runOnly) => window.axe.run(document, { runOnly, resultTypes: ["violations"] }), rules);
-  return found.violations.map((violation) => `${violation.id}: ${violation.nodes.map((node) => `${node.target} (${node.failureSummary})`).join(" | ")}`);
+  if (!(await on.evaluate(() => "axe" in window))) await on.evaluate(axe);
+  const found = await on.evaluate(
+    (runOnly) => window.axe.run(document, { runOnly, resultTypes: ["violations"] }),
+    rules,
+  );
+  return found.violations.map(
+    (violation) =>
+      `${violation.id}: ${violation.nodes.map((node) => `${node.target} (${node.failureSummary})`).join(" | ")}`,
+  );
 }
 
 /** Returns the name of the screenshot. */
 function nameOf(path) {
-  const known = path.replace(/(sub|dlv)_\w+/, "one").replace(/rejected\/\d+/, "rejected").replace(/[?&]subscription=\w+/, "-subscription").replace(/[?&](\w+=)?/g, "-").replace(/#.*/, "");
+  const known = path
+    .replace(/(sub|dlv)_\w+/, "one")
+    .replace(/rejected\/\d+/, "rejected")
+    .replace(/[?&]subscription=\w+/, "-subscription")
+    .replace(/[?&](\w+=)?/g, "-")
+    .replace(/#.*/, "");
   return known.replace(/[^a-z0-9]+/gi, "-").replace(/^-|-$/g, "") || "overview";
 }
 
@@ -50,12 +64,19 @@ async function look(on, name, size) {
   for (const theme of ["dark", "light"]) {
     await on.emulateMedia({ colorScheme: theme });
     const shots = process.env.HOOKS_SHOTS;
-    if (shots) await on.screenshot({ path: join(shots, `${nameOf(name)}-${size}-${theme}.png`), fullPage: true });
-    const over = await on.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
+    if (shots)
+      await on.screenshot({
+        path: join(shots, `${nameOf(name)}-${size}-${theme}.png`),
+        fullPage: true,
+      });
+    const over = await on.evaluate(
+      () => document.documentElement.scrollWidth - document.documentElement.clientWidth,
+    );
     const problems = over > 0 ? [`is ${over} px too wide`] : [];
-    if (theme === "light") problems.push(...await findings(on));
-    if (size === "desktop" && theme === "dark") problems.push(...await findings(on, COLOUR_RULES));
-    if (size === "desktop" && theme === "light") problems.push(...await focusProblems(on));
+    if (theme === "light") problems.push(...(await findings(on)));
+    if (size === "desktop" && theme === "dark")
+      problems.push(...(await findings(on, COLOUR_RULES)));
+    if (size === "desktop" && theme === "light") problems.push(...(await focusProblems(on)));
     all.push(...problems.map((problem) => `${name} on a ${size}, ${theme}: ${problem}`));
   }
   return all;
@@ -70,13 +91,17 @@ export async function checkPages(pages, user) {
     const on = await newPage({ viewport: sizes[size], storageState });
     for (const [path, status, name = path] of waiting) {
       assert.equal(await go(on, path), status, path);
-      problems.push(...await look(on, name, size));
+      problems.push(...(await look(on, name, size)));
     }
     await on.context().close();
     return problems;
   };
   // The desktop has most of the checks, so two browsers share its pages.
   const shared = pages.values();
-  const problems = await Promise.all([visit("desktop", shared), visit("desktop", shared), visit("phone", pages)]);
+  const problems = await Promise.all([
+    visit("desktop", shared),
+    visit("desktop", shared),
+    visit("phone", pages),
+  ]);
   assert.deepEqual(problems.flat(), []);
 }

@@ -28,7 +28,8 @@ export async function newPage(options = {}) {
   });
   page.on("pageerror", (error) => noise.push(`error: ${error.message}`));
   page.on("console", (message) => {
-    if (message.type() === "error" && !/status of 4\d\d/.test(message.text())) noise.push(`console: ${message.text()}`);
+    if (message.type() === "error" && !/status of 4\d\d/.test(message.text()))
+      noise.push(`console: ${message.text()}`);
   });
   return page;
 }
@@ -58,8 +59,12 @@ export class Mouse {
     await target.waitFor();
     const box = await target.boundingBox();
     const { width, height } = this.on.viewportSize();
-    const fits = box.x >= 0 && box.y >= 0 && box.x + box.width <= width && box.y + box.height <= height;
-    assert.ok(fits, `${target} is not on the screen of ${width} x ${height}: ${JSON.stringify(box)}`);
+    const fits =
+      box.x >= 0 && box.y >= 0 && box.x + box.width <= width && box.y + box.height <= height;
+    assert.ok(
+      fits,
+      `${target} is not on the screen of ${width} x ${height}: ${JSON.stringify(box)}`,
+    );
     return target;
   }
 
@@ -79,7 +84,8 @@ export class Keys {
   async press(target, key = "Enter") {
     const wanted = await target.first().elementHandle();
     for (let tabs = 0; tabs < 200; tabs += 1) {
-      if (await wanted.evaluate((element) => element === document.activeElement)) return this.on.keyboard.press(key);
+      if (await wanted.evaluate((element) => element === document.activeElement))
+        return this.on.keyboard.press(key);
       await this.on.keyboard.press("Tab");
     }
     throw new Error(`${target} cannot be reached with the Tab key`);

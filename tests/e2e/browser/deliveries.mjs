@@ -5,7 +5,10 @@ import { until } from "./relay.mjs";
 
 /** A believable payload. */
 const charge = (id, amount) => ({
-  id, amount, currency: "eur", paid: true,
+  id,
+  amount,
+  currency: "eur",
+  paid: true,
   customer: { id: "cus_7", email: "ada@example.com" },
   items: [{ sku: "A-1", quantity: 2 }],
 });
@@ -30,31 +33,36 @@ export async function failedDelivery(scenario) {
   await go(ada, "/events");
   await isLive(ada);
   relay.run("push", "pause", "warehouse");
-  for (const n of [1, 2, 3]) await relay.send("orders", `to_be_pushed_${n}`, { data: { id: `o-push-${n}` } });
+  for (const n of [1, 2, 3])
+    await relay.send("orders", `to_be_pushed_${n}`, { data: { id: `o-push-${n}` } });
   await see(ada, "to_be_pushed_3");
   const row = ada.locator("tr", { hasText: "to_be_pushed_1" });
   await row.getByRole("checkbox").check();
   relay.run("push", "resume", "warehouse");
   await row.getByText("Failed: warehouse responded with 500").waitFor();
-  assert.equal(await row.locator("input:checked:focus").count(), 1, "the row stays selected and keeps the focus");
+  assert.equal(
+    await row.locator("input:checked:focus").count(),
+    1,
+    "the row stays selected and keeps the focus",
+  );
   step("a live row shows which subscription failed, and what it answered");
   const failed = async () => {
     await go(ada, "/deliveries?state=failed");
     return ada.locator('tbody input[name="id"]').count();
   };
-  await until("three deliveries to fail", async () => await failed() === 3);
+  await until("three deliveries to fail", async () => (await failed()) === 3);
   pushed.status = 200;
   await ada.locator('tbody input[name="id"]').first().check();
   await see(ada, "1 selected");
   await press(ada, "Retry selected");
   await see(ada, "Retry started for 1 delivery.");
-  await until("the selected one to arrive", async () => await failed() === 2);
+  await until("the selected one to arrive", async () => (await failed()) === 2);
   await ada.getByRole("link", { name: "Retry all 2 that match this filter" }).click();
   await press(ada, "Retry 2 failed deliveries");
   await see(ada, "Retry started for 2 deliveries.");
   await until("the others to arrive", async () => {
     await go(ada, "/deliveries?state=delivered");
-    return await ada.locator("tbody").getByText("orders/").count() === 3;
+    return (await ada.locator("tbody").getByText("orders/").count()) === 3;
   });
   step("failed deliveries are retried by selection and by filter");
 }
@@ -67,7 +75,7 @@ export async function stalledSubscription(scenario) {
   for (const n of [1, 2]) await relay.send("orders", `held_${n}`, {});
   await until("the backlog to be reported", async () => {
     await go(ada, "/push");
-    return await ada.getByText("Paused 2 pending").count() > 0;
+    return (await ada.getByText("Paused 2 pending").count()) > 0;
   });
   await go(ada, "/events");
   await ada.locator("tr", { hasText: "held_2" }).getByText("Pending: warehouse").waitFor();
@@ -96,10 +104,12 @@ export async function tasks(scenario) {
   await picture(admin, "filter-trial");
   await relay.send("orders", "charge.succeeded", charge("ch_17", 1099));
   await relay.send("orders", "charge.succeeded", charge("ch_18", 2599));
-  const failed = admin.locator("tr", { hasText: "charge.succeeded" }).getByText("Failed: warehouse");
+  const failed = admin
+    .locator("tr", { hasText: "charge.succeeded" })
+    .getByText("Failed: warehouse");
   await until("the events to fail", async () => {
     await go(admin, "/events");
-    return await failed.count() === 2;
+    return (await failed.count()) === 2;
   });
   const eve = await newPage({ viewport: { width: 1280, height: 800 } });
   await go(eve, "/");
@@ -111,11 +121,26 @@ export async function tasks(scenario) {
   await hand.sees(eve.getByText("Not delivered to warehouse. It responded with 503."));
   const toAnswer = hand.clicks;
   const main = await eve.getByRole("main").ariaSnapshot();
-  const order = ['heading "charge.succeeded"', 'region "Result"', "Not delivered to", 'button "Retry now"', 'heading "Timeline"', 'heading "Payload"'];
+  const order = [
+    'heading "charge.succeeded"',
+    'region "Result"',
+    "Not delivered to",
+    'button "Retry now"',
+    'heading "Timeline"',
+    'heading "Payload"',
+  ];
   const places = order.map((part) => main.indexOf(part));
-  assert.deepEqual(places, places.toSorted((a, b) => a - b), main);
+  assert.deepEqual(
+    places,
+    places.toSorted((a, b) => a - b),
+    main,
+  );
   assert.ok(places[0] >= 0, main);
-  assert.equal(main.slice(places[0], places[1]).trim().split("\n").length, 2, `something stands before the result:\n${main}`);
+  assert.equal(
+    main.slice(places[0], places[1]).trim().split("\n").length,
+    2,
+    `something stands before the result:\n${main}`,
+  );
   await hand.sees(eve.getByText("Replay…"));
   await hand.sees(eve.getByText('{"error":"maintenance"}').first());
   for (const colorScheme of ["dark", "light"]) {
@@ -129,11 +154,19 @@ export async function tasks(scenario) {
   await hand.click(eve.getByRole("button", { name: "Retry now" }));
   await see(eve, "Retry started.");
   await eve.waitForLoadState();
-  eve.on("load", () => { loads += 1; });
+  eve.on("load", () => {
+    loads += 1;
+  });
   await hand.sees(eve.getByText("Delivered to warehouse"));
   const toRetry = hand.clicks - toAnswer;
-  assert.deepEqual([toAnswer <= 2, toRetry, loads], [true, 1, 0], `${toAnswer} and ${toRetry} clicks, ${loads} loads`);
-  step(`why an event did not arrive: ${toAnswer} clicks after signing in; to send it again: ${toRetry} more; no scrolling`);
+  assert.deepEqual(
+    [toAnswer <= 2, toRetry, loads],
+    [true, 1, 0],
+    `${toAnswer} and ${toRetry} clicks, ${loads} loads`,
+  );
+  step(
+    `why an event did not arrive: ${toAnswer} clicks after signing in; to send it again: ${toRetry} more; no scrolling`,
+  );
   step("the event page starts with the result for screen readers, and follows the retry by itself");
 
   await eve.getByRole("link", { name: "Compare with previous" }).click();
@@ -157,7 +190,7 @@ export async function tasks(scenario) {
   await relay.send("orders", "refund.created", { id: "re_18" });
   await until("it to fail", async () => {
     await go(admin, "/deliveries?state=failed");
-    return await admin.locator('tbody input[name="id"]').count() > 0;
+    return (await admin.locator('tbody input[name="id"]').count()) > 0;
   });
   step("selected events are replayed with one choice of target");
 }
@@ -165,7 +198,8 @@ export async function tasks(scenario) {
 export async function transformation(scenario) {
   const { admin, step, picture } = scenario;
   const storageState = await admin.context().storageState();
-  const script = "function handler(webhook) {\n  console.log('type', webhook.eventType);\n  webhook.payload = {text: `New: ${webhook.eventType}`};\n  return webhook;\n}";
+  const script =
+    "function handler(webhook) {\n  console.log('type', webhook.eventType);\n  webhook.payload = {text: `New: ${webhook.eventType}`};\n  return webhook;\n}";
   const enter = async (on) => {
     await go(on, `${scenario.subscription}/settings`);
     await on.locator("summary", { hasText: "Headers" }).click();
@@ -175,7 +209,10 @@ export async function transformation(scenario) {
   };
   const plain = await newPage({ storageState, javaScriptEnabled: false });
   await enter(plain);
-  const [tab] = await Promise.all([plain.context().waitForEvent("page"), press(plain, "Preview script")]);
+  const [tab] = await Promise.all([
+    plain.context().waitForEvent("page"),
+    press(plain, "Preview script"),
+  ]);
   await see(tab, '{"text":"New: ');
   await plain.context().close();
 

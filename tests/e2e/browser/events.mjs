@@ -7,32 +7,59 @@ import { send } from "./sources.mjs";
 const address = "customer@example.com";
 const viewport = { width: 1280, height: 800 };
 
-const repository = { id: 7001, name: "shop", full_name: "acme/shop", private: true, default_branch: "main" };
+const repository = {
+  id: 7001,
+  name: "shop",
+  full_name: "acme/shop",
+  private: true,
+  default_branch: "main",
+};
 const pullRequest = (action, number) => ({
-  action, number,
+  action,
+  number,
   pull_request: {
-    number, state: "open", title: "Add VAT to invoices", html_url: `https://github.com/acme/shop/pull/${number}`,
+    number,
+    state: "open",
+    title: "Add VAT to invoices",
+    html_url: `https://github.com/acme/shop/pull/${number}`,
     body: "Invoices now show the VAT of each line. The totals stay the same, and existing invoices do not change.",
-    head: { ref: "vat" }, base: { ref: "main" },
+    head: { ref: "vat" },
+    base: { ref: "main" },
   },
   repository,
 });
 const invoice = (customer, amount, currency, email = `${customer}@example.com`) => ({
-  id: `in_1Q${amount}`, object: "invoice", customer, customer_email: email, amount_due: amount, amount_paid: amount, currency,
-  status: "paid", subscription: "sub_1Q4821",
+  id: `in_1Q${amount}`,
+  object: "invoice",
+  customer,
+  customer_email: email,
+  amount_due: amount,
+  amount_paid: amount,
+  currency,
+  status: "paid",
+  subscription: "sub_1Q4821",
 });
 
 const github = (relay, type, body) => relay.send("github", type, body);
-const stripe = (relay, type, object) => send(`${relay.ingest}/ingest/stripe`, "whsec_walkSecretOfStripe0123456789", {
-  id: `evt_${object.id.slice(3)}`, object: "event", type, data: { object }, livemode: true,
-});
+const stripe = (relay, type, object) =>
+  send(`${relay.ingest}/ingest/stripe`, "whsec_walkSecretOfStripe0123456789", {
+    id: `evt_${object.id.slice(3)}`,
+    object: "event",
+    type,
+    data: { object },
+    livemode: true,
+  });
 
-const open = async (admin, options) => newPage({ viewport, storageState: await admin.context().storageState(), ...options });
+const open = async (admin, options) =>
+  newPage({ viewport, storageState: await admin.context().storageState(), ...options });
 const heading = (on, name) => on.getByRole("heading", { name, exact: true }).waitFor();
 /** Waits until the page shows this event, has its address, and marks its row. */
 async function shows(on, name) {
   await on.locator("#item:not([aria-busy]) .about").getByText(name, { exact: true }).waitFor();
-  await on.locator("#beside tr:has([aria-current=page])").getByText(name, { exact: true }).waitFor();
+  await on
+    .locator("#beside tr:has([aria-current=page])")
+    .getByText(name, { exact: true })
+    .waitFor();
   await on.waitForURL((url) => url.pathname === `/events/${name}`);
 }
 
@@ -46,18 +73,34 @@ export async function providerEvents({ relay, admin, step, forwarded, accounting
   await stripe(relay, "invoice.paid", invoice("cus_088", 4900, "usd", address));
   await github(relay, "issues", { action: "closed", issue: { number: 9 }, repository });
   await stripe(relay, "customer.created", { id: "cus_131", object: "customer" });
-  await github(relay, "release", { action: "published", release: { tag_name: "v2.4.0" }, repository });
-  await stripe(relay, "charge.refunded", { id: "ch_3Q1200", object: "charge", customer: "cus_097", amount: 1200, currency: "gbp" });
+  await github(relay, "release", {
+    action: "published",
+    release: { tag_name: "v2.4.0" },
+    repository,
+  });
+  await stripe(relay, "charge.refunded", {
+    id: "ch_3Q1200",
+    object: "charge",
+    customer: "cus_097",
+    amount: 1200,
+    currency: "gbp",
+  });
   await github(relay, "push", { ref: "refs/heads/main", repository });
   await stripe(relay, "invoice.paid", invoice("cus_131", 3200, "jpy"));
   await github(relay, "pull_request", pullRequest("opened", 12));
-  for (const title of ["pull_request opened · acme/shop #12", "invoice.paid · cus_131 · 3200 JPY"]) await see(admin, title);
+  for (const title of ["pull_request opened · acme/shop #12", "invoice.paid · cus_131 · 3200 JPY"])
+    await see(admin, title);
   step("live rows say what happened");
 
-  const listed = (state, count) => until(`${count} of Stripe's events to be ${state}`, async () => {
-    await go(admin, `/deliveries?source=stripe&state=${state}`);
-    return await admin.locator("tbody td.first").count() === count;
-  }, 60);
+  const listed = (state, count) =>
+    until(
+      `${count} of Stripe's events to be ${state}`,
+      async () => {
+        await go(admin, `/deliveries?source=stripe&state=${state}`);
+        return (await admin.locator("tbody td.first").count()) === count;
+      },
+      60,
+    );
   await listed("delivered", 4);
   accounting.status = 503;
   await stripe(relay, "invoice.paid", invoice("cus_123", 2599, "eur", address));
@@ -65,12 +108,22 @@ export async function providerEvents({ relay, admin, step, forwarded, accounting
   await see(admin, "invoice.paid · stripe/5");
   accounting.status = 200;
   await github(relay, "issue_comment", { action: "created", issue: { number: 12 }, repository });
-  await stripe(relay, "charge.succeeded", { id: "ch_3Q1850", object: "charge", customer: "cus_140", amount: 1850, currency: "eur" });
+  await stripe(relay, "charge.succeeded", {
+    id: "ch_3Q1850",
+    object: "charge",
+    customer: "cus_140",
+    amount: 1850,
+    currency: "eur",
+  });
   await listed("delivered", 5);
-  await until("GitHub's events to be delivered", async () => {
-    await go(admin, "/events?source=github&push=delivered");
-    return await rows(admin).count() === 6;
-  }, 60);
+  await until(
+    "GitHub's events to be delivered",
+    async () => {
+      await go(admin, "/events?source=github&push=delivered");
+      return (await rows(admin).count()) === 6;
+    },
+    60,
+  );
 }
 
 export async function fromAddressToRetry({ admin, step, picture }) {
@@ -89,7 +142,11 @@ export async function fromAddressToRetry({ admin, step, picture }) {
   await box.press("Enter");
   await on.waitForURL(/q=customer/);
   assert.equal(await rows(on).count(), 2);
-  await hand.click(on.locator("tr", { hasText: "Failed: accounting" }).getByRole("link", { name: "invoice.paid · cus_123 · 25.99 EUR" }));
+  await hand.click(
+    on
+      .locator("tr", { hasText: "Failed: accounting" })
+      .getByRole("link", { name: "invoice.paid · cus_123 · 25.99 EUR" }),
+  );
   await hand.sees(on.getByText("Not delivered to accounting."));
   await hand.click(on.getByRole("button", { name: "Retry now" }));
   await see(on, "Retry started.");
@@ -97,7 +154,9 @@ export async function fromAddressToRetry({ admin, step, picture }) {
   await on.locator("#beside #event-stripe-5 .result", { hasText: "Delivered" }).waitFor();
   assert.equal(await rows(on).count(), 2, "the list keeps the search");
   await on.context().close();
-  step(`from an e-mail address to the failed delivery and its retry: a search and ${hand.clicks} clicks`);
+  step(
+    `from an e-mail address to the failed delivery and its retry: a search and ${hand.clicks} clicks`,
+  );
 }
 
 export async function splitView({ relay, admin, step }) {
@@ -105,7 +164,9 @@ export async function splitView({ relay, admin, step }) {
   await go(on, "/events/stripe/6");
   await on.waitForLoadState();
   await isLive(on);
-  await on.evaluate(() => { window.firstLoad = true; });
+  await on.evaluate(() => {
+    window.firstLoad = true;
+  });
   await on.keyboard.press("j");
   await shows(on, "github/6");
   await on.keyboard.press("j");
@@ -168,9 +229,18 @@ export async function searchBox({ admin, step, picture }) {
   await box.press("Enter");
   await on.waitForURL(/jpy/);
   assert.deepEqual(await rows(on).allInnerTexts(), ["invoice.paid · cus_131 · 3200 JPY"]);
-  const [download] = await Promise.all([on.waitForEvent("download"), on.getByRole("link", { name: "Export" }).click()]);
-  const lines = Buffer.concat(await (await download.createReadStream()).toArray()).toString().trim().split("\n");
-  assert.deepEqual(lines.map((line) => JSON.parse(line).sequence), [4]);
+  const [download] = await Promise.all([
+    on.waitForEvent("download"),
+    on.getByRole("link", { name: "Export" }).click(),
+  ]);
+  const lines = Buffer.concat(await (await download.createReadStream()).toArray())
+    .toString()
+    .trim()
+    .split("\n");
+  assert.deepEqual(
+    lines.map((line) => JSON.parse(line).sequence),
+    [4],
+  );
   await on.context().close();
   step("the search box completes types and fields, and the list is exported with its search");
 }

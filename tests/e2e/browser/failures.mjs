@@ -10,8 +10,22 @@ const crash = JSON.stringify({
 
 export default async function failures({ relay, admin, step, picture }) {
   const ledger = await receiver(500);
-  relay.run("push", "add", "billing", ledger.url, "--name", "bookkeeping", "--record-response", "1024", "--where", "type=ledger.*");
-  const on = await newPage({ viewport: { width: 1440, height: 900 }, storageState: await admin.context().storageState() });
+  relay.run(
+    "push",
+    "add",
+    "billing",
+    ledger.url,
+    "--name",
+    "bookkeeping",
+    "--record-response",
+    "1024",
+    "--where",
+    "type=ledger.*",
+  );
+  const on = await newPage({
+    viewport: { width: 1440, height: 900 },
+    storageState: await admin.context().storageState(),
+  });
   const link = (name) => on.getByRole("link", { name, exact: true });
   const pictures = async (name) => {
     await picture(on, name);
@@ -23,13 +37,21 @@ export default async function failures({ relay, admin, step, picture }) {
   };
   await go(on, "/push");
   const overview = await link("bookkeeping").getAttribute("href");
-  for (const [status, text, count] of [[500, crash, 3], [422, '{"error":"unknown currency"}', 2]]) {
+  for (const [status, text, count] of [
+    [500, crash, 3],
+    [422, '{"error":"unknown currency"}', 2],
+  ]) {
     Object.assign(ledger, { status, text });
-    for (let n = 0; n < count; n += 1) await relay.send("billing", "ledger.booked", { id: `in_${status}_${n}` });
-    await until(`deliveries to fail with ${status}`, async () => {
-      await go(on, overview);
-      return await on.getByText(`${status} × ${count} · failed`).count() > 0;
-    }, 60);
+    for (let n = 0; n < count; n += 1)
+      await relay.send("billing", "ledger.booked", { id: `in_${status}_${n}` });
+    await until(
+      `deliveries to fail with ${status}`,
+      async () => {
+        await go(on, overview);
+        return (await on.getByText(`${status} × ${count} · failed`).count()) > 0;
+      },
+      60,
+    );
   }
   const hand = new Mouse(on);
   await hand.sees(on.getByText(crash));
@@ -46,7 +68,9 @@ export default async function failures({ relay, admin, step, picture }) {
   await pictures("failures-delivery");
   step("failures are grouped by cause, with the whole error, and equal attempts share a line");
 
-  await on.evaluate(() => { window.isSamePage = true; });
+  await on.evaluate(() => {
+    window.isSamePage = true;
+  });
   const second = await beside.nth(1).getAttribute("href");
   await on.keyboard.press("j");
   await on.waitForURL((url) => url.pathname + url.search === second);
@@ -56,7 +80,8 @@ export default async function failures({ relay, admin, step, picture }) {
   await see(on, "Retry started.");
   await on.waitForLoadState();
   assert.equal(await beside.count(), 2, "the list keeps its filter");
-  const states = () => on.getByRole("navigation", { name: "State" }).getByRole("link").allInnerTexts();
+  const states = () =>
+    on.getByRole("navigation", { name: "State" }).getByRole("link").allInnerTexts();
   const words = await states();
   await on.keyboard.press("j");
   await see(on, "Not delivered to bookkeeping.");

@@ -23,8 +23,11 @@ function recordFocus() {
   // A refresh would replace the elements that are being counted.
   for (const part of document.querySelectorAll("[data-fresh]")) delete part.dataset.fresh;
 
-  const controls = document.querySelectorAll("a[href], button, input, select, textarea, summary, [onclick]");
-  const isUsable = (element) => !element.disabled && element.checkVisibility({ visibilityProperty: true });
+  const controls = document.querySelectorAll(
+    "a[href], button, input, select, textarea, summary, [onclick]",
+  );
+  const isUsable = (element) =>
+    !element.disabled && element.checkVisibility({ visibilityProperty: true });
   const missed = new Set([...controls].filter(isUsable));
   const outlined = new Set();
   const visited = [];
@@ -57,15 +60,19 @@ function recordFocus() {
   let previous;
 
   // Each key records where the key before it has left the focus, so the first one records nothing.
-  window.addEventListener("keydown", (event) => {
-    if (recording.problems) return event.preventDefault();
+  window.addEventListener(
+    "keydown",
+    (event) => {
+      if (recording.problems) return event.preventDefault();
 
-    // A field for dates keeps the focus for several keys. The body has it after the last element.
-    const here = document.activeElement;
-    if (here === visited[0] && here !== previous) recording.problems = problems();
-    else if (previous && here !== document.body) visit(here);
-    previous = here;
-  }, { capture: true });
+      // A field for dates keeps the focus for several keys. The body has it after the last element.
+      const here = document.activeElement;
+      if (here === visited[0] && here !== previous) recording.problems = problems();
+      else if (previous && here !== document.body) visit(here);
+      previous = here;
+    },
+    { capture: true },
+  );
 
   return recording;
 }

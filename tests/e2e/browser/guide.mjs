@@ -3,14 +3,23 @@ import assert from "node:assert/strict";
 import { Mouse, go, newPage, press } from "./browser.mjs";
 
 export default async function guide({ admin, step, picture }) {
-  const options = { viewport: { width: 1440, height: 900 }, storageState: await admin.context().storageState() };
+  const options = {
+    viewport: { width: 1440, height: 900 },
+    storageState: await admin.context().storageState(),
+  };
   const on = await newPage({ ...options, javaScriptEnabled: false });
   const mouse = new Mouse(on);
   const sidebar = on.getByRole("navigation", { name: "Documentation" });
   await go(on, "/help");
   const groups = {
     "Start here": ["How hooks works"],
-    Concepts: ["What is guaranteed", "Duplicates", "Ordering", "Stale signatures", "Security model"],
+    Concepts: [
+      "What is guaranteed",
+      "Duplicates",
+      "Ordering",
+      "Stale signatures",
+      "Security model",
+    ],
   };
   for (const [group, names] of Object.entries(groups)) {
     await mouse.click(sidebar.getByText(group));
@@ -18,10 +27,17 @@ export default async function guide({ admin, step, picture }) {
       await mouse.click(sidebar.getByRole("link", { name }));
       await on.getByRole("heading", { name, level: 1 }).waitFor();
       await on.waitForLoadState();
-      assert.ok(await on.locator("article img").evaluate((image) => image.naturalWidth > 0 && image.alt !== ""), name);
+      assert.ok(
+        await on
+          .locator("article img")
+          .evaluate((image) => image.naturalWidth > 0 && image.alt !== ""),
+        name,
+      );
     }
   }
-  await mouse.click(on.getByRole("navigation", { name: "On this page" }).getByText("Database roles"));
+  await mouse.click(
+    on.getByRole("navigation", { name: "On this page" }).getByText("Database roles"),
+  );
   await mouse.sees(on.getByRole("heading", { name: "Database roles" }));
   await mouse.sees(sidebar.locator("[aria-current=page]"));
   step("without script, the guide has a sidebar, diagrams and a table of contents");

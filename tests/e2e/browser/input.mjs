@@ -42,7 +42,7 @@ export async function withoutMouse({ step }) {
   await see(eve, "Retry started.");
   await until("it to fail again", async () => {
     await go(eve, "/deliveries?state=failed");
-    return await eve.locator('tbody input[name="id"]').count() > 0;
+    return (await eve.locator('tbody input[name="id"]').count()) > 0;
   });
   await keys.press(eve.locator('tbody input[name="id"]'), "Space");
   await keys.press(button("Retry selected"));
@@ -54,11 +54,15 @@ export async function withoutMouse({ step }) {
   await keys.press(button("Resume"));
   await see(eve, "Resumed.");
   await eve.context().close();
-  step("the Tab key and Enter are enough to sign in, find a failed event, retry it, and pause a subscription");
+  step(
+    "the Tab key and Enter are enough to sign in, find a failed event, retry it, and pause a subscription",
+  );
 }
 
 export async function byKeyboard({ admin: ada, step, picture }) {
-  const keys = async (...all) => { for (const key of all) await ada.keyboard.press(key); };
+  const keys = async (...all) => {
+    for (const key of all) await ada.keyboard.press(key);
+  };
   const focused = () => ada.evaluate(() => document.activeElement.textContent.trim());
   await go(ada, "/events");
   await keys("Tab");
@@ -79,14 +83,18 @@ export async function byKeyboard({ admin: ada, step, picture }) {
   await ada.waitForLoadState();
   await keys("r");
   assert.equal(await ada.evaluate(() => document.activeElement.name), "to");
-  step("the keyboard is enough to skip to the content, search, open an event and replay it, with a visible focus");
+  step(
+    "the keyboard is enough to skip to the content, search, open an event and replay it, with a visible focus",
+  );
 
   // An earlier retry that failed now would add a row between the two.
   const open = `select count(*) from deliveries d join push_subscriptions s on s.id = d.subscription_id
     where s.name = 'warehouse' and d.completed_at is null`;
   await until("the retries to end", async () => (await sql(open)).trim() === "0");
   await go(ada, "/events?push=failed");
-  const [first, second] = await rows(ada).evaluateAll((links) => links.map((link) => link.getAttribute("href")));
+  const [first, second] = await rows(ada).evaluateAll((links) =>
+    links.map((link) => link.getAttribute("href")),
+  );
   await go(ada, first);
   await keys("j");
   await ada.waitForURL(`**${second}`);

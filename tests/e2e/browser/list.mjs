@@ -6,9 +6,14 @@ import { until } from "./relay.mjs";
 const evil = "<img src=x onerror=alert(1)><script>alert(2)</script>";
 
 export async function live({ relay, admin: ada, member: bob, step }) {
-  for (const on of [ada, bob]) { await go(on, "/events"); await isLive(on); }
+  for (const on of [ada, bob]) {
+    await go(on, "/events");
+    await isLive(on);
+  }
   let loads = 0;
-  ada.on("load", () => { loads += 1; });
+  ada.on("load", () => {
+    loads += 1;
+  });
   await relay.send("orders", "arrived_live", { data: { id: "o-live", list: [{ id: 7 }] } });
   await see(ada, "arrived_live");
   await see(bob, "arrived_live");
@@ -64,7 +69,7 @@ export async function search({ admin: ada, step }) {
     await go(ada, `/events?q=${encodeURIComponent(query)}`);
     return rows(ada).count();
   };
-  await until("the search to find it", async () => await found("data.id = o-live") === 1);
+  await until("the search to find it", async () => (await found("data.id = o-live")) === 1);
   assert.equal(await found("data.list[].id = 7 and header.x-github-event = arrived_live"), 1);
   assert.equal(await found("data.id = nobody"), 0);
   await see(ada, "No events match.");
@@ -90,17 +95,22 @@ export async function search({ admin: ada, step }) {
 export async function replayToForward({ relay, admin: ada, forwarded, step }) {
   let heard = "";
   const args = ["forward", "orders", "--to", forwarded.url, "--after", "latest"];
-  relay.spawn(args, (text) => { heard += text; });
+  relay.spawn(args, (text) => {
+    heard += text;
+  });
   await until("a listener to be connected", async () => {
     await go(ada, "/events/orders/2");
-    return await ada.getByLabel("Connected listeners (1)").count() > 0;
+    return (await ada.getByLabel("Connected listeners (1)").count()) > 0;
   });
   await ada.getByText("Replay…").click();
   await ada.getByLabel("Connected listeners (1)").check();
   await press(ada, "Replay");
   await see(ada, "Sent again");
-  await until("the replay to arrive", () => forwarded.got.some((request) => request.body.includes("o-live")))
-    .catch((error) => { throw new Error(`${error.message}; forward said: ${heard}`); });
+  await until("the replay to arrive", () =>
+    forwarded.got.some((request) => request.body.includes("o-live")),
+  ).catch((error) => {
+    throw new Error(`${error.message}; forward said: ${heard}`);
+  });
   step("a replay reaches a connected hooksctl forward");
 }
 
@@ -111,7 +121,7 @@ export async function rejectedRequests(scenario) {
   await until("the rejected request to be listed", async () => {
     await go(ada, "/events");
     await ada.getByRole("link", { name: "Rejected" }).click();
-    return await ada.locator("tbody td.lead a").count() > 0;
+    return (await ada.locator("tbody td.lead a").count()) > 0;
   });
   await ada.locator("tbody td.lead a").first().click();
   await see(ada, "What to do");
@@ -122,7 +132,12 @@ export async function rejectedRequests(scenario) {
 
 export async function untrustedContent(scenario) {
   const { relay, admin: ada, step } = scenario;
-  await relay.send("orders", evil, { text: evil, [evil]: 1 }, { "X-Long": "v".repeat(400), "X-Stranger": evil });
+  await relay.send(
+    "orders",
+    evil,
+    { text: evil, [evil]: 1 },
+    { "X-Long": "v".repeat(400), "X-Stranger": evil },
+  );
   await go(ada, "/events");
   await see(ada, "onerror");
   await rows(ada).first().click();

@@ -19,10 +19,16 @@ const past = `
   from deliveries where id like 'dlv_00past%' group by received_at`;
 
 export default async function ({ relay, admin, accounting, step, picture }) {
-  const on = await newPage({ viewport: { width: 1440, height: 900 }, storageState: await admin.context().storageState() });
+  const on = await newPage({
+    viewport: { width: 1440, height: 900 },
+    storageState: await admin.context().storageState(),
+  });
   const hand = new Mouse(on);
   await go(on, "/sources?new&name=storefront");
-  assert.deepEqual((await on.locator(".providers label").allInnerTexts()).slice(0, 2), ["Stripe", "GitHub"]);
+  assert.deepEqual((await on.locator(".providers label").allInnerTexts()).slice(0, 2), [
+    "Stripe",
+    "GitHub",
+  ]);
   await picture(on, "providers");
   const search = on.getByLabel("Search providers");
   await search.fill("nobody");
@@ -33,7 +39,7 @@ export default async function ({ relay, admin, accounting, step, picture }) {
   await on.getByLabel("Secret (optional)").fill(secret);
   await press(on, "Add source");
   const url = await on.locator("#url").innerText();
-  await until("the source to accept events", async () => await send(url, secret) === 200);
+  await until("the source to accept events", async () => (await send(url, secret)) === 200);
 
   await go(on, "/sources/storefront");
   await hand.sees(on.getByText("No subscriptions yet."));
@@ -46,12 +52,20 @@ export default async function ({ relay, admin, accounting, step, picture }) {
   await go(on, "/sources/storefront");
   await hand.sees(on.locator("#subscriptions").getByText("Has failures 7 failed"));
   await picture(on, "source-subscriptions");
-  step("a provider is found by search; its source offers a subscription, and lists it with a badge and one number");
+  step(
+    "a provider is found by search; its source offers a subscription, and lists it with a badge and one number",
+  );
 
   await go(on, "/?span=day");
   const slots = on.locator("figure.plot").first().getByRole("link");
-  const shown = () => slots.locator("span").evaluateAll((all) =>
-    all.filter((tip) => getComputedStyle(tip).clipPath === "none").map((tip) => tip.lastChild.textContent));
+  const shown = () =>
+    slots
+      .locator("span")
+      .evaluateAll((all) =>
+        all
+          .filter((tip) => getComputedStyle(tip).clipPath === "none")
+          .map((tip) => tip.lastChild.textContent),
+      );
   await slots.nth(1).hover();
   assert.deepEqual(await shown(), ["11 succeeded, 0 failed"]);
   await picture(on, "plot-hover");

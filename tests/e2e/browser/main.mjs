@@ -19,7 +19,8 @@ const standalone = ["subscription", "failures", "lists", "guide"];
 const chosen = process.argv.slice(4);
 const shots = process.env.HOOKS_SHOTS ?? join(import.meta.dirname, "shots");
 const began = Date.now();
-const step = (text) => console.log(`${((Date.now() - began) / 1000).toFixed(1).padStart(6)}s  ${text}`);
+const step = (text) =>
+  console.log(`${((Date.now() - began) / 1000).toFixed(1).padStart(6)}s  ${text}`);
 
 const relay = new Relay();
 /** For pages that exist only in the middle of a task. */
@@ -29,22 +30,66 @@ const picture = async (on, name) => {
 };
 /** What the steps share. They add the paths of pages that they create. */
 const scenario = {
-  relay, step, picture, pushed: await receiver(500), forwarded: await receiver(200), accounting: await receiver(200),
+  relay,
+  step,
+  picture,
+  pushed: await receiver(500),
+  forwarded: await receiver(200),
+  accounting: await receiver(200),
 };
 
 /** The paths of all pages, each with its expected status. */
 async function paths() {
   await browser.go(scenario.admin, "/deliveries?state=failed");
-  const delivery = await scenario.admin.locator("tbody a[href^='/deliveries/']").first().getAttribute("href");
+  const delivery = await scenario.admin
+    .locator("tbody a[href^='/deliveries/']")
+    .first()
+    .getAttribute("href");
   await browser.go(scenario.admin, "/events?push=failed");
   const failed = await browser.rows(scenario.admin).first().getAttribute("href");
-  const fine = ["/", "/?span=day", "/help/guides/deliver", "/events", "/events?push=failed", "/events/orders/2", "/events/github/1", failed, scenario.event, `${scenario.event}?view=hex`,
-    `${scenario.event}?view=headers`, "/events/orders/2/compare?with=1", "/events/replay?id=orders/1&id=orders/2",
-    "/deliveries", "/deliveries?state=failed", "/deliveries/retry?state=failed", "/deliveries/cancel?state=pending", delivery,
-    `/deliveries?subscription=${scenario.subscription.split("/").pop()}`, "/rejected", "/sources", "/sources?new", "/sources/orders",
-    "/sources/payments", "/sources/code/setup", "/sources/payments/settings", "/sources/payments/delete",
-    scenario.rejected, "/push", "/push?new", "/push?alerts", scenario.subscription, "/tokens?include_revoked=1", "/tokens?new", "/users", "/users?new",
-    "/audit", "/me", "/device", `${scenario.subscription}/deliveries`, `${scenario.subscription}/settings`];
+  const fine = [
+    "/",
+    "/?span=day",
+    "/help/guides/deliver",
+    "/events",
+    "/events?push=failed",
+    "/events/orders/2",
+    "/events/github/1",
+    failed,
+    scenario.event,
+    `${scenario.event}?view=hex`,
+    `${scenario.event}?view=headers`,
+    "/events/orders/2/compare?with=1",
+    "/events/replay?id=orders/1&id=orders/2",
+    "/deliveries",
+    "/deliveries?state=failed",
+    "/deliveries/retry?state=failed",
+    "/deliveries/cancel?state=pending",
+    delivery,
+    `/deliveries?subscription=${scenario.subscription.split("/").pop()}`,
+    "/rejected",
+    "/sources",
+    "/sources?new",
+    "/sources/orders",
+    "/sources/payments",
+    "/sources/code/setup",
+    "/sources/payments/settings",
+    "/sources/payments/delete",
+    scenario.rejected,
+    "/push",
+    "/push?new",
+    "/push?alerts",
+    scenario.subscription,
+    "/tokens?include_revoked=1",
+    "/tokens?new",
+    "/users",
+    "/users?new",
+    "/audit",
+    "/me",
+    "/device",
+    `${scenario.subscription}/deliveries`,
+    `${scenario.subscription}/settings`,
+  ];
   fine.push(`${scenario.subscription}/deliveries?cause=503`);
   fine.push("/help?q=rotate+secret", "/help/concepts/ordering");
   return [...fine.map((path) => [path, 200]), ["/events/nowhere/1", 404]];
@@ -84,8 +129,13 @@ async function runAll() {
   await run(standalone);
   relay.sql(history);
   await checkPages(await paths(), scenario.admin);
-  await checkPages([["/login", 200], ["/signup?code=abc", 200]]);
-  step("every page opens in light and dark, on desktop and phone, fits, can be used by keyboard, and has no axe findings");
+  await checkPages([
+    ["/login", 200],
+    ["/signup?code=abc", 200],
+  ]);
+  step(
+    "every page opens in light and dark, on desktop and phone, fits, can be used by keyboard, and has no axe findings",
+  );
   // Last, because its events would fill the lists in the pictures.
   await run(["replay"]);
   for (const name of process.env.HOOKS_IMAGES ? ["event-light.png", "event-dark.png"] : []) {
@@ -111,8 +161,16 @@ try {
   failure = error;
   console.error(error);
   console.error(browser.noise.join("\n"));
-  await scenario.admin?.screenshot({ path: join(shots, "failure.png"), fullPage: true }).catch(() => {});
-  console.error(read("log").split("\n").filter((line) => /WARN|ERROR/.test(line)).slice(-15).join("\n"));
+  await scenario.admin
+    ?.screenshot({ path: join(shots, "failure.png"), fullPage: true })
+    .catch(() => {});
+  console.error(
+    read("log")
+      .split("\n")
+      .filter((line) => /WARN|ERROR/.test(line))
+      .slice(-15)
+      .join("\n"),
+  );
 } finally {
   await browser.close();
   for (const server of [scenario.pushed, scenario.forwarded, scenario.accounting]) server.stop();

@@ -23,13 +23,17 @@ export async function receiver(status) {
     const chunks = [];
     request.on("data", (chunk) => chunks.push(chunk));
     request.on("end", () => {
-      if (request.method !== "OPTIONS") got.push({ headers: request.headers, body: Buffer.concat(chunks).toString() });
+      if (request.method !== "OPTIONS")
+        got.push({ headers: request.headers, body: Buffer.concat(chunks).toString() });
       response.writeHead(self.status).end(self.text);
     });
   });
   await new Promise((ready) => server.listen(0, "127.0.0.1", ready));
   self.url = `http://127.0.0.1:${server.address().port}/hook`;
-  self.stop = () => { server.closeAllConnections(); server.close(); };
+  self.stop = () => {
+    server.closeAllConnections();
+    server.close();
+  };
   return self;
 }
 
@@ -48,15 +52,30 @@ export class Relay {
 
   /** Runs hooksctl and returns its output. */
   run(...args) {
-    const env = { ...process.env, HOOKS_DATABASE_URL: this.database, HOOKS_INSPECTOR: this.inspector };
+    const env = {
+      ...process.env,
+      HOOKS_DATABASE_URL: this.database,
+      HOOKS_INSPECTOR: this.inspector,
+    };
     const done = spawnSync(program, args, { cwd: folder, encoding: "utf8", env });
-    if (done.status !== 0) throw new Error(`hooksctl ${args.join(" ")}: ${done.stdout}${done.stderr}`);
+    if (done.status !== 0)
+      throw new Error(`hooksctl ${args.join(" ")}: ${done.stdout}${done.stderr}`);
     return done.stdout.trim();
   }
 
   /** Runs SQL as the database's owner, to create history that a short test cannot have. */
   sql(text) {
-    const args = ["-X", "-q", "-v", "ON_ERROR_STOP=1", "-c", "set search_path = hooks_relay", "-c", text, this.database];
+    const args = [
+      "-X",
+      "-q",
+      "-v",
+      "ON_ERROR_STOP=1",
+      "-c",
+      "set search_path = hooks_relay",
+      "-c",
+      text,
+      this.database,
+    ];
     const done = spawnSync("psql", args, { encoding: "utf8" });
     if (done.status !== 0) throw new Error(`psql: ${done.stderr}`);
   }
@@ -71,7 +90,9 @@ export class Relay {
 
   /** Sends a signed event to ingest, as a provider does. Returns the status. */
   async send(source, type, body, headers = {}) {
-    const bytes = Buffer.isBuffer(body) ? body : Buffer.from(typeof body === "string" ? body : JSON.stringify(body));
+    const bytes = Buffer.isBuffer(body)
+      ? body
+      : Buffer.from(typeof body === "string" ? body : JSON.stringify(body));
     const signature = createHmac("sha256", `walk-secret-of-${source}`).update(bytes).digest("hex");
     this.sent += 1;
     const response = await fetch(`${this.ingest}/ingest/${source}`, {

@@ -13,7 +13,10 @@ export default async function replay({ relay, admin, step, picture }) {
   for (let sent = 0; sent < EVENTS; sent += CONCURRENCY) {
     const send = (_, n) => relay.send("github", "night.booked", { id: sent + n });
     const statuses = await Promise.all(Array.from({ length: CONCURRENCY }, send));
-    assert.ok(statuses.every((status) => status < 300), String(statuses));
+    assert.ok(
+      statuses.every((status) => status < 300),
+      String(statuses),
+    );
   }
   const night = await receiver(200);
   relay.run("push", "add", "github", night.url, "--name", "night");

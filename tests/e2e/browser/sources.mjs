@@ -13,7 +13,10 @@ export async function send(url, secret, event = { type: "invoice.paid" }) {
   const body = JSON.stringify({ id: `evt_walk_${sent}`, ...event });
   const time = Math.floor(Date.now() / 1000);
   const signature = createHmac("sha256", secret).update(`${time}.${body}`).digest("hex");
-  const headers = { "Content-Type": "application/json", "Stripe-Signature": `t=${time},v1=${signature}` };
+  const headers = {
+    "Content-Type": "application/json",
+    "Stripe-Signature": `t=${time},v1=${signature}`,
+  };
   const response = await fetch(url, { method: "POST", headers, body });
   await response.arrayBuffer();
   return response.status;
@@ -52,7 +55,9 @@ export async function connectProvider({ admin: ada, step, picture }) {
   assert.equal(await send(url, secrets[0]), 200);
   await result(ada, "It works.");
   await picture(ada, "source-works");
-  step("a source is added; its page explains a wrong secret and a wrong signature, then shows the first event");
+  step(
+    "a source is added; its page explains a wrong secret and a wrong signature, then shows the first event",
+  );
 
   await go(ada, "/sources/payments");
   await ada.getByText("Rotate the secret").click();
@@ -71,7 +76,10 @@ export async function connectProvider({ admin: ada, step, picture }) {
 
 /** Adds, deletes and restores the source `code`, which then needs a secret. */
 export async function manageWithoutScriptOrMouse({ admin, step }) {
-  const on = await newPage({ javaScriptEnabled: false, storageState: await admin.context().storageState() });
+  const on = await newPage({
+    javaScriptEnabled: false,
+    storageState: await admin.context().storageState(),
+  });
   const keys = new Keys(on);
   const button = (name) => on.getByRole("button", { name, exact: true });
   const link = (name) => on.getByRole("link", { name, exact: true });
@@ -90,5 +98,7 @@ export async function manageWithoutScriptOrMouse({ admin, step }) {
   await keys.press(button("Restore"));
   await result(on, "Needs a secret");
   await on.context().close();
-  step("a source is added with a generated secret, deleted and restored by keyboard and without scripts");
+  step(
+    "a source is added with a generated secret, deleted and restored by keyboard and without scripts",
+  );
 }

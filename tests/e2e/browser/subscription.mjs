@@ -9,7 +9,8 @@ export default async function subscription({ relay, admin, step, picture }) {
   const storageState = await admin.context().storageState();
   const ada = await newPage({ storageState, viewport: { width: 1440, height: 900 } });
   const hand = new Mouse(ada);
-  const tab = (name) => ada.getByRole("navigation", { name: "Subscription", exact: true }).getByRole("link", { name });
+  const tab = (name) =>
+    ada.getByRole("navigation", { name: "Subscription", exact: true }).getByRole("link", { name });
   const schedule = ada.getByLabel("Retry schedule");
   await go(ada, "/push");
   await ada.getByRole("link", { name: "receipts", exact: true }).click();
@@ -30,7 +31,10 @@ export default async function subscription({ relay, admin, step, picture }) {
   const errorAt = (field) => ada.locator(".field", { has: field }).getByRole("alert");
   await hand.sees(errorAt(concurrent).getByText("Concurrent requests must be from 1 to 1000."));
   await hand.sees(errorAt(schedule).getByText("Retry schedule: soon is not a duration"));
-  assert.deepEqual([await concurrent.inputValue(), await schedule.inputValue()], ["many", "5s, soon"]);
+  assert.deepEqual(
+    [await concurrent.inputValue(), await schedule.inputValue()],
+    ["many", "5s, soon"],
+  );
   await concurrent.and(ada.locator(":focus")).waitFor();
   await picture(ada, "subscription-errors");
   step("two mistakes stand at their fields, the input stays, and the first has the focus");

@@ -8,42 +8,109 @@ import { freePort, start } from "../kit/servers.mjs";
 const HOST = "hooks.example.com";
 export const [certificate, key] = [path("tls.crt"), path("tls.key")];
 
-export const kubectl = (...args) => run("kubectl", [`--kubeconfig=${path("kubeconfig")}`, `--cache-dir=${path("kubectl")}`, "-n", "hooks", ...args]);
+export const kubectl = (...args) =>
+  run("kubectl", [
+    `--kubeconfig=${path("kubeconfig")}`,
+    `--cache-dir=${path("kubectl")}`,
+    "-n",
+    "hooks",
+    ...args,
+  ]);
 export const get = async (kinds) => JSON.parse(await kubectl("get", kinds, "-o", "json")).items;
 export const create = (items, ...flags) =>
-  kubectl("create", "-f", write("objects.json", JSON.stringify({ apiVersion: "v1", kind: "List", items })), ...flags);
+  kubectl(
+    "create",
+    "-f",
+    write("objects.json", JSON.stringify({ apiVersion: "v1", kind: "List", items })),
+    ...flags,
+  );
 
 export async function startApiServer() {
-  await run("openssl", ["req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=test",
-    "-addext", `subjectAltName=IP:127.0.0.1,DNS:${HOST}`, "-out", certificate, "-keyout", key]);
+  await run("openssl", [
+    "req",
+    "-x509",
+    "-newkey",
+    "rsa:2048",
+    "-nodes",
+    "-subj",
+    "/CN=test",
+    "-addext",
+    `subjectAltName=IP:127.0.0.1,DNS:${HOST}`,
+    "-out",
+    certificate,
+    "-keyout",
+    key,
+  ]);
   const [etcdPort, port] = await Promise.all([freePort(), freePort()]);
   const [etcd, token] = [`http://127.0.0.1:${etcdPort}`, randomUUID()];
-  await start("etcd", etcdPort, "etcd", [`--data-dir=${path("etcd")}`, "--unsafe-no-fsync",
-    `--listen-client-urls=${etcd}`, `--advertise-client-urls=${etcd}`, "--listen-peer-urls=http://127.0.0.1:0"]);
-  await start("kube-apiserver", port, "kube-apiserver", [
-    `--etcd-servers=${etcd}`, "--bind-address=127.0.0.1", `--secure-port=${port}`, "--advertise-address=192.0.2.1",
-    `--tls-cert-file=${certificate}`, `--tls-private-key-file=${key}`, `--token-auth-file=${write("users.csv", `${token},admin,1`)}`,
-    "--service-account-issuer=test", `--service-account-key-file=${key}`, `--service-account-signing-key-file=${key}`,
+  await start("etcd", etcdPort, "etcd", [
+    `--data-dir=${path("etcd")}`,
+    "--unsafe-no-fsync",
+    `--listen-client-urls=${etcd}`,
+    `--advertise-client-urls=${etcd}`,
+    "--listen-peer-urls=http://127.0.0.1:0",
   ]);
-  write("kubeconfig", JSON.stringify({
-    clusters: [{ name: "test", cluster: { server: `https://127.0.0.1:${port}`, "certificate-authority": certificate } }],
-    users: [{ name: "test", user: { token } }],
-    contexts: [{ name: "test", context: { cluster: "test", user: "test" } }],
-    "current-context": "test",
-  }));
-  await until("the API server to be ready", () => kubectl("get", "--raw", "/readyz").catch(() => false));
+  await start("kube-apiserver", port, "kube-apiserver", [
+    `--etcd-servers=${etcd}`,
+    "--bind-address=127.0.0.1",
+    `--secure-port=${port}`,
+    "--advertise-address=192.0.2.1",
+    `--tls-cert-file=${certificate}`,
+    `--tls-private-key-file=${key}`,
+    `--token-auth-file=${write("users.csv", `${token},admin,1`)}`,
+    "--service-account-issuer=test",
+    `--service-account-key-file=${key}`,
+    `--service-account-signing-key-file=${key}`,
+  ]);
+  write(
+    "kubeconfig",
+    JSON.stringify({
+      clusters: [
+        {
+          name: "test",
+          cluster: { server: `https://127.0.0.1:${port}`, "certificate-authority": certificate },
+        },
+      ],
+      users: [{ name: "test", user: { token } }],
+      contexts: [{ name: "test", context: { cluster: "test", user: "test" } }],
+      "current-context": "test",
+    }),
+  );
+  await until("the API server to be ready", () =>
+    kubectl("get", "--raw", "/readyz").catch(() => false),
+  );
 }
 
 /** Starts the ingress controller. Returns a function that sends it a request. */
 export async function startTraefik() {
   await create([
-    { apiVersion: "networking.k8s.io/v1", kind: "IngressClass", metadata: { name: "traefik" }, spec: { controller: "traefik.io/ingress-controller" } },
+    {
+      apiVersion: "networking.k8s.io/v1",
+      kind: "IngressClass",
+      metadata: { name: "traefik" },
+      spec: { controller: "traefik.io/ingress-controller" },
+    },
   ]);
   const port = await freePort();
-  const flags = [`--entrypoints.websecure.address=127.0.0.1:${port}`, "--providers.kubernetesingress", "--global.checknewversion=false"];
-  await start("traefik", port, "traefik", flags, { env: { PATH: process.env.PATH, KUBECONFIG: path("kubeconfig") } });
+  const flags = [
+    `--entrypoints.websecure.address=127.0.0.1:${port}`,
+    "--providers.kubernetesingress",
+    "--global.checknewversion=false",
+  ];
+  await start("traefik", port, "traefik", flags, {
+    env: { PATH: process.env.PATH, KUBECONFIG: path("kubeconfig") },
+  });
   return async (target, headers, body) => {
-    const options = { host: "127.0.0.1", port, path: target, method: body ? "POST" : "GET", ca: read("tls.crt"), agent: false };
-    return (await once(request({ ...options, headers: { host: HOST, ...headers } }).end(body), "response"))[0];
+    const options = {
+      host: "127.0.0.1",
+      port,
+      path: target,
+      method: body ? "POST" : "GET",
+      ca: read("tls.crt"),
+      agent: false,
+    };
+    return (
+      await once(request({ ...options, headers: { host: HOST, ...headers } }).end(body), "response")
+    )[0];
   };
 }

@@ -21,7 +21,8 @@ export const SPARE_CONNECTIONS = 5;
 
 /** The connections that one process of each kind may open. The four services report their own limits. */
 export function connectionLimits(database) {
-  const query = "select coalesce(json_object_agg(service, max_connections), '{}') from hooks_relay.service_instances";
+  const query =
+    "select coalesce(json_object_agg(service, max_connections), '{}') from hooks_relay.service_instances";
   return until("four services to report", async () => {
     const limits = JSON.parse(await run("psql", [database, "-XAtc", query]));
     return Object.keys(limits).length === 4 && { ...limits, maintenance: 1, migrate: 1 };

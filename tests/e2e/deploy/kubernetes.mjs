@@ -1,8 +1,23 @@
 // Follows the guide to Kubernetes with a real API server and ingress controller. Only ../pods has a node.
 import assert from "node:assert/strict";
 import { run, until, urls } from "../kit/relay.mjs";
-import { certificate, create, get, key, kubectl, startApiServer, startTraefik } from "./cluster.mjs";
-import { CONNECTIONS, connectionLimits, githubHeaders, shipped, SPARE_CONNECTIONS, sum } from "./common.mjs";
+import {
+  certificate,
+  create,
+  get,
+  key,
+  kubectl,
+  startApiServer,
+  startTraefik,
+} from "./cluster.mjs";
+import {
+  CONNECTIONS,
+  connectionLimits,
+  githubHeaders,
+  shipped,
+  SPARE_CONNECTIONS,
+  sum,
+} from "./common.mjs";
 
 /** Fails for deprecated APIs, too. */
 const STRICT = ["--validate=strict", "--warnings-as-errors"];
@@ -10,25 +25,48 @@ const STRICT = ["--validate=strict", "--warnings-as-errors"];
 /** The namespace's security standard is enforced only for pods, not for their templates. */
 async function podsAreAdmitted(workloads) {
   await kubectl("create", "serviceaccount", "default");
-  const pods = workloads.map(({ metadata: { name }, spec }) => ({ apiVersion: "v1", kind: "Pod", metadata: { name }, spec: spec.template.spec }));
+  const pods = workloads.map(({ metadata: { name }, spec }) => ({
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name },
+    spec: spec.template.spec,
+  }));
   await create(pods, "--dry-run=server", ...STRICT);
-  await assert.rejects(create([{ ...pods[0], spec: { ...pods[0].spec, hostPID: true } }], "--dry-run=server"), /violates PodSecurity/);
+  await assert.rejects(
+    create([{ ...pods[0], spec: { ...pods[0].spec, hostPID: true } }], "--dry-run=server"),
+    /violates PodSecurity/,
+  );
 }
 
 /** A changed hooks.yaml rolls out all Deployments at once, perhaps while the autoscaler is at its maximum. */
 async function connectionsFit(workloads) {
   const limits = await connectionLimits(urls.database);
   const scalers = (await get("horizontalpodautoscalers")).map(({ spec }) => spec);
-  const total = (pods) => sum(workloads.map(({ metadata, spec }) => {
-    const name = metadata.labels["app.kubernetes.io/component"];
-    const replicas = scalers.find(({ scaleTargetRef }) => scaleTargetRef.name === metadata.name)?.maxReplicas ?? spec.replicas ?? 1;
-    return limits[name] * pods({ name, replicas, surge: spec.strategy?.rollingUpdate?.maxSurge ?? 0 });
-  }));
+  const total = (pods) =>
+    sum(
+      workloads.map(({ metadata, spec }) => {
+        const name = metadata.labels["app.kubernetes.io/component"];
+        const replicas =
+          scalers.find(({ scaleTargetRef }) => scaleTargetRef.name === metadata.name)
+            ?.maxReplicas ??
+          spec.replicas ??
+          1;
+        return (
+          limits[name] *
+          pods({ name, replicas, surge: spec.strategy?.rollingUpdate?.maxSurge ?? 0 })
+        );
+      }),
+    );
   const rollout = total(({ replicas, surge }) => replicas + surge);
   assert(rollout + SPARE_CONNECTIONS <= CONNECTIONS, `a rollout may open ${rollout} connections`);
   // `maxSurge` does not count terminating pods, so all old pods of a service may still run beside all new ones.
-  const overlap = total(({ name, replicas, surge }) => (surge && name !== "ingest" ? 2 * replicas : replicas));
-  assert(overlap <= CONNECTIONS, `terminating pods may take ${overlap - CONNECTIONS} of ingest's connections`);
+  const overlap = total(({ name, replicas, surge }) =>
+    surge && name !== "ingest" ? 2 * replicas : replicas,
+  );
+  assert(
+    overlap <= CONNECTIONS,
+    `terminating pods may take ${overlap - CONNECTIONS} of ingest's connections`,
+  );
 }
 
 /** Puts the relay behind the Services, in place of pods. */
@@ -52,7 +90,11 @@ async function ingressServesAllServices() {
   const send = await startTraefik();
   const bearer = (token) => ({ authorization: `Bearer ${token}` });
   await until("the inspector behind Traefik", () =>
-    send("/api/push-subscriptions", bearer(process.env.ADMIN_TOKEN)).then(({ statusCode }) => statusCode === 200, () => false));
+    send("/api/push-subscriptions", bearer(process.env.ADMIN_TOKEN)).then(
+      ({ statusCode }) => statusCode === 200,
+      () => false,
+    ),
+  );
   assert.equal((await send("/metrics")).statusCode, 404);
 
   const stream = await send("/subscribe/github", bearer(process.env.LISTENER_TOKEN));
@@ -61,15 +103,23 @@ async function ingressServesAllServices() {
   stream.on("data", (chunk) => (received += chunk));
   const headers = githubHeaders("{}");
   assert.equal((await send("/ingest/github/a%2Fb", headers, "{}")).statusCode, 200);
-  await until("the event in the open stream", () => received.includes(headers["x-github-delivery"]) && received.includes("a%2Fb"));
+  await until(
+    "the event in the open stream",
+    () => received.includes(headers["x-github-delivery"]) && received.includes("a%2Fb"),
+  );
   stream.destroy();
 
   // Only ingest limits bodies. GitHub's preset allows 25 MiB.
   const largest = "x".repeat(25 << 20);
   assert.equal((await send("/ingest/github", githubHeaders(largest), largest)).statusCode, 200);
-  assert.equal((await send("/ingest/github", { "transfer-encoding": "chunked" }, `${largest}x`)).statusCode, 413);
+  assert.equal(
+    (await send("/ingest/github", { "transfer-encoding": "chunked" }, `${largest}x`)).statusCode,
+    413,
+  );
   const rejected = "select verdict from hooks_relay.rejected_requests";
-  await until("the rejected request", async () => (await run("psql", [urls.database, "-XAtc", rejected])).includes("too_large"));
+  await until("the rejected request", async () =>
+    (await run("psql", [urls.database, "-XAtc", rejected])).includes("too_large"),
+  );
 }
 
 export async function kubernetesAcceptsTheExample() {

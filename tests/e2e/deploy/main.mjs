@@ -3,4 +3,8 @@ import { exporterProvidesTheMetricsOfTheRules } from "./exporter.mjs";
 import { kubernetesAcceptsTheExample } from "./kubernetes.mjs";
 import { systemdRunsTheUnits } from "./systemd.mjs";
 
-await runScenarios([systemdRunsTheUnits, kubernetesAcceptsTheExample, exporterProvidesTheMetricsOfTheRules]);
+await runScenarios([
+  systemdRunsTheUnits,
+  kubernetesAcceptsTheExample,
+  exporterProvidesTheMetricsOfTheRules,
+]);

@@ -5,7 +5,9 @@ const [port, secret] = process.argv.slice(2);
 const client = (id) => ({
   client_id: id,
   client_secret: secret,
-  token_endpoint_auth_method: ["body", "api"].includes(id) ? "client_secret_post" : "client_secret_basic",
+  token_endpoint_auth_method: ["body", "api"].includes(id)
+    ? "client_secret_post"
+    : "client_secret_basic",
   grant_types: ["client_credentials"],
   redirect_uris: [],
   response_types: [],
@@ -23,6 +25,12 @@ const provider = new Provider(`http://127.0.0.1:${port}`, {
   },
 });
 provider.on("grant.success", ({ oidc, body, headers }) => {
-  console.log(JSON.stringify({ client: oidc.client.clientId, token: body.access_token, clientAuth: headers.authorization ? "basic" : "body" }));
+  console.log(
+    JSON.stringify({
+      client: oidc.client.clientId,
+      token: body.access_token,
+      clientAuth: headers.authorization ? "basic" : "body",
+    }),
+  );
 });
 provider.listen(Number(port), "127.0.0.1");

@@ -23,5 +23,9 @@ const scenarios = [
 
 await tinyproxy();
 const authorization = await authorizationServer();
-const servers = { authorization, nginx: await nginx(authorization), alertmanager: await alertmanager() };
+const servers = {
+  authorization,
+  nginx: await nginx(authorization),
+  alertmanager: await alertmanager(),
+};
 await runScenarios(scenarios, servers);

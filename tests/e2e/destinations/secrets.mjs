@@ -1,6 +1,16 @@
 // Searches everything that the relay stores or shows for the secrets of this run.
 import assert from "node:assert/strict";
-import { deliveries, hooksctl, lines, read, run, send, subscribe, until, urls } from "../kit/relay.mjs";
+import {
+  deliveries,
+  hooksctl,
+  lines,
+  read,
+  run,
+  send,
+  subscribe,
+  until,
+  urls,
+} from "../kit/relay.mjs";
 import { contains, hex, pages } from "../kit/search.mjs";
 import { receiver } from "../kit/servers.mjs";
 import { identity } from "./credentials.mjs";
@@ -12,15 +22,36 @@ const [KEY, PASSWORD, IN_SCRIPT] = ["key-5f1c9d27e0b3", "password-8a64c2f7d1", "
 const [IN_URL, IN_BODY] = ["url-71d3f08b6e", "body-c49a2e5d70"];
 
 export async function noSecretIsStoredOrShown({ authorization }) {
-  const echo = await receiver(({ headers }) => [200, `echo ${headers["x-api-key"]} ${headers.authorization}`]);
-  await subscribe("leaks", "leaks", `${echo.url}/${IN_URL}`, "--header", `X-Api-Key: ${KEY}`, "--record-response", "1024");
-  await hooksctl("push", "update", "leaks", "--basic-auth", `shop:${PASSWORD}`, ...script("leaks", `"${IN_SCRIPT}"`));
+  const echo = await receiver(({ headers }) => [
+    200,
+    `echo ${headers["x-api-key"]} ${headers.authorization}`,
+  ]);
+  await subscribe(
+    "leaks",
+    "leaks",
+    `${echo.url}/${IN_URL}`,
+    "--header",
+    `X-Api-Key: ${KEY}`,
+    "--record-response",
+    "1024",
+  );
+  await hooksctl(
+    "push",
+    "update",
+    "leaks",
+    "--basic-auth",
+    `shop:${PASSWORD}`,
+    ...script("leaks", `"${IN_SCRIPT}"`),
+  );
   await subscribe("unused", "leaks", "https://127.0.0.1:1/", ...identity("a"), "--retry", "none");
   await send("leaks", JSON.stringify({ value: IN_BODY }), { "X-Api-Key": "of-the-sender" });
   const [{ headers }] = await echo.untilAccepted(`/${IN_URL}`, 1);
   const basic = btoa(`shop:${PASSWORD}`);
   assert.deepEqual([headers["x-api-key"], headers.authorization], [KEY, `Basic ${basic}`]);
-  const delivery = await until("the delivery", async () => (await deliveries("leaks", "--state", "delivered"))[0]);
+  const delivery = await until(
+    "the delivery",
+    async () => (await deliveries("leaks", "--state", "delivered"))[0],
+  );
 
   const subscriptions = await hooksctl("push", "list", "--json");
   const ids = lines(subscriptions).map((line) => JSON.parse(line).id);
@@ -28,21 +59,42 @@ export async function noSecretIsStoredOrShown({ authorization }) {
     pg_dump: await run("pg_dump", [urls.database]),
     logs: read("log") + read(".hooks/pg/../pg.log"),
     audit: await hooksctl("audit", "list", "--export", "jsonl"),
-    commands: subscriptions + (await hooksctl("push", "show", "leaks")) + (await hooksctl("deliveries", "show", delivery.id, "--json")),
-    pages: await pages(["/push", "/audit", `/deliveries/${delivery.id}`, ...ids.flatMap((id) => [`/push/${id}`, `/push/${id}/settings`])]),
+    commands:
+      subscriptions +
+      (await hooksctl("push", "show", "leaks")) +
+      (await hooksctl("deliveries", "show", delivery.id, "--json")),
+    pages: await pages([
+      "/push",
+      "/audit",
+      `/deliveries/${delivery.id}`,
+      ...ids.flatMap((id) => [`/push/${id}`, `/push/${id}/settings`]),
+    ]),
   };
   // The search must be able to find something in each place.
   assert(places.pg_dump.includes(hex(IN_BODY)), "the dump has bytea columns in hex");
-  for (const value of [IN_URL, IN_BODY]) assert(contains(places.pg_dump, value), `the search finds ${value} in the dump`);
-  for (const place of ["commands", "pages"]) assert(places[place].includes("echo ***"), `${place} show the recorded response`);
+  for (const value of [IN_URL, IN_BODY])
+    assert(contains(places.pg_dump, value), `the search finds ${value} in the dump`);
+  for (const place of ["commands", "pages"])
+    assert(places[place].includes("echo ***"), `${place} show the recorded response`);
   assert.match(places.logs, /debug/i);
   assert.match(places.audit, /basic_auth/);
 
   const privateKeys = ["a.key", "b.key"].map((file) => lines(read(file))[2]);
-  const secrets = [KEY, PASSWORD, basic, CLIENT_SECRET, ...privateKeys, ...authorization.issued().map(({ token }) => token)];
+  const secrets = [
+    KEY,
+    PASSWORD,
+    basic,
+    CLIENT_SECRET,
+    ...privateKeys,
+    ...authorization.issued().map(({ token }) => token),
+  ];
   for (const [place, text] of Object.entries(places)) {
     // Administrators may read scripts.
     const hidden = ["commands", "pages"].includes(place) ? secrets : [...secrets, IN_SCRIPT];
-    assert.deepEqual(hidden.filter((secret) => contains(text, secret)), [], `secrets in ${place}`);
+    assert.deepEqual(
+      hidden.filter((secret) => contains(text, secret)),
+      [],
+      `secrets in ${place}`,
+    );
   }
 }

@@ -37,7 +37,8 @@ function statuses(requests) {
 
 /** The stored events of a source. */
 async function events(node, source) {
-  const rows = await node.sql(`select json_build_object('id', provider_id, 'type', event_type, 'body', convert_from(body, 'UTF8'),
+  const rows =
+    await node.sql(`select json_build_object('id', provider_id, 'type', event_type, 'body', convert_from(body, 'UTF8'),
     'storedAt', extract(epoch from received_at) * 1000) from hooks_relay.events where source = '${source}' order by sequence`);
   return rows.map((row) => JSON.parse(row));
 }
@@ -45,14 +46,22 @@ async function events(node, source) {
 /** The `data` of the events `ingest.recovered` that were stored in this period. */
 async function recoveries(node, { from, to = Infinity }) {
   return (await events(node, "hooks.system"))
-    .filter(({ type, storedAt }) => type === "ingest.recovered" && storedAt >= from && storedAt < to)
+    .filter(
+      ({ type, storedAt }) => type === "ingest.recovered" && storedAt >= from && storedAt < to,
+    )
     .map(({ body }) => JSON.parse(body).data);
 }
 
 /** For each ingest process, the time of its first 2xx to a webhook that was sent after `from`, or Infinity. */
 function firstAccepted({ ingests, traffic }, from) {
-  const accepted = traffic.webhooks.filter((webhook) => webhook.sentAt > from && isAccepted(webhook));
-  return ingests.map((ingest) => Math.min(...accepted.filter((webhook) => webhook.ingest === ingest).map(({ endedAt }) => endedAt)));
+  const accepted = traffic.webhooks.filter(
+    (webhook) => webhook.sentAt > from && isAccepted(webhook),
+  );
+  return ingests.map((ingest) =>
+    Math.min(
+      ...accepted.filter((webhook) => webhook.ingest === ingest).map(({ endedAt }) => endedAt),
+    ),
+  );
 }
 
 /** Takes the leader down with `fail`, and waits until ingest works with the other node. */
@@ -67,7 +76,10 @@ async function failOver(relay, name, { leader, standby, fail }) {
   await standby.untilWritable();
   outage.writableAt = Date.now();
   progress(`${name}: ${standby.name} accepts writes`);
-  check(await eventually(() => accepts(outage.from)), `${name}: an ingest process accepted nothing while ${leader.name} was down`);
+  check(
+    await eventually(() => accepts(outage.from)),
+    `${name}: an ingest process accepted nothing while ${leader.name} was down`,
+  );
 
   // `checkOutage` reports missing events.
   await eventually(async () => (await recoveries(standby, outage)).length >= relay.ingests.length);
@@ -76,19 +88,33 @@ async function failOver(relay, name, { leader, standby, fail }) {
 
 async function checkOutage(relay, leader, outage) {
   const { name, from, to, writableAt } = outage;
-  const failed = relay.traffic.webhooks.filter((webhook) => webhook.endedAt >= from && webhook.sentAt < to && !isAccepted(webhook));
-  const delays = firstAccepted(relay, from).map((time) => (Number.isFinite(time) ? seconds(time - writableAt) : "never"));
-  console.log(`${name}: no primary for ${seconds(writableAt - from)}, then the first 2xx of each ingest after ${delays.join(" and ")}`);
+  const failed = relay.traffic.webhooks.filter(
+    (webhook) => webhook.endedAt >= from && webhook.sentAt < to && !isAccepted(webhook),
+  );
+  const delays = firstAccepted(relay, from).map((time) =>
+    Number.isFinite(time) ? seconds(time - writableAt) : "never",
+  );
+  console.log(
+    `${name}: no primary for ${seconds(writableAt - from)}, then the first 2xx of each ingest after ${delays.join(" and ")}`,
+  );
   console.log(`${name}: ${failed.length} non-2xx (${statuses(failed)})`);
-  check(failed.some(({ status }) => status === 503 || status === "timeout"), `${name}: no webhook got a 503 or timed out`);
+  check(
+    failed.some(({ status }) => status === 503 || status === "timeout"),
+    `${name}: no webhook got a 503 or timed out`,
+  );
 
   const reports = await recoveries(leader, outage);
   const instances = new Set(reports.map(({ instance }) => instance));
-  check(reports.length === relay.ingests.length && instances.size === reports.length,
-    `${name}: expected one ingest.recovered per process, found ${reports.length} from ${instances.size} processes`);
+  check(
+    reports.length === relay.ingests.length && instances.size === reports.length,
+    `${name}: expected one ingest.recovered per process, found ${reports.length} from ${instances.size} processes`,
+  );
   for (const report of reports) {
     console.log(`${name}: ingest.recovered ${JSON.stringify(report)}`);
-    check(report.dropped === 0 && report.not_held === 0, `${name}: ${report.instance} reports lost webhooks`);
+    check(
+      report.dropped === 0 && report.not_held === 0,
+      `${name}: ${report.instance} reports lost webhooks`,
+    );
   }
 }
 
@@ -97,23 +123,37 @@ async function checkWebhooks(webhooks, leader, destination) {
     const bodies = new Map(found.map(({ id, body }) => [id, body]));
     return webhooks.filter(({ id, body }) => bodies.get(id) !== body);
   };
-  const delivered = () => destination.requests.map(({ headers, body }) => ({ id: headers["x-github-delivery"], body }));
+  const delivered = () =>
+    destination.requests.map(({ headers, body }) => ({ id: headers["x-github-delivery"], body }));
   await eventually(() => without(delivered()).length === 0);
 
   const stored = await events(leader, SOURCE);
   const failed = webhooks.filter((webhook) => !isAccepted(webhook));
   const [unstored, undelivered] = [without(stored), without(delivered())];
-  console.log(`in all: ${webhooks.length} sent, ${failed.length} non-2xx, ${stored.length} stored, ${webhooks.length - undelivered.length} delivered`);
-  check(unstored.length === 0, `${unstored.length} webhooks were not stored (${statuses(unstored)})`);
-  check(undelivered.length === 0, `${undelivered.length} webhooks were not delivered with their body (${statuses(undelivered)})`);
+  console.log(
+    `in all: ${webhooks.length} sent, ${failed.length} non-2xx, ${stored.length} stored, ${webhooks.length - undelivered.length} delivered`,
+  );
+  check(
+    unstored.length === 0,
+    `${unstored.length} webhooks were not stored (${statuses(unstored)})`,
+  );
+  check(
+    undelivered.length === 0,
+    `${undelivered.length} webhooks were not delivered with their body (${statuses(undelivered)})`,
+  );
   const surplus = stored.length - (webhooks.length - unstored.length);
   check(surplus === 0, `${surplus} stored events are duplicates, or differ from what was sent`);
 }
 
 function checkReadiness({ ingests, traffic }) {
   for (const ingest of ingests) {
-    const failed = traffic.probes.filter((probe) => probe.ingest === ingest && probe.status !== 200);
-    if (failed.length > 0) failures.push(`${ingest.name} was not ready, first at ${seconds(failed[0].sentAt - began)} (${statuses(failed)})`);
+    const failed = traffic.probes.filter(
+      (probe) => probe.ingest === ingest && probe.status !== 200,
+    );
+    if (failed.length > 0)
+      failures.push(
+        `${ingest.name} was not ready, first at ${seconds(failed[0].sentAt - began)} (${statuses(failed)})`,
+      );
   }
 }
 
@@ -135,7 +175,8 @@ async function main() {
 
   await checkWebhooks(relay.traffic.webhooks, b, destination);
   // An outage's period lasts until the next one, so that a late second report counts too.
-  for (const [index, outage] of outages.entries()) await checkOutage(relay, b, { ...outage, to: outages[index + 1]?.from ?? Infinity });
+  for (const [index, outage] of outages.entries())
+    await checkOutage(relay, b, { ...outage, to: outages[index + 1]?.from ?? Infinity });
   checkReadiness(relay);
 }
 

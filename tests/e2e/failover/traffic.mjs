@@ -11,7 +11,10 @@ const TIMEOUT = 10_000;
 async function statusOf(url, options = {}, body = undefined) {
   const signal = AbortSignal.timeout(TIMEOUT);
   try {
-    const [response] = await once(request(url, { ...options, agent: false, signal }).end(body), "response");
+    const [response] = await once(
+      request(url, { ...options, agent: false, signal }).end(body),
+      "response",
+    );
     response.resume();
     return response.statusCode;
   } catch (error) {
@@ -44,11 +47,18 @@ export function startTraffic(ingests) {
       "x-github-delivery": id,
       "x-hub-signature-256": `sha256=${createHmac("sha256", SECRET).update(body).digest("hex")}`,
     };
-    requests.push(record(webhooks, { ingest, id, body }, statusOf(`${ingest.url}/ingest/${SOURCE}`, { method: "POST", headers }, body)));
+    requests.push(
+      record(
+        webhooks,
+        { ingest, id, body },
+        statusOf(`${ingest.url}/ingest/${SOURCE}`, { method: "POST", headers }, body),
+      ),
+    );
   }
 
   function probe() {
-    for (const ingest of ingests) requests.push(record(probes, { ingest }, statusOf(ingest.readyz)));
+    for (const ingest of ingests)
+      requests.push(record(probes, { ingest }, statusOf(ingest.readyz)));
   }
 
   const timers = [setInterval(send, 100), setInterval(probe, 500)];

@@ -10,7 +10,10 @@ async function main([adminToken, subscribeUrl, listenerToken]: string[]) {
   const operator = new inspector.Configuration({ accessToken: adminToken });
   const subscriptions = new inspector.PushSubscriptionsApi(operator);
   const deliveries = new inspector.DeliveriesApi(operator);
-  const listener = new subscribe.Configuration({ basePath: subscribeUrl, accessToken: listenerToken });
+  const listener = new subscribe.Configuration({
+    basePath: subscribeUrl,
+    accessToken: listenerToken,
+  });
   const log = new subscribe.EventsApi(listener);
 
   let received = 0;
@@ -43,7 +46,10 @@ async function main([adminToken, subscribeUrl, listenerToken]: string[]) {
   while (delivered.length < events.length) {
     assert(Date.now() < end, `${delivered.length} of ${events.length} events were delivered`);
     await new Promise((done) => setTimeout(done, 100));
-    ({ items: delivered } = await deliveries.listDeliveries({ subscription: created.id, state: "delivered" }));
+    ({ items: delivered } = await deliveries.listDeliveries({
+      subscription: created.id,
+      state: "delivered",
+    }));
   }
   assert(received >= events.length && events.length > 0);
 

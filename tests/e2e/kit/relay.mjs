@@ -27,16 +27,22 @@ export function write(name, text) {
 }
 
 export async function run(command, args) {
-  return (await promisify(execFile)(command, args, { cwd: folder, maxBuffer: 1 << 30 })).stdout.trim();
+  return (
+    await promisify(execFile)(command, args, { cwd: folder, maxBuffer: 1 << 30 })
+  ).stdout.trim();
 }
 export const hooksctl = (...args) => run(program, args);
-export const sql = (statement) => run("psql", [urls.database, "-XAtq", "-c", "set search_path = hooks_relay", "-c", statement]);
+export const sql = (statement) =>
+  run("psql", [urls.database, "-XAtq", "-c", "set search_path = hooks_relay", "-c", statement]);
 
 /** Adds a subscription, and returns its signing secret. */
-export const subscribe = (name, source, url, ...flags) => hooksctl("push", "add", source, url, "--name", name, ...flags);
+export const subscribe = (name, source, url, ...flags) =>
+  hooksctl("push", "add", source, url, "--name", name, ...flags);
 
 export async function deliveries(name, ...flags) {
-  return lines(await hooksctl("deliveries", "list", "--subscription", name, "--json", ...flags)).map((line) => JSON.parse(line));
+  return lines(
+    await hooksctl("deliveries", "list", "--subscription", name, "--json", ...flags),
+  ).map((line) => JSON.parse(line));
 }
 
 /** Waits until `probe` returns a truthy value, and returns that. */
@@ -51,15 +57,20 @@ export async function until(what, probe, { patience = PATIENCE, pause = 100 } = 
 /** Waits until `count` deliveries of a subscription could not be sent, and returns the reasons. */
 export function untilUnsendable(name, count) {
   return until(`${count} unsendable deliveries of ${name}`, async () => {
-    const reasons = lines(await sql(`select replace(unsent_reason, e'\\n', ' ') from deliveries d
-      join push_subscriptions s on s.id = d.subscription_id where s.name = '${name}' and unsent_reason is not null`));
+    const reasons = lines(
+      await sql(`select replace(unsent_reason, e'\\n', ' ') from deliveries d
+      join push_subscriptions s on s.id = d.subscription_id where s.name = '${name}' and unsent_reason is not null`),
+    );
     return reasons.length >= count && reasons;
   });
 }
 
 /** Posts to `target` as it is, and returns the status. `fetch` would resolve dot segments. */
 export async function post(origin, target, body = "", headers = {}) {
-  const [response] = await once(request(origin, { method: "POST", path: target, headers, agent: false }).end(body), "response");
+  const [response] = await once(
+    request(origin, { method: "POST", path: target, headers, agent: false }).end(body),
+    "response",
+  );
   response.resume();
   return response.statusCode;
 }
@@ -80,14 +91,18 @@ export async function send(source, body = "{}", headers = {}) {
 /** Sends `count` events with the bodies `{"n": …}`, ten at a time. */
 export async function sendMany(source, count) {
   let next = 0;
-  await Promise.all(Array.from({ length: 10 }, async () => {
-    while (next < count) await send(source, JSON.stringify({ n: next++ }));
-  }));
+  await Promise.all(
+    Array.from({ length: 10 }, async () => {
+      while (next < count) await send(source, JSON.stringify({ n: next++ }));
+    }),
+  );
 }
 
 /** The process ids of a process's children, optionally only of those whose command line matches. */
 export async function children(parent, pattern = ".") {
-  return lines(await run("pgrep", ["-P", String(parent), "-f", pattern]).catch(() => "")).map(Number);
+  return lines(await run("pgrep", ["-P", String(parent), "-f", pattern]).catch(() => "")).map(
+    Number,
+  );
 }
 
 export const workerPid = async () => (await children(process.env.DEV_PID, "hooks-push-worker"))[0];

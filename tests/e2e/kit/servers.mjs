@@ -31,7 +31,10 @@ export async function start(name, port, program, args, options = {}) {
   await until(`${name} to listen`, () => {
     if (child.exitCode !== null) throw new Error(`${name} has exited:\n${read(`${name}.log`)}`);
     const socket = connect(port, "127.0.0.1");
-    return once(socket, "connect").then(() => socket.destroy(), () => false);
+    return once(socket, "connect").then(
+      () => socket.destroy(),
+      () => false,
+    );
   });
   return child;
 }
@@ -39,20 +42,27 @@ export async function start(name, port, program, args, options = {}) {
 /** A receiver that records each request with its status. `respond` returns `[status, body, headers]`. */
 export async function receiver(respond = () => [200]) {
   const requests = [];
-  const port = await listen(createServer(async (request, response) => {
-    if (request.method === "OPTIONS") return response.writeHead(405).end();
-    const body = await text(request).catch(() => undefined);
-    if (body === undefined) return;
-    const received = { url: request.url, headers: request.headers, body };
-    const [status, content, headers] = await respond(received);
-    requests.push({ ...received, status });
-    response.writeHead(status, headers).end(content);
-  }));
+  const port = await listen(
+    createServer(async (request, response) => {
+      if (request.method === "OPTIONS") return response.writeHead(405).end();
+      const body = await text(request).catch(() => undefined);
+      if (body === undefined) return;
+      const received = { url: request.url, headers: request.headers, body };
+      const [status, content, headers] = await respond(received);
+      requests.push({ ...received, status });
+      response.writeHead(status, headers).end(content);
+    }),
+  );
   /** One accepted request of each event at a path. */
-  const accepted = (url) => [...new Map(requests
-    .filter((request) => request.url === url && request.status === 200)
-    .map((request) => [request.headers["x-hooks-event-id"], request])).values()];
-  const untilAccepted = (url, count) => until(`${count} events at ${url}`, () => accepted(url).length >= count && accepted(url));
+  const accepted = (url) => [
+    ...new Map(
+      requests
+        .filter((request) => request.url === url && request.status === 200)
+        .map((request) => [request.headers["x-hooks-event-id"], request]),
+    ).values(),
+  ];
+  const untilAccepted = (url, count) =>
+    until(`${count} events at ${url}`, () => accepted(url).length >= count && accepted(url));
   return { url: `http://127.0.0.1:${port}`, requests, untilAccepted };
 }
 
@@ -61,24 +71,40 @@ export async function receiver(respond = () => [200]) {
  * Returns a function that reads the access log.
  */
 export async function startNginx(port, directives) {
-  const configuration = write("nginx.conf", `
+  const configuration = write(
+    "nginx.conf",
+    `
     daemon off; master_process off; pid nginx.pid;
     events { worker_connections 1000; }
     http {
       ${["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path nginx-${kind};`).join(" ")}
       ${directives}
       access_log access.log json;
-    }`);
+    }`,
+  );
   await start("nginx", port, "nginx", ["-p", path(""), "-e", "stderr", "-c", configuration]);
   // The last element is empty, or a line that nginx is still writing.
-  return () => read("access.log").split("\n").slice(0, -1).map((line) => JSON.parse(line));
+  return () =>
+    read("access.log")
+      .split("\n")
+      .slice(0, -1)
+      .map((line) => JSON.parse(line));
 }
 
 /** Starts Alertmanager with this configuration, and returns its URL. */
-export async function alertmanager(yaml = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n") {
+export async function alertmanager(
+  yaml = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n",
+) {
   const port = await freePort();
   const configuration = write("alertmanager.yml", yaml);
-  const flags = [`--config.file=${configuration}`, `--storage.path=${path("alertmanager")}`, "--cluster.listen-address="];
-  await start("alertmanager", port, "prometheus-alertmanager", [...flags, `--web.listen-address=127.0.0.1:${port}`]);
+  const flags = [
+    `--config.file=${configuration}`,
+    `--storage.path=${path("alertmanager")}`,
+    "--cluster.listen-address=",
+  ];
+  await start("alertmanager", port, "prometheus-alertmanager", [
+    ...flags,
+    `--web.listen-address=127.0.0.1:${port}`,
+  ]);
   return `http://127.0.0.1:${port}`;
 }

@@ -10,7 +10,11 @@ import { folder, program } from "../kit/relay.mjs";
 
 export const identity = { name: "tests", version: "1" };
 /** How a client starts the server. It chooses a working directory of its own. */
-export const command = (...options) => ({ command: program, args: ["mcp", "--dir", folder, ...options], cwd: "/" });
+export const command = (...options) => ({
+  command: program,
+  args: ["mcp", "--dir", folder, ...options],
+  cwd: "/",
+});
 
 /** Checks that a tool has succeeded with the same JSON in both forms, and returns it. */
 export function content(result) {
@@ -25,7 +29,8 @@ export async function connect(options = []) {
   const transport = new StdioClientTransport(command(...options));
   await client.connect(transport);
   const call = async (name, args = {}) => content(await client.callTool({ name, arguments: args }));
-  const newest = async (source) => (await call("list_sources")).sources.find(({ name }) => name === source).newest_sequence;
+  const newest = async (source) =>
+    (await call("list_sources")).sources.find(({ name }) => name === source).newest_sequence;
   return { client, call, newest };
 }
 
@@ -40,16 +45,23 @@ export async function connectRaw(options, env = {}) {
     assert.equal(message.jsonrpc, "2.0");
     pending.get(message.id)(message);
   });
-  const write = (message) => server.stdin.write(`${JSON.stringify({ jsonrpc: "2.0", ...message })}\n`);
-  const request = (method, params) => new Promise((resolve) => {
-    const id = pending.size;
-    pending.set(id, resolve);
-    write({ id, method, params });
+  const write = (message) =>
+    server.stdin.write(`${JSON.stringify({ jsonrpc: "2.0", ...message })}\n`);
+  const request = (method, params) =>
+    new Promise((resolve) => {
+      const id = pending.size;
+      pending.set(id, resolve);
+      write({ id, method, params });
+    });
+  await request("initialize", {
+    protocolVersion: "2025-11-25",
+    capabilities: {},
+    clientInfo: identity,
   });
-  await request("initialize", { protocolVersion: "2025-11-25", capabilities: {}, clientInfo: identity });
   write({ method: "notifications/initialized" });
   return {
-    call: async (name, args = {}) => (await request("tools/call", { name, arguments: args })).result,
+    call: async (name, args = {}) =>
+      (await request("tools/call", { name, arguments: args })).result,
     /** Closes the server's input, and waits for its end. */
     async close() {
       server.stdin.end();

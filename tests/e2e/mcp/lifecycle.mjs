@@ -29,17 +29,28 @@ function remove(folder) {
 
 export async function serverStartsBeforeTheRelayAndEndsWithItsInput() {
   const folder = mkdtempSync(`${tmpdir()}/hooks-mcp-`);
-  writeFileSync(`${folder}/hooks.yaml`, "sources:\n  late: {verifier: github, secret: secret-of-the-provider}\n");
+  writeFileSync(
+    `${folder}/hooks.yaml`,
+    "sources:\n  late: {verifier: github, secret: secret-of-the-provider}\n",
+  );
   const server = await connectRaw(["--dir", folder]);
   async function assertRelayIsMissing() {
     const result = await server.call("list_sources");
-    assert(result.isError && result.content[0].text.includes("hooksctl dev"), result.content[0].text);
+    assert(
+      result.isError && result.content[0].text.includes("hooksctl dev"),
+      result.content[0].text,
+    );
   }
   try {
     await assertRelayIsMissing();
     await withDev(folder, async () => {
-      await until("the relay", async () => !(await server.call("list_events", { source: "late" })).isError);
-      assert(content(await server.call("list_sources")).sources.some(({ name }) => name === "late"));
+      await until(
+        "the relay",
+        async () => !(await server.call("list_events", { source: "late" })).isError,
+      );
+      assert(
+        content(await server.call("list_sources")).sources.some(({ name }) => name === "late"),
+      );
 
       // A pending wait must not keep the process alive.
       const waiting = await connectRaw(["--dir", folder]);

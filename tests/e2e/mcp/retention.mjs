@@ -12,7 +12,11 @@ export async function retentionIsReportedAsAGap() {
   await sql(age.replace("{source}", "brief").replace("{by}", "10 days"));
   await send("brief");
   const env = { ...process.env, HOOKS_DATABASE_URL: urls.database };
-  execFileSync(`${dirname(program)}/hooks-push-worker`, ["--maintain-once"], { cwd: folder, env, stdio: "pipe" });
+  execFileSync(`${dirname(program)}/hooks-push-worker`, ["--maintain-once"], {
+    cwd: folder,
+    env,
+    stdio: "pipe",
+  });
 
   const { client, call } = await connect();
   const found = await call("wait_for_event", { source: "brief", after: 1 });

@@ -11,14 +11,20 @@ export const tokens = { greedy: "hk_greedy", other: "hk_other" };
 
 /** Sends a GET, and returns its response without reading the body. */
 function get(url, token, accept = "*/*") {
-  const headers = { Host: new URL(publicUrl).host, Authorization: `Bearer ${token}`, Accept: accept };
+  const headers = {
+    Host: new URL(publicUrl).host,
+    Authorization: `Bearer ${token}`,
+    Accept: accept,
+  };
   // A changing cookie must not make one token count as several clients.
-  if (url.includes("/subscribe/")) headers.Cookie = `hooks_session=${randomBytes(8).toString("hex")}`;
+  if (url.includes("/subscribe/"))
+    headers.Cookie = `hooks_session=${randomBytes(8).toString("hex")}`;
   const options = { agent: false, headers, signal: AbortSignal.timeout(PATIENCE_MS) };
   return new Promise((resolve, reject) => http.get(url, options, resolve).on("error", reject));
 }
 
-const flood = (count, url, accept) => Promise.all(Array.from({ length: count }, () => get(url, tokens.greedy, accept)));
+const flood = (count, url, accept) =>
+  Promise.all(Array.from({ length: count }, () => get(url, tokens.greedy, accept)));
 const statuses = (responses) => new Set(responses.map((response) => response.statusCode));
 
 /** Waits until a response has this many bytes. It retries, because a flood can keep the database connections busy. */
@@ -70,7 +76,9 @@ export async function stallStreamsAndDownloads(relay, last) {
   assert.equal((await get(smallBody, tokens.greedy)).resume().statusCode, 200);
   await read(largeBody, tokens.other, large);
   await read(stream, tokens.other, 8 * 740_000);
-  await until("the warning", async () => (await relay.log()).includes("limit of memory for streams"));
+  await until("the warning", async () =>
+    (await relay.log()).includes("limit of memory for streams"),
+  );
 
   for (const response of unread) response.destroy();
 }

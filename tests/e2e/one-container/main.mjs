@@ -5,10 +5,32 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { close, go, newPage, open, password, press, see, signIn, signUp } from "../browser/browser.mjs";
+import {
+  close,
+  go,
+  newPage,
+  open,
+  password,
+  press,
+  see,
+  signIn,
+  signUp,
+} from "../browser/browser.mjs";
 import { step } from "../kit/step.mjs";
 import { floodWithStreams, stallStreamsAndDownloads, tokens } from "./greedy.mjs";
-import { Container, PATIENCE_MS, PORT, containers, database, docker, publicUrl, sql, startDatabase, until, variables } from "./platform.mjs";
+import {
+  Container,
+  PATIENCE_MS,
+  PORT,
+  containers,
+  database,
+  docker,
+  publicUrl,
+  sql,
+  startDatabase,
+  until,
+  variables,
+} from "./platform.mjs";
 import { application, arrival, github, pauseApplication, send, stall } from "./traffic.mjs";
 
 const [program, folder, mode] = process.argv.slice(2);
@@ -21,13 +43,21 @@ let relay;
 let page;
 
 const connections = () => sql("select count(*) from pg_stat_activity where usename = 'app'");
-const lastSender = () => sql("select host(remote_addr) from hooks_relay.events where source = 'github' order by sequence desc limit 1");
+const lastSender = () =>
+  sql(
+    "select host(remote_addr) from hooks_relay.events where source = 'github' order by sequence desc limit 1",
+  );
 
 /** Starts hooksctl as on a developer's machine. */
 function hooksctl(...args) {
   const child = spawn(program, args, { cwd: folder, env: { HOME: folder } });
-  const command = { output: "", stop: () => child.kill(), exitCode: once(child, "close").then(([code]) => code) };
-  for (const stream of [child.stdout, child.stderr]) stream.on("data", (text) => (command.output += text));
+  const command = {
+    output: "",
+    stop: () => child.kill(),
+    exitCode: once(child, "close").then(([code]) => code),
+  };
+  for (const stream of [child.stdout, child.stderr])
+    stream.on("data", (text) => (command.output += text));
   process.on("exit", command.stop);
   return command;
 }
@@ -58,7 +88,8 @@ async function strangersGetNoAccountAndNoMetrics() {
   for (const path of ["/metrics", "/readyz", "/%6detrics", "/ingest/..%2fmetrics"]) {
     assert.equal((await fetch(publicUrl + path)).status, 404, path);
   }
-  for (const port of [18080, 18083, 19080, 19081, 19082, 19083]) await assert.rejects(fetch(`http://${relay.address}:${port}/metrics`));
+  for (const port of [18080, 18083, 19080, 19081, 19082, 19083])
+    await assert.rejects(fetch(`http://${relay.address}:${port}/metrics`));
 }
 
 async function browserSeesFirstDelivery() {
@@ -109,10 +140,21 @@ async function hooksctlWorksThroughThePort() {
 
 async function bodyAndHeadersStayUnchanged() {
   const body = randomBytes(4 * MIB);
-  const unusual = { "x-ODD-Case": "a,  b", Under_Score: "1", "With.Dot": "2", "X-Twice": ["3", "4"] };
-  const request = await deliver({ body, headers: { ...unusual, "X-Forwarded-For": "203.0.113.7" } });
+  const unusual = {
+    "x-ODD-Case": "a,  b",
+    Under_Score: "1",
+    "With.Dot": "2",
+    "X-Twice": ["3", "4"],
+  };
+  const request = await deliver({
+    body,
+    headers: { ...unusual, "X-Forwarded-For": "203.0.113.7" },
+  });
   assert.ok(request.body.equals(body));
-  assert.match(request.headers.join("|"), /x-ODD-Case\|a, {2}b\|Under_Score\|1\|With\.Dot\|2\|X-Twice\|3\|X-Twice\|4/);
+  assert.match(
+    request.headers.join("|"),
+    /x-ODD-Case\|a, {2}b\|Under_Score\|1\|With\.Dot\|2\|X-Twice\|3\|X-Twice\|4/,
+  );
   assert.equal(await lastSender(), GATEWAY);
 }
 
@@ -122,17 +164,29 @@ async function loweredBodyLimitIsReported() {
     assert.match(command.output, /lowered from 25\.0 MiB to 4\.0 MiB/);
   }
 
-  const tooLarge = await send(relay.url, { headers: { "Content-Length": 4 * MIB + 1 }, query: "?key=hidden-key" });
+  const tooLarge = await send(relay.url, {
+    headers: { "Content-Length": 4 * MIB + 1 },
+    query: "?key=hidden-key",
+  });
   assert.equal(tooLarge.status, 413);
-  await until("the rejected request", () => sql("select 1 from hooks_relay.rejected_requests where verdict = 'too_large'"));
-  await until("the log of nginx", async () => (await relay.log()).includes('"status":413,"route":"/ingest/github"'));
+  await until("the rejected request", () =>
+    sql("select 1 from hooks_relay.rejected_requests where verdict = 'too_large'"),
+  );
+  await until("the log of nginx", async () =>
+    (await relay.log()).includes('"status":413,"route":"/ingest/github"'),
+  );
   assert.doesNotMatch(await relay.log(), /hidden-key/);
 }
 
 async function wrongVariablesSayWhatToSet() {
   const cases = [
     { DATABASE_URL: "", HOOKS_SECRET_KEYS: "", HOOKS_PUBLIC_URL: "" },
-    { HOOKS_PUBLIC_URL: "hooks.example.com", PORT: "70000", HOOKS_TRUSTED_PROXIES: "10.0.0.0/80", HOOKS_CONFIG: "/nowhere" },
+    {
+      HOOKS_PUBLIC_URL: "hooks.example.com",
+      PORT: "70000",
+      HOOKS_TRUSTED_PROXIES: "10.0.0.0/80",
+      HOOKS_CONFIG: "/nowhere",
+    },
     { HOOKS_PUBLIC_URL: "https://hooks.example.com:99999" },
     { DATABASE_URL: "mysql://app:hunter2@db/app" },
     { DATABASE_URL: variables.DATABASE_URL.replace("password-of-app", "hunter2") },
@@ -156,7 +210,10 @@ async function crashedServiceRestartsAlone() {
   for (const name of ["ingest", "nginx"]) {
     const before = await relay.processes();
     await relay.shell(`kill -KILL ${before[name]}`);
-    await until(`a new ${name}`, async () => !["-1", before[name]].includes((await relay.processes())[name]));
+    await until(
+      `a new ${name}`,
+      async () => !["-1", before[name]].includes((await relay.processes())[name]),
+    );
     await until("an accepted webhook", async () => (await send(relay.url)).status === 200);
     assert.deepEqual({ ...(await relay.processes()), [name]: before[name] }, before);
   }
@@ -191,17 +248,23 @@ async function trustedProxyNamesTheSender() {
 async function hostileInputFitsTheMemory() {
   const before = await relay.processes();
   const padding = `X-Padding: ${"x".repeat(15_000)}\r\n`;
-  const head = (path, bytes) => `POST ${path} HTTP/1.1\r\nHost: localhost\r\n${padding}Content-Length: ${bytes}\r\n\r\n`;
+  const head = (path, bytes) =>
+    `POST ${path} HTTP/1.1\r\nHost: localhost\r\n${padding}Content-Length: ${bytes}\r\n\r\n`;
   const tinyValues = (index) => `[${"0,".repeat(2 * MIB - 10)}${index}]`;
 
   // Large deliveries wait in the push-worker's memory during the attack.
   const resume = pauseApplication();
   const signed = [];
-  for (let index = 0; index < 40; index += 1) signed.push(await send(relay.url, { body: tinyValues(index) }));
+  for (let index = 0; index < 40; index += 1)
+    signed.push(await send(relay.url, { body: tinyValues(index) }));
 
   // The heads leave nginx enough connections to pass on the rest. Only the last ones exceed its limit.
-  const heads = (count) => stall(relay, count, `GET /subscribe/github HTTP/1.1\r\n${padding}${padding}`);
-  const sockets = [await heads(1200), await stall(relay, 200, head("/login", 10_000), Buffer.alloc(8000))];
+  const heads = (count) =>
+    stall(relay, count, `GET /subscribe/github HTTP/1.1\r\n${padding}${padding}`);
+  const sockets = [
+    await heads(1200),
+    await stall(relay, 200, head("/login", 10_000), Buffer.alloc(8000)),
+  ];
   sockets.push(await stall(relay, 500, head("/ingest/github", 4 * MIB), Buffer.alloc(4 * MIB - 2)));
   sockets.push(await heads(3000));
   for (const socket of sockets.flat()) socket.destroy();
@@ -218,7 +281,9 @@ async function hostileInputFitsTheMemory() {
   // The files of both versions of cgroups.
   const read = (files) => relay.shell(`cd /sys/fs/cgroup && cat ${files} 2>/dev/null || true`);
   assert.match(await read("memory.events memory/memory.oom_control"), /^oom_kill 0$/m);
-  console.log(`        peak: ${Math.round((await read("memory.peak memory/memory.max_usage_in_bytes")) / MIB)} MiB`);
+  console.log(
+    `        peak: ${Math.round((await read("memory.peak memory/memory.max_usage_in_bytes")) / MIB)} MiB`,
+  );
 }
 
 async function greedyTokenCostsOthersNothing() {
@@ -254,23 +319,35 @@ async function heldWebhookSurvivesSigterm() {
 }
 
 async function otherRolesWorkOrAreExplained() {
-  await sql("create role creator login createrole password 'root'", "create role small login password 'root' connection limit 10");
+  await sql(
+    "create role creator login createrole password 'root'",
+    "create role small login password 'root' connection limit 10",
+  );
   const url = (role) => `postgres://${role}:root@${database}/of_${role}`;
 
   for (const role of ["creator", "postgres"]) {
     await sql(`create database of_${role} owner ${role}`);
     const container = await Container.start({ DATABASE_URL: url(role), HOOKS_ROLE_PREFIX: role });
-    await until("maintenance", () => sql(`\\connect of_${role}`, "select completed_at from hooks_relay.last_maintenance"));
+    await until("maintenance", () =>
+      sql(`\\connect of_${role}`, "select completed_at from hooks_relay.last_maintenance"),
+    );
     await container.stop();
   }
 
   await sql("create database of_small owner small");
-  assert.match((await Container.errors({ DATABASE_URL: url("small") })).join(), /may open 10 connections, but the services need 17/);
+  assert.match(
+    (await Container.errors({ DATABASE_URL: url("small") })).join(),
+    /may open 10 connections, but the services need 17/,
+  );
 }
 
 async function inspectorRunsAlone() {
   await relay.stop();
-  const container = await Container.launch({}, ["--publish", `127.0.0.1:${PUBLIC_PORT}:${PORT}`], ["--only-inspector"]);
+  const container = await Container.launch(
+    {},
+    ["--publish", `127.0.0.1:${PUBLIC_PORT}:${PORT}`],
+    ["--only-inspector"],
+  );
 
   await until("the inspector", async () => (await hooksctl("push", "list").exitCode) === 0);
   const programs = await docker("top", container.name, "-o", "pid,comm");
@@ -282,16 +359,24 @@ async function inspectorRunsAlone() {
 
 async function largerContainerAcceptsLargerBodies() {
   await relay.stop();
-  relay = await Container.start({ HOOKS_MAX_BODY_SIZE: "25MiB" }, ["--memory=1g", "--memory-swap=1g"]);
+  relay = await Container.start({ HOOKS_MAX_BODY_SIZE: "25MiB" }, [
+    "--memory=1g",
+    "--memory-swap=1g",
+  ]);
 
   const body = randomBytes(25 * MIB);
   assert.ok((await deliver({ body })).body.equals(body));
-  await until("the new limit", () => sql(`select 1 from hooks_relay.sources where name = 'github' and body_limit = ${25 * MIB}`));
+  await until("the new limit", () =>
+    sql(`select 1 from hooks_relay.sources where name = 'github' and body_limit = ${25 * MIB}`),
+  );
 }
 
 async function builtInFileRejectsDatabaseOfAnother() {
   const file = `${folder}/hooks.yaml`;
-  writeFileSync(file, `${await relay.shell("cat /usr/share/hooks/hooks.yaml")}\nretention: forever\n`);
+  writeFileSync(
+    file,
+    `${await relay.shell("cat /usr/share/hooks/hooks.yaml")}\nretention: forever\n`,
+  );
   await relay.stop();
   relay = await Container.start({}, ["--volume", `${file}:/etc/hooks/hooks.yaml:ro`]);
   await deliver();
@@ -331,7 +416,8 @@ for (const scenario of scenarios) {
     await step(scenario);
   } catch (error) {
     console.error(`FAILED  ${scenario.name}`, error);
-    for (const { name } of containers) console.error(`\n${name}:\n${await docker("logs", "--tail=15", name)}`);
+    for (const { name } of containers)
+      console.error(`\n${name}:\n${await docker("logs", "--tail=15", name)}`);
     process.exit(1);
   }
 }

@@ -20,7 +20,9 @@ export const variables = {
 export const containers = [];
 
 export async function docker(...args) {
-  const { stdout, stderr } = await promisify(execFile)("docker", args.map(String), { maxBuffer: 1 << 26 });
+  const { stdout, stderr } = await promisify(execFile)("docker", args.map(String), {
+    maxBuffer: 1 << 26,
+  });
   return (stdout + stderr).trim();
 }
 
@@ -41,14 +43,37 @@ export async function until(what, probe) {
 }
 
 const psql = (name, statements) =>
-  docker("exec", database, "psql", "-XAtq", "-h", "127.0.0.1", "-U", "postgres", name, ...statements.flatMap((text) => ["-c", text]));
+  docker(
+    "exec",
+    database,
+    "psql",
+    "-XAtq",
+    "-h",
+    "127.0.0.1",
+    "-U",
+    "postgres",
+    name,
+    ...statements.flatMap((text) => ["-c", text]),
+  );
 export const sql = (...statements) => psql("app", statements);
 
 export async function startDatabase() {
-  const options = ["--name", database, "--network", NETWORK, "-e", "POSTGRES_PASSWORD=root", "-e", "POSTGRES_INITDB_ARGS=--no-sync"];
+  const options = [
+    "--name",
+    database,
+    "--network",
+    NETWORK,
+    "-e",
+    "POSTGRES_PASSWORD=root",
+    "-e",
+    "POSTGRES_INITDB_ARGS=--no-sync",
+  ];
   await docker("run", "--detach", ...options, "postgres:17");
   await until("PostgreSQL", () => psql("postgres", ["select 1"]));
-  await psql("postgres", ["create role app login password 'password-of-app' connection limit 20", "create database app owner app"]);
+  await psql("postgres", [
+    "create role app login password 'password-of-app' connection limit 20",
+    "create database app owner app",
+  ]);
 }
 
 export class Container {
@@ -60,18 +85,44 @@ export class Container {
   /** `changes` replace the usual variables. `options` are those of `docker run`, and `args` those of the image. */
   static async launch(changes = {}, options = [], args = []) {
     const container = new Container();
-    const environment = Object.entries({ ...variables, ...changes }).flatMap(([name, value]) => ["-e", `${name}=${value}`]);
-    const limits = ["--memory=512m", "--memory-swap=512m", "--read-only", "--cap-drop=ALL", "--security-opt=no-new-privileges"];
-    await docker("run", "--detach", "--name", container.name, "--network", NETWORK, ...limits, ...environment, ...options, IMAGE, ...args);
+    const environment = Object.entries({ ...variables, ...changes }).flatMap(([name, value]) => [
+      "-e",
+      `${name}=${value}`,
+    ]);
+    const limits = [
+      "--memory=512m",
+      "--memory-swap=512m",
+      "--read-only",
+      "--cap-drop=ALL",
+      "--security-opt=no-new-privileges",
+    ];
+    await docker(
+      "run",
+      "--detach",
+      "--name",
+      container.name,
+      "--network",
+      NETWORK,
+      ...limits,
+      ...environment,
+      ...options,
+      IMAGE,
+      ...args,
+    );
     return container;
   }
 
   /** Launches a container, and waits until it is healthy. */
   static async start(changes, options) {
     const container = await Container.launch(changes, options);
-    container.address = await container.inspect("{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}");
+    container.address = await container.inspect(
+      "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}",
+    );
     container.url = `http://${container.address}:${PORT}`;
-    await until("the health check", async () => (await container.isHealthy()) || !(await container.isRunning()));
+    await until(
+      "the health check",
+      async () => (await container.isHealthy()) || !(await container.isRunning()),
+    );
     assert.ok(await container.isRunning(), "the container has ended");
     return container;
   }
@@ -87,7 +138,11 @@ export class Container {
   log = () => docker("logs", this.name);
   shell = (command) => docker("exec", this.name, "bash", "-c", command);
   isRunning = async () => (await this.inspect("{{.State.Running}}")) === "true";
-  isHealthy = () => fetch(`${this.url}/ingest/_healthz`, { signal: AbortSignal.timeout(10_000) }).then(({ ok }) => ok, () => false);
+  isHealthy = () =>
+    fetch(`${this.url}/ingest/_healthz`, { signal: AbortSignal.timeout(10_000) }).then(
+      ({ ok }) => ok,
+      () => false,
+    );
   terminate = () => docker("kill", "--signal=TERM", this.name);
 
   async exitCode() {
@@ -102,7 +157,9 @@ export class Container {
 
   /** The process id of each service. */
   async processes() {
-    const list = await this.shell("cd /dev/shm/*/services && for name in *; do echo $name $(s6-svstat -p $name); done");
+    const list = await this.shell(
+      "cd /dev/shm/*/services && for name in *; do echo $name $(s6-svstat -p $name); done",
+    );
     return Object.fromEntries(list.split("\n").map((line) => line.split(" ")));
   }
 

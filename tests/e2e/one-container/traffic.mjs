@@ -13,7 +13,10 @@ let pause;
 
 const server = http.createServer(async (request, response) => {
   const body = Buffer.concat(await request.toArray());
-  received.set(`${request.url} ${request.headers["x-github-delivery"]}`, { body, headers: request.rawHeaders });
+  received.set(`${request.url} ${request.headers["x-github-delivery"]}`, {
+    body,
+    headers: request.rawHeaders,
+  });
   await pause;
   response.end();
 });
@@ -27,16 +30,29 @@ export function pauseApplication() {
   return resume;
 }
 
-export const arrival = (id, path = "/pushed") => until(`${id} at ${path}`, () => received.get(`${path} ${id}`));
+export const arrival = (id, path = "/pushed") =>
+  until(`${id} at ${path}`, () => received.get(`${path} ${id}`));
 
 /** Sends a signed webhook. The status is an error code if there is no response. */
-export function send(origin, { body = `{"ref": "${randomUUID()}"}`, headers = {}, query = "" } = {}) {
+export function send(
+  origin,
+  { body = `{"ref": "${randomUUID()}"}`, headers = {}, query = "" } = {},
+) {
   const id = randomUUID();
   const signature = `sha256=${createHmac("sha256", github.secret).update(body).digest("hex")}`;
-  const usual = { "Content-Type": "application/json", "X-GitHub-Event": "push", "X-GitHub-Delivery": id, "X-Hub-Signature-256": signature };
+  const usual = {
+    "Content-Type": "application/json",
+    "X-GitHub-Event": "push",
+    "X-GitHub-Delivery": id,
+    "X-Hub-Signature-256": signature,
+  };
 
   return new Promise((resolve) => {
-    const request = http.request(`${origin}/ingest/github${query}`, { method: "POST", agent: false, headers: { ...usual, ...headers } });
+    const request = http.request(`${origin}/ingest/github${query}`, {
+      method: "POST",
+      agent: false,
+      headers: { ...usual, ...headers },
+    });
     request.on("response", (response) => resolve({ id, status: response.resume().statusCode }));
     request.on("error", (error) => resolve({ id, status: error.code }));
     request.end(body);

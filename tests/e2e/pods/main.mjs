@@ -6,7 +6,14 @@ import { get, kubectl, startTraefik } from "../deploy/cluster.mjs";
 import { SECRET, shipped } from "../deploy/common.mjs";
 import { path, read, run, until, write } from "../kit/relay.mjs";
 import { step } from "../kit/step.mjs";
-import { AUTHORITY, crashDatabase, createDatabase, PASSWORD, sql, startDatabase } from "./database.mjs";
+import {
+  AUTHORITY,
+  crashDatabase,
+  createDatabase,
+  PASSWORD,
+  sql,
+  startDatabase,
+} from "./database.mjs";
 import { TAGS } from "./images.mjs";
 import { GATEWAY, startNode } from "./node.mjs";
 import { SLOW, Traffic } from "./traffic.mjs";
@@ -14,9 +21,11 @@ import { SLOW, Traffic } from "./traffic.mjs";
 const OVERLAY = "deploy/kubernetes/my-overlay";
 const OUTAGE_MS = 35_000;
 
-const edit = (name, from, to) => write(`${OVERLAY}/${name}`, read(`${OVERLAY}/${name}`).replaceAll(from, to));
+const edit = (name, from, to) =>
+  write(`${OVERLAY}/${name}`, read(`${OVERLAY}/${name}`).replaceAll(from, to));
 const componentOf = (pod) => pod.metadata.labels["app.kubernetes.io/component"];
-const podsOf = async (component) => (await get("pods")).filter((pod) => componentOf(pod) === component);
+const podsOf = async (component) =>
+  (await get("pods")).filter((pod) => componentOf(pod) === component);
 const servicePods = async () => (await get("pods")).filter((pod) => componentOf(pod) !== "migrate");
 const containerOf = (pod) => pod.status.containerStatuses?.[0] ?? {};
 const namesOf = (pods) => pods.map((pod) => pod.metadata.name);
@@ -30,19 +39,32 @@ function followGuide(heading) {
 
 /** Waits until the migration has succeeded, and each Deployment has only available pods of its latest version. */
 function untilSettled({ workers }) {
-  const replicas = { ingest: 2, subscribe: 2, inspector: 1, maintenance: 1, "push-worker": workers };
+  const replicas = {
+    ingest: 2,
+    subscribe: 2,
+    inspector: 1,
+    maintenance: 1,
+    "push-worker": workers,
+  };
 
-  return until("the rollout", async () => {
-    const objects = await get("deployments,jobs,pods");
-    return objects.every((object) => {
-      const { kind, metadata, status } = object;
-      if (kind === "Job") return status.succeeded;
-      if (kind === "Pod") return !metadata.deletionTimestamp;
+  return until(
+    "the rollout",
+    async () => {
+      const objects = await get("deployments,jobs,pods");
+      return objects.every((object) => {
+        const { kind, metadata, status } = object;
+        if (kind === "Job") return status.succeeded;
+        if (kind === "Pod") return !metadata.deletionTimestamp;
 
-      const counts = [status.replicas, status.updatedReplicas, status.availableReplicas];
-      return status.observedGeneration === metadata.generation && counts.every((count) => count === replicas[componentOf(object)]);
-    });
-  }, SLOW);
+        const counts = [status.replicas, status.updatedReplicas, status.availableReplicas];
+        return (
+          status.observedGeneration === metadata.generation &&
+          counts.every((count) => count === replicas[componentOf(object)])
+        );
+      });
+    },
+    SLOW,
+  );
 }
 
 async function guideInstallsWithPrivateAuthority() {
@@ -68,7 +90,11 @@ async function typoReplacesNoPod() {
 
   edit("hooks.yaml", "public_url:", "pubilc_url:");
   await followGuide("Apply the overlay");
-  await until("maintenance to keep crashing", async () => (await podsOf("maintenance")).some((pod) => containerOf(pod).restartCount >= 2), SLOW);
+  await until(
+    "maintenance to keep crashing",
+    async () => (await podsOf("maintenance")).some((pod) => containerOf(pod).restartCount >= 2),
+    SLOW,
+  );
 
   edit("hooks.yaml", "pubilc_url:", "public_url:");
   await followGuide("Apply the overlay");
@@ -86,11 +112,17 @@ async function updateReplacesEveryPod() {
   await followGuide("Apply the overlay");
   await untilSettled({ workers: 4 });
 
-  for (const pod of await servicePods()) assert(pod.spec.containers[0].image.endsWith(`:${TAGS.updated}`), pod.metadata.name);
+  for (const pod of await servicePods())
+    assert(pod.spec.containers[0].image.endsWith(`:${TAGS.updated}`), pod.metadata.name);
 }
 
 async function evictionDuringOutageLosesNothing() {
-  const [{ metadata: { name }, status: { podIP } }] = await podsOf("ingest");
+  const [
+    {
+      metadata: { name },
+      status: { podIP },
+    },
+  ] = await podsOf("ingest");
   await crashDatabase();
   const outage = sleep(OUTAGE_MS);
 
@@ -98,8 +130,17 @@ async function evictionDuringOutageLosesNothing() {
     const metrics = await fetch(`http://${podIP}:9080/metrics`);
     return /^hooks_ingest_held_events [1-9]/m.test(await metrics.text());
   });
-  const eviction = write("eviction.json", JSON.stringify({ apiVersion: "policy/v1", kind: "Eviction", metadata: { name } }));
-  await kubectl("create", "--raw", `/api/v1/namespaces/hooks/pods/${name}/eviction`, "-f", eviction);
+  const eviction = write(
+    "eviction.json",
+    JSON.stringify({ apiVersion: "policy/v1", kind: "Eviction", metadata: { name } }),
+  );
+  await kubectl(
+    "create",
+    "--raw",
+    `/api/v1/namespaces/hooks/pods/${name}/eviction`,
+    "-f",
+    eviction,
+  );
 
   await outage;
   await startDatabase();
@@ -107,7 +148,11 @@ async function evictionDuringOutageLosesNothing() {
 
   const pods = await servicePods();
   assert(!namesOf(pods).includes(name), "the evicted pod is still there");
-  assert.deepEqual(namesOf(pods.filter((pod) => containerOf(pod).restartCount > 0)), [], "the outage has restarted pods");
+  assert.deepEqual(
+    namesOf(pods.filter((pod) => containerOf(pod).restartCount > 0)),
+    [],
+    "the outage has restarted pods",
+  );
 }
 
 try {
@@ -122,11 +167,16 @@ try {
   await traffic.during(() => step(updateReplacesEveryPod));
   await traffic.during(() => step(evictionDuringOutageLosesNothing), [200, 503]);
 
-  assert.equal(Number(await sql("select count(*) from hooks_relay.events where source = 'github'")), traffic.sent.length);
+  assert.equal(
+    Number(await sql("select count(*) from hooks_relay.events where source = 'github'")),
+    traffic.sent.length,
+  );
   console.log(`ok      all ${traffic.sent.length} webhooks were stored once and delivered`);
   process.exit(0);
 } catch (error) {
-  console.error(await run("sh", ["-c", "tail -n 8 *.log pg/server.log /var/log/pods/*/*/*.log | cut -c -400"]));
+  console.error(
+    await run("sh", ["-c", "tail -n 8 *.log pg/server.log /var/log/pods/*/*/*.log | cut -c -400"]),
+  );
   console.error(await kubectl("get", "nodes,pods").catch(String));
   console.error("FAILED ", error);
   process.exit(1);

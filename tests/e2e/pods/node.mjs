@@ -14,19 +14,34 @@ const KUBECONFIG = `--kubeconfig=${path("kubeconfig")}`;
 
 async function createNetwork() {
   // A bridge without a fixed hardware address changes it when pods come and go.
-  await run("ip", ["-batch", write("network", `link set lo up
+  await run("ip", [
+    "-batch",
+    write(
+      "network",
+      `link set lo up
     link add pods address 02:00:00:00:00:01 type bridge
     address add ${GATEWAY}/24 dev pods
     link set pods up
-    route add default dev pods\n`)]);
+    route add default dev pods\n`,
+    ),
+  ]);
 
   const ipam = { type: "host-local", subnet: "10.244.0.0/24", routes: [{ dst: "0.0.0.0/0" }] };
   mkdirSync(path("cni"));
-  write("cni/pods.conflist", JSON.stringify({ cniVersion: "0.4.0", name: "pods", plugins: [{ type: "bridge", bridge: "pods", ipam }] }));
+  write(
+    "cni/pods.conflist",
+    JSON.stringify({
+      cniVersion: "0.4.0",
+      name: "pods",
+      plugins: [{ type: "bridge", bridge: "pods", ipam }],
+    }),
+  );
 }
 
 async function startContainerd() {
-  const configuration = write("containerd.toml", `
+  const configuration = write(
+    "containerd.toml",
+    `
     version = 2
     # It would create /opt/containerd.
     disabled_plugins = ["io.containerd.internal.v1.opt"]
@@ -39,26 +54,34 @@ async function startContainerd() {
     disable_apparmor = true
     [plugins."io.containerd.grpc.v1.cri".cni]
     bin_dir = "/usr/lib/cni"
-    conf_dir = "${path("cni")}"\n`);
+    conf_dir = "${path("cni")}"\n`,
+  );
   await start("containerd", PORTS.containerd, "containerd", ["--config", configuration]);
 }
 
 async function startKubelet() {
-  const configuration = write("kubelet.json", JSON.stringify({
-    apiVersion: "kubelet.config.k8s.io/v1beta1",
-    kind: "KubeletConfiguration",
-    cgroupDriver: "cgroupfs",
-    failSwapOn: false,
-    makeIPTablesUtilChains: false,
-    resolvConf: "",
-    volumePluginDir: path("volume-plugins"),
-    // There is no registry to pull an image from again.
-    imageGCHighThresholdPercent: 100,
-    // The defaults need CAP_SYS_RESOURCE.
-    oomScoreAdj: 0,
-    maxOpenFiles: 20000,
-  }));
-  await start("kubelet", PORTS.kubelet, "kubelet", [KUBECONFIG, `--config=${configuration}`, `--node-ip=${GATEWAY}`]);
+  const configuration = write(
+    "kubelet.json",
+    JSON.stringify({
+      apiVersion: "kubelet.config.k8s.io/v1beta1",
+      kind: "KubeletConfiguration",
+      cgroupDriver: "cgroupfs",
+      failSwapOn: false,
+      makeIPTablesUtilChains: false,
+      resolvConf: "",
+      volumePluginDir: path("volume-plugins"),
+      // There is no registry to pull an image from again.
+      imageGCHighThresholdPercent: 100,
+      // The defaults need CAP_SYS_RESOURCE.
+      oomScoreAdj: 0,
+      maxOpenFiles: 20000,
+    }),
+  );
+  await start("kubelet", PORTS.kubelet, "kubelet", [
+    KUBECONFIG,
+    `--config=${configuration}`,
+    `--node-ip=${GATEWAY}`,
+  ]);
 }
 
 export async function startNode() {
@@ -68,7 +91,10 @@ export async function startNode() {
 
   const flags = [KUBECONFIG, "--leader-elect=false"];
   await Promise.all([
-    start("controllers", PORTS.controllers, "kube-controller-manager", [...flags, `--flex-volume-plugin-dir=${path("volume-plugins")}`]),
+    start("controllers", PORTS.controllers, "kube-controller-manager", [
+      ...flags,
+      `--flex-volume-plugin-dir=${path("volume-plugins")}`,
+    ]),
     start("scheduler", PORTS.scheduler, "kube-scheduler", flags),
     startKubelet(),
   ]);

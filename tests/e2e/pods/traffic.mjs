@@ -31,11 +31,21 @@ export class Traffic {
     await once(receiver.listen(3000, GATEWAY), "listening");
 
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
-    await until("the inspector behind Traefik", async () => (await this.#status("/api/push-subscriptions", headers)) === 200);
-    await until("ingest behind Traefik", async () => (await this.#status("/ingest/github", {}, "{}")) === 401);
+    await until(
+      "the inspector behind Traefik",
+      async () => (await this.#status("/api/push-subscriptions", headers)) === 200,
+    );
+    await until(
+      "ingest behind Traefik",
+      async () => (await this.#status("/ingest/github", {}, "{}")) === 401,
+    );
 
     const subscription = { name: "shop", source: "github", url: `http://${GATEWAY}:3000/` };
-    const response = await this.#send("/api/push-subscriptions", headers, JSON.stringify(subscription));
+    const response = await this.#send(
+      "/api/push-subscriptions",
+      headers,
+      JSON.stringify(subscription),
+    );
     assert.equal(response.statusCode, 201, await text(response));
   }
 
@@ -46,8 +56,15 @@ export class Traffic {
     await action().finally(() => clearInterval(timer));
 
     const statuses = await Promise.all(responses);
-    assert.deepEqual(statuses.filter((status) => !allowed.includes(status)), []);
-    await until("every webhook to be delivered", () => this.sent.every((body) => this.#received.has(body)), SLOW);
+    assert.deepEqual(
+      statuses.filter((status) => !allowed.includes(status)),
+      [],
+    );
+    await until(
+      "every webhook to be delivered",
+      () => this.sent.every((body) => this.#received.has(body)),
+      SLOW,
+    );
   }
 
   #sendWebhook() {

@@ -5,14 +5,30 @@ import { freePort, start } from "../kit/servers.mjs";
 
 const binary = (name) => `${process.env.HOOKS_PG_BINDIR}/${name}`;
 /** The arguments of `setpriv` that run a program as the user postgres. */
-const asPostgres = (name, ...args) => ["--reuid=postgres", "--regid=postgres", "--clear-groups", binary(name), ...args];
-const urlAt = (port, user, database = "postgres") => `postgres://${user}@127.0.0.1:${port}/${database}`;
-const psql = (url, statements) => run(binary("psql"), [url, "-XAtq", "--set=ON_ERROR_STOP=1", ...statements.flatMap((text) => ["-c", text])]);
+const asPostgres = (name, ...args) => [
+  "--reuid=postgres",
+  "--regid=postgres",
+  "--clear-groups",
+  binary(name),
+  ...args,
+];
+const urlAt = (port, user, database = "postgres") =>
+  `postgres://${user}@127.0.0.1:${port}/${database}`;
+const psql = (url, statements) =>
+  run(binary("psql"), [
+    url,
+    "-XAtq",
+    "--set=ON_ERROR_STOP=1",
+    ...statements.flatMap((text) => ["-c", text]),
+  ]);
 
 /** Creates and starts a server in the folder `data`. */
 export async function createPostgres(name, data) {
   await run("install", ["-d", "-o", "postgres", data]);
-  await run("setpriv", asPostgres("initdb", "--no-sync", "--auth=trust", "--encoding=UTF8", "--locale=C", data));
+  await run(
+    "setpriv",
+    asPostgres("initdb", "--no-sync", "--auth=trust", "--encoding=UTF8", "--locale=C", data),
+  );
   const port = await freePort();
   let postmaster;
 
@@ -24,7 +40,14 @@ export async function createPostgres(name, data) {
 
     async start() {
       // With the longest delay, the WAL writer rarely saves an asynchronous commit before the cut.
-      const args = asPostgres("postgres", "-D", data, `--port=${port}`, "--unix_socket_directories=", "--wal_writer_delay=10s");
+      const args = asPostgres(
+        "postgres",
+        "-D",
+        data,
+        `--port=${port}`,
+        "--unix_socket_directories=",
+        "--wal_writer_delay=10s",
+      );
       postmaster = await start(name, port, "setpriv", args);
       await until(`${name} to recover`, () => server.sql("select 1").catch(() => false));
     },
@@ -32,7 +55,10 @@ export async function createPostgres(name, data) {
     /** Changes a setting by a reload, which also reaches open sessions. */
     async set(setting, value) {
       await server.sql(`alter system set ${setting} = ${value}`, "select pg_reload_conf()");
-      await until(`${setting} to be ${value}`, async () => (await server.sql(`show ${setting}`)) === value);
+      await until(
+        `${setting} to be ${value}`,
+        async () => (await server.sql(`show ${setting}`)) === value,
+      );
     },
 
     async kill() {
@@ -40,7 +66,9 @@ export async function createPostgres(name, data) {
       postmaster.kill("SIGSTOP");
       const pids = [...(await children(postmaster.pid)), postmaster.pid];
       for (const pid of pids) process.kill(pid, "SIGKILL");
-      await until(`${name} to end`, () => !pids.some((pid) => existsSync(`/proc/${pid}`)), { pause: 10 });
+      await until(`${name} to end`, () => !pids.some((pid) => existsSync(`/proc/${pid}`)), {
+        pause: 10,
+      });
     },
   };
   await server.start();
@@ -50,8 +78,13 @@ export async function createPostgres(name, data) {
 /** Starts PgBouncer in transaction mode before `server`. */
 export async function startPgBouncer(server, users) {
   const port = await freePort();
-  const userList = write("userlist.txt", ["postgres", ...users].map((user) => `"${user}" ""\n`).join(""));
-  const configuration = write("pgbouncer.ini", `
+  const userList = write(
+    "userlist.txt",
+    ["postgres", ...users].map((user) => `"${user}" ""\n`).join(""),
+  );
+  const configuration = write(
+    "pgbouncer.ini",
+    `
     [databases]
     postgres = host=127.0.0.1 port=${server.port}
     [pgbouncer]
@@ -65,7 +98,8 @@ export async function startPgBouncer(server, users) {
     pool_mode = transaction
     max_prepared_statements = 200
     server_login_retry = 0
-  `);
+  `,
+  );
   await start("pgbouncer", port, process.env.PGBOUNCER, [configuration]);
 
   return {

@@ -31,23 +31,31 @@ export const publishInApplicationDatabase = () => publishInTransaction(applicati
 async function publishInTransaction(server) {
   const body = newBody();
   // The application is responsible for its own commit.
-  const id = await server.sql("set synchronous_commit = on", `select hooks.publish('shop', 'order.placed', '${body}'::json)`);
+  const id = await server.sql(
+    "set synchronous_commit = on",
+    `select hooks.publish('shop', 'order.placed', '${body}'::json)`,
+  );
   return { body, id };
 }
 
 export async function readLog() {
-  const rows = await database.sql(`select json_build_object('source', source, 'sequence', sequence, 'id', event_id,
+  const rows =
+    await database.sql(`select json_build_object('source', source, 'sequence', sequence, 'id', event_id,
     'body', convert_from(body, 'UTF8')) from hooks_relay.events where source in ('github', 'shop')`);
   return lines(rows).map((row) => JSON.parse(row));
 }
 
 /** Those of `events` that are not in `found` with all their fields. */
 export function missing(events, found) {
-  const matches = (event, other) => Object.keys(event).every((field) => event[field] === other[field]);
+  const matches = (event, other) =>
+    Object.keys(event).every((field) => event[field] === other[field]);
   return events.filter((event) => !found.some((other) => matches(event, other)));
 }
 
 export async function assertStored(events, what = "accepted events") {
   const lost = missing(events, await readLog());
-  assert(lost.length === 0, `the log lacks ${lost.length} of ${events.length} ${what}, such as ${JSON.stringify(lost[0])}`);
+  assert(
+    lost.length === 0,
+    `the log lacks ${lost.length} of ${events.length} ${what}, such as ${JSON.stringify(lost[0])}`,
+  );
 }

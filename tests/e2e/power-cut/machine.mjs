@@ -19,7 +19,9 @@ export const database = await createPostgres("postgres", `${disk.MOUNT_POINT}/po
 export const application = await createPostgres("application", path("application"));
 export const pgbouncer = await startPgBouncer(database, SERVICES.map(roleOf));
 
-const configuration = write("hooks.yaml", `
+const configuration = write(
+  "hooks.yaml",
+  `
 listen_database_url: \${DIRECT_URL:-}
 sources:
   github: {verifier: github, secret: secret-of-the-provider}
@@ -38,13 +40,22 @@ push:
   connect_timeout: 1s
   margin: 2s
   drain: 5s
-`);
-const common = { HOOKS_CONFIG: configuration, HOOKS_SECRET_KEYS: `k1:${randomBytes(32).toString("base64")}` };
+`,
+);
+const common = {
+  HOOKS_CONFIG: configuration,
+  HOOKS_SECRET_KEYS: `k1:${randomBytes(32).toString("base64")}`,
+};
 
 // The addresses stay the same after a cut, because `forward` names its cursor after one. Outgoing connections use 127.0.0.1,
 // so they cannot take these ports meanwhile.
-for (const [index, service] of SERVICES.entries()) urls[service] = `http://127.0.1.${index + 1}:${await freePort()}`;
-const client = { HOOKS_INSPECTOR: urls.inspector, HOOKS_SERVER: urls.subscribe, HOOKS_TOKEN: randomUUID() };
+for (const [index, service] of SERVICES.entries())
+  urls[service] = `http://127.0.1.${index + 1}:${await freePort()}`;
+const client = {
+  HOOKS_INSPECTOR: urls.inspector,
+  HOOKS_SERVER: urls.subscribe,
+  HOOKS_TOKEN: randomUUID(),
+};
 const running = [];
 
 /** Runs a command, by default as an administrator through the inspector. */
@@ -56,11 +67,24 @@ export async function hooksctl(args, env = client) {
 /** Creates the relay's tables and the application's outbox. */
 export async function install() {
   const roles = [...SERVICES, "maintenance"].map(roleOf);
-  const passwords = Object.fromEntries(roles.map((role) => [`${role.toUpperCase()}_PASSWORD`, randomUUID()]));
-  await hooksctl(["migrate"], { ...common, ...passwords, HOOKS_DATABASE_URL: database.url("postgres"), HOOKS_BOOTSTRAP_TOKEN: client.HOOKS_TOKEN });
+  const passwords = Object.fromEntries(
+    roles.map((role) => [`${role.toUpperCase()}_PASSWORD`, randomUUID()]),
+  );
+  await hooksctl(["migrate"], {
+    ...common,
+    ...passwords,
+    HOOKS_DATABASE_URL: database.url("postgres"),
+    HOOKS_BOOTSTRAP_TOKEN: client.HOOKS_TOKEN,
+  });
 
   await application.sql("create role mover login");
-  await hooksctl(["admin", "install-outbox", "--database", application.url("postgres"), "--mover=mover"]);
+  await hooksctl([
+    "admin",
+    "install-outbox",
+    "--database",
+    application.url("postgres"),
+    "--mover=mover",
+  ]);
   await disk.sync();
 }
 
@@ -75,10 +99,20 @@ export async function startServices(server, services = SERVICES) {
       DIRECT_URL: database.url(role),
     };
     const adminPort = await freePort();
-    const args = ["--listen", new URL(urls[service]).host, "--admin-listen", `127.0.0.1:${adminPort}`];
+    const args = [
+      "--listen",
+      new URL(urls[service]).host,
+      "--admin-listen",
+      `127.0.0.1:${adminPort}`,
+    ];
 
-    running.push(await start(service, adminPort, `${dirname(program)}/hooks-${service}`, args, { env }));
-    await until(`${service} to be ready`, async () => (await fetch(`http://127.0.0.1:${adminPort}/readyz`)).ok);
+    running.push(
+      await start(service, adminPort, `${dirname(program)}/hooks-${service}`, args, { env }),
+    );
+    await until(
+      `${service} to be ready`,
+      async () => (await fetch(`http://127.0.0.1:${adminPort}/readyz`)).ok,
+    );
   }
 }
 
@@ -86,7 +120,10 @@ export async function startServices(server, services = SERVICES) {
 export function startForward(source, url) {
   const log = openSync(path("forward.log"), "a");
   const env = { ...client, XDG_STATE_HOME: `${disk.MOUNT_POINT}/state` };
-  const child = spawn(program, ["forward", source, "--to", url], { env, stdio: ["ignore", log, log] });
+  const child = spawn(program, ["forward", source, "--to", url], {
+    env,
+    stdio: ["ignore", log, log],
+  });
   running.push(child);
   return child;
 }

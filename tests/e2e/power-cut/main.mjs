@@ -2,7 +2,15 @@
 import { existsSync } from "node:fs";
 import { lines, path, read, until } from "../kit/relay.mjs";
 import { step } from "../kit/step.mjs";
-import { application, database, hooksctl, install, killPrograms, pgbouncer, startServices } from "./machine.mjs";
+import {
+  application,
+  database,
+  hooksctl,
+  install,
+  killPrograms,
+  pgbouncer,
+  startServices,
+} from "./machine.mjs";
 import * as all from "./scenarios.mjs";
 
 const LOGS = ["postgres", "pgbouncer", "ingest", "inspector", "push-worker", "forward"];
@@ -54,14 +62,17 @@ const SETUPS = [
 async function preparePublishing() {
   await startServices(database, ["ingest", "inspector"]);
   for (const server of [database, application]) {
-    await until("the right to publish", () => server.sql("select source from hooks.publish_sources"));
+    await until("the right to publish", () =>
+      server.sql("select source from hooks.publish_sources"),
+    );
   }
   return hooksctl(["tokens", "add", "--kind=publish", "--scope=shop"]);
 }
 
 function printLogs() {
   for (const file of LOGS.map((name) => `${name}.log`)) {
-    if (existsSync(path(file))) console.error(`--- ${file}\n${lines(read(file)).slice(-5).join("\n")}`);
+    if (existsSync(path(file)))
+      console.error(`--- ${file}\n${lines(read(file)).slice(-5).join("\n")}`);
   }
 }
 

@@ -7,8 +7,23 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../kit/relay.mjs";
 import { receiver } from "../kit/servers.mjs";
-import { assertStored, missing, publish, publishInApplicationDatabase, publishInRelayDatabase, readLog, sendWebhook } from "./events.mjs";
-import { application, cutPower, database, hooksctl, startForward, startServices } from "./machine.mjs";
+import {
+  assertStored,
+  missing,
+  publish,
+  publishInApplicationDatabase,
+  publishInRelayDatabase,
+  readLog,
+  sendWebhook,
+} from "./events.mjs";
+import {
+  application,
+  cutPower,
+  database,
+  hooksctl,
+  startForward,
+  startServices,
+} from "./machine.mjs";
 
 /** How many events each sender has accepted in each phase. */
 const EVENTS = 20;
@@ -36,7 +51,9 @@ function startTraffic(senders) {
   return {
     untilMoreAreAccepted() {
       const goals = accepted.map((events) => events.length + EVENTS);
-      return until("more events of each sender", () => accepted.every((events, index) => events.length >= goals[index]));
+      return until("more events of each sender", () =>
+        accepted.every((events, index) => events.length >= goals[index]),
+      );
     },
     async stop() {
       isStopped = true;
@@ -49,16 +66,25 @@ function startTraffic(senders) {
 /** Pushes new events of `sources` to `url` while `action` runs, which must leave the inspector running. */
 async function withSubscriptions(sources, url, action) {
   const prefix = `to-${new URL(url).port}`;
-  for (const source of sources) await hooksctl(["push", "add", source, url, `--name=${prefix}-${source}`]);
+  for (const source of sources)
+    await hooksctl(["push", "add", source, url, `--name=${prefix}-${source}`]);
   await action();
   for (const source of sources) await hooksctl(["push", "rm", `${prefix}-${source}`, "--yes"]);
 }
 
-const receivedBy = (destination) => destination.requests.map(({ headers, body }) => (
-  { source: headers["x-hooks-source"], sequence: Number(headers["x-hooks-sequence"]), id: headers["x-hooks-event-id"], body }
-));
+const receivedBy = (destination) =>
+  destination.requests.map(({ headers, body }) => ({
+    source: headers["x-hooks-source"],
+    sequence: Number(headers["x-hooks-sequence"]),
+    id: headers["x-hooks-event-id"],
+    body,
+  }));
 
-const untilOutboxIsEmpty = (server) => until("an empty outbox", async () => (await server.sql("select count(*) from hooks.outbox")) === "0");
+const untilOutboxIsEmpty = (server) =>
+  until(
+    "an empty outbox",
+    async () => (await server.sql("select count(*) from hooks.outbox")) === "0",
+  );
 
 /** Every accepted event is stored once and delivered, and keeps the number and the id that anybody has seen. */
 export async function trafficIsStoredOnceAndDelivered({ server, weaken, token }) {
@@ -66,7 +92,12 @@ export async function trafficIsStoredOnceAndDelivered({ server, weaken, token })
   const destination = await receiver();
 
   await withSubscriptions(["github", "shop"], destination.url, async () => {
-    const traffic = startTraffic([sendWebhook, () => publish(token), publishInRelayDatabase, publishInApplicationDatabase]);
+    const traffic = startTraffic([
+      sendWebhook,
+      () => publish(token),
+      publishInRelayDatabase,
+      publishInApplicationDatabase,
+    ]);
     let accepted;
     try {
       await traffic.untilMoreAreAccepted();
@@ -119,8 +150,10 @@ export async function publishedEventsStay(setup) {
   await assertStored(await cutAfter(setup, () => sendSeveral(() => publish(setup.token))));
 }
 
-export const eventsFromTheRelaysOutboxStay = (setup) => movedEventsStay(setup, database, publishInRelayDatabase);
-export const eventsFromTheApplicationsOutboxStay = (setup) => movedEventsStay(setup, application, publishInApplicationDatabase);
+export const eventsFromTheRelaysOutboxStay = (setup) =>
+  movedEventsStay(setup, database, publishInRelayDatabase);
+export const eventsFromTheApplicationsOutboxStay = (setup) =>
+  movedEventsStay(setup, application, publishInApplicationDatabase);
 
 async function movedEventsStay(setup, outboxServer, send) {
   const moved = await cutAfter(setup, async () => {
@@ -146,10 +179,13 @@ export async function claimStays({ server, weaken }) {
     const open = [];
     respond = (request) => new Promise(() => open.push(request));
     const { body } = await sendWebhook();
-    const { headers } = await until("the request", () => open.find((request) => request.body === body));
+    const { headers } = await until("the request", () =>
+      open.find((request) => request.body === body),
+    );
     await cutPower();
 
-    const claimed = await database.sql(`select bool_or(state = 'processing' or attempts > 0) from hooks_relay.deliveries
+    const claimed =
+      await database.sql(`select bool_or(state = 'processing' or attempts > 0) from hooks_relay.deliveries
       where source = 'github' and sequence = ${headers["x-hooks-sequence"]}`);
     assert.equal(claimed, "t", "the claim of a sent request is lost");
     await startServices(server, ["inspector"]);
@@ -158,7 +194,9 @@ export async function claimStays({ server, weaken }) {
 
 export async function tokenStaysRevoked({ server, weaken }) {
   await startServices(server, ["ingest", "inspector"]);
-  const { id, plaintext } = JSON.parse(await hooksctl(["tokens", "add", "--kind=publish", "--scope=shop", "--json"]));
+  const { id, plaintext } = JSON.parse(
+    await hooksctl(["tokens", "add", "--kind=publish", "--scope=shop", "--json"]),
+  );
   await publish(plaintext);
   // Otherwise the cut could remove the whole token, which would look the same.
   await database.sql("checkpoint");

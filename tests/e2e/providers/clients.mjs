@@ -15,9 +15,14 @@ try {
   const deliveries = await paginate(rest.repos.listWebhookDeliveries, { ...hook, per_page: 100 });
   assert.equal(deliveries.length, 250);
   assert.deepEqual([deliveries[0].guid, deliveries[249].guid], ["guid-250", "guid-1"]);
-  const again = await rest.repos.redeliverWebhookDelivery({ ...hook, delivery_id: deliveries[0].id });
+  const again = await rest.repos.redeliverWebhookDelivery({
+    ...hook,
+    delivery_id: deliveries[0].id,
+  });
   assert.equal(again.status, 202);
-  await assert.rejects(new Octokit({ baseUrl: github }).rest.repos.listWebhookDeliveries(hook), { status: 401 });
+  await assert.rejects(new Octokit({ baseUrl: github }).rest.repos.listWebhookDeliveries(hook), {
+    status: 401,
+  });
   const org = { org: "acme", hook_id: 7 };
   assert.equal((await paginate(rest.orgs.listWebhookDeliveries, org)).length, 250);
   assert.equal((await rest.orgs.redeliverWebhookDelivery({ ...org, delivery_id: 1 })).status, 202);
@@ -30,13 +35,23 @@ try {
   const place = { host, port, protocol: protocol.slice(0, -1), maxNetworkRetries: 0 };
   const account = new Stripe("rk_test_key-of-the-tests", place);
   const endpoints = await account.webhookEndpoints.list({ limit: 100 });
-  assert.deepEqual(endpoints.data.map((endpoint) => endpoint.id), ["we_1"]);
+  assert.deepEqual(
+    endpoints.data.map((endpoint) => endpoint.id),
+    ["we_1"],
+  );
   const since = Math.floor(Date.now() / 1000) - 7200;
-  const failed = { delivery_success: false, created: { gte: since }, types: ["invoice.paid"], limit: 100 };
+  const failed = {
+    delivery_success: false,
+    created: { gte: since },
+    types: ["invoice.paid"],
+    limit: 100,
+  };
   const events = await account.events.list(failed).autoPagingToArray({ limit: 1000 });
   assert.equal(events.length, 125);
   assert.deepEqual([events[0].id, events[124].id], ["evt_250", "evt_2"]);
-  await assert.rejects(new Stripe("rk_wrong", place).events.list(failed), { type: "StripeAuthenticationError" });
+  await assert.rejects(new Stripe("rk_wrong", place).events.list(failed), {
+    type: "StripeAuthenticationError",
+  });
   console.log("stripe lists events that were not delivered");
 } finally {
   provider.stdin.end();

@@ -17,8 +17,15 @@ async function checkout(customer) {
     "checkout.session.completed": { object: "checkout.session", id: `cs_${customer}`, customer },
   };
   for (const [type, object] of Object.entries(objects)) {
-    const payload = JSON.stringify({ id: `evt_${object.id}`, object: "event", type, data: { object } }, null, 2);
-    const signature = Stripe.webhooks.generateTestHeaderString({ payload, secret: "whsec_of_checkout" });
+    const payload = JSON.stringify(
+      { id: `evt_${object.id}`, object: "event", type, data: { object } },
+      null,
+      2,
+    );
+    const signature = Stripe.webhooks.generateTestHeaderString({
+      payload,
+      secret: "whsec_of_checkout",
+    });
     const headers = { "content-type": "application/json", "stripe-signature": signature };
     assert.equal(await post(urls.ingest, "/ingest/checkout", payload, headers), 200);
   }
@@ -30,11 +37,18 @@ async function insertsOf(shop, flags) {
   for (let n = 0; n < CUSTOMERS; n++) await checkout(`cus_${shop}${n}`);
   const delivered = `select count(*) from deliveries d join push_subscriptions s on s.id = d.subscription_id
     where s.name = '${shop}' and d.state = 'delivered'`;
-  await until(`the deliveries of ${shop}`, async () => Number(await sql(delivered)) === 3 * CUSTOMERS);
+  await until(
+    `the deliveries of ${shop}`,
+    async () => Number(await sql(delivered)) === 3 * CUSTOMERS,
+  );
   await hooksctl("push", "pause", shop);
-  const rows = JSON.parse(await sql(`select json_agg(c) from shop.customers c where shop = '${shop}'`));
+  const rows = JSON.parse(
+    await sql(`select json_agg(c) from shop.customers c where shop = '${shop}'`),
+  );
   const distinct = (column) => new Set(rows.map((row) => row[column])).size;
-  console.log(`${shop}: ${distinct("worker")} workers inserted ${rows.length} rows for ${distinct("id")} customers`);
+  console.log(
+    `${shop}: ${distinct("worker")} workers inserted ${rows.length} rows for ${distinct("id")} customers`,
+  );
   assert.equal(distinct("id"), CUSTOMERS);
   return rows.map((row) => row.event);
 }
@@ -42,7 +56,10 @@ async function insertsOf(shop, flags) {
 await sql("create schema shop create table customers (shop text, id text, worker int, event text)");
 const server = fork("shop.mjs", process.argv.slice(2));
 const [port] = await once(server, "message");
-assert((await insertsOf("unordered", [])).length > CUSTOMERS, "expected duplicate customers without a key");
+assert(
+  (await insertsOf("unordered", [])).length > CUSTOMERS,
+  "expected duplicate customers without a key",
+);
 const key = presets.stripe.setup.ordering.fields.flatMap((field) => ["--ordering-key", field]);
 assert.deepEqual(await insertsOf("keyed", key), Array(CUSTOMERS).fill("customer.created"));
 server.disconnect();

@@ -9,19 +9,30 @@ import Stripe from "stripe";
 import { sql } from "../kit/relay.mjs";
 
 async function handle(request, response) {
-  const event = Stripe.webhooks.constructEvent(await text(request), request.headers["stripe-signature"], "whsec_of_checkout");
-  const [shop, customer] = [request.url.slice(1), event.data.object.customer ?? event.data.object.id];
+  const event = Stripe.webhooks.constructEvent(
+    await text(request),
+    request.headers["stripe-signature"],
+    "whsec_of_checkout",
+  );
+  const [shop, customer] = [
+    request.url.slice(1),
+    event.data.object.customer ?? event.data.object.id,
+  ];
   if (!(await sql(`select id from shop.customers where shop = '${shop}' and id = '${customer}'`))) {
     // Stands for a call of stripe.customers.retrieve().
     await sleep(200);
-    await sql(`insert into shop.customers values ('${shop}', '${customer}', ${cluster.worker.id}, '${event.type}')`);
+    await sql(
+      `insert into shop.customers values ('${shop}', '${customer}', ${cluster.worker.id}, '${event.type}')`,
+    );
   }
   response.end();
 }
 
 if (cluster.isPrimary) {
   process.on("disconnect", () => process.exit());
-  const [[{ port }]] = await Promise.all(Array.from({ length: 4 }, () => once(cluster.fork(), "listening")));
+  const [[{ port }]] = await Promise.all(
+    Array.from({ length: 4 }, () => once(cluster.fork(), "listening")),
+  );
   process.send(port);
 } else {
   createServer(handle).listen(0, "127.0.0.1");

@@ -23,12 +23,20 @@ const timestamp = Math.floor(monthAgo / 1000);
 const providers = {
   stripe: {
     source: "stripe",
-    check: (body, headers) => Stripe.webhooks.constructEvent(body, headers["stripe-signature"], secret),
-    oldHeaders: ({ body }) => ({ "stripe-signature": Stripe.webhooks.generateTestHeaderString({ payload: body, secret, timestamp }) }),
+    check: (body, headers) =>
+      Stripe.webhooks.constructEvent(body, headers["stripe-signature"], secret),
+    oldHeaders: ({ body }) => ({
+      "stripe-signature": Stripe.webhooks.generateTestHeaderString({
+        payload: body,
+        secret,
+        timestamp,
+      }),
+    }),
   },
   github: {
     source: "orders",
-    check: async (body, headers) => assert(await verify(secret, body, headers["x-hub-signature-256"])),
+    check: async (body, headers) =>
+      assert(await verify(secret, body, headers["x-hub-signature-256"])),
     // GitHub signs no time. The exported signature fails because the handler has another secret.
     oldHeaders: () => ({}),
   },
@@ -66,20 +74,36 @@ await once(server, "listening");
 /** The last events of a real export, moved back by a month. */
 async function oldExport({ source, oldHeaders }) {
   await hooksctl("send", source, "--count", "2");
-  return lines(await hooksctl("events", "export", source, "--since", "1d")).slice(-2).map((line) => {
-    const event = JSON.parse(line);
-    const old = oldHeaders(event);
-    const headers = event.headers.map(([name, value]) => [name, old[name.toLowerCase()] ?? value]);
-    return { ...event, headers, received_at: monthAgo, provider_timestamp: event.provider_timestamp && monthAgo };
-  });
+  return lines(await hooksctl("events", "export", source, "--since", "1d"))
+    .slice(-2)
+    .map((line) => {
+      const event = JSON.parse(line);
+      const old = oldHeaders(event);
+      const headers = event.headers.map(([name, value]) => [
+        name,
+        old[name.toLowerCase()] ?? value,
+      ]);
+      return {
+        ...event,
+        headers,
+        received_at: monthAgo,
+        provider_timestamp: event.provider_timestamp && monthAgo,
+      };
+    });
 }
 
 const empty = mkdtempSync(`${tmpdir()}/hooks-empty-`);
 for (const [preset, provider] of Object.entries(providers)) {
   const to = `http://127.0.0.1:${server.address().port}/${preset}`;
-  const alone = (...args) => promisify(execFile)(program, [...args, "--to", to], { cwd: empty, env: { HOME: empty, SECRET: secret } });
+  const alone = (...args) =>
+    promisify(execFile)(program, [...args, "--to", to], {
+      cwd: empty,
+      env: { HOME: empty, SECRET: secret },
+    });
 
-  await assert.rejects(alone("send", preset, "--secret-file", write("key", newSecret())), { code: 1 });
+  await assert.rejects(alone("send", preset, "--secret-file", write("key", newSecret())), {
+    code: 1,
+  });
   await alone("send", preset, "--secret-file", write("key", secret));
   assert.equal(accepted.splice(0).length, 1);
 
@@ -87,7 +111,10 @@ for (const [preset, provider] of Object.entries(providers)) {
   const file = write("old.jsonl", events.map((event) => JSON.stringify(event)).join("\n"));
   await assert.rejects(alone("replay", "--file", file), { code: 1, stderr: /2 not accepted/ });
   await alone("replay", "--file", file, "--sign-with", `${preset}:env:SECRET`);
-  assert.deepEqual(accepted.splice(0), events.map((event) => event.body));
+  assert.deepEqual(
+    accepted.splice(0),
+    events.map((event) => event.body),
+  );
   console.log(`${preset}: the SDK accepted a sample and an old export`);
 }
 rmSync(empty, { recursive: true });

@@ -15,7 +15,10 @@ export function newSecret() {
 export async function api(method, path, body) {
   const response = await fetch(`${urls.inspector}/api${path}`, {
     method,
-    headers: { authorization: `Bearer ${process.env.ADMIN_TOKEN}`, "content-type": "application/json" },
+    headers: {
+      authorization: `Bearer ${process.env.ADMIN_TOKEN}`,
+      "content-type": "application/json",
+    },
     body: JSON.stringify(body),
   });
   const text = await response.text();
@@ -31,7 +34,8 @@ export async function change(method, path, body) {
   return changed;
 }
 
-export const createSource = (name, verifier, more) => change("POST", "/sources", { name, verifier, ...more });
+export const createSource = (name, verifier, more) =>
+  change("POST", "/sources", { name, verifier, ...more });
 export const setSecret = (name, body) => change("POST", `/sources/${name}/secret`, body);
 
 /** Sends a new event as GitHub does, and returns the status. */

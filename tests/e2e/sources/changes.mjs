@@ -11,14 +11,18 @@ const CONCURRENT_ROUNDS = 5;
 /** Creates sources, and sends to each ingest process as soon as the API has responded. */
 async function createAndSend(prefix, second) {
   let next = 0;
-  await Promise.all(Array.from({ length: CONCURRENT_ROUNDS }, async () => {
-    while (next < ROUNDS) {
-      const [name, secret] = [`${prefix}-${next++}`, newSecret()];
-      await createSource(name, "github", { secret });
-      const statuses = await Promise.all([urls.ingest, second.url].map((origin) => sendSigned(origin, name, secret)));
-      assert.deepEqual(statuses, [200, 200], name);
-    }
-  }));
+  await Promise.all(
+    Array.from({ length: CONCURRENT_ROUNDS }, async () => {
+      while (next < ROUNDS) {
+        const [name, secret] = [`${prefix}-${next++}`, newSecret()];
+        await createSource(name, "github", { secret });
+        const statuses = await Promise.all(
+          [urls.ingest, second.url].map((origin) => sendSigned(origin, name, secret)),
+        );
+        assert.deepEqual(statuses, [200, 200], name);
+      }
+    }),
+  );
 }
 
 export const newSourcesAcceptAtOnce = ({ second }) => createAndSend("notified", second);
@@ -41,7 +45,10 @@ export async function streamsAndDeliveriesContinueDuringChanges({ nginx }) {
   // This client never reconnects, so a closed stream misses the later events.
   let streamed = "";
   const sink = new WritableStream({ write: (text) => void (streamed += text) });
-  stream.body.pipeThrough(new TextDecoderStream()).pipeTo(sink).catch(() => {});
+  stream.body
+    .pipeThrough(new TextDecoderStream())
+    .pipeTo(sink)
+    .catch(() => {});
 
   const steps = [
     ["POST", "/sources", { name: "changing", verifier: "github", secret: newSecret() }],
@@ -53,9 +60,13 @@ export async function streamsAndDeliveriesContinueDuringChanges({ nginx }) {
     await change(...step);
     assert.equal(await sendSigned(nginx.url, "orders", "secret-of-orders", `steady-${n}`), 200);
     await until(`event ${n} in the stream`, () => streamed.includes(`steady-${n}`));
-    await until(`the delivery of event ${n}`, () => application.requests.some(({ body }) => body.includes(`steady-${n}`)));
+    await until(`the delivery of event ${n}`, () =>
+      application.requests.some(({ body }) => body.includes(`steady-${n}`)),
+    );
   }
   assert.equal(await sendSigned(nginx.url, "changing", "any"), 404);
-  const upstreams = (await nginx.untilLogged("/ingest/orders", steps.length)).map(({ upstream }) => upstream);
+  const upstreams = (await nginx.untilLogged("/ingest/orders", steps.length)).map(
+    ({ upstream }) => upstream,
+  );
   assert.equal(new Set(upstreams).size, 2, "nginx uses both ingest processes");
 }

@@ -32,7 +32,8 @@ function createHome(port) {
   process.on("exit", () => rmSync(home, { recursive: true, force: true, maxRetries: 5 }));
   copyFileSync(process.env.GITEA, `${home}/gitea`);
   writeFileSync(`${home}/app.ini`, settings(port));
-  if (ACCOUNT.uid) for (const path of [home, `${home}/app.ini`]) chownSync(path, ACCOUNT.uid, ACCOUNT.gid);
+  if (ACCOUNT.uid)
+    for (const path of [home, `${home}/app.ini`]) chownSync(path, ACCOUNT.uid, ACCOUNT.gid);
   return home;
 }
 
@@ -40,15 +41,30 @@ export async function startGitea() {
   const port = await freePort();
   const home = createHome(port);
   const [program, flags] = [`${home}/gitea`, ["--work-path", home, "--config", `${home}/app.ini`]];
-  const options = { ...ACCOUNT, cwd: home, env: { PATH: "/usr/bin:/bin", HOME: home, USER: "gitea" } };
+  const options = {
+    ...ACCOUNT,
+    cwd: home,
+    env: { PATH: "/usr/bin:/bin", HOME: home, USER: "gitea" },
+  };
   await start("gitea", port, program, ["web", ...flags], options);
-  const user = ["--username", USER, "--password", PASSWORD, "--email", `${USER}@example.com`, "--must-change-password=false"];
+  const user = [
+    "--username",
+    USER,
+    "--password",
+    PASSWORD,
+    "--email",
+    `${USER}@example.com`,
+    "--must-change-password=false",
+  ];
   await promisify(execFile)(program, ["admin", "user", "create", ...user, ...flags], options);
 
   async function create(path, body) {
     const response = await fetch(`http://127.0.0.1:${port}/api/v1${path}`, {
       method: "POST",
-      headers: { authorization: `Basic ${btoa(`${USER}:${PASSWORD}`)}`, "content-type": "application/json" },
+      headers: {
+        authorization: `Basic ${btoa(`${USER}:${PASSWORD}`)}`,
+        "content-type": "application/json",
+      },
       body: JSON.stringify(body),
     });
     assert.equal(response.status, 201, `${path}: ${await response.text()}`);
@@ -56,9 +72,13 @@ export async function startGitea() {
   await create("/user/repos", { name: REPOSITORY });
   const repository = `/repos/${USER}/${REPOSITORY}`;
   return {
-    addWebhook: (url, secret) => create(`${repository}/hooks`, {
-      type: "gitea", active: true, events: ["issues"], config: { url, secret, content_type: "json" },
-    }),
+    addWebhook: (url, secret) =>
+      create(`${repository}/hooks`, {
+        type: "gitea",
+        active: true,
+        events: ["issues"],
+        config: { url, secret, content_type: "json" },
+      }),
     openIssue: (title) => create(`${repository}/issues`, { title }),
   };
 }

@@ -14,10 +14,17 @@ export async function giteaDeliversWithAGeneratedAndARotatedSecret({ gitea, ngin
   /** Returns the status that each webhook got. */
   async function openIssue(title) {
     await gitea.openIssue(title);
-    return Promise.all(webhooks.map(async (webhook) => (await nginx.untilLogged(webhook.target, ++webhook.requests)).at(-1).status));
+    return Promise.all(
+      webhooks.map(
+        async (webhook) =>
+          (await nginx.untilLogged(webhook.target, ++webhook.requests)).at(-1).status,
+      ),
+    );
   }
-  const untilReceived = (title) => until(`the issue "${title}"`, () =>
-    application.requests.some(({ body }) => JSON.parse(body).issue.title === title));
+  const untilReceived = (title) =>
+    until(`the issue "${title}"`, () =>
+      application.requests.some(({ body }) => JSON.parse(body).issue.title === title),
+    );
 
   const created = await createSource("forge", "gitea", { generate_secret: true });
   await subscribe("forge", "forge", application.url);
@@ -32,7 +39,10 @@ export async function giteaDeliversWithAGeneratedAndARotatedSecret({ gitea, ngin
   assert.deepEqual(await openIssue("without an overlap"), [401, 401, 200]);
 
   await addWebhook(await setSecret("forge", { generate_secret: true, overlap_seconds: 2 }));
-  await until("the end of the overlap", async () => (await openIssue("near the end of the overlap"))[2] === 401);
+  await until(
+    "the end of the overlap",
+    async () => (await openIssue("near the end of the overlap"))[2] === 401,
+  );
   assert.deepEqual(await openIssue("after the overlap"), [401, 401, 401, 200]);
   await untilReceived("after the overlap");
 }
@@ -50,11 +60,15 @@ export async function alertmanagerRetriesUntilTheSourceHasASecret({ nginx }) {
           - {url: "${nginx.url}/ingest/monitoring", http_config: {authorization: {credentials: ${secret}}}}`);
   const alerts = JSON.stringify([{ labels: { alertname: "DiskFull" } }]);
   const request = { method: "POST", headers: { "content-type": "application/json" }, body: alerts };
-  await until("Alertmanager to accept the alert", async () => (await fetch(`${url}/api/v2/alerts`, request)).ok);
+  await until(
+    "Alertmanager to accept the alert",
+    async () => (await fetch(`${url}/api/v2/alerts`, request)).ok,
+  );
 
   const rejected = await nginx.untilLogged("/ingest/monitoring", 2);
   assert.deepEqual([...new Set(rejected.map(({ status }) => status))], [503]);
-  const stored = () => sql("select convert_from(body, 'UTF8') from events where source = 'monitoring'");
+  const stored = () =>
+    sql("select convert_from(body, 'UTF8') from events where source = 'monitoring'");
   assert.equal(await stored(), "");
 
   assert.equal((await setSecret("monitoring", { secret })).status, "active");

@@ -10,7 +10,9 @@ import { freePort, start, startNginx } from "../kit/servers.mjs";
 export function databaseUrl(role) {
   const url = new URL(urls.database);
   url.username = `hooks_${role}`;
-  url.password = Object.fromEntries(lines(read(".hooks/passwords")).map((line) => line.split(" ")))[role];
+  url.password = Object.fromEntries(lines(read(".hooks/passwords")).map((line) => line.split(" ")))[
+    role
+  ];
   return url.href;
 }
 
@@ -24,9 +26,21 @@ export async function secondIngest() {
   };
   async function launch(settings) {
     const configuration = write("second-ingest.yaml", `${read("hooks.yaml")}\n${settings}\n`);
-    const flags = ["--config", configuration, "--listen", `127.0.0.1:${port}`, "--admin-listen", `127.0.0.1:${admin}`];
-    const child = await start("second-ingest", admin, `${dirname(program)}/hooks-ingest`, flags, { env });
-    await until("the second ingest to be ready", async () => (await fetch(`http://127.0.0.1:${admin}/readyz`)).ok);
+    const flags = [
+      "--config",
+      configuration,
+      "--listen",
+      `127.0.0.1:${port}`,
+      "--admin-listen",
+      `127.0.0.1:${admin}`,
+    ];
+    const child = await start("second-ingest", admin, `${dirname(program)}/hooks-ingest`, flags, {
+      env,
+    });
+    await until(
+      "the second ingest to be ready",
+      async () => (await fetch(`http://127.0.0.1:${admin}/readyz`)).ok,
+    );
     return child;
   }
   let child = await launch("");
@@ -60,9 +74,10 @@ export async function nginx(second) {
   return {
     url: `http://127.0.0.1:${port}`,
     /** Waits for `count` requests to `target`, and returns their lines of the access log. */
-    untilLogged: (target, count) => until(`${count} requests to ${target}`, () => {
-      const entries = log().filter((entry) => entry.target === target);
-      return entries.length >= count && entries;
-    }),
+    untilLogged: (target, count) =>
+      until(`${count} requests to ${target}`, () => {
+        const entries = log().filter((entry) => entry.target === target);
+        return entries.length >= count && entries;
+      }),
   };
 }

@@ -3,7 +3,18 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { findings } from "../browser/appearance.mjs";
-import { close, go, newPage, noise, open, password, press, see, signIn, signUp } from "../browser/browser.mjs";
+import {
+  close,
+  go,
+  newPage,
+  noise,
+  open,
+  password,
+  press,
+  see,
+  signIn,
+  signUp,
+} from "../browser/browser.mjs";
 import { hooksctl, path, program, sql, until } from "../kit/relay.mjs";
 import { runScenarios } from "../kit/scenarios.mjs";
 import { startOne, startTwoBelowPath } from "./servers.mjs";
@@ -34,7 +45,10 @@ async function join(page, base, user) {
   await isSignedIn(page);
   await go(page, "/me");
   await check(page, `${user}@example.com`);
-  assert.equal(await sql(`select name, role from users where oidc_subject = '${user}'`), `Dr. ${user}|member`);
+  assert.equal(
+    await sql(`select name, role from users where oidc_subject = '${user}'`),
+    `Dr. ${user}|member`,
+  );
 }
 
 /** The browser is signed out, so it must also find its way back to the page with the code. */
@@ -42,7 +56,9 @@ async function commandLine(page, base, user) {
   const env = { XDG_CONFIG_HOME: path(user) };
   const login = promisify(execFile)(program, ["login", base], { env, timeout: 60_000 });
   let said = "";
-  login.child.stderr.on("data", (data) => { said += data; });
+  login.child.stderr.on("data", (data) => {
+    said += data;
+  });
   await page.goto(await until("the link of hooksctl login", () => said.match(/Open (\S+)\n/)?.[1]));
   await check(page, BUTTON);
   await throughProvider(page, user);
@@ -85,7 +101,12 @@ async function walk(base, newcomer, colleague, options) {
   await open(base);
   const page = await newPage(options);
   try {
-    for (const [step, user] of [[join, newcomer], [commandLine, newcomer], [connect, colleague], [stranger]]) {
+    for (const [step, user] of [
+      [join, newcomer],
+      [commandLine, newcomer],
+      [connect, colleague],
+      [stranger],
+    ]) {
       await page.context().clearCookies();
       await step(page, base, user);
     }
@@ -99,6 +120,7 @@ async function walk(base, newcomer, colleague, options) {
 }
 
 const oneInspector = async () => walk(await startOne(), "ada", "bob");
-const twoInspectorsBelowPath = async () => walk(await startTwoBelowPath(), "cleo", "dan", { colorScheme: "dark" });
+const twoInspectorsBelowPath = async () =>
+  walk(await startTwoBelowPath(), "cleo", "dan", { colorScheme: "dark" });
 
 await runScenarios([oneInspector, twoInspectorsBelowPath]);

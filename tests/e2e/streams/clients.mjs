@@ -14,20 +14,31 @@ await new Promise((ready) => pages.listen(Number(PAGE_PORT), "localhost", ready)
 const origin = `http://localhost:${PAGE_PORT}`;
 
 // The two JavaScript examples in stream.md: the page's server and the page.
-const reference = readFileSync(new URL("../../../shared/docs/reference/stream.md", import.meta.url), "utf8");
+const reference = readFileSync(
+  new URL("../../../shared/docs/reference/stream.md", import.meta.url),
+  "utf8",
+);
 const [onServer, onPage] = [...reference.matchAll(/```js\n(.*?)```/gs)].map((found) => found[1]);
 const routes = {};
-const app = { post: (path, check, answer) => { routes[path] = answer; } };
+const app = {
+  post: (path, check, answer) => {
+    routes[path] = answer;
+  },
+};
 
 function serve(request, response) {
   if (request.method === "POST") {
     const reply = { json: (value) => response.end(JSON.stringify(value)) };
-    return routes[request.url](request, reply).catch((error) => response.writeHead(500).end(String(error)));
+    return routes[request.url](request, reply).catch((error) =>
+      response.writeHead(500).end(String(error)),
+    );
   }
   const module = request.url.match(/^\/(eventsource(?:-parser)?)$/)?.[1];
   if (module) {
     response.setHeader("Content-Type", "text/javascript");
-    return response.end(readFileSync(new URL(`../node_modules/${module}/dist/index.js`, import.meta.url)));
+    return response.end(
+      readFileSync(new URL(`../node_modules/${module}/dist/index.js`, import.meta.url)),
+    );
   }
   response.setHeader("Content-Type", "text/html");
   response.end(`<!doctype html><link rel="icon" href="data:,">
@@ -39,18 +50,25 @@ function serve(request, response) {
 }
 
 let sent = 0;
-const send = async () => assert.equal(await relay.send("orders", JSON.stringify({ sent: sent++ })), 200);
+const send = async () =>
+  assert.equal(await relay.send("orders", JSON.stringify({ sent: sent++ })), 200);
 
 /** Fails at the first keepalive if the service sends an empty line after comments: httpx-sse takes it for an event. */
 async function httpxSse() {
   const env = { ...process.env, URL: `${urls.subscribe}/subscribe/orders`, TOKEN: LISTENER_TOKEN };
-  const python = spawn(process.env.PYTHON, ["listen.py"], { env, stdio: ["ignore", "pipe", "inherit"] });
-  let printed = "";
-  python.stdout.on("data", (data) => { printed += data; });
-  const has = (text) => until(`httpx-sse to print ${text}`, () => {
-    assert.equal(python.exitCode, null, `httpx-sse ended after: ${printed}`);
-    return printed.includes(text);
+  const python = spawn(process.env.PYTHON, ["listen.py"], {
+    env,
+    stdio: ["ignore", "pipe", "inherit"],
   });
+  let printed = "";
+  python.stdout.on("data", (data) => {
+    printed += data;
+  });
+  const has = (text) =>
+    until(`httpx-sse to print ${text}`, () => {
+      assert.equal(python.exitCode, null, `httpx-sse ended after: ${printed}`);
+      return printed.includes(text);
+    });
   try {
     await send();
     await has("1 1\n");
@@ -89,26 +107,34 @@ async function page() {
     const said = [];
     tab.on("console", (message) => said.push(message.text()));
     tab.on("pageerror", (error) => said.push(error.message));
-    const starts = (count) => until(`${count} streams to begin`, async () => {
-      const notices = await tab.evaluate(() => notices);
-      return notices.filter((notice) => notice.reason === "start").length >= count;
-    });
+    const starts = (count) =>
+      until(`${count} streams to begin`, async () => {
+        const notices = await tab.evaluate(() => notices);
+        return notices.filter((notice) => notice.reason === "start").length >= count;
+      });
     await tab.addInitScript(() => {
       window.notices = [];
       console.info = (_, notice) => notices.push(notice);
     });
-    const shows = (...expected) => until(`the page to show ${expected}; it said ${said}`, async () =>
-      JSON.stringify(await tab.evaluate(() => shown)) === JSON.stringify(expected));
+    const shows = (...expected) =>
+      until(
+        `the page to show ${expected}; it said ${said}`,
+        async () => JSON.stringify(await tab.evaluate(() => shown)) === JSON.stringify(expected),
+      );
     await tab.goto(origin);
     await starts(1);
     await send();
     await shows(3);
 
     // A proxy's 502 closes an EventSource. An event that arrives before the page reopens it must not be lost.
-    await tab.route("**/subscribe/**", async (route) => {
-      await send();
-      await route.fulfill({ status: 502, headers: { "Access-Control-Allow-Origin": origin } });
-    }, { times: 1 });
+    await tab.route(
+      "**/subscribe/**",
+      async (route) => {
+        await send();
+        await route.fulfill({ status: 502, headers: { "Access-Control-Allow-Origin": origin } });
+      },
+      { times: 1 },
+    );
     await relay.sql("update tokens set expires_at = now() where name = 'page'");
     await starts(2);
     await send();

@@ -4,7 +4,15 @@
 
 const { parse, stringify, rawJSON } = JSON;
 const SVIX_MEMBERS = [
-  "payload", "headers", "method", "url", "cancel", "eventType", "eventId", "path", "query",
+  "payload",
+  "headers",
+  "method",
+  "url",
+  "cancel",
+  "eventType",
+  "eventId",
+  "path",
+  "query",
 ];
 const HOOKDECK_MEMBERS = ["body", "headers", "path", "query", "parsed_query"];
 
