@@ -7,7 +7,7 @@
 -- this one sees all their deliveries. Locks deliveries in the same order as the recorders.
 with
 -- Removes the changed keys of the subscriptions.
-notes as (
+removed as (
     delete from hooks_relay.changed_keys
     where subscription_id = any($subscription_ids::text[])
         -- A worker that is too old for the database must do nothing.
@@ -31,7 +31,7 @@ key_changes as materialized (
                 or queue.states[1] = 'pending' and queue.sequences[2] < queue.sequences[1]
             then queue.ids[1]
         end as delivery_id
-    from (select distinct subscription_id, key_hash from notes) changed_key
+    from (select distinct subscription_id, key_hash from removed) changed_key
     cross join lateral (
         select array_agg(id) as ids, array_agg(state) as states, array_agg(sequence) as sequences,
             array_agg(next_attempt_at is null) as is_waiting

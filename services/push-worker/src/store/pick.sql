@@ -29,9 +29,9 @@ with_work as materialized (
                 limit 1
             ) is not null
             or candidate.filter_id is not null and (
-                select true from hooks_relay.changed_keys note
-                where note.subscription_id = candidate.subscription_id
-                order by note.key_hash
+                select true from hooks_relay.changed_keys changed_key
+                where changed_key.subscription_id = candidate.subscription_id
+                order by changed_key.key_hash
                 limit 1
             ) is not null as has_due
         from (

@@ -148,7 +148,7 @@ async fn replay_waits_for_the_end_of_a_first_drain() {
 
     let gate = Gate::closed();
     // The first events are older than the ring, so the listener looks up their day in the log.
-    let held = proxy.pause_when(At::statement("event_days::DAY_CONTAINING"), gate.clone());
+    let held = proxy.pause_when(At::statement("event_days::DAY_AFTER"), gate.clone());
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     held.wait(TIMEOUT).await;
     for _ in 0..2 {

@@ -6,7 +6,7 @@ use hooks_core::query;
 use hooks_core::secrets::sealed::SealedDigest;
 use hooks_verify::Locations;
 use serde_json::{Map, Value};
-use tokio_postgres::types::{FromSqlOwned, Json, ToSql};
+use tokio_postgres::types::{FromSqlOwned, Json};
 
 hooks_core::statements! {
     LOCK = "select hooks_relay.lock_sources()";
@@ -141,7 +141,7 @@ pub async fn was_used(db: &Connection, name: &str) -> Result<bool, StoreError> {
 
 /// The number of managed sources that are not deleted.
 pub async fn count(db: &Connection) -> Result<i64, StoreError> {
-    value(db, COUNT, &[]).await
+    value(db, query!(COUNT)).await
 }
 
 /// Stores a source, which was read from `verifier` and `settings`.
@@ -277,7 +277,7 @@ pub async fn erase_secrets(db: &Connection, name: &str) -> Result<(), StoreError
 
 /// The revision that includes the changes of this transaction.
 pub async fn revision(db: &Connection) -> Result<i64, StoreError> {
-    value(db, REVISION, &[]).await
+    value(db, query!(REVISION)).await
 }
 
 /// Whether all running processes use this revision or a later one.
