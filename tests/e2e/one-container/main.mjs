@@ -78,7 +78,7 @@ async function startsWithThreeVariables() {
   console.log(`        ${await relay.memory()}, ${await connections()} connections`);
 }
 
-async function strangersGetNoAccountAndNoMetrics() {
+async function attackersGetNoAccountAndNoMetrics() {
   for (const code of ["", "guess"]) {
     const body = new URLSearchParams({ code, email: "eve@example.com", name: "Eve", password });
     await fetch(`${publicUrl}/signup`, { method: "POST", body, headers: { Origin: publicUrl } });
@@ -397,7 +397,7 @@ const slow = [
 ];
 const scenarios = [
   startsWithThreeVariables,
-  strangersGetNoAccountAndNoMetrics,
+  attackersGetNoAccountAndNoMetrics,
   browserSeesFirstDelivery,
   hooksctlWorksThroughThePort,
   bodyAndHeadersStayUnchanged,

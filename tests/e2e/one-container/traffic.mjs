@@ -1,4 +1,4 @@
-// GitHub, which never retries, the application that receives its webhooks, and strangers.
+// GitHub, which never retries, the application that receives its webhooks, and attackers.
 import { createHmac, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import http from "node:http";

@@ -51,7 +51,7 @@ mod sandbox;
 mod sections;
 mod sso;
 mod store_problems;
-mod strangers;
 mod support;
 mod tenants;
 mod traces;
+mod unauthenticated;

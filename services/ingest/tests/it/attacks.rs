@@ -72,10 +72,10 @@ sources:
     ))
     .await;
 
-    let mut strangers = Vec::new();
+    let mut attackers = Vec::new();
     for number in 0..550 {
         let length = if number < 10 { LARGE } else { SMALL };
-        strangers.push(begin_upload(&relay, attack, sender_address, number, length).await);
+        attackers.push(begin_upload(&relay, attack, sender_address, number, length).await);
     }
 
     let admin = relay.ingest().admin().await;
@@ -94,10 +94,10 @@ sources:
     let mut accepted = [0; 2];
     for number in 0..EVENTS {
         for (source, accepted) in ["a", "b"].into_iter().zip(&mut accepted) {
-            strangers.push(begin_upload(&relay, attack, sender_address, number, LARGE).await);
+            attackers.push(begin_upload(&relay, attack, sender_address, number, LARGE).await);
             if attack == Attack::Trickle {
-                for stranger in strangers.iter_mut().rev().take(10) {
-                    let _ = stranger.send(b"x").await;
+                for attacker in attackers.iter_mut().rev().take(10) {
+                    let _ = attacker.send(b"x").await;
                 }
             }
 

@@ -372,7 +372,7 @@ async fn failed_fetch_is_retried_after_a_minute() {
 
 /// What the verifier would fetch for an unauthenticated client's message that names this
 /// certificate.
-fn named_by_stranger(verifier: &Verifier, url: &str) -> Option<KeyRequest> {
+fn named_by_attacker(verifier: &Verifier, url: &str) -> Option<KeyRequest> {
     let sent = message("Notification", &[("SigningCertURL", url)], &[]);
     verifier.required_key(&sent.as_request())
 }
@@ -381,10 +381,10 @@ fn named_by_stranger(verifier: &Verifier, url: &str) -> Option<KeyRequest> {
 fn certificate_is_not_fetched_from_a_bucket_or_for_another_topic() {
     let verifier = sns(&Arc::new(KeyStore::new()));
 
-    assert!(named_by_stranger(&verifier, &at(AMAZON, PEM)).is_some());
+    assert!(named_by_attacker(&verifier, &at(AMAZON, PEM)).is_some());
     for host in ["sns.s3.amazonaws.com", "sns.s3-us-west-2.amazonaws.com"] {
         assert!(
-            named_by_stranger(&verifier, &at(host, PEM)).is_none(),
+            named_by_attacker(&verifier, &at(host, PEM)).is_none(),
             "{host}"
         );
     }
@@ -408,7 +408,7 @@ impl Fetch for ConstantFetch {
 }
 
 #[tokio::test]
-async fn strangers_cannot_evict_a_certificate_or_prevent_its_refresh() {
+async fn attackers_cannot_evict_a_certificate_or_prevent_its_refresh() {
     let fetch = ConstantFetch(signing_certificate());
     let keys = Arc::new(KeyStore::new());
     let verifier = sns(&keys);
@@ -455,7 +455,7 @@ impl Fetch for HangingFetch {
 }
 
 #[tokio::test]
-async fn stalled_fetches_of_a_stranger_are_few_and_do_not_delay_a_genuine_one() {
+async fn stalled_fetches_of_an_attacker_are_few_and_do_not_delay_a_genuine_one() {
     use futures_util::FutureExt as _;
     let hanging_fetch = HangingFetch::default();
     let keys = Arc::new(KeyStore::new());

@@ -158,9 +158,9 @@ async fn sender_behind_a_proxy_displaces_only_its_own_requests_which_count_as_re
     // Ingest waits ten seconds for a body, so everything slow comes first.
     let large_upload = unfinished_upload("203.0.113.9", 120_000);
     let mut provider = used_connection(relay.ingest()).await;
-    let mut strangers = Vec::new();
+    let mut attackers = Vec::new();
     for _ in 0..300 {
-        strangers.push(used_connection(relay.ingest()).await);
+        attackers.push(used_connection(relay.ingest()).await);
     }
 
     // The proxy keeps this connection for others, after it has carried a request of the
@@ -179,8 +179,8 @@ async fn sender_behind_a_proxy_displaces_only_its_own_requests_which_count_as_re
         .send(&unfinished_upload("192.0.2.1", 0))
         .await
         .expect("send");
-    for stranger in &mut strangers {
-        stranger.send(&large_upload).await.expect("send");
+    for attacker in &mut attackers {
+        attacker.send(&large_upload).await.expect("send");
     }
     until(TIMEOUT, "the budget to be full", async || {
         metric(relay.ingest(), "hooks_http_connections_dropped_total").await > 1
@@ -206,11 +206,11 @@ async fn stalled_heads_displace_each_other_but_no_listener_or_new_request() {
 
     for (service, budget_mib) in services(&relay) {
         let before_kib = service.rss_kib();
-        let mut strangers = Vec::new();
+        let mut attackers = Vec::new();
         for _ in 0..1000 {
             let mut connection = used_connection(service).await;
             connection.send(&stalled).await.expect("send");
-            strangers.push(connection);
+            attackers.push(connection);
         }
 
         until(TIMEOUT, "the oldest to be closed", async || {
@@ -218,7 +218,7 @@ async fn stalled_heads_displace_each_other_but_no_listener_or_new_request() {
         })
         .await;
         assert!(metric(service, "hooks_http_connections_dropped_total").await > 0);
-        assert!(strangers[0].closed_within(TIMEOUT).await || strangers[0].recv().await.is_ok());
+        assert!(attackers[0].closed_within(TIMEOUT).await || attackers[0].recv().await.is_ok());
 
         store_event(&relay, "shop", &[("X-API-Key", KEY)], b"{}").await;
         assert_eq!(relay.get(ADMIN, "/api/sources").await.status, 200);
@@ -250,11 +250,11 @@ async fn pipelined_requests_are_parsed_one_at_a_time() {
     .concat();
 
     let before_kib = relay.subscribe().rss_kib();
-    let mut strangers = Vec::new();
+    let mut attackers = Vec::new();
     for _ in 0..100 {
         let mut connection = RawConnection::connect(relay.address(Program::Subscribe)).await;
         connection.send(&requests).await.expect("send");
-        strangers.push(connection);
+        attackers.push(connection);
     }
     until(TIMEOUT, "all connections", async || {
         metric(relay.subscribe(), "hooks_http_connections").await >= 100
