@@ -98,8 +98,8 @@ begin
         return 0;
     end if;
 
-    -- Waits for whoever has locked the delivery with the turn, because the key may not change
-    -- again.
+    -- Waits for whoever has locked the delivery with the turn, because nothing else might mark the
+    -- key as changed.
     perform from hooks_relay.deliveries
     where key_hash = of_key
         and completed_at is null

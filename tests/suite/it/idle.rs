@@ -5,6 +5,7 @@ use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, until};
 
 /// Whether the worker has looked for tests four times, which takes about as many seconds.
+/// It matches the table, because `pg_stat_statements` may omit the comment with the name.
 const HAS_POLLED: &str = "select max(calls) >= 4 from public.pg_stat_statements
     where query like '%hooks_relay.subscription_tests%'";
 

@@ -566,7 +566,7 @@ async fn poll(app: &TestApp, device_code: &serde_json::Value) -> u16 {
 }
 
 #[tokio::test]
-async fn strangers_do_not_block_a_sign_up_or_the_polls_of_a_pairing() {
+async fn unauthenticated_clients_do_not_block_a_sign_up_or_the_polls_of_a_pairing() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
     let invite = app

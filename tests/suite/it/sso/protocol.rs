@@ -350,7 +350,7 @@ async fn silent_provider_delays_only_those_who_sign_in() {
 }
 
 #[tokio::test]
-async fn stranger_at_the_same_address_locks_nobody_out() {
+async fn unauthenticated_client_at_the_same_address_locks_nobody_out() {
     let setup = Setup::start().await;
     let mut known = setup.ada().await;
     known.cookies.remove("hooks_session");
