@@ -1,4 +1,5 @@
--- Lets hooks notice a restored dump, and adds the body limits of sources. 1.0.0-rc.3 keeps working.
+-- Lets hooks notice a restored dump, and adds the body limits of sources, and what push needs to
+-- keep its order and its waits. 1.0.0-rc.3 keeps working.
 
 insert into hooks_relay.schema_versions (version, oldest_build) values (7, 6);
 
@@ -7,7 +8,10 @@ insert into hooks_relay.schema_versions (version, oldest_build) values (7, 6);
 create materialized view hooks_relay.database_identity as
 select gen_random_uuid() as id;
 
-select hooks_relay.lock_for_migration('hooks_relay.sources', 'hooks_relay.log_state');
+select hooks_relay.lock_for_migration(
+    'hooks_relay.subscription_cursors', 'hooks_relay.deliveries', 'hooks_relay.sources',
+    'hooks_relay.log_state'
+);
 
 alter table hooks_relay.log_state
     -- The id of the database in which sequence numbers were last assigned.
@@ -22,3 +26,12 @@ alter table hooks_relay.sources
     add column configured_body_limit bigint,
     -- The largest body that ingest accepts for the source, in bytes. Its memory can make that less.
     add column body_limit bigint;
+
+-- No request starts before this time, because a bulk action is between two of its transactions.
+alter table hooks_relay.subscription_cursors add column held_until timestamptz;
+
+alter table hooks_relay.deliveries
+    -- When the `Retry-After` of its last attempt ends, or that of a delivery which it has replaced.
+    add column retry_after_until timestamptz,
+    -- The failed tries of the deliveries that this one has replaced (ADR 51).
+    add column key_failures int;

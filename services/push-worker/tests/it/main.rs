@@ -15,6 +15,7 @@ mod latest_only;
 mod ledger;
 mod maintenance;
 mod maintenance_of_push;
+mod model;
 mod ordering_keys;
 mod outcomes;
 mod period_health;

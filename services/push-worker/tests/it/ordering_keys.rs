@@ -179,9 +179,14 @@ async fn act(keyed: &KeyedSubscription, step: usize) {
                 .err(),
         ),
         4 => assert_no_database_error(
-            deliveries::retry_where(operator, actor, &deliveries::BulkFilter::default())
-                .await
-                .err(),
+            deliveries::retry_where(
+                operator,
+                actor,
+                &deliveries::BulkFilter::default(),
+                deliveries::BATCH_SIZE,
+            )
+            .await
+            .err(),
         ),
         5 => keyed.erase(sequence).await,
         6 => {

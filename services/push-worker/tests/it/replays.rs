@@ -280,7 +280,7 @@ async fn bulk_replay_does_what_its_plan_shows() {
         0
     );
 
-    let done = deliveries::retry_where(&operator, &tester(), &filter)
+    let done = deliveries::retry_where(&operator, &tester(), &filter, deliveries::BATCH_SIZE)
         .await
         .expect("done");
     assert_eq!(done.count, 10);

@@ -218,6 +218,7 @@ impl Rig {
                 "update deliveries set claim_expires_at = claim_expires_at - $1::float8 * interval
                  '1 second',
                      next_attempt_at = next_attempt_at - $1::float8 * interval '1 second',
+                     retry_after_until = retry_after_until - $1::float8 * interval '1 second',
                      period_ends_at = period_ends_at - $1::float8 * interval '1 second'
                  where state in ('pending', 'processing')",
                 &[&seconds],

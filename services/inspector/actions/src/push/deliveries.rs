@@ -23,8 +23,9 @@ use uuid::Uuid;
 
 pub use crate::push::delivery_detail::{show, show_all};
 
-/// How many deliveries one transaction of a bulk action changes.
-const BATCH_SIZE: i64 = 1_000;
+/// How many deliveries one transaction of a bulk action changes. Claims of the subscription wait
+/// meanwhile.
+pub const BATCH_SIZE: i64 = 1_000;
 /// How long a plan or a batch may read events, to apply a changed filter or ordering key to them.
 /// A user waits for it.
 const CHECK_TIME: Duration = Duration::from_secs(3);
@@ -266,6 +267,7 @@ pub async fn retry_where(
     db: &Connection,
     actor: &Actor,
     filter: &BulkFilter,
+    batch_size: i64,
 ) -> Result<RetrySummary, OperatorError> {
     let mut summary = RetrySummary::default();
 
@@ -283,15 +285,30 @@ pub async fn retry_where(
         };
 
         if group.state == DeliveryState::Pending {
-            send_now(db, actor, &subscription, &group_filter, &mut summary).await?;
+            send_now(
+                db,
+                actor,
+                &subscription,
+                &group_filter,
+                &mut summary,
+                batch_size,
+            )
+            .await?;
             continue;
         }
 
         let mut after_id = Some(String::new());
         while let Some(id) = after_id {
-            after_id =
-                retry_failed_batch(db, actor, &subscription, &group_filter, &id, &mut summary)
-                    .await?;
+            after_id = retry_failed_batch(
+                db,
+                actor,
+                &subscription,
+                &group_filter,
+                &id,
+                &mut summary,
+                batch_size,
+            )
+            .await?;
             notify_or_log(db, "!push").await;
         }
     }
@@ -310,6 +327,7 @@ async fn send_now(
     subscription: &SubscriptionId,
     filter: &BulkFilter,
     summary: &mut RetrySummary,
+    batch_size: i64,
 ) -> Result<(), OperatorError> {
     let waiting = db
         .rows(query!(PICK_WAITING {
@@ -324,7 +342,7 @@ async fn send_now(
         .await?;
     let ids: Vec<String> = waiting.into_iter().map(|row| row.get("id")).collect();
 
-    for batch in ids.chunks(BATCH_SIZE as usize) {
+    for batch in ids.chunks(batch_size as usize) {
         let rows = transaction(db, async {
             lock(db, subscription).await?;
             let action = Action::Deliveries(filter.source.as_deref());
@@ -379,8 +397,9 @@ async fn retry_failed_batch(
     filter: &BulkFilter,
     after_id: &str,
     summary: &mut RetrySummary,
+    batch_size: i64,
 ) -> Result<Option<String>, OperatorError> {
-    let batch = FailedBatch::pick(db, subscription, filter, after_id).await?;
+    let batch = FailedBatch::pick(db, subscription, filter, after_id, batch_size).await?;
 
     let result = transaction(db, async {
         lock_live(db, subscription).await?;
@@ -430,6 +449,7 @@ impl FailedBatch {
         subscription: &SubscriptionId,
         filter: &BulkFilter,
         after_id: &str,
+        batch_size: i64,
     ) -> Result<Self, OperatorError> {
         let rows = db
             .rows(query!(PICK_FAILED {
@@ -441,11 +461,11 @@ impl FailedBatch {
                 ids: filter.ids,
                 cause: filter.cause_text(),
                 after_id,
-                limit: BATCH_SIZE
+                limit: batch_size
             }))
             .await?;
 
-        let last_of_full_batch = rows.get(BATCH_SIZE as usize - 1);
+        let last_of_full_batch = rows.get(batch_size as usize - 1);
         let mut batch = Self {
             groups: BTreeMap::new(),
             keys: NewKeyHashes::of(db, subscription).await?,
@@ -553,8 +573,9 @@ pub async fn cancel_pending(
     db: &Connection,
     actor: &Actor,
     scope: CancelScope<'_>,
+    batch_size: i64,
 ) -> Result<i64, OperatorError> {
-    cancel_in_batches(db, actor, scope, DeliveryState::Pending).await
+    cancel_in_batches(db, actor, scope, DeliveryState::Pending, batch_size).await
 }
 
 /// Cancels failed deliveries, so that nobody retries them. Returns their number.
@@ -565,8 +586,9 @@ pub async fn cancel_failed(
     db: &Connection,
     actor: &Actor,
     scope: CancelScope<'_>,
+    batch_size: i64,
 ) -> Result<i64, OperatorError> {
-    cancel_in_batches(db, actor, scope, DeliveryState::Failed).await
+    cancel_in_batches(db, actor, scope, DeliveryState::Failed, batch_size).await
 }
 
 async fn cancel_in_batches(
@@ -574,6 +596,7 @@ async fn cancel_in_batches(
     actor: &Actor,
     scope: CancelScope<'_>,
     state: DeliveryState,
+    batch_size: i64,
 ) -> Result<i64, OperatorError> {
     let subscription = scope.subscription_id;
     let mut cancelled = 0;
@@ -583,8 +606,8 @@ async fn cancel_in_batches(
             lock(db, subscription).await?;
             authorize(db, actor, subscription, Action::Deliveries(scope.source)).await?;
 
-            let count = cancel_batch(db, scope, state).await?;
-            if count < BATCH_SIZE {
+            let count = cancel_batch(db, scope, state, batch_size).await?;
+            if count < batch_size {
                 db.run(query!(END_FAILING {
                     subscription_id: subscription
                 }))
@@ -601,7 +624,7 @@ async fn cancel_in_batches(
         .await?;
 
         cancelled += count;
-        if count < BATCH_SIZE {
+        if count < batch_size {
             return Ok(cancelled);
         }
     }
@@ -612,6 +635,7 @@ async fn cancel_batch(
     db: &Connection,
     scope: CancelScope<'_>,
     state: DeliveryState,
+    batch_size: i64,
 ) -> Result<i64, OperatorError> {
     let CancelScope {
         subscription_id,
@@ -619,7 +643,7 @@ async fn cancel_batch(
         from,
         until,
     } = scope;
-    let limit = BATCH_SIZE;
+    let limit = batch_size;
 
     let rows = if state == DeliveryState::Failed {
         let query = query!(CANCEL_FAILED {

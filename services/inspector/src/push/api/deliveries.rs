@@ -312,7 +312,9 @@ pub async fn run_retry(
 
     let summary = match mode {
         BulkMode::DryRun => deliveries::plan_retry(&db, filter).await?,
-        BulkMode::Apply => deliveries::retry_where(&db, &context.actor(), filter).await?,
+        BulkMode::Apply => {
+            deliveries::retry_where(&db, &context.actor(), filter, deliveries::BATCH_SIZE).await?
+        }
     };
 
     Ok(BulkRetryResult {
@@ -370,7 +372,7 @@ pub async fn bulk_cancel(
     cancelled += if input.dry_run {
         count_pending(&db, scope).await?.count
     } else {
-        deliveries::cancel_pending(&db, &actor, scope).await?
+        deliveries::cancel_pending(&db, &actor, scope, deliveries::BATCH_SIZE).await?
     };
 
     // The failed deliveries come last, because a pending one can fail meanwhile.
@@ -378,7 +380,7 @@ pub async fn bulk_cancel(
         cancelled += if input.dry_run {
             count_failed(&db, scope).await?.count
         } else {
-            deliveries::cancel_failed(&db, &actor, scope).await?
+            deliveries::cancel_failed(&db, &actor, scope, deliveries::BATCH_SIZE).await?
         };
     }
 

@@ -234,7 +234,7 @@ pub async fn cancel(context: RequestContext) -> Result<Response, Error> {
     let mut cancelled = 0;
     for subscription in &subscriptions {
         let scope = cancel_scope(&context, &filter, subscription);
-        cancelled += deliveries::cancel_pending(&db, &actor, scope).await?;
+        cancelled += deliveries::cancel_pending(&db, &actor, scope, deliveries::BATCH_SIZE).await?;
     }
     Ok(redirect_back(&form, "cancelled", cancelled))
 }
