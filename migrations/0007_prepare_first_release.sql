@@ -35,3 +35,9 @@ alter table hooks_relay.deliveries
     add column retry_after_until timestamptz,
     -- The failed tries of the deliveries that this one has replaced (ADR 51).
     add column key_failures int;
+
+alter table hooks_relay.subscription_cursors
+    -- The database's error for which a worker has set the subscription aside.
+    add column set_aside_error text,
+    -- When that report ends, unless a worker renews it.
+    add column set_aside_expires_at timestamptz;

@@ -2,7 +2,8 @@
 -- Metrics, alerts, pages and `hooksctl doctor` all read `subscription_lag()`.
 
 -- When the first event after a sequence arrived, or null if there is none. Erased events do not
--- count.
+-- count. If a past day is locked, as by `vacuum full`, it returns the end of that day, so the event
+-- is at least that old.
 create or replace function hooks_relay.first_arrival_after(source_name text, after bigint)
     returns timestamptz
     language plpgsql stable as $$
@@ -10,6 +11,9 @@ declare
     first_day date;
     stored_day date;
     arrival timestamptz;
+    day_end timestamptz;
+    is_past bool;
+    usual_timeout text := current_setting('lock_timeout');
 begin
     select event_day.day
     into first_day
@@ -24,18 +28,32 @@ begin
         where event_day.source = source_name and event_day.day >= coalesce(first_day, '-infinity')
         order by event_day.day
     loop
+        -- The end of a more recent day would hide that a subscription is lagging. The timeout is
+        -- the shortest possible, because one statement can call this for thousands of cursors.
+        day_end := (stored_day + 1)::timestamp at time zone 'UTC';
+        is_past := day_end < now() - interval '15 minutes';
+        if is_past then
+            perform set_config('lock_timeout', '1ms', true);
+        end if;
+
         -- Planned with the day's bounds as values, so that one partition is locked (ADR 4).
         execute 'select received_at from hooks_relay.events
             where source = $1 and sequence > $2 and received_at >= $3 and received_at < $4
                 and erased_at is null
             order by sequence limit 1'
         into arrival
-        using source_name, after, stored_day::timestamp at time zone 'UTC',
-            (stored_day + 1)::timestamp at time zone 'UTC';
+        using source_name, after, stored_day::timestamp at time zone 'UTC', day_end;
+
+        perform set_config('lock_timeout', usual_timeout, true);
         exit when arrival is not null;
     end loop;
 
     return arrival;
+exception when lock_not_available then
+    if is_past then
+        return day_end;
+    end if;
+    raise;
 end
 $$;
 

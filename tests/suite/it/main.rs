@@ -15,6 +15,7 @@ mod failover;
 mod greedy_clients;
 mod idle;
 mod imports;
+mod isolation;
 mod kit_cluster;
 mod kit_database;
 mod kit_process;

@@ -98,6 +98,9 @@ text_enum! {
         Paused = "paused",
         /// The source, or that of the subscription, is paused. Ends when it is resumed.
         SourcePaused = "source_paused",
+        /// The database fails on the subscription's work, as when its events are in a locked
+        /// partition. Ends when a push-worker's next try succeeds.
+        SetAside = "set_aside",
         /// No request succeeds. Ends with the next successful delivery.
         Failing = "failing",
         /// Events wait behind failing deliveries with the same ordering key. Ends with those.

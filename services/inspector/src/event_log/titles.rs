@@ -7,7 +7,7 @@ use super::store::summaries::{self, SummaryInput, SummaryRequest};
 use crate::http::error::Error;
 use crate::ui::links::event_name;
 use bytes::Bytes;
-use hooks_core::db::Connection;
+use hooks_core::db::{Connection, unless_locked};
 use hooks_core::event::{Event, decode_headers};
 use hooks_core::timing::day::Day;
 use hooks_filter::BodyFormat;
@@ -87,7 +87,7 @@ pub struct Titles(HashMap<(String, i64), Title>);
 
 impl Titles {
     /// Reads the titles of these events, with one statement for each day on which some were
-    /// received.
+    /// received. Leaves out those of a locked day.
     pub async fn read(
         db: &Connection,
         schemes: &Arc<Schemes>,
@@ -105,7 +105,8 @@ impl Titles {
 
         let mut inputs = Vec::new();
         for (day, requests) in days {
-            inputs.extend(summaries::read(db, Day(day), &requests, MAX_BODY_BYTES as i64).await?);
+            let read = summaries::read(db, Day(day), &requests, MAX_BODY_BYTES as i64);
+            inputs.extend(unless_locked(db, read).await?);
         }
 
         // Parsing the bodies takes a while, which must not delay other requests.

@@ -94,6 +94,7 @@ fn usual_label(kind: ProblemKind) -> &'static str {
         ProblemKind::Disabled => "Disabled",
         ProblemKind::Paused => "Paused",
         ProblemKind::SourcePaused => "Source paused",
+        ProblemKind::SetAside => "Set aside",
         ProblemKind::Failing => "Failing",
         ProblemKind::Blocked => "Blocked",
         ProblemKind::FailedDeliveries => "Has failures",

@@ -58,6 +58,9 @@ impl Rules<'_> {
 
     /// The problems of a subscription that should be sending. One cause is reported once.
     fn sending_problems(&self) -> Vec<Draft> {
+        if let Some(draft) = self.set_aside() {
+            return vec![draft];
+        }
         if self.only_waits_for_period() {
             return Vec::new();
         }
@@ -170,6 +173,14 @@ impl Rules<'_> {
                 .action(NextAction::Resume)
                 .advice("Events wait until it is resumed."),
         )
+    }
+
+    fn set_aside(&self) -> Option<Draft> {
+        let error = self.facts.set_aside_error.as_deref()?;
+        let message = with_cause("Set aside after an error in the database", Some(error));
+        let advice = "It is tried again automatically. Look at the database's log, and for a long \
+                      lock such as that of `vacuum full`.";
+        Some(Draft::new(ProblemKind::SetAside, Severity::Error, message).advice(advice))
     }
 
     /// Reports that no request succeeds, as long as deliveries are open.

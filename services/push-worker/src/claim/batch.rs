@@ -2,6 +2,7 @@
 //! and commits. That takes two round trips. A worker claims no more than it can start at once
 //! (invariant "send only under a valid claim"), and divides that evenly between subscriptions.
 
+use crate::claim::isolation::group_by_place;
 use crate::limits::script_queue::ScriptQueue;
 use crate::limits::slots::Capacity;
 use crate::limits::window::Windows;
@@ -9,7 +10,7 @@ use crate::store::{
     self, ClaimedDelivery, EventKey, FetchedEvent, Lease, LockedSubscription, PickRequest, Quota,
     ReclaimOutcome, Replacements, Selection, StoredSubscription, TakeRequest, TurnPass,
 };
-use hooks_core::db::{Connection, Transaction};
+use hooks_core::db::{self, Connection, Transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -46,6 +47,10 @@ pub struct ClaimRequest {
     /// The sources and subscriptions to look at.
     pub sources: Vec<String>,
     pub subscriptions: Vec<SubscriptionId>,
+    /// The subscriptions to leave out (invariant "subscriptions are isolated").
+    pub excluded: Vec<SubscriptionId>,
+    /// Whether to wait only briefly for locks. That takes more round trips.
+    pub has_short_lock_timeout: bool,
     pub paused_sources: Vec<String>,
     pub capacity: Capacity,
     pub windows: Windows,
@@ -92,6 +97,8 @@ pub enum Revisit {
 #[derive(Debug)]
 pub struct ClaimError {
     pub error: tokio_postgres::Error,
+    /// The subscriptions that the claim had locked, grouped by their place in the log.
+    pub suspects: Vec<Vec<SubscriptionId>>,
     /// The claims that may exist all the same, because the commit may have been sent.
     pub interrupted_commit: Option<InterruptedCommit>,
 }
@@ -107,6 +114,7 @@ impl From<tokio_postgres::Error> for ClaimError {
     fn from(error: tokio_postgres::Error) -> Self {
         Self {
             error,
+            suspects: Vec::new(),
             interrupted_commit: None,
         }
     }
@@ -130,6 +138,7 @@ pub async fn claim(
         protocol: request.lease.protocol,
         sources: &request.sources,
         subscriptions: &request.subscriptions,
+        excluded: &request.excluded,
         paused_sources: &request.paused_sources,
         limit: limit as i64,
         only_proven: request.capacity.only_proven,
@@ -150,6 +159,10 @@ pub async fn claim(
     if locked.is_empty() {
         transaction.abandon();
         return Ok(batch);
+    }
+
+    if request.has_short_lock_timeout {
+        db::shorten_lock_timeout(connection).await?;
     }
 
     // The second one claims their deliveries and commits.
@@ -305,7 +318,12 @@ impl OpenClaim<'_> {
         }
 
         let max_body_bytes = self.request.max_body_bytes;
-        let events = store::fetch_events(self.connection, &without_event, max_body_bytes).await?;
+        let fetch = store::fetch_events(self.connection, &without_event, max_body_bytes);
+        let events = if self.request.has_short_lock_timeout {
+            db::with_short_lock_timeout(self.connection, fetch).await?
+        } else {
+            fetch.await?
+        };
         batch.add_events(events);
         Ok(())
     }
@@ -323,9 +341,17 @@ impl OpenClaim<'_> {
     }
 
     fn into_error(self, error: tokio_postgres::Error) -> ClaimError {
+        let suspects = group_by_place(self.quotas.iter().map(|quota| {
+            let subscription = &quota.subscription;
+            // The events of due deliveries can be from any day.
+            let place = (!subscription.has_due, subscription.day);
+            (place, subscription.id.clone())
+        }));
+
         let ids = self.quotas.into_iter().map(|quota| quota.subscription.id);
         ClaimError {
             error,
+            suspects,
             interrupted_commit: Some(InterruptedCommit {
                 subscriptions: ids.collect(),
                 tokens: self.used_tokens,

@@ -2,15 +2,16 @@
 //! it.
 
 use crate::claim::batch::{
-    Batch, ClaimRequest, InterruptedCommit, MAX_SUBSCRIPTIONS, Revisit, claim,
+    Batch, ClaimError, ClaimRequest, InterruptedCommit, MAX_SUBSCRIPTIONS, Revisit, claim,
 };
 use crate::claim::cache::SubscriptionCache;
+use crate::claim::isolation::{Isolation, Trial, can_isolate};
 use crate::claim::start::Starter;
 use crate::limits::{Limits, bodies};
 use crate::store::{self, Lease, LockedSubscription};
 use crate::work::identity::WorkerIdentity;
-use crate::work::list::WorkList;
-use hooks_core::db::{Connection, FailureKind, ReconnectingConnection, StoreError};
+use crate::work::list::{ReadyWork, WorkList};
+use hooks_core::db::{self, Connection, FailureKind, ReconnectingConnection, StoreError};
 use hooks_core::telemetry::admin::Readiness;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use std::sync::Arc;
@@ -48,16 +49,18 @@ pub struct ClaimerState {
     last_success: Option<Instant>,
     /// A commit whose claims must be given back before the next claim.
     interrupted_commit: Option<InterruptedCommit>,
+    isolation: Isolation,
 }
 
 impl Claimer {
     /// Runs until shutdown.
     pub async fn run(mut self, shutdown: CancellationToken) {
         while !shutdown.is_cancelled() {
-            match self.try_claim().await {
+            match self.round().await {
                 Ok(true) => {}
                 Ok(false) => tokio::select! {
                     () = self.work.wait(self.limits.slots.has_capacity()) => {}
+                    () = self.state.isolation.trial_due(), if self.limits.slots.has_capacity() => {}
                     () = shutdown.cancelled() => {}
                 },
                 Err(error) => {
@@ -74,12 +77,26 @@ impl Claimer {
         let _ = tokio::time::timeout(LAST_GIVE_BACK_TIMEOUT, self.give_back_interrupted()).await;
     }
 
+    /// Makes a regular claim, and then one for a trial that is due. Returns false if the regular
+    /// claim had nothing to do.
+    async fn round(&mut self) -> Result<bool, StoreError> {
+        let has_claimed = self.try_claim(None).await?;
+
+        if self.limits.slots.has_capacity()
+            && let Some(trial) = self.state.isolation.take_trial()
+        {
+            self.try_claim(Some(trial)).await?;
+            self.give_back_interrupted().await?;
+        }
+        Ok(has_claimed)
+    }
+
     /// Claims once and starts the deliveries. Returns false if there is nothing to look at or no
     /// capacity.
-    async fn try_claim(&mut self) -> Result<bool, StoreError> {
+    async fn try_claim(&mut self, trial: Option<Trial>) -> Result<bool, StoreError> {
         self.give_back_interrupted().await?;
         self.subscriptions.adopt_config(&self.limits.windows);
-        let Some(request) = self.next_request() else {
+        let Some(request) = self.next_request(trial.as_ref()) else {
             return Ok(false);
         };
 
@@ -89,8 +106,8 @@ impl Claimer {
         let batch = match claim(&connection, &request, is_cached).await {
             Ok(batch) => batch,
             Err(failure) => {
-                self.state.interrupted_commit = failure.interrupted_commit;
-                return Err(failure.error.into());
+                self.isolate(failure, trial.as_ref(), began.elapsed())?;
+                return Ok(true);
             }
         };
         let claim_duration = began.elapsed();
@@ -98,6 +115,11 @@ impl Claimer {
         self.requeue_unfinished(&batch);
         let can_pause = batch.keeps_up_with_load() && !self.work.has_ready();
         self.start_attempts(&connection, batch).await?;
+
+        if let Some(trial) = trial {
+            self.state.isolation.release(trial);
+        }
+        self.state.isolation.report(&connection).await;
 
         connection.replan_after(claim_duration).await;
         self.state.backoff.reset();
@@ -108,6 +130,34 @@ impl Claimer {
             tokio::time::sleep_until((began + LOAD_INTERVAL).into()).await;
         }
         Ok(true)
+    }
+
+    /// Leaves the subscriptions of a failed claim out of the next ones. Returns the error if none
+    /// of them can have caused it.
+    fn isolate(
+        &mut self,
+        failure: ClaimError,
+        trial: Option<&Trial>,
+        duration: Duration,
+    ) -> Result<(), StoreError> {
+        let ClaimError {
+            error,
+            suspects,
+            interrupted_commit,
+        } = failure;
+        self.state.interrupted_commit = interrupted_commit;
+        if suspects.is_empty() || !can_isolate(&error) {
+            return Err(error.into());
+        }
+
+        // A prepared statement may be the cause, such as one for a partition that was dropped.
+        if db::failure_kind(&error) != FailureKind::Contended {
+            self.database.close();
+        }
+        self.state
+            .isolation
+            .note_failure(trial, suspects, &error, duration);
+        Ok(())
     }
 
     /// Puts the subscriptions that may have more to send back on the work list.
@@ -136,14 +186,21 @@ impl Claimer {
         reload_result
     }
 
-    /// Takes the next part of the work list. Returns None if no claim is possible or needed now.
-    fn next_request(&self) -> Option<ClaimRequest> {
+    /// Takes the next part of the work list, unless there is a trial. Returns None if no claim is
+    /// possible or needed now.
+    fn next_request(&self, trial: Option<&Trial>) -> Option<ClaimRequest> {
         if !self.limits.slots.has_capacity() {
             return None;
         }
 
         let capacity = self.limits.slots.capacity();
-        let work = self.work.take(capacity.budget.min(MAX_SUBSCRIPTIONS));
+        let work = match trial {
+            Some(trial) => ReadyWork {
+                sources: Vec::new(),
+                subscriptions: trial.subscriptions.clone(),
+            },
+            None => self.work.take(capacity.budget.min(MAX_SUBSCRIPTIONS)),
+        };
 
         let is_idle = work.sources.is_empty() && work.subscriptions.is_empty();
         let has_claimed_recently = self
@@ -163,6 +220,8 @@ impl Claimer {
             },
             sources: work.sources,
             subscriptions: work.subscriptions,
+            excluded: self.state.isolation.excluded().cloned().collect(),
+            has_short_lock_timeout: self.state.isolation.needs_short_lock_timeout(),
             paused_sources: config.paused_sources.clone(),
             capacity,
             windows: self.limits.windows.clone(),
@@ -181,7 +240,9 @@ impl Claimer {
         let connection = self.database.connection().await?;
         let count =
             store::give_back_unknown(&connection, &commit.subscriptions, &commit.tokens).await?;
-        log::info!(claims = count; "returned the claims of an interrupted commit");
+        if count > 0 {
+            log::info!(claims = count; "returned the claims of an interrupted commit");
+        }
         self.starter.metrics.given_back.inc_by(count as u64);
 
         self.state.interrupted_commit = None;
@@ -197,6 +258,7 @@ impl Claimer {
         // After a failover, the server may have other versions of the subscriptions.
         self.subscriptions.clear();
         self.state.last_success = None;
+        self.state.isolation.release_all();
 
         if error.failure() != FailureKind::Contended {
             self.database.close();

@@ -5,6 +5,7 @@ pub mod batch;
 pub mod cache;
 pub mod claimer;
 pub mod filtering;
+pub mod isolation;
 pub mod scan;
 pub mod start;
 pub mod status;

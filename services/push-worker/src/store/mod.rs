@@ -40,7 +40,7 @@ pub use probes::{Probe, finish_probe, start_probes};
 pub use results::{AttemptRecord, Receipt, record};
 pub use subscriptions::{
     LockedSubscription, PickRequest, Selection, StoredSubscription, confirm, disable_unusable,
-    pick, with_work,
+    pick, report_set_aside, with_work,
 };
 pub use test_requests::{Test, finish_test, postpone_test, start_tests};
 pub use totals::{Tally, TallyKey, add_totals};
@@ -79,6 +79,7 @@ pub const DAY_STATEMENTS: &[DaySql] = &[FAN_OUT, FETCH_EVENTS, FETCH_CLAIMED, PU
 hooks_core::statements! {
     PICK = include_str!("pick.sql");
     WITH_WORK = include_str!("with_work.sql");
+    REPORT_SET_ASIDE = include_str!("report_set_aside.sql");
     LOAD_SUBSCRIPTIONS = include_str!("load_subscriptions.sql");
     PASS_TURNS = include_str!("pass_turns.sql");
     CLAIM_DUE = include_str!("claim_due.sql");

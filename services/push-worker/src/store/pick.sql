@@ -59,6 +59,7 @@ with_work as materialized (
             where by_id.source <> all($sources::text[]) or by_id.filter_id is not null
         ) candidate
         where candidate.state = 'active'
+            and candidate.subscription_id <> all($excluded_ids::text[])
             and candidate.source <> all(
                 $paused_sources::text[] || array(select name from hooks_relay.sources where paused))
             and (candidate.backoff_until is null

@@ -1,6 +1,6 @@
 //! Finds the subscriptions that have work, and locks them. That is the first round trip of a claim.
 
-use super::{CONFIRM, DISABLE, Error, PICK, WITH_WORK};
+use super::{CONFIRM, DISABLE, Error, PICK, REPORT_SET_ASIDE, WITH_WORK};
 use crate::work::window::{Baseline, Window};
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::delivery::SubscriptionId;
@@ -8,7 +8,7 @@ use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_push_api::WindowReason;
 use hooks_push_api::settings::StoredSettings;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
@@ -55,6 +55,8 @@ pub struct PickRequest<'a> {
     /// Each source stands for all its subscriptions without a filter.
     pub sources: &'a [String],
     pub subscriptions: &'a [SubscriptionId],
+    /// The subscriptions to leave out, even if they or their sources are requested.
+    pub excluded: &'a [SubscriptionId],
     pub paused_sources: &'a [String],
     /// The maximum number of subscriptions to lock.
     pub limit: i64,
@@ -181,12 +183,29 @@ pub async fn with_work(
     Ok(rows.into_iter().map(|row| row.subscription_id).collect())
 }
 
+/// Stores the errors for which subscriptions are set aside. None says that one no longer is.
+pub async fn report_set_aside(
+    connection: &Connection,
+    errors: &BTreeMap<&SubscriptionId, Option<&str>>,
+) -> Result<(), Error> {
+    let subscription_ids: Vec<&SubscriptionId> = errors.keys().copied().collect();
+    let errors: Vec<Option<&str>> = errors.values().copied().collect();
+
+    let query = query!(REPORT_SET_ASIDE {
+        subscription_ids,
+        errors
+    });
+    connection.rows(query).await?;
+    Ok(())
+}
+
 /// Selects subscriptions with work, and locks their cursor rows.
 pub async fn pick(connection: &Connection, request: &PickRequest<'_>) -> Result<Selection, Error> {
     let query = query!(PICK {
         protocol: request.protocol,
         sources: request.sources,
         subscription_ids: request.subscriptions,
+        excluded_ids: request.excluded,
         paused_sources: request.paused_sources,
         max_subscriptions: request.limit,
         only_proven: request.only_proven,

@@ -169,6 +169,7 @@ async fn rows_read_by_pick(
         where relname in ('deliveries', 'subscription_cursors', 'push_subscriptions')";
     connection.batch_execute("begin").await.expect("begin");
     let pick = PickRequest {
+        excluded: &[],
         protocol: 1,
         sources,
         subscriptions,

@@ -479,6 +479,7 @@ async fn nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
         let transaction = Transaction::begin(&connection).await.expect("begin");
         let sources = &[SOURCE.to_owned()];
         let pick = PickRequest {
+            excluded: &[],
             protocol: 1,
             sources,
             subscriptions: &[],

@@ -456,6 +456,8 @@ pub fn claim_request(budget: usize) -> ClaimRequest {
         },
         windows: Windows::new(Duration::from_secs(30)),
         script_queue: ScriptQueue::new(1024, Arc::default(), Default::default()),
+        excluded: Vec::new(),
+        has_short_lock_timeout: false,
         max_lost_claims: 10,
         max_body_bytes: 1 << 10,
     }

@@ -36,7 +36,10 @@ pub use postgres_from_row::FromRow;
 pub use schema::{PROTOCOL_VERSION, SCHEMA_VERSION, SchemaState, check_schema};
 pub use sql::{DaySql, Sql, with_name};
 pub use standby::Standby;
-pub use transaction::{BEGIN, ReconnectingConnection, Transaction, transaction};
+pub use transaction::{
+    BEGIN, ReconnectingConnection, Transaction, shorten_lock_timeout, transaction, unless_locked,
+    with_short_lock_timeout,
+};
 pub use url::Target;
 pub(crate) use watch::watch_database;
 pub use watch::{DATABASE, SCHEMA};

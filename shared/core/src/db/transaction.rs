@@ -1,6 +1,6 @@
 //! Transactions, and connections that reconnect.
 
-use super::{Connection, ConnectionOptions, Target, connect};
+use super::{Connection, ConnectionOptions, FailureKind, StoreError, Target, connect};
 use std::sync::Arc;
 use tokio_postgres::Error;
 
@@ -95,6 +95,47 @@ pub async fn transaction<T, E: From<Error>>(
             let _ = transaction.rollback().await;
             Err(error)
         }
+    }
+}
+
+/// Lets the rest of the open transaction wait only briefly for locks: long enough for another
+/// service's commit, but not for a `vacuum full`.
+///
+/// # Errors
+/// If the connection is lost.
+pub async fn shorten_lock_timeout(connection: &Connection) -> Result<(), Error> {
+    connection
+        .batch_execute("set local lock_timeout = '25ms'")
+        .await
+}
+
+/// Runs `work` in a [`transaction`] that begins with [`shorten_lock_timeout`].
+///
+/// # Errors
+/// As [`transaction`].
+pub async fn with_short_lock_timeout<T, E: From<Error>>(
+    connection: &Connection,
+    work: impl Future<Output = Result<T, E>>,
+) -> Result<T, E> {
+    transaction(connection, async {
+        shorten_lock_timeout(connection).await?;
+        work.await
+    })
+    .await
+}
+
+/// Reads a detail that the caller can do without. Returns the default value if its table is locked.
+/// `connection` must not be in a transaction.
+///
+/// # Errors
+/// Any other error of `read`.
+pub async fn unless_locked<T: Default>(
+    connection: &Connection,
+    read: impl Future<Output = Result<T, StoreError>>,
+) -> Result<T, StoreError> {
+    match with_short_lock_timeout(connection, read).await {
+        Err(error) if error.failure() == FailureKind::Contended => Ok(T::default()),
+        result => result,
     }
 }
 

@@ -208,6 +208,16 @@ pub const INDEPENDENT: &[Case] = &[
         ..PLAIN
     },
     Case {
+        kind: "set_aside",
+        cause: &[
+            Sql("alter table deliveries add constraint broken check (source <> 'NAME')"),
+            Subscribe(""),
+            EVENT,
+        ],
+        repair: &[Sql("alter table deliveries drop constraint broken")],
+        ..PLAIN
+    },
+    Case {
         kind: "no_matches",
         cause: &[
             Subscribe("--where customer=cus_fine"),

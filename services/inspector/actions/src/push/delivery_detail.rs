@@ -6,7 +6,7 @@ use super::store::deliveries::{attempts, by_ids};
 use super::store::statements::{SHOW_DELIVERY, SIGNED_AT};
 use crate::event_log::schemes::Schemes;
 use crate::phrases::{backing_off, capped, counted, duration, state_cause};
-use hooks_core::db::{Connection, FromRow};
+use hooks_core::db::{Connection, FromRow, unless_locked};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason};
 use hooks_core::{Timestamp, query};
 use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, QueuePosition, UnsentTry};
@@ -153,7 +153,7 @@ async fn stale_signature_age(
         sequence: delivery.sequence,
         received_at: delivery.received_at.0
     });
-    let row = db.row(query).await?;
+    let row = unless_locked(db, async { Ok(db.row(query).await?) }).await?;
     let signed_at: Option<OffsetDateTime> = row.and_then(|row| row.get("provider_timestamp"));
 
     let age = signed_at.map(|signed_at| last_attempt.started_at.0 - signed_at);

@@ -4,7 +4,7 @@ use super::store::status;
 use crate::event_log::filter_input;
 use crate::event_log::schemes::Schemes;
 use crate::event_log::store::events;
-use hooks_core::db::{Connection, StoreError};
+use hooks_core::db::{Connection, StoreError, unless_locked};
 use hooks_core::event::Event;
 use hooks_core::event::delivery::DeliveryId;
 use hooks_filter::Document;
@@ -33,8 +33,8 @@ pub async fn blocked_keys(
     Ok(keys)
 }
 
-/// Reads a delivery's key from its event, escaped and shortened. None if it is not visible, or if a
-/// changed setting now gives another one.
+/// Reads a delivery's key from its event, escaped and shortened. None if it is not visible, if its
+/// partition is locked, or if a changed setting now gives another one.
 ///
 /// # Errors
 /// If a statement fails.
@@ -46,7 +46,8 @@ pub async fn key_of_delivery(
     let Some(delivery) = status::keyed_delivery(db, id).await? else {
         return Ok(None);
     };
-    let event = events::show(db, &delivery.source, delivery.sequence, MAX_KEY_BODY_BYTES).await?;
+    let read = events::show(db, &delivery.source, delivery.sequence, MAX_KEY_BODY_BYTES);
+    let event = unless_locked(db, read).await?;
     let Some((event, _)) = event else {
         return Ok(None);
     };

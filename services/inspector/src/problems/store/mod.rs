@@ -65,6 +65,8 @@ pub struct SubscriptionFacts {
     pub window_size: i32,
     pub window_reason: Option<WindowReason>,
     pub backoff_until: Option<OffsetDateTime>,
+    /// The database's error, while a worker has set it aside.
+    pub set_aside_error: Option<String>,
     /// Deliveries that are pending or being sent.
     pub open: i64,
     #[from_row(flatten)]

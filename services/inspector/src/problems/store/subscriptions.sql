@@ -34,6 +34,8 @@ subscriptions as (
         case when not subscription.ordered then cursor_row.window_reason end as window_reason,
         case when cursor_row.backoff_until > now()
             then cursor_row.backoff_until end as backoff_until,
+        case when cursor_row.set_aside_expires_at > now()
+            then cursor_row.set_aside_error end as set_aside_error,
         coalesce(lag.open, 0) as open,
         coalesce(lag.events, 0) as events,
         lag.is_upper_bound is true as is_upper_bound,
@@ -160,4 +162,5 @@ cross join lateral (
 where subscription.events > 0 or subscription.may_have_failed or subscription.state <> 'active'
     or subscription.source_paused or subscription.lacks_renewal_secret
     or subscription.sealed_certificates is not null or subscription.unmatched >= $min_unmatched
+    or subscription.set_aside_error is not null
     or subscription.id = any($with_incidents::text[])

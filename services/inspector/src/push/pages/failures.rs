@@ -10,7 +10,7 @@ use crate::push::cause::Cause;
 use crate::push::store::deliveries::{UndeliveredRow, failures};
 use crate::ui::layout::finding;
 use crate::ui::words::{Tone, grouped, time_ago};
-use hooks_core::db::Connection;
+use hooks_core::db::{Connection, unless_locked};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState};
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::push::{DeliveryDetail, MAX_COUNTED, Subscription};
@@ -126,7 +126,8 @@ async fn event_types(
 
     let mut types = HashMap::new();
     for (day, requests) in by_day {
-        for event in summaries::read(db, day, &requests, WITHOUT_BODY).await? {
+        let read = summaries::read(db, day, &requests, WITHOUT_BODY);
+        for event in unless_locked(db, read).await? {
             if let Some(event_type) = event.event_type {
                 types.insert(event.sequence, event_type);
             }

@@ -9,10 +9,11 @@ mod pages;
 mod progress;
 
 use crate::attempt::config::LiveConfig;
+use crate::claim::isolation::{Isolation, Trial, can_isolate, group_by_place};
 use crate::metrics::Metrics;
 use crate::store::{self, FilteredSubscription, MovedCursor, Page, PageLimit};
 use crate::work::list::WorkList;
-use hooks_core::db::{Connection, ListenState, Pool, StoreError};
+use hooks_core::db::{self, Connection, ListenState, Pool, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::tasks::EssentialTasks;
 use hooks_core::timing::backoff::ReconnectBackoff;
@@ -64,6 +65,16 @@ struct SourceWork {
     subscriptions: Vec<Progress>,
 }
 
+/// What the batches of one round share.
+struct Round {
+    /// Whether to write cursors even if nothing has matched.
+    is_write_due: bool,
+    /// When to stop working on backlogs.
+    catch_up_until: Instant,
+    /// Whether some subscriptions have more events.
+    is_behind: bool,
+}
+
 /// Applies filters until shutdown.
 #[derive(Debug)]
 pub struct Filtering {
@@ -74,6 +85,7 @@ pub struct Filtering {
     work: Arc<WorkList>,
     metrics: Metrics,
     backoff: ReconnectBackoff,
+    isolation: Isolation,
     /// Whether any subscription has a filter. Without one, notifications are ignored.
     any_filter_exists: bool,
     /// The compiled rules, by `filter_id`.
@@ -107,6 +119,7 @@ impl Filtering {
             work,
             metrics,
             backoff: ReconnectBackoff::default(),
+            isolation: Isolation::default(),
             any_filter_exists: false,
             filters: HashMap::new(),
             pages: Pages::default(),
@@ -153,6 +166,7 @@ impl Filtering {
                 }
                 Err(error) => {
                     log::warn!("applying filters failed, trying again: {error}");
+                    self.isolation.release_all();
                     tokio::select! {
                         () = self.backoff.wait() => {}
                         () = shutdown.cancelled() => {}
@@ -199,6 +213,7 @@ impl Filtering {
 
         tokio::select! {
             () = more_work => {}
+            () = self.isolation.trial_due() => {}
             () = tokio::time::sleep(poll_interval) => {}
         }
     }
@@ -210,43 +225,109 @@ impl Filtering {
             self.any_filter_exists = store::has_filters(&connection).await?;
         }
         if !self.any_filter_exists {
+            self.isolation.release_all();
             return Ok(false);
         }
 
         let subscriptions = self.find_subscriptions(&connection).await?;
         self.is_contended = false;
         self.load_filters(&connection, &subscriptions).await?;
-        let sources = self.group_by_source(subscriptions);
+
+        let trial = self.isolation.take_trial();
+        let on_trial: HashSet<_> = trial
+            .iter()
+            .flat_map(|trial| &trial.subscriptions)
+            .collect();
+        let (suspects, regular): (Vec<_>, Vec<_>) = subscriptions
+            .into_iter()
+            .partition(|subscription| on_trial.contains(&subscription.id));
+        let regular = self.group_by_source(regular);
+        // All subscriptions of a trial have failed in the batch of one source.
+        let suspects = self.group_by_source(suspects).pop_first();
 
         self.round_number += 1;
-        let is_write_due = self.written_at.elapsed() >= WRITE_INTERVAL;
-        let catch_up_until = Instant::now() + CATCH_UP_TIME;
-        let mut is_behind = false;
-
-        for (source, mut work) in sources {
-            self.advance_backlog(&connection, &source, &mut work, catch_up_until)
+        let mut round = Round {
+            is_write_due: self.written_at.elapsed() >= WRITE_INTERVAL,
+            catch_up_until: Instant::now() + CATCH_UP_TIME,
+            is_behind: false,
+        };
+        for (source, work) in regular {
+            self.run_batch(&connection, &source, work, &mut round, None)
                 .await?;
-            self.advance_newest(&connection, &source, &mut work).await?;
-            is_behind |= work
-                .subscriptions
-                .iter()
-                .any(|progress| progress.reached < work.newest);
-
-            let mut to_write = Vec::new();
-            for progress in work.subscriptions {
-                if is_write_due || !progress.matching.is_empty() {
-                    to_write.push(progress);
-                } else {
-                    self.unwritten.insert(progress.id.clone(), progress);
-                }
-            }
-
-            self.write(&connection, work.newest, &to_write).await?;
-            if is_write_due {
+            if round.is_write_due {
                 self.written_at = Instant::now();
             }
         }
-        Ok(is_behind)
+
+        if let Some((source, work)) = suspects {
+            // Writing may be what fails.
+            round.is_write_due = true;
+            self.run_batch(&connection, &source, work, &mut round, trial)
+                .await?;
+        } else if let Some(trial) = trial {
+            self.isolation.release(trial);
+        }
+
+        self.isolation.report(&connection).await;
+        Ok(round.is_behind)
+    }
+
+    /// Serves subscriptions of one source. Fails only in an outage (invariant
+    /// "subscriptions are isolated").
+    async fn run_batch(
+        &mut self,
+        connection: &Connection,
+        source: &str,
+        work: SourceWork,
+        round: &mut Round,
+        trial: Option<Trial>,
+    ) -> Result<(), Error> {
+        let began = Instant::now();
+        let places: Vec<_> = work
+            .subscriptions
+            .iter()
+            .map(|progress| (progress.reached, progress.id.clone()))
+            .collect();
+
+        if let Err(error) = self
+            .advance_and_write(connection, source, work, round)
+            .await
+        {
+            if !can_isolate(&error) {
+                return Err(error);
+            }
+            let groups = group_by_place(places.into_iter());
+            self.isolation
+                .note_failure(trial.as_ref(), groups, &error, began.elapsed());
+        } else if let Some(trial) = trial {
+            self.isolation.release(trial);
+        }
+        Ok(())
+    }
+
+    /// Applies filters to the next events of a source, and writes the progress that is due.
+    async fn advance_and_write(
+        &mut self,
+        connection: &Connection,
+        source: &str,
+        mut work: SourceWork,
+        round: &mut Round,
+    ) -> Result<(), Error> {
+        self.advance_backlog(connection, source, &mut work, round.catch_up_until)
+            .await?;
+        self.advance_newest(connection, source, &mut work).await?;
+        round.is_behind |= work.positions().any(|position| position < work.newest);
+
+        let mut to_write = Vec::new();
+        for progress in work.subscriptions {
+            if round.is_write_due || !progress.matching.is_empty() {
+                to_write.push(progress);
+            } else {
+                self.unwritten.insert(progress.id.clone(), progress);
+            }
+        }
+
+        self.write(connection, work.newest, &to_write).await
     }
 
     /// Lists the subscriptions that have new events, and notes which of them are still full.
@@ -321,17 +402,18 @@ impl Filtering {
         Ok(())
     }
 
-    /// Groups the subscriptions that have room for deliveries. Each continues its unwritten
-    /// progress, if that is still valid.
+    /// Groups the subscriptions that have room for deliveries and wait for no trial. Each continues
+    /// its unwritten progress, if that is still valid.
     fn group_by_source(
         &mut self,
         subscriptions: Vec<FilteredSubscription>,
     ) -> BTreeMap<String, SourceWork> {
         let mut sources: BTreeMap<String, SourceWork> = BTreeMap::new();
         let mut unwritten = std::mem::take(&mut self.unwritten);
+        let excluded: HashSet<&SubscriptionId> = self.isolation.excluded().collect();
 
         for subscription in subscriptions {
-            if subscription.is_full {
+            if subscription.is_full || excluded.contains(&subscription.id) {
                 continue;
             }
             let Some(rules) = self.filters.get(&subscription.filter_id) else {
@@ -405,7 +487,12 @@ impl Filtering {
         let page = match self.pages.find_page_after(source, after) {
             Some(page) => page,
             None => {
-                let page = store::next_events(connection, source, after, work.newest, PAGE).await?;
+                let read = store::next_events(connection, source, after, work.newest, PAGE);
+                let page = if self.isolation.needs_short_lock_timeout() {
+                    db::with_short_lock_timeout(connection, read).await?
+                } else {
+                    read.await?
+                };
                 let page = Arc::new(page);
                 self.pages.add(source, page.clone());
                 page
