@@ -9,6 +9,7 @@
 
 #![forbid(unsafe_code)]
 
+mod admission;
 pub mod config;
 pub mod db;
 pub mod events;

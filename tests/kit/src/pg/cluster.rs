@@ -86,6 +86,8 @@ impl Cluster {
     /// The cluster that all tests of this process share. Never stop, freeze or reconfigure it.
     pub async fn shared() -> Self {
         static SHARED: OnceCell<Cluster> = OnceCell::const_new();
+
+        crate::admission::enter();
         SHARED
             .get_or_init(|| Self::start(ClusterOptions::default()))
             .await
@@ -94,6 +96,7 @@ impl Cluster {
 
     /// Starts a separate cluster for one test.
     pub async fn start(options: ClusterOptions) -> Self {
+        crate::admission::enter();
         let seed = seed::data().await;
         let storage = if options.fsync {
             Storage::Disk

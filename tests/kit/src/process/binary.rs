@@ -25,6 +25,7 @@ const INHERITED_VARIABLES: [&str; 7] = [
 /// If the binary is missing or older than its sources, panics with the command that builds it. A
 /// name with a slash is returned as a path.
 pub fn binary(name: &str) -> PathBuf {
+    crate::admission::enter();
     if name.contains('/') {
         return PathBuf::from(name);
     }

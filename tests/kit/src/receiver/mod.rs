@@ -33,16 +33,19 @@ pub struct Receiver {
 impl Receiver {
     /// Listens on a free port of 127.0.0.1 without TLS.
     pub async fn start() -> Self {
+        crate::admission::enter();
         Self::listen((Ipv4Addr::LOCALHOST, 0).into(), None).await
     }
 
     /// Listens on `address` without TLS, so that other hosts can reach it.
     pub async fn start_on(address: SocketAddr) -> Self {
+        crate::admission::enter();
         Self::listen(address, None).await
     }
 
     /// Listens on a free port of 127.0.0.1 with TLS and `certificate`.
     pub async fn start_tls(certificate: Certificate) -> Self {
+        crate::admission::enter();
         Self::listen((Ipv4Addr::LOCALHOST, 0).into(), Some(certificate)).await
     }
 
