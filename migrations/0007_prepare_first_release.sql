@@ -27,9 +27,6 @@ alter table hooks_relay.sources
     -- The largest body that ingest accepts for the source, in bytes. Its memory can make that less.
     add column body_limit bigint;
 
--- No request starts before this time, because a bulk action is between two of its transactions.
-alter table hooks_relay.subscription_cursors add column held_until timestamptz;
-
 alter table hooks_relay.deliveries
     -- When the `Retry-After` of its last attempt ends, or that of a delivery which it has replaced.
     add column retry_after_until timestamptz,
@@ -37,6 +34,8 @@ alter table hooks_relay.deliveries
     add column key_failures int;
 
 alter table hooks_relay.subscription_cursors
+    -- No request starts before this time, because a bulk action is between two transactions.
+    add column held_until timestamptz,
     -- The database's error for which a worker has set the subscription aside.
     add column set_aside_error text,
     -- When that report ends, unless a worker renews it.

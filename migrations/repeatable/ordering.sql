@@ -21,15 +21,20 @@ begin
 end
 $$;
 
+-- `replace_older` had this name in 1.0.0-rc.3. A migration cannot drop it, because the triggers
+-- call it until this file has replaced them.
+drop function if exists hooks_relay.replace_before;
+
 -- Cancels the pending deliveries of a key that come before an event, except replays. Returns their
--- number, and the times that the event's delivery takes over. Skips locked ones. The caller has
--- locked the cursor row.
+-- number, and the times and failures that the event's delivery takes over. Skips locked ones. The
+-- caller has locked the cursor row.
 --
 -- Reads the delivery with the turn and at most 20 others. A key can have any number of replays, or
 -- a backlog from before the setting. The key is marked as changed, so claims replace the rest.
-create or replace function hooks_relay.replace_before(
+create or replace function hooks_relay.replace_older(
     of_id text, of_key uuid, newer_sequence bigint,
-    out total int, out due timestamptz, out failing_since timestamptz
+    out total int, out due timestamptz, out retry_after timestamptz,
+    out failures int, out failing_since timestamptz
 )
     language plpgsql set enable_seqscan = off set enable_bitmapscan = off
     set plan_cache_mode = force_generic_plan as $$
@@ -37,6 +42,7 @@ declare
     older record;
 begin
     total := 0;
+    failures := 0;
     for older in
         select locked.*
         from (
@@ -65,6 +71,8 @@ begin
 
         total := total + 1;
         due := least(due, coalesce(older.next_attempt_at, older.period_ends_at));
+        retry_after := greatest(retry_after, older.retry_after_until);
+        failures := failures + coalesce(older.key_failures, 0) + older.cycle_attempts + older.unsent;
         failing_since := least(failing_since, older.key_failing_since);
         if older.attempts + older.unsent_total > 0 then
             select least(failing_since, since)
@@ -107,11 +115,14 @@ begin
         and claim_token is null
     for no key update;
 
-    replaced := hooks_relay.replace_before(newest.subscription_id, of_key, newest.sequence);
+    replaced := hooks_relay.replace_older(newest.subscription_id, of_key, newest.sequence);
     if replaced.total > 0 then
         update hooks_relay.deliveries
         set
             period_ends_at = least(period_ends_at, replaced.due),
+            retry_after_until = greatest(retry_after_until, replaced.retry_after),
+            due_reason = case when replaced.retry_after > now() then 'retry_after' else due_reason end,
+            key_failures = coalesce(key_failures, 0) + replaced.failures,
             key_failing_since = least(key_failing_since, replaced.failing_since)
         where id = newest.id;
     end if;
@@ -120,10 +131,27 @@ begin
 end
 $$;
 
--- A replay neither waits for a period nor counts as replaced, whoever requests it.
+-- The shortest wait after a failure of a delivery that has replaced failing ones: each of their
+-- failures doubles the wait of its schedule, up to the period. Twelve lead from a second to an hour.
+create or replace function hooks_relay.key_backoff(of_id text, failures int, wait_ms float8)
+    returns interval
+    language plpgsql stable set enable_seqscan = off as $$
+begin
+    return (
+        select interval '1 second' * least(
+            extract(epoch from latest_only)::float8,
+            greatest(wait_ms / 1000, 1) * 2 ^ least(failures, 12))
+        from hooks_relay.push_subscriptions
+        where id = of_id and latest_only is not null
+    );
+end
+$$;
+
+-- A replay neither waits nor counts as replaced, whoever requests it.
 create or replace function hooks_relay.exempt_replay() returns trigger language plpgsql as $$
 begin
     new.period_ends_at := null;
+    new.retry_after_until := null;
     new.replaced_by := null;
     if old.completed_at is not null then
         new.key_failing_since := null;
@@ -154,7 +182,7 @@ begin
 
     if newer_due is not null then
         new.state := 'pending';
-        new.next_attempt_at := newer_due;
+        new.next_attempt_at := greatest(newer_due, new.retry_after_until);
         new.completed_at := null;
         new.failure := null;
     end if;
@@ -198,7 +226,8 @@ begin
     set
         period_ends_at = null,
         next_attempt_at = case
-            when next_attempt_at = period_ends_at then least(next_attempt_at, now())
+            when next_attempt_at = period_ends_at
+                then greatest(least(next_attempt_at, now()), retry_after_until)
             else next_attempt_at
         end
     where id = any(array(select hooks_relay.lock_keyed_deliveries(new.id)));
@@ -242,12 +271,22 @@ begin
         return new;
     end if;
 
+    -- A newer event of the same batch has already replaced it.
+    if new.completed_at is not null then
+        return new;
+    end if;
+
     if tg_op = 'INSERT' and new.period_ends_at is not null then
-        replaced := hooks_relay.replace_before(new.subscription_id, new.key_hash, new.sequence);
+        replaced := hooks_relay.replace_older(new.subscription_id, new.key_hash, new.sequence);
         new.replaced_count := replaced.total;
         new.key_failing_since := replaced.failing_since;
         new.period_ends_at := least(new.period_ends_at, replaced.due);
-        new.next_attempt_at := new.period_ends_at;
+        new.key_failures := replaced.failures;
+        new.retry_after_until := replaced.retry_after;
+        new.next_attempt_at := greatest(new.period_ends_at, replaced.retry_after);
+        if replaced.retry_after > now() then
+            new.due_reason := 'retry_after';
+        end if;
     end if;
 
     perform from hooks_relay.deliveries
@@ -277,7 +316,8 @@ $$;
 
 create or replace trigger wait_for_turn
 before insert on hooks_relay.deliveries
-for each row when (new.key_hash is not null and new.completed_at is null)
+for each row
+when (new.key_hash is not null and (new.completed_at is null or new.replaced_by is not null))
 execute function hooks_relay.wait_for_turn();
 
 create or replace trigger wait_for_turn_again
@@ -313,7 +353,7 @@ when (
     and old.completed_at is null
     and old.next_attempt_at is not null
     and new.state <> 'processing'
-    -- `replace_before` marks the key as changed once for a whole burst.
+    -- `replace_older` marks the key as changed once for a whole burst.
     and new.replaced_by is null
     and (
         new.state <> old.state
@@ -333,7 +373,9 @@ begin
     set
         key_hash = null,
         next_attempt_at = coalesce(
-            next_attempt_at, least(now(), case when not replayed then received_at end)
+            next_attempt_at,
+            retry_after_until,
+            least(now(), case when not replayed then received_at end)
         )
     where id = any(array(select hooks_relay.lock_keyed_deliveries(new.id)));
 

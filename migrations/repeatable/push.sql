@@ -99,7 +99,7 @@ select
             where attempt.delivery_id = delivery.id and attempt.number = delivery.attempts
         )
     end as cause,
-    delivery.period_ends_at
+    delivery.period_ends_at, delivery.key_hash
 from hooks_relay.deliveries delivery;
 
 -- The subscriptions with open deliveries, and when the first is due. Reads one index entry for
@@ -185,6 +185,7 @@ select
         least(
             case
                 when cursor_row.backoff_until > statement_timestamp() then 0
+                when cursor_row.held_until > statement_timestamp() then 0
                 else send_window.size - claims.in_flight
             end,
             floor(hooks_relay.rate_allowance(
@@ -221,7 +222,11 @@ select
                 offset 999
                 limit 1
             )
-    end as capacity_for_new
+    end as capacity_for_new,
+    -- Whether a retry is next in a window of 1, where retries and new events alternate. Not between
+    -- pauses: a retry that crashes the receiver would cause another (ADR 21).
+    cursor_row.last_new_at >= cursor_row.last_claimed_at and cursor_row.backoff_seconds = 0
+        as is_retry_next
 from hooks_relay.subscription_cursors cursor_row
 join hooks_relay.push_subscriptions subscription on subscription.id = cursor_row.subscription_id
 cross join lateral (

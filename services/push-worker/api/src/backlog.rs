@@ -8,10 +8,11 @@ use hooks_core::query;
 const BATCH_SIZE: usize = 2_000;
 
 hooks_core::statements! {
-    /// Lists the pending deliveries that have been tried, oldest event first.
+    /// Lists the pending deliveries that have been tried or wait for `Retry-After`, oldest first.
     WAITING =
         "select id from hooks_relay.deliveries
-         where subscription_id = $subscription and state = 'pending' and cycle_attempts + unsent > 0
+         where subscription_id = $subscription and state = 'pending'
+             and (cycle_attempts + unsent > 0 or retry_after_until > now())
          order by sequence";
     LOCK_CURSOR =
         "select from hooks_relay.subscription_cursors where subscription_id = $subscription for no key update";
@@ -19,7 +20,7 @@ hooks_core::statements! {
     /// same order as the recorders.
     RESTART =
         "update hooks_relay.deliveries delivery
-         set cycle_attempts = 0, unsent = 0, due_reason = 'replay',
+         set cycle_attempts = 0, unsent = 0, due_reason = 'replay', retry_after_until = null,
              next_attempt_at = statement_timestamp()
                  - (cardinality($delivery_ids) - locked.place) * interval '1 microsecond'
          from (

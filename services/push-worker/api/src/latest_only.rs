@@ -25,6 +25,10 @@ impl LatestOnly {
     pub const RESEND_WARNING: &str = "With latest_only, a retry or replay can send older state \
                                       last, so choose only the newest event of each key.";
 
+    /// What to say before a retry by filter, which does not have that risk.
+    pub const BULK_RETRY_NOTE: &str = "With latest_only, a bulk retry sends only the newest event \
+                                       of each key, and marks older failed ones as replaced.";
+
     /// Checks the setting.
     ///
     /// # Errors

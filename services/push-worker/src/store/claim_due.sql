@@ -27,12 +27,14 @@ allowance as materialized (
                         and untried.next_attempt_at <= statement_timestamp()
                     order by untried.next_attempt_at
                     offset 0))
-            then greatest(0, least(requested.window_size, limits.window_size) / 2 - limits.retrying)
+            then greatest(0, greatest(
+                least(requested.window_size, limits.window_size) / 2, limits.is_retry_next::int
+            ) - limits.retrying)
         end as capacity_for_retries
     from unnest($subscription_ids::text[], $quotas::int[], $windows::int[], $has_new_events::bool[])
         as requested (subscription_id, quota, window_size, has_new_events)
     cross join lateral (
-        select in_flight, retrying, capacity, capacity_for_new, ordered, window_size
+        select in_flight, retrying, capacity, capacity_for_new, ordered, window_size, is_retry_next
         from hooks_relay.subscription_capacity
         where subscription_id = requested.subscription_id
         offset 0
@@ -133,7 +135,7 @@ claimed as (
 -- Notes that each subscription was served, and charges its rate limit.
 served_subscriptions as (
     update hooks_relay.subscription_cursors cursor_row
-    set last_claimed_at = clock_timestamp(),
+    set last_claimed_at = statement_timestamp(),
         rate_at = clock_timestamp(),
         last_new_at = case
             when due.has_first_tries then clock_timestamp()

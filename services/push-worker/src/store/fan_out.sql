@@ -94,7 +94,7 @@ moved_cursors as (
             (select head.last_sequence
              from hooks_relay.source_heads head
              where head.source = batch.source))),
-        last_claimed_at = clock_timestamp(),
+        last_claimed_at = statement_timestamp(),
         last_new_at = clock_timestamp(),
         rate_at = clock_timestamp(),
         window_full_at = case

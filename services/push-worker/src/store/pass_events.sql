@@ -60,23 +60,54 @@ allowance as materialized (
     from (select distinct subscription_id from matching) subscription
 ),
 
--- Creates the deliveries that fit. Their order matters, because a trigger lets only the first
--- delivery of each ordering key keep its due time (invariant "one request per key"), or only the
--- last remain (invariant "the newest event wins").
-new_deliveries as (
-    insert into hooks_relay.deliveries (
-        id, subscription_id, source, sequence,
-        received_at, state, next_attempt_at,
-        matched_filter_id, key_hash, period_ends_at)
-    select matching.delivery_id, matching.subscription_id, matching.source, matching.sequence,
-        matching.received_at, 'pending', coalesce(matching.period_ends_at, clock_timestamp()),
-        matching.filter_id, matching.key_hash, matching.period_ends_at
+-- The events that fit. With `latest_only`, `newer_sequence` is the last of them with the same key.
+fitting as materialized (
+    select matching.*,
+        case when matching.period_ends_at is not null then nullif(
+            max(matching.sequence) over (partition by matching.key_hash), matching.sequence
+        ) end as newer_sequence
     from matching
     join allowance on allowance.subscription_id = matching.subscription_id
     where matching.ordinal <= allowance.capacity
-    order by matching.sequence
+),
+
+-- Creates the deliveries of those that nothing supersedes. Their order matters, because a trigger
+-- lets only the first delivery of each ordering key keep its due time (invariant
+-- "one request per key"). It also replaces earlier deliveries (invariant "the newest event wins").
+new_deliveries as (
+    insert into hooks_relay.deliveries (
+        id, subscription_id, source, sequence, received_at, state, next_attempt_at,
+        matched_filter_id, key_hash, period_ends_at)
+    select delivery_id, subscription_id, source, sequence, received_at, 'pending',
+        coalesce(period_ends_at, clock_timestamp()), filter_id, key_hash, period_ends_at
+    from fitting
+    where newer_sequence is null
+    order by sequence
     on conflict (subscription_id, source, sequence) do nothing
-    returning subscription_id, replaced_count
+    returning subscription_id, key_hash, replaced_count
+),
+
+-- Creates the others as already replaced, so that they never enter the indexes of open deliveries.
+-- They are pending if their key got no delivery above: its last event was erased, or had one.
+superseded_deliveries as (
+    insert into hooks_relay.deliveries (
+        id, subscription_id, source, sequence, received_at, next_attempt_at,
+        matched_filter_id, key_hash, period_ends_at, state, completed_at, replaced_by)
+    select delivery_id, subscription_id, source, sequence, received_at, period_ends_at,
+        filter_id, key_hash, period_ends_at,
+        case when is_replaced then 'cancelled' else 'pending' end,
+        case when is_replaced then clock_timestamp() end,
+        case when is_replaced then newer_sequence end
+    from (
+        select *, key_hash in (select key_hash from new_deliveries) as is_replaced
+        from fitting
+        where newer_sequence is not null
+        offset 0
+    ) superseded
+    order by sequence
+    on conflict (subscription_id, source, sequence) do nothing
+    returning subscription_id,
+        case when replaced_by is null then replaced_count else 1 end as replaced_count
 ),
 
 -- The first matching event of each subscription that does not fit.
@@ -117,7 +148,11 @@ select subscription_id, name, cursor, is_full, replaced
 from moved_cursor
 left join (
     select subscription_id, sum(replaced_count) as replaced
-    from new_deliveries
+    from (
+        select subscription_id, replaced_count from new_deliveries
+        union all
+        select subscription_id, replaced_count from superseded_deliveries
+    ) created
     where replaced_count is not null
     group by subscription_id
 ) replacements using (subscription_id)

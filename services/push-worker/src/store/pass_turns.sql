@@ -51,7 +51,8 @@ key_changes as materialized (
 changed_deliveries as (
     update hooks_relay.deliveries
     set next_attempt_at = case
-        when next_attempt_at is null then greatest(statement_timestamp(), period_ends_at)
+        when next_attempt_at is null
+        then greatest(statement_timestamp(), period_ends_at, retry_after_until)
     end
     where id = any(array(
         select id from hooks_relay.deliveries

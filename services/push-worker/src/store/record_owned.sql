@@ -5,19 +5,19 @@
 -- Leaves out a claim that was superseded, or whose result an interrupted commit has recorded.
 -- record_late.sql handles those.
 with
--- The results to record. Both `age_ms` and the retry's `wait_ms` count from the end of the try.
+-- The results to record. `age_ms`, `wait_ms` and `retry_after_ms` count from the end of the try.
 result as materialized (
     select *
     from unnest(
         $delivery_ids::text[], $tokens::uuid[], $ages_ms::float8[], $durations_ms::int[],
         $outcomes::text[], $statuses::int[], $errors::text[], $urls::text[], $responses::bytea[],
         $states::text[], $waits_ms::float8[], $due_reasons::text[], $failures::text[],
-        $sent::bool[], $signatures::text[], $error_kinds::text[]
+        $sent::bool[], $signatures::text[], $error_kinds::text[], $retry_afters_ms::float8[]
     ) as reported (
         id, token, age_ms, duration_ms,
         outcome, status, error, url, response,
         state, wait_ms, due_reason, failure,
-        sent, signature, error_kind
+        sent, signature, error_kind, retry_after_ms
     )
     -- A worker that is too old for the database must do nothing.
     where exists (select from hooks_relay.claim_protocol where version <= $protocol)
@@ -49,9 +49,16 @@ owned as (
         end,
         next_attempt_at = case
             when result.state = 'pending'
-            then clock_timestamp() + (result.wait_ms - result.age_ms) * interval '1 millisecond'
+            then clock_timestamp() - result.age_ms * interval '1 millisecond' + greatest(
+                result.wait_ms * interval '1 millisecond',
+                case when delivery.key_failures > 0 and delivery.period_ends_at is not null
+                then hooks_relay.key_backoff(
+                    delivery.subscription_id, delivery.key_failures, result.wait_ms)
+                end)
             else delivery.next_attempt_at
         end,
+        retry_after_until = statement_timestamp()
+            + (result.retry_after_ms - result.age_ms) * interval '1 millisecond',
         due_reason = case
             when result.state = 'pending' then result.due_reason
             else delivery.due_reason

@@ -52,9 +52,9 @@ pub struct Receipt {
     pub has_failed: bool,
 }
 
-/// Passes [`Columns`] to `RECORD_OWNED` or `RECORD_LATE`, which have the same parameters.
+/// Passes [`Columns`] to `RECORD_OWNED` or `RECORD_LATE`, and any parameters that only one has.
 macro_rules! record_query {
-    ($statement:ident, $protocol:ident, $worker:ident, $columns:ident) => {
+    ($statement:ident, $protocol:ident, $worker:ident, $columns:ident $(, $other:ident)*) => {
         query!($statement {
             protocol: $protocol,
             worker: $worker,
@@ -74,6 +74,7 @@ macro_rules! record_query {
             sent: $columns.sent,
             signatures: $columns.signatures,
             error_kinds: $columns.error_kinds,
+            $($other,)*
         })
     };
 }
@@ -125,7 +126,8 @@ async fn record_owned(
         .collect();
 
     let columns = Columns::new(batch);
-    let query = record_query!(RECORD_OWNED, protocol, worker, columns);
+    let retry_afters_ms = column(batch, |record| record.result.retry_after.map(millis));
+    let query = record_query!(RECORD_OWNED, protocol, worker, columns, retry_afters_ms);
     let update = connection.list(query);
     under_cursor_locks(connection, &subscriptions_with_failure, update).await
 }

@@ -262,7 +262,7 @@ async fn replay_of_a_replaced_event_neither_waits_nor_is_replaced() {
     let replay = claim_after(&keyed, EARLY_RETRY, 1).await;
     record(&keyed.worker, success(&replay)).await;
     claim_after(&keyed, PERIOD - EARLY_RETRY, 4).await;
-    assert_eq!(replacements(&keyed).await, [(2, 3), (3, 4)]);
+    assert_eq!(replacements(&keyed).await, [(2, 4), (3, 4)]);
 }
 
 #[tokio::test]
@@ -442,4 +442,75 @@ async fn locked_delivery_is_skipped_and_replaced_by_the_next_claim() {
 
     keyed.claims([2]).await;
     assert_eq!(replacements(&keyed).await, [(1, 2)]);
+}
+
+#[tokio::test]
+async fn full_batch_is_replaced_only_by_its_last_event_that_fits() {
+    let keyed = latest_only(1_200, "7").await;
+
+    keyed.create(1_200).await;
+
+    let expected: Vec<_> = (1..1_000).map(|sequence| (sequence, 1_000)).collect();
+    assert_eq!(replacements(&keyed).await, expected);
+    claim_after(&keyed, PERIOD, 1_000).await;
+}
+
+#[tokio::test]
+async fn batch_is_not_replaced_by_an_erased_event() {
+    let keyed = latest_only(3, "7").await;
+
+    keyed.create_after(3, keyed.erase(3)).await;
+
+    assert_eq!(replacements(&keyed).await, [(1, 2)]);
+}
+
+#[tokio::test]
+async fn erased_event_in_a_batch_keeps_no_key() {
+    let keyed = latest_only(3, "7").await;
+
+    keyed.create_after(3, keyed.erase(2)).await;
+
+    let keys = "select count(key_hash) from deliveries where sequence = 2";
+    assert_eq!(keyed.count(keys).await, 0);
+}
+
+#[tokio::test]
+async fn batch_is_not_replaced_by_an_event_that_was_replayed_before() {
+    let keyed = KeyedSubscription::new(3, "7").await;
+    // Only a subscription without an order takes a replay that it has not reached.
+    keyed.change(json!({"ordering_key": null})).await;
+    let targets = ReplayTargets {
+        push: PushTargets::All,
+        ..ReplayTargets::default()
+    };
+    replay_event(&keyed.operator, &tester(), SOURCE, 3, &targets)
+        .await
+        .expect("replayed");
+    keyed.change(json!({"latest_only": "1h"})).await;
+
+    keyed.create(3).await;
+
+    assert_eq!(replacements(&keyed).await, [(1, 2)]);
+}
+
+#[tokio::test]
+async fn burst_reads_few_index_entries_under_an_old_snapshot() {
+    const EVENTS: i64 = 2_000;
+    let keyed = latest_only(EVENTS as i32, "7").await;
+    let dump = keyed.rig.db.client().await;
+    let snapshot = "begin isolation level repeatable read; select 1";
+    dump.batch_execute(snapshot).await.expect(snapshot);
+
+    for _ in 0..EVENTS / 200 {
+        keyed.create(200).await;
+    }
+
+    let flush = "select pg_stat_force_next_flush()";
+    keyed.worker.batch_execute(flush).await.expect(flush);
+    let sql =
+        "select sum(idx_tup_read)::bigint from pg_stat_user_indexes where relname = 'deliveries'";
+    let entries = keyed.count(sql).await;
+    println!("{entries} index entries for {EVENTS} events");
+    assert!((1..5 * EVENTS).contains(&entries));
+    assert_eq!(keyed.rig.count("pending").await, 1);
 }

@@ -3,6 +3,7 @@
 
 use super::cause::Cause;
 use super::error::OperatorError;
+use super::newest_of_keys::NewestOfKeys;
 use super::recipients::Recipient;
 use super::rights::{Action, authorize};
 use super::store::deliveries::{CancelScope, by_ids};
@@ -68,6 +69,9 @@ pub struct RetrySummary {
     pub count: i64,
     /// How many of them are pending. The others have failed.
     pub pending: i64,
+    /// How many failed ones were not retried, because a newer event has replaced them. They are not
+    /// part of `count`, except in a plan.
+    pub replaced: i64,
     /// How many the subscription's current filter excludes.
     pub excluded: i64,
     /// How many more the filter may exclude. There was no time to read their events.
@@ -184,8 +188,10 @@ pub async fn plan_retry(
         summary.extend_period(group.newest);
         if group.state == DeliveryState::Pending {
             summary.pending += group.count;
-        } else if group.is_latest_only {
+        } else if group.is_latest_only && filter.ids.is_some() {
             summary.resend_warning = Some(LatestOnly::RESEND_WARNING);
+        } else if group.is_latest_only {
+            summary.resend_warning = Some(LatestOnly::BULK_RETRY_NOTE);
         }
 
         if group.sources.is_empty() {
@@ -259,7 +265,8 @@ async fn retry_groups(
 /// Each batch has its own audit row, so everything is audited even if the action breaks off. If
 /// nothing matches, there is one audit row, too.
 ///
-/// Leaves out deliveries that wait only for their period.
+/// Leaves out deliveries that wait only for their period. With `latest_only`, marks a failed one
+/// as replaced if its key has a newer one, unless the filter names it.
 ///
 /// # Errors
 /// If the actor lacks the rights, or an ordering key changes meanwhile. Earlier batches stay.
@@ -271,101 +278,174 @@ pub async fn retry_where(
 ) -> Result<RetrySummary, OperatorError> {
     let mut summary = RetrySummary::default();
 
-    for group in retry_groups(db, filter).await? {
-        let subscription = group.subscription_id;
+    let groups = retry_groups(db, filter).await?;
+    for groups in groups.chunk_by(|a, b| a.subscription_id == b.subscription_id) {
+        let subscription_id = &groups[0].subscription_id;
         let source = if filter.within.is_some() {
-            group.source
+            &groups[0].source
         } else {
-            filter.source.clone()
-        };
-        let group_filter = BulkFilter {
-            subscription: Some(subscription.clone()),
-            source,
-            ..filter.clone()
+            &filter.source
         };
 
-        if group.state == DeliveryState::Pending {
-            send_now(
-                db,
-                actor,
-                &subscription,
-                &group_filter,
-                &mut summary,
-                batch_size,
-            )
-            .await?;
-            continue;
-        }
-
-        let mut after_id = Some(String::new());
-        while let Some(id) = after_id {
-            after_id = retry_failed_batch(
-                db,
-                actor,
-                &subscription,
-                &group_filter,
-                &id,
-                &mut summary,
-                batch_size,
-            )
-            .await?;
-            notify_or_log(db, "!push").await;
+        let retry = SubscriptionRetry {
+            db,
+            actor,
+            subscription_id,
+            filter: BulkFilter {
+                subscription: Some(subscription_id.clone()),
+                source: source.clone(),
+                ..filter.clone()
+            },
+            batch_size,
+            summary: &mut summary,
+        };
+        match retry.run(groups).await {
+            // The subscription was deleted meanwhile, or the actor has lost its source.
+            Ok(()) | Err(OperatorError::NoSubscription(_)) => {}
+            Err(error) => return Err(error),
         }
     }
 
-    if summary.count == 0 {
-        audit_retries(db, actor, filter, summary.count).await?;
+    if summary.count + summary.replaced == 0 {
+        audit_retries(db, actor, filter, 0).await?;
     }
     Ok(summary)
 }
 
-/// Makes the waiting deliveries of the filter's subscription due, each with a new cycle.
-/// Lists them first, so that none is sent twice if it fails again meanwhile.
-async fn send_now(
-    db: &Connection,
-    actor: &Actor,
-    subscription: &SubscriptionId,
-    filter: &BulkFilter,
-    summary: &mut RetrySummary,
+/// The part of a bulk retry that concerns one subscription.
+struct SubscriptionRetry<'a> {
+    db: &'a Connection,
+    actor: &'a Actor,
+    subscription_id: &'a SubscriptionId,
+    filter: BulkFilter,
     batch_size: i64,
-) -> Result<(), OperatorError> {
-    let waiting = db
-        .rows(query!(PICK_WAITING {
+    summary: &'a mut RetrySummary,
+}
+
+impl SubscriptionRetry<'_> {
+    async fn run(mut self, groups: &[RetryGroup]) -> Result<(), OperatorError> {
+        let Self {
+            db,
+            subscription_id,
+            ..
+        } = self;
+        let has_any = |state| groups.iter().any(|group| group.state == state);
+
+        // The waiting ones are listed first, so that none is retried twice if it fails again.
+        let mut waiting = Vec::new();
+        if has_any(DeliveryState::Pending) {
+            waiting = self.list_waiting().await?;
+        }
+
+        // The failed ones go first, because they are the earlier events of their keys.
+        let mut after_id = has_any(DeliveryState::Failed).then(String::new);
+        while let Some(id) = after_id {
+            after_id = self.retry_failed(&id).await?;
+            notify_or_log(db, "!push").await;
+        }
+        for ids in waiting.chunks(self.batch_size as usize) {
+            self.send_now(ids).await?;
+            notify_or_log(db, "!push").await;
+        }
+
+        if db.run(query!(RELEASE { subscription_id })).await? > 0 {
+            notify_or_log(db, "!push").await;
+        }
+        Ok(())
+    }
+
+    async fn list_waiting(&self) -> Result<Vec<String>, OperatorError> {
+        let filter = &self.filter;
+        let cause = filter.cause_text();
+        let query = query!(PICK_WAITING {
             subscription_id: filter.subscription,
             source: filter.source,
             from: filter.from,
             until: filter.until,
             last_status: filter.status,
             ids: filter.ids,
-            cause: filter.cause_text()
-        }))
-        .await?;
-    let ids: Vec<String> = waiting.into_iter().map(|row| row.get("id")).collect();
+            cause
+        });
+        let rows = self.db.rows(query).await?;
+        Ok(rows.iter().map(|row| row.get("id")).collect())
+    }
 
-    for batch in ids.chunks(batch_size as usize) {
+    /// The first step of each batch's transaction.
+    async fn lock_and_hold(&self) -> Result<(), OperatorError> {
+        let Self {
+            db,
+            subscription_id,
+            ..
+        } = *self;
+
+        lock_live(db, subscription_id).await?;
+        let action = Action::Deliveries(self.filter.source.as_deref());
+        authorize(db, self.actor, subscription_id, action).await?;
+        db.run(query!(HOLD { subscription_id })).await?;
+        Ok(())
+    }
+
+    /// Makes waiting deliveries due, each with a new cycle.
+    async fn send_now(&mut self, ids: &[String]) -> Result<(), OperatorError> {
+        let Self {
+            db,
+            subscription_id,
+            ..
+        } = *self;
+
         let rows = transaction(db, async {
-            lock(db, subscription).await?;
-            let action = Action::Deliveries(filter.source.as_deref());
-            authorize(db, actor, subscription, action).await?;
-
-            db.run(query!(END_BACKOFF {
-                subscription_id: filter.subscription
-            }))
-            .await?;
-            let rows = db.rows(query!(SEND_NOW { ids: batch })).await?;
-            audit_retries(db, actor, filter, rows.len() as i64).await?;
+            self.lock_and_hold().await?;
+            db.run(query!(END_BACKOFF { subscription_id })).await?;
+            let rows = db.rows(query!(SEND_NOW { ids })).await?;
+            audit_retries(db, self.actor, &self.filter, rows.len() as i64).await?;
             Ok::<_, OperatorError>(rows)
         })
         .await?;
 
         for row in &rows {
-            summary.add(row.get("received_at"));
+            self.summary.add(row.get("received_at"));
         }
-        summary.pending += rows.len() as i64;
-        notify_or_log(db, "!push").await;
+        self.summary.pending += rows.len() as i64;
+        Ok(())
     }
 
-    Ok(())
+    /// Retries the next batch of failed deliveries. Returns the last id if there may be more.
+    async fn retry_failed(&mut self, after_id: &str) -> Result<Option<String>, OperatorError> {
+        let Self {
+            db,
+            subscription_id,
+            ..
+        } = *self;
+        let mut batch =
+            FailedBatch::pick(db, subscription_id, &self.filter, after_id, self.batch_size).await?;
+
+        let (replaced, received_times) = transaction(db, async {
+            self.lock_and_hold().await?;
+            batch.keys.check(db).await?;
+
+            let replaced = batch.newest.replace_older(db, subscription_id).await?;
+            if replaced > 0 {
+                let entry = AuditEntry::new("delivery.cancel_many", subscription_id)
+                    .affected(replaced)
+                    .details(json!({"replaced": true}));
+                record(db, self.actor, entry).await?;
+            }
+
+            let received_times = batch.retry(db).await?;
+            if !received_times.is_empty() {
+                db.run(query!(END_BACKOFF { subscription_id })).await?;
+                audit_retries(db, self.actor, &self.filter, received_times.len() as i64).await?;
+            }
+            Ok::<_, OperatorError>((replaced, received_times))
+        })
+        .await?;
+
+        self.summary.replaced += replaced;
+        for received_at in received_times {
+            self.summary.add(received_at);
+        }
+        Ok(batch.continue_after)
+    }
 }
 
 async fn audit_retries(
@@ -388,56 +468,13 @@ async fn audit_retries(
     Ok(record(db, actor, entry).await?)
 }
 
-/// Retries the next batch of a subscription's failed deliveries. Returns the last id if there may
-/// be more.
-async fn retry_failed_batch(
-    db: &Connection,
-    actor: &Actor,
-    subscription: &SubscriptionId,
-    filter: &BulkFilter,
-    after_id: &str,
-    summary: &mut RetrySummary,
-    batch_size: i64,
-) -> Result<Option<String>, OperatorError> {
-    let batch = FailedBatch::pick(db, subscription, filter, after_id, batch_size).await?;
-
-    let result = transaction(db, async {
-        lock_live(db, subscription).await?;
-        let action = Action::Deliveries(filter.source.as_deref());
-        authorize(db, actor, subscription, action).await?;
-        batch.keys.check(db).await?;
-
-        let received_times = batch.retry(db).await?;
-        if !received_times.is_empty() {
-            db.run(query!(END_BACKOFF {
-                subscription_id: subscription
-            }))
-            .await?;
-            audit_retries(db, actor, filter, received_times.len() as i64).await?;
-        }
-        Ok(received_times)
-    })
-    .await;
-
-    match result {
-        Ok(received_times) => {
-            for received_at in received_times {
-                summary.add(received_at);
-            }
-            Ok(batch.continue_after)
-        }
-        // The subscription was deleted after the plan was made, or the actor lost its source.
-        // Nothing is left to replay.
-        Err(OperatorError::NoSubscription(_)) => Ok(None),
-        Err(error) => Err(error),
-    }
-}
-
 /// The failed deliveries that one transaction retries.
 struct FailedBatch {
     /// The deliveries by the day and the source of their events. Each group takes one statement.
     groups: BTreeMap<(Day, String), Vec<StoredDelivery>>,
     keys: NewKeyHashes,
+    /// Empty unless newer events may replace these deliveries.
+    newest: NewestOfKeys,
     /// The id of the last delivery that was read, if there may be more.
     continue_after: Option<String>,
 }
@@ -469,6 +506,7 @@ impl FailedBatch {
         let mut batch = Self {
             groups: BTreeMap::new(),
             keys: NewKeyHashes::of(db, subscription).await?,
+            newest: NewestOfKeys::default(),
             continue_after: last_of_full_batch.map(|row| row.get("id")),
         };
 
@@ -485,6 +523,7 @@ impl FailedBatch {
             }
         }
 
+        batch.newest.read(db, subscription).await?;
         Ok(batch)
     }
 
@@ -500,7 +539,13 @@ impl FailedBatch {
             return Ok(());
         }
 
-        self.keys.add(db, &delivery).await?;
+        let can_be_replaced = filter.ids.is_none()
+            && !delivery.from_other_source
+            && recipient.is_some_and(|recipient| recipient.is_latest_only);
+        let key_hash = self.keys.add(db, &delivery).await?;
+        if can_be_replaced && let Some(key_hash) = key_hash {
+            self.newest.add(&delivery.id, key_hash, delivery.sequence);
+        }
 
         let day = Day::containing(delivery.received_at);
         let source = delivery.source.clone();
@@ -508,7 +553,7 @@ impl FailedBatch {
         Ok(())
     }
 
-    /// Makes the deliveries due. Requires the lock.
+    /// Makes the deliveries due, if they are still failed. Requires the lock.
     ///
     /// Returns, for each delivery that has changed, when its event was received.
     async fn retry(&self, db: &Connection) -> Result<Vec<OffsetDateTime>, OperatorError> {
@@ -598,25 +643,26 @@ async fn cancel_in_batches(
     state: DeliveryState,
     batch_size: i64,
 ) -> Result<i64, OperatorError> {
-    let subscription = scope.subscription_id;
+    let subscription_id = scope.subscription_id;
     let mut cancelled = 0;
 
     loop {
         let count = transaction(db, async {
-            lock(db, subscription).await?;
-            authorize(db, actor, subscription, Action::Deliveries(scope.source)).await?;
+            lock(db, subscription_id).await?;
+            authorize(db, actor, subscription_id, Action::Deliveries(scope.source)).await?;
 
             let count = cancel_batch(db, scope, state, batch_size).await?;
             if count < batch_size {
-                db.run(query!(END_FAILING {
-                    subscription_id: subscription
-                }))
-                .await?;
+                db.run(query!(END_FAILING { subscription_id })).await?;
+                db.run(query!(RELEASE { subscription_id })).await?;
+            } else {
+                db.run(query!(HOLD { subscription_id })).await?;
             }
 
             // An action that cancels nothing still gets one audit row.
             if count > 0 || cancelled == 0 {
-                let entry = AuditEntry::new("delivery.cancel_many", subscription).affected(count);
+                let entry =
+                    AuditEntry::new("delivery.cancel_many", subscription_id).affected(count);
                 record(db, actor, entry).await?;
             }
             Ok::<_, OperatorError>(count)
@@ -729,6 +775,8 @@ struct StoredDelivery {
     received_at: OffsetDateTime,
     state: DeliveryState,
     matched_filter_id: Option<Uuid>,
+    key_hash: Option<Uuid>,
+    from_other_source: bool,
 }
 
 impl StoredDelivery {
@@ -778,11 +826,12 @@ impl NewKeyHashes {
         })
     }
 
+    /// Returns the key that the delivery has after a retry.
     async fn add(
         &mut self,
         db: &Connection,
         delivery: &StoredDelivery,
-    ) -> Result<(), OperatorError> {
+    ) -> Result<Option<Uuid>, OperatorError> {
         if let Some(recipient) = &self.recipient
             && delivery.needs_recheck(recipient)
             && recipient.key_rule().is_some()
@@ -792,14 +841,17 @@ impl NewKeyHashes {
                 .await?;
             self.hashes
                 .insert(delivery.id.to_string(), hash.map(|hash| hash.to_string()));
+            return Ok(hash);
         }
-        Ok(())
+        Ok(delivery.key_hash)
     }
 
     /// Fails if the key has changed meanwhile. Requires the lock.
     async fn check(&self, db: &Connection) -> Result<(), OperatorError> {
         if let Some(recipient) = &self.recipient
-            && Recipient::find(db, &recipient.id).await?.key_rule() != recipient.key_rule()
+            && let current = Recipient::find(db, &recipient.id).await?
+            && (current.key_rule() != recipient.key_rule()
+                || current.is_latest_only != recipient.is_latest_only)
         {
             return Err(FieldError::new(
                 "subscription",

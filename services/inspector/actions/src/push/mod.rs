@@ -14,6 +14,8 @@ mod delivery_detail;
 pub mod encrypted;
 pub mod error;
 pub mod event_replay;
+mod newest_of_keys;
+mod open_keys;
 pub mod ordering;
 pub mod recipients;
 pub mod rights;

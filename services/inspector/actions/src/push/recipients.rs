@@ -23,7 +23,7 @@ pub struct Recipient {
     filter: Option<Value>,
     /// The paths of the fields that make up the ordering key.
     ordering_key: Option<Vec<String>>,
-    is_latest_only: bool,
+    pub(super) is_latest_only: bool,
 }
 
 impl Recipient {
@@ -69,20 +69,10 @@ impl Recipient {
         source: &str,
         sequence: i64,
     ) -> Result<Option<Uuid>, OperatorError> {
-        let Some(key) = self.key_rule() else {
-            return Ok(None);
-        };
-
-        let _turn = body_memory::turn().await;
-        let Some((event, _)) = events::show(db, source, sequence, i64::MAX).await? else {
-            return Ok(None);
-        };
-
-        let id = self.id.clone();
-        let task = tokio::task::spawn_blocking(move || {
-            key.hash(&id, &Document::event(&filter_input(&event)))
-        });
-        Ok(task.await.expect("keys do not panic"))
+        match self.key_rule() {
+            Some(rule) => key_hash(db, &self.id, &rule, source, sequence).await,
+            None => Ok(None),
+        }
     }
 
     /// Whether the subscription's filter matches the event.
@@ -94,6 +84,27 @@ impl Recipient {
     ) -> Result<bool, OperatorError> {
         Ok(matches(db, std::slice::from_ref(self), source, sequence).await? == [true])
     }
+}
+
+/// Reads an event, and computes the `key_hash` for its delivery to a subscription.
+pub(super) async fn key_hash(
+    db: &Connection,
+    subscription: &SubscriptionId,
+    rule: &KeyRule,
+    source: &str,
+    sequence: i64,
+) -> Result<Option<Uuid>, OperatorError> {
+    let _turn = body_memory::turn().await;
+    let Some((event, _)) = events::show(db, source, sequence, i64::MAX).await? else {
+        return Ok(None);
+    };
+
+    let id = subscription.clone();
+    let rule = rule.clone();
+    let task = tokio::task::spawn_blocking(move || {
+        rule.hash(&id, &Document::event(&filter_input(&event)))
+    });
+    Ok(task.await.expect("keys do not panic"))
 }
 
 /// Whether each recipient's filter matches the event. It does not if the filter or the event cannot

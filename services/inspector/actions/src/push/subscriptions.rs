@@ -3,6 +3,7 @@
 use super::checks::{SettingsContext, check_pem, slow_errors};
 use super::encrypted;
 use super::error::OperatorError;
+use super::open_keys::OpenKeys;
 use super::rights::{Action, authorize};
 use super::secret_format::{fit_secret, mint_secret};
 use super::secrets::secret_location;
@@ -19,12 +20,14 @@ use hooks_inspector_api::push::{SettingsChange, Subscription, UpdatedSubscriptio
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use hooks_push_api::encrypted::{EncryptedSetting, EncryptedSettings, MASK};
 use hooks_push_api::settings::{NewSubscription, StartPosition, SubscriptionSettings};
-use hooks_push_api::{SigningScheme, SubscriptionState, backlog, encrypted_settings};
+use hooks_push_api::{KeyRule, SigningScheme, SubscriptionState, backlog, encrypted_settings};
 use hooks_verify::sends_secret;
 use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::Json;
+
+pub use super::open_keys::MAX_REKEYED;
 
 fn ensure_no_errors(errors: Vec<FieldError>) -> Result<(), OperatorError> {
     if errors.is_empty() {
@@ -299,7 +302,7 @@ pub async fn dry_run(
     id: &SubscriptionId,
     changes: &Map<String, Value>,
 ) -> Result<UpdatedSubscription, OperatorError> {
-    let changed = check(db, context, id, changes).await?;
+    let changed = check(db, context, id, changes).await?.changed;
 
     Ok(UpdatedSubscription {
         subscription: show(db, id).await?,
@@ -309,17 +312,17 @@ pub async fn dry_run(
     })
 }
 
-/// Runs all checks, and returns the names of the settings that would change.
+/// Runs all checks, and returns what would change.
 async fn check(
     db: &Connection,
     context: &SettingsContext,
     id: &SubscriptionId,
     changes: &Map<String, Value>,
-) -> Result<Vec<String>, OperatorError> {
+) -> Result<Edit, OperatorError> {
     let edit = edit(db, context, id, changes).await?;
     let errors = slow_errors(context, &edit.after, Some(&edit.before)).await?;
     edit.check(db, context, id, errors).await?;
-    Ok(edit.changed)
+    Ok(edit)
 }
 
 /// The origin that gets the signing secret itself, if the signing scheme sends it.
@@ -345,6 +348,17 @@ impl Edit {
             self.after.signing
         );
         Some(FieldError::new("signing", message))
+    }
+
+    /// The rule for keys, if it takes the place of `ordered`.
+    fn rule_replacing_ordered(&self) -> Option<KeyRule> {
+        if !self.before.ordered {
+            return None;
+        }
+        KeyRule::new(
+            self.after.ordering_key.clone(),
+            self.after.latest_only.is_some(),
+        )
     }
 
     fn changes_url(&self) -> bool {
@@ -385,7 +399,9 @@ pub async fn update(
     changes: &Map<String, Value>,
 ) -> Result<UpdatedSubscription, OperatorError> {
     // Check before taking the lock, because resolving a name or running a script may take seconds.
-    check(db, context, id, changes).await?;
+    let planned = check(db, context, id, changes).await?;
+    let mut keys = OpenKeys::default();
+    keys.read(db, id, planned.rule_replacing_ordered()).await?;
 
     let edit = transaction(db, async {
         lock(db, id).await?;
@@ -396,6 +412,8 @@ pub async fn update(
         // This can take long, because removing an ordering key makes all waiting deliveries due.
         let _extra_time = allow_longer(db).await?;
         write_settings(db, context, id, &edit.after).await?;
+        keys.read(db, id, edit.rule_replacing_ordered()).await?;
+        keys.assign(db).await?;
 
         let details = without_credentials(changes, &edit.changed);
         let entry = AuditEntry::new("push.update", id).details(details);

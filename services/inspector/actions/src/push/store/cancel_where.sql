@@ -7,9 +7,9 @@ where id = any(array(
             and ($from::timestamptz is null or received_at >= $from)
             and ($until::timestamptz is null or received_at < $until)
             and ($source::text is null or source = $source)
-        -- The order of `deliveries_due`. Without it, a subscription with a long history gets a scan
-        -- of the table.
-        order by coalesce(claim_expires_at, next_attempt_at)
+        -- Newest first, so that an action which breaks off has not freed a blocked key. This order
+        -- also selects the index `deliveries_pending`.
+        order by received_at desc, sequence desc
         limit $limit))
     and state = 'pending'
 returning id

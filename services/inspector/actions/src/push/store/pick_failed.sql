@@ -4,15 +4,16 @@
 with
 -- The deliveries of this batch, whether they match or not.
 batch as materialized (
-    select id, subscription_id, source, sequence, received_at, state, matched_filter_id,
-        $cause::text is null or cause is not distinct from $cause as has_cause
+    select id, subscription_id, source, sequence, received_at, state, matched_filter_id, key_hash,
+        from_other_source, $cause::text is null or cause is not distinct from $cause as has_cause
     from hooks_relay.deliveries_with_cause
     where state = 'failed' and subscription_id = $subscription_id and id > $after_id
         and ($ids::text[] is null or id = any($ids))
     order by id
     limit $limit
 )
-select id, subscription_id, source, sequence, received_at, state, matched_filter_id,
+select id, subscription_id, source, sequence, received_at, state, matched_filter_id, key_hash,
+    from_other_source,
     has_cause
         and ($source::text is null or source = $source)
         and ($from::timestamptz is null or received_at >= $from)

@@ -61,5 +61,4 @@ where ($subscription_id::text is null or candidate.subscription_id = $subscripti
     and ($within_sources::text[] is null
         or candidate.source = any($within_sources) and not candidate.from_other_source)
 group by candidate.subscription_id, candidate.state
--- The pending ones come first, because a retry makes the failed ones pending, too.
-order by candidate.subscription_id, candidate.state desc
+order by candidate.subscription_id

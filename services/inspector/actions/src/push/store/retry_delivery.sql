@@ -6,6 +6,7 @@
 update hooks_relay.deliveries delivery
 set state = 'pending', next_attempt_at = clock_timestamp(), completed_at = null, failure = null,
     cycle_attempts = 0, due_reason = 'replay', lost_claims = 0, unsent = 0, unsent_reason = null,
+    retry_after_until = null,
     period_ends_at = case when delivery.period_ends_at > statement_timestamp()
         then statement_timestamp() else delivery.period_ends_at end,
     replayed = delivery.replayed or delivery.state = 'failed',
@@ -16,6 +17,7 @@ where delivery.id = $id
         or delivery.state = 'pending' and (
             delivery.next_attempt_at > clock_timestamp()
             or delivery.period_ends_at > clock_timestamp()
+            or delivery.retry_after_until > clock_timestamp()
             or delivery.cycle_attempts + delivery.unsent > 0))
     and exists (
         select from hooks_relay.events event

@@ -45,7 +45,8 @@ hooks_core::statements! {
 
     /// The subscription, event and state of a delivery.
     pub(crate) FIND_DELIVERY =
-        "select id, subscription_id, source, sequence, received_at, state, matched_filter_id
+        "select id, subscription_id, source, sequence, received_at, state, matched_filter_id,
+             key_hash, from_other_source
          from hooks_relay.deliveries where id = $id";
 
     pub(crate) RETRY_DELIVERY = include_str!("retry_delivery.sql");
@@ -61,7 +62,7 @@ hooks_core::statements! {
                  statement_timestamp()
                      - (cardinality($ids) - locked_row.place) * interval '1 microsecond'),
              cycle_attempts = 0, due_reason = 'replay', lost_claims = 0, unsent = 0,
-             unsent_reason = null
+             unsent_reason = null, retry_after_until = null
          from (
              select id, place from unnest($ids::text[]) with ordinality as requested (id, place)
              join hooks_relay.deliveries using (id)
@@ -73,6 +74,24 @@ hooks_core::statements! {
          returning delivery.received_at";
 
     pub(crate) RETRY_PICKED = include_str!("retry_picked.sql");
+    pub(crate) NEWEST_OF_KEYS = include_str!("newest_of_keys.sql");
+
+    /// Marks failed deliveries as replaced. Requires the lock on the cursor row.
+    pub(crate) REPLACE_FAILED =
+        "update hooks_relay.deliveries
+         set state = 'cancelled', failure = null, unsent_reason = null,
+             replaced_by = ($newer_sequences::bigint[])[array_position($ids::text[], id)]
+         where id = any($ids) and state = 'failed'";
+
+    pub(crate) HOLD = include_str!("hold.sql");
+
+    /// Ends [`HOLD`].
+    pub(crate) RELEASE =
+        "update hooks_relay.subscription_cursors set held_until = null
+         where subscription_id = $subscription_id and held_until is not null";
+
+    pub(crate) OLDEST_OPEN = include_str!("oldest_open.sql");
+    pub(crate) ASSIGN_KEYS = include_str!("assign_keys.sql");
 
     /// Cancels a pending delivery. Requires the lock on the subscription's cursor row.
     pub(crate) CANCEL_DELIVERY =
