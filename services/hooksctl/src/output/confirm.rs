@@ -23,9 +23,18 @@ pub fn confirm(yes: bool, question: &str) -> Result<()> {
     }
 }
 
+/// Like [`confirm`], but continues without a terminal.
+pub fn confirm_on_terminal(yes: bool, question: &str) -> Result<()> {
+    confirm(yes || !has_terminal(), question)
+}
+
+fn has_terminal() -> bool {
+    std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
+}
+
 /// Asks on the terminal. Returns `None` if there is none. Enter alone selects `default`.
 pub fn prompt(question: &str, default: bool) -> Result<Option<bool>> {
-    if !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
+    if !has_terminal() {
         return Ok(None);
     }
 

@@ -436,3 +436,30 @@ async fn events_are_listed_by_subscription_and_state_in_both_orders() {
         );
     }
 }
+
+#[tokio::test]
+async fn change_of_the_order_warns_first_and_does_not_stop_a_script() {
+    let relay = whole_relay("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/a", Script::status(500));
+    add_subscription(&relay, "a", &receiver.url("/a"), &["--retry", "1h"]).await;
+    store_demo(&relay, "id-1", br#"{"customer": 1}"#).await;
+    wait_for_deliveries(&relay, "a", "pending", 1, 1).await;
+
+    let update = [
+        "push",
+        "update",
+        "a",
+        "--ordering-key",
+        "customer",
+        "--name",
+        "b",
+    ];
+    let output = as_admin(&relay).run(&update).await;
+
+    // The old name shows that the warning precedes the change.
+    assert_says(&output, 0, &["warning: a: newer events can overtake"]);
+    assert_eq!(output.stderr.matches("overtake").count(), 1);
+    let has_key = "select ordering_key is not null from push_subscriptions where name = 'b'";
+    relay.db.wait_for(has_key, "true").await;
+}

@@ -4,9 +4,11 @@ use super::filter::{DEFAULT_EVENTS, fold_newest};
 use crate::event_log::filter_input;
 use crate::http::RequestContext;
 use hooks_actions::push::ordering::{fit_into_sentence, visible_key};
+use hooks_actions::push::subscriptions::MAX_REKEYED;
 use hooks_core::event::Event;
 use hooks_filter::{Document, Filter};
 use hooks_inspector_api::push::Subscription;
+use hooks_inspector_api::quantity::grouped;
 use hooks_push_api::settings::SubscriptionSettings;
 use hooks_push_api::{KeyPreview, KeyRule, OrderingKey};
 use hooks_verify::Locations;
@@ -49,20 +51,33 @@ pub async fn try_keys(
     findings
 }
 
-/// Warns if a change that involves `latest_only` lets new events overtake open deliveries.
+/// Warns if a change lets events overtake open deliveries, and says how to avoid that.
 ///
 /// Those keep their old key or have none, so new events neither replace them nor wait for them.
+/// Only a change from `ordered` gives them their keys, if they are at most [`MAX_REKEYED`].
 pub fn overtaking_warning(before: &Subscription, after: &SubscriptionSettings) -> Option<String> {
-    let involves_latest_only = before.settings.latest_only.is_some() || after.latest_only.is_some();
-    let keeps_order = after.ordered || key_rule(&before.settings) == key_rule(after);
-    if before.open == 0 || !involves_latest_only || keeps_order {
+    // `open` is exact up to 10,000.
+    let can_get_keys = after.has_keys() && before.open <= MAX_REKEYED;
+    let keeps_order = if before.settings.ordered {
+        can_get_keys
+    } else {
+        key_rule(&before.settings) == key_rule(after)
+    };
+    if before.open == 0 || after.ordered || keeps_order {
         return None;
     }
 
-    let warning = "newer events can overtake the deliveries that are pending at this change, so \
-                   older state can arrive last; when those have ended, replay the newest event of \
-                   each of their keys";
-    Some(warning.to_owned())
+    let mut warning = "newer events can overtake the deliveries that are pending at this change, \
+                       so older state can arrive last. To avoid that, first let them end or \
+                       cancel them"
+        .to_owned();
+    if can_get_keys {
+        warning += ". Or change to `ordered` (in order for all events) first, wait for open \
+                    requests to end, and then make this change";
+    } else if before.settings.ordered && after.has_keys() {
+        warning += &format!(", until at most {} are left", grouped(MAX_REKEYED));
+    }
+    Some(warning)
 }
 
 fn key_rule(settings: &SubscriptionSettings) -> Option<KeyRule> {

@@ -1,6 +1,7 @@
 //! Tests `latest_only` without a worker: the setting, its warning, and the keys of replays.
 
 use crate::test_app::{As, Stored, TestApp};
+use hooks_actions::push::subscriptions::MAX_REKEYED;
 use serde_json::{Value, json};
 
 const SUBSCRIPTIONS: &str = "/api/push-subscriptions";
@@ -214,17 +215,66 @@ async fn change_warns_if_new_events_can_overtake_open_deliveries() {
         (json!({"ordering_key": "site"}), true),
         (json!({"ordering_key": "body.id"}), true),
         (json!({"latest_only": null}), false),
-        (json!({"ordering_key": "site"}), false),
+        (json!({"ordering_key": "site"}), true),
         (json!({"latest_only": "1m"}), false),
         (json!({"ordering_key": null}), true),
         (json!({"latest_only": null, "ordered": true}), false),
-        (json!({"latest_only": "1m", "ordered": false}), true),
+        (json!({"latest_only": "1m", "ordered": false}), false),
+        (json!({"latest_only": null, "ordered": true}), false),
+        (json!({"rate": 5}), false),
+        (json!({"ordered": false}), true),
+        (json!({"rate": 6}), false),
+        (json!({"ordering_key": "site"}), true),
+        (json!({"ordering_key": null}), true),
+        (json!({"ordered": true}), false),
+        (json!({"ordering_key": "site", "ordered": false}), false),
     ] {
         for query in ["?dry_run=true", ""] {
             let warnings = site.warnings(query, &change).await;
             assert_eq!(warnings.contains("can overtake"), warns, "{change}{query}");
         }
     }
+}
+
+#[tokio::test]
+async fn change_from_ordered_warns_if_too_many_deliveries_need_a_key() {
+    let site = Site::open().await;
+    site.patch("", json!({"latest_only": null, "ordered": true}))
+        .await;
+    let to_key = json!({"ordering_key": "site", "ordered": false});
+    let insert = "insert into deliveries (id, subscription_id, source, sequence, received_at,
+            state, next_attempt_at)
+        select 'dlv_' || n, $1::text, 'alpha', n, now(), 'pending', now()
+        from generate_series(1, $2::bigint) n
+        on conflict (id) do nothing";
+
+    for (open, warns) in [(MAX_REKEYED, false), (MAX_REKEYED + 1, true)] {
+        site.app.db.execute(insert, &[&site.id, &open]).await;
+
+        let warnings = site.warnings("?dry_run=true", &to_key).await;
+        assert_eq!(warnings.contains("until at most"), warns, "{warnings}");
+    }
+}
+
+#[tokio::test]
+async fn form_asks_before_it_lets_events_overtake() {
+    let site = Site::open().await;
+    site.replay(1).await;
+    let ada = site.app.user("admin", "ada@example.com", &[]).await;
+    let path = format!("/push/{}/change", site.id);
+    let with_key = "select count(ordering_key) from push_subscriptions";
+    let mut fields = vec![("order", "key"), ("ordering_key", "site")];
+
+    let page = site.app.form(Some(&ada), &path, &fields).await.text();
+    for part in ["can overtake", "Or change to", "allow_overtaking"] {
+        assert!(page.contains(part), "{part}: {page}");
+    }
+    assert_eq!(site.count(with_key).await, 0);
+
+    fields.push(("allow_overtaking", "true"));
+    let page = site.app.form(Some(&ada), &path, &fields).await.text();
+    assert!(!page.contains("can overtake"), "{page}");
+    assert_eq!(site.count(with_key).await, 1);
 }
 
 #[tokio::test]

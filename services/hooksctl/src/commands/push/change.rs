@@ -7,7 +7,7 @@ use crate::args::{Global, NewSecret, value};
 use crate::client::Inspector;
 use crate::client::receiver::spelled_out;
 use crate::error::CommandError;
-use crate::output::confirm::confirm;
+use crate::output::confirm::{confirm, confirm_on_terminal};
 use crate::output::delivery::filter_text;
 use crate::output::fields::{json_line, warn_about};
 use crate::output::{counted, done, hooksctl, line, note, printable, quoted, step};
@@ -221,7 +221,8 @@ async fn report_matches(inspector: &Inspector, source: &str, filter: &str) {
 
 /// Change the settings of a push subscription
 ///
-/// They apply from the next attempt on.
+/// They apply from the next attempt on. A change of the order shows its warnings first. On a
+/// terminal, it then asks if deliveries are pending.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -257,6 +258,9 @@ pub struct UpdateArgs {
     /// Stop appending the event's path and query
     #[arg(long, conflicts_with = "preserve_path", hide_short_help = true)]
     no_preserve_path: bool,
+    /// Do not ask
+    #[arg(long, short = 'y', hide_short_help = true)]
+    yes: bool,
     #[command(flatten)]
     removals: Removals,
 }
@@ -304,13 +308,39 @@ pub async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
         args.removals.keep_others(&mut patch, stored_settings);
     }
 
-    let response = inspector.update_subscription(&id, &patch).await?;
+    let shown_warnings = confirm_new_order(&inspector, &id, &patch, args.yes).await?;
+    let mut response = inspector.update_subscription(&id, &patch).await?;
+    response
+        .warnings
+        .retain(|warning| !shown_warnings.contains(warning));
+
     let print_result = show::print(global, &inspector, &response.subscription).await;
     if let Some(preview) = &response.key_preview {
         note(&preview.to_string());
     }
     warn_about(&response.subscription.settings.name, &response.warnings);
     print_result
+}
+
+/// Shows the warnings about a change of the order before it is made, and returns them.
+///
+/// Asks if deliveries are open, because changing it back does not restore their order.
+async fn confirm_new_order(
+    inspector: &Inspector,
+    id: &SubscriptionId,
+    patch: &SettingsChange,
+    yes: bool,
+) -> Result<Vec<String>> {
+    if patch.ordered.is_none() && patch.ordering_key.is_none() && patch.latest_only.is_none() {
+        return Ok(Vec::new());
+    }
+
+    let plan = inspector.plan_update(id, patch).await?;
+    warn_about(&plan.subscription.settings.name, &plan.warnings);
+    if !plan.warnings.is_empty() && plan.subscription.open > 0 {
+        confirm_on_terminal(yes, "Change it anyway?")?;
+    }
+    Ok(plan.warnings)
 }
 
 /// Pause a push subscription; its events stay pending

@@ -370,6 +370,17 @@ pub async fn change(
     change_or_check(context, settings, &UpdateSubscriptionQuery::default()).await
 }
 
+/// Fails if [`change`] would reject the settings. Saves nothing.
+pub async fn check(context: &RequestContext, settings: &Map<String, Value>) -> Result<(), Error> {
+    change_or_check(
+        context,
+        settings,
+        &UpdateSubscriptionQuery { dry_run: true },
+    )
+    .await?;
+    Ok(())
+}
+
 async fn change_or_check(
     context: &RequestContext,
     settings: &Map<String, Value>,

@@ -4,7 +4,7 @@ use super::subscription::{Tab, page};
 use super::{destination, filter_preview, settings_form};
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
-use crate::push::api::subscriptions::{change as change_settings, find};
+use crate::push::api::subscriptions::{change as change_settings, check, find};
 use crate::push::filter::{self, DEFAULT_EVENTS};
 use crate::push::ordering;
 use crate::ui::fields::button;
@@ -98,10 +98,25 @@ pub async fn change(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     let form = context.form()?;
 
-    let result = match settings_form::changes(&form, &subscription.settings) {
-        Ok(changes) => change_settings(&context, &changes).await,
-        Err(error) => Err(error),
+    let changes = match settings_form::changes(&form, &subscription.settings) {
+        Ok(changes) => changes,
+        Err(error) => return view(&context, &subscription, Some(&form), Err(error)),
     };
+
+    let entered = settings_form::apply_form(&form, &subscription.settings);
+    let overtaking = ordering::overtaking_warning(&subscription, &entered);
+    if overtaking.is_some() && !form.flag(settings_form::ALLOW_OVERTAKING) {
+        // The form shows the warning, and asks.
+        let result = check(&context, &changes).await.map(|()| html! {});
+        return view(&context, &subscription, Some(&form), result);
+    }
+
+    let mut result = change_settings(&context, &changes).await;
+    if let Ok(saved) = &mut result {
+        saved
+            .warnings
+            .retain(|warning| Some(warning) != overtaking.as_ref());
+    }
 
     match result {
         Ok(saved) if !saved.warnings.is_empty() || saved.key_preview.is_some() => {

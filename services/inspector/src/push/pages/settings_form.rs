@@ -3,10 +3,11 @@
 use super::{alerts, destination, retry_schedule, script_preview};
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext};
+use crate::push::ordering::overtaking_warning;
 use crate::ui::fields::{Field, SIGNATURE_HINT, SIGNING, filter_field, filter_text, read_filter};
 use crate::ui::fields::{MAX_NAME_LENGTH, MAX_URL_LENGTH};
 use crate::ui::form_errors::FormErrors;
-use crate::ui::layout::csrf;
+use crate::ui::layout::{csrf, sentence};
 use crate::ui::words::grouped;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::push::Subscription;
@@ -21,6 +22,9 @@ const DEFAULT_RECORDED_BYTES: i32 = 1_024;
 
 /// The name of the field for the retry schedule, which is also its path in errors.
 const RETRY: &str = "retry.schedule";
+
+/// The name of the checkbox that confirms a change despite its [`overtaking_warning`].
+pub const ALLOW_OVERTAKING: &str = "allow_overtaking";
 
 hooks_core::text_enum! {
     /// The form's one choice for the settings `ordered` and `ordering_key`.
@@ -71,6 +75,9 @@ pub fn show(
         Some(form) => apply_form(form, stored),
         None => stored.clone(),
     };
+    let overtaking = overtaking_warning(subscription, &settings);
+    let allows_overtaking = sent.is_some_and(|form| form.flag(ALLOW_OVERTAKING));
+
     let form = SettingsForm::new(settings, sent, errors);
     let sections = destination::DestinationForm {
         stored: destination::fields_from_settings(stored),
@@ -83,6 +90,12 @@ pub fn show(
 
     html! { form.settings method="post" action=(format!("/push/{}/change", subscription.id)) {
         (csrf(&context.caller))
+        @if let Some(warning) = &overtaking {
+            p.note.wait role="alert" { strong { "Not saved yet. " } (sentence(warning)) }
+            (Field::new(ALLOW_OVERTAKING, "Let events overtake")
+                .hint("To make this change anyway, select this and save.")
+                .checkbox(allows_overtaking, errors))
+        }
         div.groups {
             div {
                 (group("Where", form.receiver_fields(&subscription.source)))
