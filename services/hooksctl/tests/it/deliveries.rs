@@ -157,18 +157,18 @@ async fn sending_a_failed_delivery_again_warns_only_with_latest_only() {
     for (name, warns) in [("latest", true), ("plain", false)] {
         wait_for_deliveries(&relay, name, "failed", 1, 1).await;
 
-        for command in [
-            "deliveries show demo/1",
-            "deliveries retry --dry-run",
-            "replay demo/1 --dry-run",
-            "deliveries retry demo/1",
+        for (command, warning) in [
+            ("deliveries show demo/1", LatestOnly::RESEND_WARNING),
+            ("deliveries retry --dry-run", LatestOnly::BULK_RETRY_NOTE),
+            ("replay demo/1 --dry-run", LatestOnly::RESEND_WARNING),
+            ("deliveries retry demo/1", LatestOnly::RESEND_WARNING),
         ] {
             let mut arguments: Vec<_> = command.split(' ').collect();
             arguments.extend(["--subscription", name]);
             let output = as_admin(&relay).run(&arguments).await.expect_success();
 
             let text = format!("{}{}", output.stdout, output.stderr);
-            let has_warning = text.contains(LatestOnly::RESEND_WARNING);
+            let has_warning = text.contains(warning);
             assert_eq!(has_warning, warns, "{command}: {text}");
         }
     }
@@ -462,4 +462,39 @@ async fn change_of_the_order_warns_first_and_does_not_stop_a_script() {
     assert_eq!(output.stderr.matches("overtake").count(), 1);
     let has_key = "select ordering_key is not null from push_subscriptions where name = 'b'";
     relay.db.wait_for(has_key, "true").await;
+}
+
+#[tokio::test]
+async fn bulk_retry_with_latest_only_ends_the_problem_and_sends_nothing_old() {
+    let relay = whole_relay("").await;
+    let receiver = Receiver::start().await;
+    let options = ["--retry", "none", "--latest-only", "1s"];
+    for name in ["text", "json"] {
+        add_subscription(&relay, name, &receiver.url("/a"), &options).await;
+    }
+    for (status, state) in [(500, "failed"), (200, "delivered")] {
+        receiver.respond("/a", Script::status(status));
+        store_demo(&relay, &format!("id-{status}"), b"{}").await;
+        for name in ["text", "json"] {
+            wait_for_deliveries(&relay, name, state, 1, 1).await;
+        }
+    }
+    let has_problem = async || {
+        let report = as_admin(&relay).run(&["doctor", "--json"]).await;
+        report.stdout.contains("1 delivery failed.")
+    };
+    assert!(has_problem().await);
+    receiver.clear();
+
+    let retry = |name: &'static str| ["deliveries", "retry", "--subscription", name, "--yes"];
+    let output = as_admin(&relay).run(&retry("text")).await;
+    assert_says(&output, 0, &["retried 0", "marked 1 as replaced"]);
+    let result = as_admin(&relay).json(&retry("json")).await;
+    assert_eq!(result[0], json!({"replayed": 0, "replaced": 1}));
+
+    assert!(!has_problem().await);
+    let replaced = wait_for_deliveries(&relay, "text", "cancelled", 1, 1).await;
+    let explanation = show_delivery(&relay, &replaced[0]).await;
+    assert!(explanation.contains("Replaced by demo/2"), "{explanation}");
+    assert!(receiver.requests().is_empty());
 }

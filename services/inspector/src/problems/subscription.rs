@@ -376,7 +376,7 @@ impl Rules<'_> {
             .advice("Failed deliveries stay until you retry or cancel them.");
         let mut draft = with_example(draft, example);
         if facts.is_latest_only {
-            draft.next_step.advice += &format!(" {}", LatestOnly::RESEND_WARNING);
+            draft.next_step.advice += &format!(" {}", LatestOnly::BULK_RETRY_NOTE);
         }
         Some(draft)
     }

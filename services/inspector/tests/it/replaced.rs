@@ -156,7 +156,6 @@ async fn offers_to_send_a_failed_delivery_again_warn_only_with_latest_only() {
     let offers = [
         "/deliveries",
         "/deliveries/dlv_1",
-        "/deliveries/retry?state=failed",
         "/events/alpha/2",
         "/events/replay?id=alpha/1",
         "/events/replay-all?source=alpha",
@@ -167,8 +166,17 @@ async fn offers_to_send_a_failed_delivery_again_warn_only_with_latest_only() {
     assert!(!has_warning("/deliveries/dlv_2").await);
     assert!(!has_warning("/deliveries?state=pending").await);
 
+    let plan_has_note = async || {
+        let plan = burst
+            .app
+            .get(As::Browser(&ada), "/deliveries/retry?state=failed")
+            .await;
+        plan.text().contains(LatestOnly::BULK_RETRY_NOTE)
+    };
+    assert!(plan_has_note().await);
+
     let problems = burst.get("/api/problems").await.to_string();
-    assert!(problems.contains(LatestOnly::RESEND_WARNING), "{problems}");
+    assert!(problems.contains(LatestOnly::BULK_RETRY_NOTE), "{problems}");
 
     burst.post("/api/deliveries/dlv_2/cancel", json!({})).await;
     let page = burst.app.get(As::Browser(&ada), "/events/alpha/2").await;
@@ -176,7 +184,27 @@ async fn offers_to_send_a_failed_delivery_again_warn_only_with_latest_only() {
 
     let remove = "update push_subscriptions set latest_only = null";
     burst.app.db.execute(remove, &[]).await;
+    assert!(!plan_has_note().await);
     for path in offers {
         assert!(!has_warning(path).await, "{path}");
     }
+}
+
+#[tokio::test]
+async fn page_says_what_a_bulk_retry_has_replaced() {
+    let burst = Burst::start().await;
+    let ada = burst.app.user("admin", "ada@example.com", &[]).await;
+    let fail = "update deliveries set state = 'failed', failure = 'exhausted', replaced_by = null,
+            matched_filter_id = (select filter_id from subscription_cursors)
+        where id = 'dlv_1'";
+    burst.app.db.execute(fail, &[]).await;
+
+    let done = burst
+        .app
+        .form(Some(&ada), "/deliveries/retry", &[("all", "1")])
+        .await;
+
+    let path = done.header("location").expect("a redirect");
+    let page = burst.app.get(As::Browser(&ada), path).await.text();
+    assert!(page.contains("and not sent: 1 delivery."), "{page}");
 }

@@ -100,11 +100,16 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     }
     confirm(args.yes, &format!("Retry {}?", plan.count))?;
 
-    let retried = unless_interrupted(retry_all(global, &inspector, &request, plan.count)).await?;
+    let Totals { retried, replaced } =
+        unless_interrupted(retry_all(global, &inspector, &request, plan.count)).await?;
     if global.json {
-        return line(&json!({"replayed": retried}).to_string());
+        return line(&json!({"replayed": retried, "replaced": replaced}).to_string());
     }
+
     done(&format!("retried {retried}"));
+    if replaced > 0 {
+        done(&format!("marked {replaced} as replaced by newer events"));
+    }
     Ok(())
 }
 
@@ -201,6 +206,13 @@ fn summary(plan: &BulkRetryResult) -> String {
     text
 }
 
+/// What a bulk retry has done.
+struct Totals {
+    /// Includes what a request replaced if its response was lost.
+    retried: i64,
+    replaced: i64,
+}
+
 /// Retries the deliveries and shows the progress. If a request takes too long, another one
 /// continues with the rest, as long as their number goes down.
 async fn retry_all(
@@ -208,7 +220,7 @@ async fn retry_all(
     inspector: &Inspector,
     request: &BulkRetry,
     count: i64,
-) -> Result<i64> {
+) -> Result<Totals> {
     let screen = Screen::with_progress(global.json, u64::try_from(count).unwrap_or(0));
     let mut remaining = count;
     let mut shown_count = 0;
@@ -225,7 +237,12 @@ async fn retry_all(
         };
 
         match result {
-            Ok(retried) => return Ok(count - remaining + retried.count),
+            Ok(last) => {
+                return Ok(Totals {
+                    retried: count - remaining + last.count,
+                    replaced: last.replaced,
+                });
+            }
             Err(error) if error.is_exit(Exit::Unreachable) => {
                 let still_remaining = preview(inspector, request).await?.count;
                 if still_remaining >= remaining {

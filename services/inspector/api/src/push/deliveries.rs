@@ -366,14 +366,19 @@ pub struct BulkRetryResult {
     pub pending: i64,
     /// How many of them have failed.
     pub failed: i64,
+    /// How many failed deliveries with `latest_only` were marked as replaced and not sent, because
+    /// their key has a newer delivery. They are not part of `count`. Always 0 with `ids`, and with
+    /// `dry_run`, which counts them as `failed`.
+    #[serde(default)]
+    pub replaced: i64,
     /// With `dry_run`: how many of them the subscription's current filter excludes. They are
     /// retried too.
     pub excluded: i64,
     /// With `dry_run`: how many more it may exclude. They are older than the filter, and too many
     /// to check.
     pub unchecked: i64,
-    /// With `dry_run`: set if the retry can send older state last, because failed deliveries of a
-    /// subscription with `latest_only` are among them.
+    /// With `dry_run`: set if failed deliveries of a subscription with `latest_only` are among
+    /// them. Says that older ones are replaced or, with `ids`, that older state can arrive last.
     pub resend_warning: Option<String>,
     /// When the oldest of their events was received.
     pub oldest: Option<Timestamp>,

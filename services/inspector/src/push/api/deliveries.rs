@@ -321,6 +321,7 @@ pub async fn run_retry(
         count: summary.count,
         pending: summary.pending,
         failed: summary.count - summary.pending,
+        replaced: summary.replaced,
         excluded: summary.excluded,
         unchecked: summary.unchecked,
         resend_warning: summary.resend_warning.map(str::to_owned),

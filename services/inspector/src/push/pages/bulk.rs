@@ -62,12 +62,16 @@ fn parse_filter(query: &Pairs) -> Result<BulkFilter, Error> {
 
 /// Leads back to the list of a selection, or to the subscription whose deliveries a filter matched.
 fn redirect_back(form: &Pairs, word: &str, total: i64) -> Response {
+    Response::see_other(path_back(form, word, total))
+}
+
+fn path_back(form: &Pairs, word: &str, total: i64) -> String {
     let path = match form.get("subscription").map(encode) {
         Some(id) if form.flag("all") => format!("/push/{id}"),
         Some(id) => format!("/push/{id}/deliveries"),
         None => "/deliveries".to_owned(),
     };
-    Response::see_other(format!("{path}?done={word}&n={total}"))
+    format!("{path}?done={word}&n={total}")
 }
 
 /// Shows which deliveries a retry would affect.
@@ -107,7 +111,11 @@ pub async fn retry(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     if form.flag("all") {
         let result = run_retry(&context, &parse_filter(&form)?, BulkMode::Apply).await?;
-        return Ok(redirect_back(&form, "retried", result.count));
+        let mut path = path_back(&form, "retried", result.count);
+        if result.replaced > 0 {
+            path += &format!("&replaced={}", result.replaced);
+        }
+        return Ok(Response::see_other(path));
     }
 
     let db = context.connection().await?;
