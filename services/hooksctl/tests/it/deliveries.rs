@@ -498,3 +498,27 @@ async fn bulk_retry_with_latest_only_ends_the_problem_and_sends_nothing_old() {
     assert!(explanation.contains("Replaced by demo/2"), "{explanation}");
     assert!(receiver.requests().is_empty());
 }
+
+#[tokio::test]
+async fn named_deliveries_are_retried_oldest_first_and_cancelled_newest_first() {
+    let relay = whole_relay("").await;
+    let receiver = Receiver::start().await;
+    add_subscription(&relay, "a", &receiver.url("/a"), &["--retry", "1h"]).await;
+    receiver.respond("/a", Script::status(400));
+    for n in 1..=3 {
+        store_demo(&relay, &format!("id-{n}"), b"{}").await;
+    }
+
+    for (action, attempts, order) in [("retry", 1, "1 2 3"), ("cancel", 2, "3 2 1")] {
+        wait_for_deliveries(&relay, "a", "pending", 3, attempts).await;
+        let command = ["deliveries", action, "demo/2", "demo/3", "demo/1"];
+        as_admin(&relay).run(&command).await.expect_success();
+
+        let audited = format!(
+            "select string_agg(sequence::text, ' ' order by audit.id)
+             from audit join deliveries on deliveries.id = audit.subject
+             where action = 'delivery.{action}'"
+        );
+        relay.db.wait_for(&audited, order).await;
+    }
+}

@@ -111,7 +111,8 @@ impl PlannedEvent {
 pub struct NewErasure {
     /// At most 1,000 events. Those that are missing or erased already are skipped, so a request is
     /// safe to repeat. Events that lie far apart take longer: if the request times out, name 50 at
-    /// a time.
+    /// a time. With several requests, erase the newest events first: erasing an event lets those
+    /// that wait behind it be sent.
     pub events: Vec<EventKey>,
     /// Ids of at most 1,000 rejected requests. Those that are missing are skipped.
     pub rejected_requests: Vec<i64>,

@@ -382,3 +382,35 @@ async fn only_equal_attempts_are_folded() {
         assert_eq!(text.matches("disk full").count(), 1, "{text}");
     }
 }
+
+#[tokio::test]
+async fn selection_is_sent_oldest_first_and_cancelled_newest_first() {
+    let (app, ada) = open(&["a"; 3]).await;
+    let id = subscribe(&app, &ada, "warehouse", "latest").await;
+    let mut rows = Vec::new();
+    for sequence in [2, 3, 1] {
+        rows.push(deliver(&app, &id, sequence, "failed", 500).await);
+    }
+    let chosen: Vec<_> = rows.iter().map(|row| ("id", row.as_str())).collect();
+
+    app.form(Some(&ada), "/deliveries/retry", &chosen).await;
+    app.form(Some(&ada), "/deliveries/cancel", &chosen).await;
+
+    let audited = "select string_agg(sequence::text, ' ' order by audit.id)
+        from audit join deliveries on deliveries.id = audit.subject";
+    let order: String = app.db.query_one(audited, &[]).await.get(0);
+    assert_eq!(order, "1 2 3 3 2 1");
+
+    let events = [
+        ("to", "all"),
+        ("id", "alpha/2"),
+        ("id", "alpha/3"),
+        ("id", "alpha/1"),
+    ];
+    app.form(Some(&ada), "/events/replay", &events).await;
+
+    let replayed = "select string_agg(details ->> 'sequence', ' ' order by id)
+        from audit where action = 'event.replay'";
+    let order: String = app.db.query_one(replayed, &[]).await.get(0);
+    assert_eq!(order, "1 2 3");
+}

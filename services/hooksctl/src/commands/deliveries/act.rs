@@ -15,6 +15,8 @@ use hooks_core::event::delivery::{DeliveryId, DeliveryState};
 use hooks_inspector_api::Role;
 use hooks_inspector_api::push::Delivery;
 use serde_json::json;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 /// What to do with a delivery.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,23 +61,41 @@ pub async fn act_on_each(
     subscription: Option<&str>,
     action: Action,
 ) -> Result<()> {
-    let mut errors: Vec<anyhow::Error> = Vec::new();
-    for name in names {
-        match act(global, inspector, name, subscription, action).await {
-            Ok(()) => {}
-            // The inspector is unreachable, so the others would fail, too.
-            Err(error) if error.is_exit(Exit::Unreachable) => return Err(error),
-            Err(error) => {
-                if names.len() > 1 {
-                    note(&format!("{}: {error:#}", printable(name)));
-                }
-                errors.push(error);
-            }
+    let mut errors = BTreeMap::new();
+    let mut keep_error = |index: usize, error: anyhow::Error| -> Result<()> {
+        // The inspector is unreachable, so the others would fail, too.
+        if error.is_exit(Exit::Unreachable) {
+            return Err(error);
+        }
+        if names.len() > 1 {
+            note(&format!("{}: {error:#}", printable(&names[index])));
+        }
+        errors.insert(index, error);
+        Ok(())
+    };
+
+    let mut deliveries: Vec<(usize, Delivery)> = Vec::new();
+    for (index, name) in names.iter().enumerate() {
+        match find_one(inspector, name, subscription, action).await {
+            Ok(delivery) => deliveries.push((index, delivery)),
+            Err(error) => keep_error(index, error)?,
+        }
+    }
+
+    // Workers run between the requests. They send a retried delivery at once, and also the one that
+    // has waited behind a cancelled one.
+    match action {
+        Action::Retry => deliveries.sort_by_key(|(_, delivery)| delivery.sequence),
+        Action::Cancel => deliveries.sort_by_key(|(_, delivery)| Reverse(delivery.sequence)),
+    }
+    for (index, delivery) in deliveries {
+        if let Err(error) = act(global, inspector, delivery, action).await {
+            keep_error(index, error)?;
         }
     }
 
     let failures = errors.len();
-    let Some(first_error) = errors.into_iter().next() else {
+    let Some(first_error) = errors.into_values().next() else {
         return Ok(());
     };
     if failures == names.len() {
@@ -90,20 +110,26 @@ pub async fn act_on_each(
     Err(CommandError::failed(message).into())
 }
 
-async fn act(
-    global: &Global,
+async fn find_one(
     inspector: &Inspector,
     name: &str,
     subscription: Option<&str>,
     action: Action,
-) -> Result<()> {
-    let delivery = match find(inspector, name, subscription).await? {
-        DeliveryLookup::Deliveries(deliveries) => choose(deliveries, action)?,
+) -> Result<Delivery> {
+    match find(inspector, name, subscription).await? {
+        DeliveryLookup::Deliveries(deliveries) => choose(deliveries, action),
         DeliveryLookup::Backlog(event, subscription) => {
-            return Err(CommandError::rejected(explain_backlog(&event, &subscription)).into());
+            Err(CommandError::rejected(explain_backlog(&event, &subscription)).into())
         }
-    };
+    }
+}
 
+async fn act(
+    global: &Global,
+    inspector: &Inspector,
+    delivery: Delivery,
+    action: Action,
+) -> Result<()> {
     if action == Action::Retry
         && let Some(warning) = delivery.resend_warning()
     {

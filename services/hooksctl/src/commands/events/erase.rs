@@ -14,6 +14,7 @@ use anyhow::{Context, Result};
 use hooks_inspector_api::erasure::{
     ErasurePlan, ErasureQuery, ErasureResult, EventKey, MAX_EVENTS, NewErasure, PlannedEvent,
 };
+use std::cmp::Reverse;
 
 /// How many events the plan shows, unless it is a dry run. With the summary, they fit on one
 /// screen.
@@ -190,11 +191,13 @@ async fn erase(inspector: &Inspector, plan: &ErasurePlan) -> Result<ErasureResul
     Ok(total)
 }
 
-/// Divides a plan into requests.
+/// Divides a plan into requests, with the newest events of each source first.
+///
+/// Erasing the head of a blocked queue lets the events behind it be sent, so those must be gone.
 fn erasures(plan: &ErasurePlan) -> Vec<NewErasure> {
     let block = |event: &EventKey| (event.source.clone(), event.sequence / BLOCK_EVENTS);
     let mut events: Vec<EventKey> = plan.events.iter().map(PlannedEvent::key).collect();
-    events.sort_by_cached_key(block);
+    events.sort_by_cached_key(|event| (event.source.clone(), Reverse(event.sequence)));
 
     let mut erasures = Vec::new();
     for part in events.chunks(MAX_EVENTS) {
@@ -214,4 +217,31 @@ fn erasures(plan: &ErasurePlan) -> Vec<NewErasure> {
         ..NewErasure::default()
     }));
     erasures
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use hooks_core::Timestamp;
+    use time::OffsetDateTime;
+
+    #[test]
+    fn newest_events_are_erased_first() {
+        let event = |sequence| PlannedEvent {
+            source: "demo".to_owned(),
+            sequence,
+            event_type: None,
+            received_at: Timestamp(OffsetDateTime::UNIX_EPOCH),
+        };
+        let plan = ErasurePlan {
+            events: (1..=2_500).map(event).collect(),
+            ..ErasurePlan::default()
+        };
+
+        let requests = erasures(&plan);
+
+        assert_eq!(requests.len(), 3);
+        let erased = requests.iter().flat_map(|request| &request.events);
+        assert!(erased.map(|event| event.sequence).eq((1..=2_500_i64).rev()));
+    }
 }

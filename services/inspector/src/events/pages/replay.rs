@@ -402,8 +402,11 @@ fn plan_facts(
 /// Replays the events that the form of [`plan`] names, and returns to the list.
 pub async fn many(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
-    let ids = chosen_events(&form)?;
+    let mut ids = chosen_events(&form)?;
     let targets = parse_targets(&form)?;
+
+    // The list has the newest event first, but each source's events must be sent oldest first.
+    ids.sort();
 
     let mut sent = 0;
     let mut filtered = 0;

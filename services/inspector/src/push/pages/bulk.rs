@@ -18,6 +18,7 @@ use hooks_inspector_api::push::{BulkCancel, Subscription};
 use hooks_inspector_api::quantity;
 use hooks_inspector_api::store::audit::Actor;
 use maud::{Markup, html};
+use std::collections::HashMap;
 use time::OffsetDateTime;
 
 /// How many deliveries can be selected for one request.
@@ -41,6 +42,18 @@ fn selected_ids(form: &Pairs) -> Result<Vec<DeliveryId>, Error> {
     if ids.iter().any(|id| id.contains('\0')) {
         return Err(Error::NotFound("delivery"));
     }
+    Ok(ids)
+}
+
+/// Sorts deliveries by their events. Workers run between the actions on them, so the order matters.
+async fn oldest_first(db: &Connection, mut ids: Vec<DeliveryId>) -> Result<Vec<DeliveryId>, Error> {
+    let sequences: HashMap<DeliveryId, i64> = store::deliveries::by_ids(db, &ids)
+        .await?
+        .into_iter()
+        .map(|delivery| (delivery.id, delivery.sequence))
+        .collect();
+
+    ids.sort_by_key(|id| sequences.get(id).copied());
     Ok(ids)
 }
 
@@ -122,7 +135,7 @@ pub async fn retry(context: RequestContext) -> Result<Response, Error> {
     let actor = context.actor();
     let mut retried = 0;
     let mut rejection = None;
-    for id in selected_ids(&form)? {
+    for id in oldest_first(&db, selected_ids(&form)?).await? {
         match deliveries::retry(&db, &actor, &id).await {
             Ok(()) => retried += 1,
             Err(OperatorError::Database(error)) => return Err(error.into()),
@@ -283,8 +296,11 @@ async fn cancel_undelivered(
 
 /// Cancels these deliveries, and returns how many of them were still pending.
 async fn cancel_selected(db: &Connection, actor: &Actor, ids: &[DeliveryId]) -> Result<i64, Error> {
+    let ids = oldest_first(db, ids.to_vec()).await?;
+
+    // Newest first, because cancelling the head of a queue lets the next delivery be sent.
     let mut cancelled = 0;
-    for id in ids {
+    for id in ids.iter().rev() {
         match deliveries::cancel(db, actor, id).await {
             Ok(()) => cancelled += 1,
             // It changed after the page was loaded, or the caller may not see it.
