@@ -4,6 +4,7 @@
 //! whether the promises of the documents hold. A story that breaks one is shrunk.
 
 mod driver;
+mod known_stories;
 mod operator;
 mod reference;
 mod story;
