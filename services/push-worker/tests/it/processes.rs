@@ -58,10 +58,7 @@ async fn worker_exits_if_its_recorder_panics() {
 #[tokio::test]
 async fn worker_finishes_open_requests_and_exits_if_claiming_or_filtering_panics() {
     let paid = serde_json::json!({"headers": {"x-kind": "paid"}});
-    for (module, task, filter) in [
-        ("claim::claimer", "claimer", None),
-        ("claim::filtering", "filters", Some(paid)),
-    ] {
+    for (task, filter) in [("claimer", None), ("filters", Some(paid))] {
         let rig = Rig::new().await;
         let receiver = Receiver::start().await;
         let gate = Gate::closed();
@@ -70,7 +67,7 @@ async fn worker_finishes_open_requests_and_exits_if_claiming_or_filtering_panics
         rig.event(b"{}", &[("x-kind", "paid")]).await;
 
         let file = ConfigFile::write(&rig.yaml(""));
-        let worker = faulty(&file, &format!("panic in {module}")).start();
+        let worker = faulty(&file, "panic in claim::isolation").start();
         until(TIMEOUT, "an open request", async || gate.waiting() == 1).await;
 
         // The task that creates the next delivery fails, and logs that.

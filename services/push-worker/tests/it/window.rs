@@ -148,7 +148,7 @@ async fn waiting_retries_block_no_new_events_with_or_without_a_filter() {
 
 #[tokio::test]
 async fn retries_get_half_of_the_window_while_new_events_wait() {
-    for (window, new, expected) in [(10, 20, (5, 5)), (1, 20, (0, 1)), (10, 0, (10, 0))] {
+    for (window, new, expected) in [(10, 20, (5, 5)), (10, 0, (10, 0))] {
         let rig = Rig::new().await;
         rig.subscribe("one", "http://127.0.0.1:9/").await;
         rig.db
@@ -167,6 +167,27 @@ async fn retries_get_half_of_the_window_while_new_events_wait() {
             expected,
             "a window of {window}, {new} new events"
         );
+    }
+}
+
+#[tokio::test]
+async fn retries_and_new_events_alternate_in_a_window_of_one_except_between_pauses() {
+    for (pause_seconds, expected) in [(0, [true, false, true, false]), (1, [false; 4])] {
+        let rig = Rig::new().await;
+        rig.subscribe("one", "http://127.0.0.1:9/").await;
+        let window = format!(
+            "update subscription_cursors set window_size = 1, backoff_seconds = {pause_seconds}"
+        );
+        rig.run(&window).await;
+        waiting(&rig, 30, -1.0).await;
+        rig.many_events(20).await;
+
+        let worker = rig.claiming_session().await;
+        for is_retry in expected {
+            let claim = claim_one(&worker).await;
+            assert_eq!(claim.cycle_tries > 0, is_retry, "{pause_seconds}");
+            record(&worker, success(&claim)).await;
+        }
     }
 }
 
