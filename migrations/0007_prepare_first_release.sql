@@ -36,6 +36,8 @@ alter table hooks_relay.deliveries
 alter table hooks_relay.subscription_cursors
     -- No request starts before this time, because a bulk action is between two transactions.
     add column held_until timestamptz,
+    -- The random ids of those actions.
+    add column held_by uuid[],
     -- The database's error for which a worker has set the subscription aside.
     add column set_aside_error text,
     -- When that report ends, unless a worker renews it.

@@ -15,6 +15,12 @@ allowance as materialized (
         oldest_open.id as only_id,
         coalesce(oldest_open.due, '-infinity') as due_from,
         least(oldest_open.due, statement_timestamp()) as due_until,
+        -- How many untried deliveries a retry may pass. Reading them costs every claim, so it looks
+        -- past all 1,000 of a filter only if they move slowly: throttled, or in a small window.
+        case
+            when limits.capacity_for_new is not null or limits.window_size < 10 then 1000
+            else 20
+        end as lookahead,
         -- While new events wait, retries get at most half of the window. Null means no such limit.
         case
             when not limits.ordered
@@ -72,10 +78,7 @@ due as materialized (
                         between allowance.due_from and allowance.due_until
                     and (allowance.only_id is null or delivery.id = allowance.only_id)
                 order by coalesce(delivery.claim_expires_at, delivery.next_attempt_at)
-                -- A retry waits for untried deliveries that were due much earlier, unless those
-                -- are throttled.
-                limit allowance.capacity
-                    + case when allowance.capacity_for_new is null then 20 else 1000 end
+                limit allowance.capacity + allowance.lookahead
             ) earliest
             cross join lateral (
                 select retry.id

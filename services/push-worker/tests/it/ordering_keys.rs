@@ -552,3 +552,25 @@ async fn next_event_of_a_key_needs_two_round_trips_and_one_pick() {
     assert_eq!(batch.unfinished, [(keyed.id.clone(), Revisit::AfterResult)]);
     assert_eq!(only_claim(batch).sequence, 2);
 }
+
+#[tokio::test]
+async fn bulk_retry_leaves_the_hold_of_another_action_which_then_expires() {
+    let keyed = KeyedSubscription::new(1, "7").await;
+    keyed.create(1).await;
+    let [first] = keyed.claims([1]).await;
+    record(&keyed.worker, final_failure(&first)).await;
+    let other_action = "update subscription_cursors
+        set held_until = now() + interval '1 hour', held_by = array[gen_random_uuid()]";
+    keyed.run(other_action).await;
+
+    let all = deliveries::BulkFilter::default();
+    deliveries::retry_where(&keyed.operator, &tester(), &all, deliveries::BATCH_SIZE)
+        .await
+        .expect("retried");
+
+    keyed.claims([]).await;
+    keyed
+        .run("update subscription_cursors set held_until = now()")
+        .await;
+    keyed.claims([1]).await;
+}

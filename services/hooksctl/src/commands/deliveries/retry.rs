@@ -100,8 +100,16 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     }
     confirm(args.yes, &format!("Retry {}?", plan.count))?;
 
-    let Totals { retried, replaced } =
-        unless_interrupted(retry_all(global, &inspector, &request, plan.count)).await?;
+    let result = unless_interrupted(retry_all(global, &inspector, &request, plan.count)).await;
+    if result
+        .as_ref()
+        .is_err_and(|error| error.is_exit(Exit::Unreachable))
+    {
+        note(
+            "Some may have been retried. Run it again now, before later events overtake the rest.",
+        );
+    }
+    let Totals { retried, replaced } = result?;
     if global.json {
         return line(&json!({"replayed": retried, "replaced": replaced}).to_string());
     }

@@ -77,7 +77,7 @@ pub struct RetrySummary {
     /// How many more the filter may exclude. There was no time to read their events.
     pub unchecked: i64,
     /// Set in a plan with failed deliveries of a subscription with `latest_only`.
-    pub resend_warning: Option<&'static str>,
+    pub resend_warning: Option<String>,
     /// When the oldest of the events was received.
     pub oldest: Option<OffsetDateTime>,
     /// When the newest of the events was received.
@@ -188,10 +188,8 @@ pub async fn plan_retry(
         summary.extend_period(group.newest);
         if group.state == DeliveryState::Pending {
             summary.pending += group.count;
-        } else if group.is_latest_only && filter.ids.is_some() {
-            summary.resend_warning = Some(LatestOnly::RESEND_WARNING);
         } else if group.is_latest_only {
-            summary.resend_warning = Some(LatestOnly::BULK_RETRY_NOTE);
+            summary.resend_warning = Some(resend_warning(filter, &group));
         }
 
         if group.sources.is_empty() {
@@ -222,11 +220,26 @@ pub async fn plan_retry(
     Ok(summary)
 }
 
+/// Says what a retry of failed deliveries means for a subscription with `latest_only`.
+fn resend_warning(filter: &BulkFilter, group: &RetryGroup) -> String {
+    if filter.ids.is_some() {
+        return LatestOnly::RESEND_WARNING.to_owned();
+    }
+
+    let mut warning = LatestOnly::BULK_RETRY_NOTE.to_owned();
+    if group.predates_settings {
+        warning += " If you have changed the ordering key, older state can still arrive last.";
+    }
+    warning
+}
+
 /// The matching deliveries of one subscription in one state.
 #[derive(FromRow)]
 struct RetryGroup {
     subscription_id: SubscriptionId,
     is_latest_only: bool,
+    /// Whether some are older than the subscription's filter or key.
+    predates_settings: bool,
     state: DeliveryState,
     count: i64,
     oldest: OffsetDateTime,
@@ -296,6 +309,7 @@ pub async fn retry_where(
                 source: source.clone(),
                 ..filter.clone()
             },
+            action_id: Uuid::new_v4(),
             batch_size,
             summary: &mut summary,
         };
@@ -318,6 +332,8 @@ struct SubscriptionRetry<'a> {
     actor: &'a Actor,
     subscription_id: &'a SubscriptionId,
     filter: BulkFilter,
+    /// Tells its hold from those of other actions.
+    action_id: Uuid,
     batch_size: i64,
     summary: &'a mut RetrySummary,
 }
@@ -348,7 +364,14 @@ impl SubscriptionRetry<'_> {
             notify_or_log(db, "!push").await;
         }
 
-        if db.run(query!(RELEASE { subscription_id })).await? > 0 {
+        if db
+            .run(query!(RELEASE {
+                subscription_id,
+                action_id: self.action_id
+            }))
+            .await?
+            > 0
+        {
             notify_or_log(db, "!push").await;
         }
         Ok(())
@@ -381,7 +404,11 @@ impl SubscriptionRetry<'_> {
         lock_live(db, subscription_id).await?;
         let action = Action::Deliveries(self.filter.source.as_deref());
         authorize(db, self.actor, subscription_id, action).await?;
-        db.run(query!(HOLD { subscription_id })).await?;
+        db.run(query!(HOLD {
+            subscription_id,
+            action_id: self.action_id
+        }))
+        .await?;
         Ok(())
     }
 
@@ -644,6 +671,7 @@ async fn cancel_in_batches(
     batch_size: i64,
 ) -> Result<i64, OperatorError> {
     let subscription_id = scope.subscription_id;
+    let action_id = Uuid::new_v4();
     let mut cancelled = 0;
 
     loop {
@@ -654,9 +682,17 @@ async fn cancel_in_batches(
             let count = cancel_batch(db, scope, state, batch_size).await?;
             if count < batch_size {
                 db.run(query!(END_FAILING { subscription_id })).await?;
-                db.run(query!(RELEASE { subscription_id })).await?;
+                db.run(query!(RELEASE {
+                    subscription_id,
+                    action_id
+                }))
+                .await?;
             } else {
-                db.run(query!(HOLD { subscription_id })).await?;
+                db.run(query!(HOLD {
+                    subscription_id,
+                    action_id
+                }))
+                .await?;
             }
 
             // An action that cancels nothing still gets one audit row.

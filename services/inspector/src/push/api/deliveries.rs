@@ -324,7 +324,7 @@ pub async fn run_retry(
         replaced: summary.replaced,
         excluded: summary.excluded,
         unchecked: summary.unchecked,
-        resend_warning: summary.resend_warning.map(str::to_owned),
+        resend_warning: summary.resend_warning,
         oldest: summary.oldest.map(Timestamp),
         newest: summary.newest.map(Timestamp),
         dry_run: mode == BulkMode::DryRun,

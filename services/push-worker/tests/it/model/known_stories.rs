@@ -92,3 +92,46 @@ async fn bulk_retry_sends_no_older_state_last() {
     let deliver_second = [SUCCEED, NEXT_PERIOD, SUCCEED, Act(RetryAll, Vec::new())];
     play(10, 1, &[fail_first, deliver_second].concat()).await;
 }
+
+#[tokio::test]
+async fn due_retry_passes_a_backlog_that_has_deliveries() {
+    let create_all = vec![[Run(Read(0)), Run(Write(0))]; 7].concat();
+    let steps = [create_all, vec![FAIL, Wait(5)], vec![SUCCEED; 4]].concat();
+    let settings = Settings {
+        order: Order::Plain,
+        max_in_flight: 1,
+        has_filter: true,
+        stops: false,
+    };
+    // Time passes for all of them, so the backlog stays due before the retry.
+    let story = Story {
+        settings,
+        steps: [vec![EVENT; 28], steps].concat(),
+    };
+
+    Driver::new().await.play(&story).await.expect("no fault");
+}
+
+#[tokio::test]
+async fn bulk_retry_sees_newer_events_from_before_latest_only() {
+    let change = Act(Change(Order::Latest), Vec::new());
+    play(
+        1,
+        2,
+        &[FAIL_FOR_GOOD, SUCCEED, change, Act(RetryAll, Vec::new())],
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn stale_token_gives_nothing_back() {
+    let steps = [
+        Read(0),
+        Write(0),
+        Claim(0, 1),
+        LoseLeases(0),
+        Claim(1, 1),
+        GiveBack(0),
+    ];
+    play(10, 1, &steps.map(Run)).await;
+}

@@ -9,7 +9,7 @@ use super::story::{
 use uuid::Uuid;
 
 /// How many first attempts may pass a due retry. The worker's README gives retries half of the
-/// window. Those that were due before it may also go first.
+/// window.
 const MAX_PASSING: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -105,8 +105,6 @@ struct Event {
     is_erased: bool,
     /// Whether the running action must still change it.
     awaits_action: bool,
-    /// When it was last created, reopened or tried, counted in changes.
-    queued_at: usize,
 }
 
 impl Event {
@@ -127,7 +125,6 @@ pub struct Reference {
     /// An event's index is its sequence minus one.
     events: Vec<Event>,
     now: Minutes,
-    changes: usize,
     pub is_active: bool,
     action: Option<Action>,
     /// Whether the running action has cancelled a delivery.
@@ -141,7 +138,6 @@ impl Reference {
             settings,
             events: Vec::new(),
             now: 0,
-            changes: 0,
             is_active: true,
             action: None,
             has_cancelled: false,
@@ -164,7 +160,6 @@ impl Reference {
             is_replay: false,
             is_erased: false,
             awaits_action: false,
-            queued_at: usize::MAX,
         });
     }
 
@@ -239,12 +234,6 @@ impl Reference {
         );
         Err(Fault { promise, event })
     }
-
-    fn make_pending(&mut self, index: usize) {
-        self.changes += 1;
-        self.events[index].state = State::Pending;
-        self.events[index].queued_at = self.changes;
-    }
 }
 
 /// Requests and their results.
@@ -261,13 +250,13 @@ impl Reference {
             event.cycle.passed_by = 0;
         }
 
-        for &(index, _, tries) in claims {
+        for &(_, _, tries) in claims {
             if tries > 0 {
                 self.events
                     .iter_mut()
                     .for_each(|event| event.cycle.passed_by = 0);
             } else {
-                self.pass_due_retries(index)?;
+                self.pass_due_retries()?;
             }
         }
         Ok(())
@@ -324,7 +313,7 @@ impl Reference {
     }
 
     /// Counts a first attempt against the due retries that it has passed.
-    fn pass_due_retries(&mut self, passing: usize) -> Checked {
+    fn pass_due_retries(&mut self) -> Checked {
         let is_retrying = self
             .events
             .iter()
@@ -332,9 +321,7 @@ impl Reference {
 
         for index in 0..self.events.len() {
             let event = &self.events[index];
-            let is_passed =
-                event.cycle.tries > 0 && event.queued_at < self.events[passing].queued_at;
-            if is_passed && !is_retrying && self.is_due(index) {
+            if event.cycle.tries > 0 && !is_retrying && self.is_due(index) {
                 let passed_by = event.cycle.passed_by + 1;
                 self.events[index].cycle.passed_by = passed_by;
                 self.require(Promise::RetryIsNotStarved, index, passed_by <= MAX_PASSING)?;
@@ -410,7 +397,7 @@ impl Reference {
     }
 
     fn retry_later(&mut self, index: usize, wait: Minutes) {
-        self.make_pending(index);
+        self.events[index].state = State::Pending;
 
         // "While a key keeps failing, its waits double until they reach the period."
         let event = &mut self.events[index];
@@ -432,7 +419,7 @@ impl Reference {
         if let Some(due) = newer_due
             && !self.events[index].is_replay
         {
-            self.make_pending(index);
+            self.events[index].state = State::Pending;
             self.events[index].cycle.due = due;
             return;
         }
@@ -632,7 +619,7 @@ impl Reference {
     }
 
     fn create(&mut self, index: usize) {
-        self.make_pending(index);
+        self.events[index].state = State::Pending;
 
         let event = &mut self.events[index];
         if self.settings.order.is_latest_only() && event.key.is_some() {
@@ -642,7 +629,7 @@ impl Reference {
     }
 
     fn reopen(&mut self, index: usize) {
-        self.make_pending(index);
+        self.events[index].state = State::Pending;
         let key = self.key_of(self.events[index].customer);
 
         let event = &mut self.events[index];
@@ -688,7 +675,9 @@ impl Reference {
                 newer.state,
                 State::InLog | State::Cancelled | State::Replaced(_)
             );
-            self.settings.order.is_latest_only() && key.is_some() && newer.key == key && counts
+            // It "does not recognise newer events that were sent under another key".
+            let has_same_key = key == Some(Key::SameForAll) || key.is_some() && newer.key == key;
+            self.settings.order.is_latest_only() && has_same_key && counts
         };
 
         if let State::Replaced(by) = new_state {

@@ -8,6 +8,7 @@ select candidate.subscription_id, candidate.state, count(*) as count,
     min(candidate.received_at) as oldest,
     max(candidate.received_at) as newest,
     count(*) filter (where is_unchecked) as unchecked,
+    bool_or(candidate.matched_filter_id is distinct from candidate.filter_id) as predates_settings,
     min(candidate.source) as source,
     (
         select latest_only is not null from hooks_relay.push_subscriptions

@@ -85,10 +85,12 @@ hooks_core::statements! {
 
     pub(crate) HOLD = include_str!("hold.sql");
 
-    /// Ends [`HOLD`].
+    /// Ends [`HOLD`], unless another action still needs it.
     pub(crate) RELEASE =
-        "update hooks_relay.subscription_cursors set held_until = null
-         where subscription_id = $subscription_id and held_until is not null";
+        "update hooks_relay.subscription_cursors
+         set held_by = array_remove(held_by, $action_id::uuid),
+             held_until = case when cardinality(held_by) > 1 then held_until end
+         where subscription_id = $subscription_id and $action_id = any(held_by)";
 
     pub(crate) OLDEST_OPEN = include_str!("oldest_open.sql");
     pub(crate) ASSIGN_KEYS = include_str!("assign_keys.sql");
