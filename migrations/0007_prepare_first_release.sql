@@ -10,7 +10,7 @@ select gen_random_uuid() as id;
 
 select hooks_relay.lock_for_migration(
     'hooks_relay.subscription_cursors', 'hooks_relay.deliveries', 'hooks_relay.sources',
-    'hooks_relay.log_state'
+    'hooks_relay.log_state', 'hooks_relay.source_rejections'
 );
 
 alter table hooks_relay.log_state
@@ -26,6 +26,17 @@ alter table hooks_relay.sources
     add column configured_body_limit bigint,
     -- The largest body that ingest accepts for the source, in bytes. Its memory can make that less.
     add column body_limit bigint;
+
+alter table hooks_relay.source_rejections
+    -- The latest series of rejected requests that look like the provider's. Events do not end it.
+    add column provider_requests bigint,
+    add column provider_first_at timestamptz,
+    add column provider_last_at timestamptz,
+    add column provider_last_status int,
+    add column provider_last_reason text,
+    -- Equals `total` if ingest could tell whether the last requests were the provider's. An older
+    -- ingest raises only `total`.
+    add column classified_total bigint;
 
 alter table hooks_relay.deliveries
     -- When the `Retry-After` of its last attempt ends, or that of a delivery which it has replaced.

@@ -86,7 +86,8 @@ grant select
     to PREFIX_inspector;
 grant select, delete on hooks_relay.rejected_requests to PREFIX_inspector;
 grant select
-    on hooks_relay.source_rejections, hooks_relay.rejection_minutes, hooks_relay.rejecting_sources
+    on hooks_relay.source_rejections, hooks_relay.rejection_minutes, hooks_relay.rejecting_sources,
+        hooks_relay.rejection_streaks
     to PREFIX_inspector;
 grant select (source, captured_at, renewable_until)
     on hooks_relay.captured_secrets

@@ -315,14 +315,37 @@ create or replace function hooks_relay.rejections_since(since timestamptz)
     where rejections.last_at >= date_trunc('minute', since)
 $$;
 
--- The sources that have only rejected requests since their last event. Anybody can send one, so a
--- source that has worked before needs three. A missing secret has a status of its own, which ends
--- when the secret is set.
+-- For each source that seems to reject its provider's requests: the series that shows it.
+-- `is_persistent` says that it is worth an alert.
+create or replace view hooks_relay.rejection_streaks as
+select distinct on (source) *
+from (
+    -- Requests that look like the provider's count even while others are accepted.
+    select source, true as is_from_provider, provider_requests as requests,
+        provider_first_at as first_at, provider_last_at as last_at,
+        provider_last_status as last_status, provider_last_reason as last_reason,
+        provider_requests >= 3 and provider_last_at >= provider_first_at + interval '5 minutes'
+            as is_persistent
+    from hooks_relay.source_rejections
+    where provider_last_at > now() - interval '1 hour'
+    union all
+    -- Requests of unknown senders count until the next event. Anybody can send one, so a source
+    -- that has worked before needs three.
+    select source, false, requests, first_at, last_at, last_status, last_reason,
+        requests >= 3 and first_at <= now() - interval '5 minutes'
+            and head.last_received_at > 'epoch'
+    from hooks_relay.source_rejections
+    join hooks_relay.source_heads head using (source)
+    where classified_total is distinct from total
+        and head.last_received_at < first_at
+        and last_at > now() - interval '1 day'
+        and (requests >= 3 or head.last_received_at = 'epoch')
+) streak
+order by source, is_persistent desc, is_from_provider desc;
+
+-- The sources that show as rejecting. A missing secret has a status of its own, which ends when the
+-- secret is set.
 create or replace view hooks_relay.rejecting_sources as
-select rejections.source, rejections.last_reason
-from hooks_relay.source_rejections rejections
-join hooks_relay.source_heads head on head.source = rejections.source
-where head.last_received_at < rejections.first_at
-    and rejections.last_at > now() - interval '1 day'
-    and (rejections.requests >= 3 or head.last_received_at = 'epoch')
-    and rejections.last_reason <> 'needs_secret';
+select source, last_reason
+from hooks_relay.rejection_streaks
+where last_reason <> 'needs_secret';

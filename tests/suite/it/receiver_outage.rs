@@ -582,11 +582,13 @@ async fn reject_for_six_minutes(relay: &Relay) {
     }
     relay
         .db
-        .wait_for("select sum(requests) from source_rejections", "3")
+        .wait_for("select sum(provider_requests) from source_rejections", "3")
         .await;
 
-    let age_rejections =
-        format!("update source_rejections set first_at = first_at - {SIX_MINUTES}");
+    let age_rejections = format!(
+        "update source_rejections set first_at = first_at - {SIX_MINUTES},
+            provider_first_at = provider_first_at - {SIX_MINUTES}"
+    );
     relay.db.execute(&age_rejections, &[]).await;
 }
 

@@ -76,7 +76,7 @@ async fn send_too_large(relay: &Relay) {
 }
 
 #[tokio::test]
-async fn all_rejected_requests_are_counted_and_their_source_is_rejecting() {
+async fn all_rejected_requests_are_counted_and_only_the_providers_are_a_problem() {
     let sources = "
   door: {verifier: generic_api_key, secret: KEY, body_size_limit: 1KiB, record_rejected: false}
   repo: {verifier: github, secret: KEY}";
@@ -107,14 +107,14 @@ async fn all_rejected_requests_are_counted_and_their_source_is_rejecting() {
         .await
         .expect("one sample is left");
 
-    let rejecting = "Rejecting: missing header";
+    relay
+        .db
+        .wait_for("select count(*) from rejecting_sources", "1")
+        .await;
+    let rejecting = "Rejecting: too large";
     assert_has(
         &page(&relay, "/").await,
-        &[
-            "150 requests rejected in the last hour (1 kept).",
-            "151 Rejected",
-            rejecting,
-        ],
+        &["1 thing needs attention", "151 Rejected", rejecting],
     );
     assert_has(
         &page(&relay, "/sources").await,
@@ -122,13 +122,12 @@ async fn all_rejected_requests_are_counted_and_their_source_is_rejecting() {
     );
     assert_has(
         &page(&relay, "/sources/repo").await,
-        &["150 requests rejected", rejecting],
+        &["150 requests rejected"],
     );
 
     let findings = [
         "150 requests rejected in the last hour (1 kept).",
-        "door: 1 request rejected",
-        "repo: Rejecting",
+        "door: Rejecting: too large. 1 request rejected",
     ];
     assert_has(&output(&relay, "doctor").await, &findings);
     for list in [
@@ -137,7 +136,7 @@ async fn all_rejected_requests_are_counted_and_their_source_is_rejecting() {
     ] {
         assert_has(
             &list,
-            &["door rejected requests", "repo rejecting", "missing header"],
+            &["repo rejected requests", "door rejecting", "too large"],
         );
     }
 
@@ -152,20 +151,22 @@ async fn all_rejected_requests_are_counted_and_their_source_is_rejecting() {
     send_too_large(&relay).await;
     relay
         .db
-        .wait_for("select sum(total) from source_rejections", "153")
+        .wait_for("select sum(provider_requests) from source_rejections", "3")
         .await;
 
     assert_has(
         &output(&relay, "doctor").await,
-        &["2 requests rejected", "door: Rejecting: too large"],
+        &["3 requests rejected", "door: Rejecting: too large"],
     );
     assert_has(&page(&relay, "/sources").await, &["3 (0 kept)"]);
 
     store(&relay, 1).await;
-    assert_has(
-        &output(&relay, "sources list").await,
-        &["door rejected requests"],
-    );
+    assert_has(&output(&relay, "sources list").await, &["door rejecting"]);
+
+    // An older ingest does not tell senders apart, so its requests may be the provider's.
+    let older_ingest = "update source_rejections set total = total + 1 where source = 'repo'";
+    relay.db.execute(older_ingest, &[]).await;
+    assert_has(&output(&relay, "sources list").await, &["repo rejecting"]);
 }
 
 #[tokio::test]

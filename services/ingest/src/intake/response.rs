@@ -6,6 +6,7 @@ use crate::intake::request::{IncomingRequest, content_length};
 use crate::intake::state::Ingest;
 use crate::side_tasks::rejected::RejectionCause;
 use crate::sources::ReadySource;
+use crate::sources::senders::Sender;
 use actix_web::http::header::{HeaderName, HeaderValue};
 use actix_web::web::Bytes;
 use actix_web::{HttpRequest, HttpResponse};
@@ -60,7 +61,12 @@ impl Ingest {
         match self.sources.find(name) {
             Ok(source) => self.record_with_advice(request, &source, raw_head, error),
             Err(IngestError::InvalidSource(name)) => {
-                counts.add_rejected(&name, error.status().as_u16(), error.label());
+                counts.add_rejected(
+                    &name,
+                    Sender::Unknown,
+                    error.status().as_u16(),
+                    error.label(),
+                );
             }
             Err(IngestError::SourcesNotLoaded) => {
                 return self.count_and_respond(UNKNOWN_SOURCE_LABEL, error);
@@ -97,6 +103,8 @@ impl Ingest {
             status: error.status().as_u16(),
             advice,
         };
+        self.side_tasks
+            .count_rejected(source, request.headers(), &cause);
 
         let copy_request =
             || IncomingRequest::new(request, Bytes::new(), self.sender(request)).copy(raw_head);

@@ -2,6 +2,7 @@
 //! `hooksctl doctor` shows a mistyped URL, and those that a source rejected, for
 //! `source.rejecting`. Anybody can send them, so names, memory and statements are bounded.
 
+use crate::sources::senders::Sender;
 use crate::store;
 use hooks_core::db::{Pool, StoreError};
 use hooks_core::query;
@@ -27,15 +28,29 @@ pub struct RejectionCounts(Arc<Mutex<PendingCounts>>);
 struct PendingCounts {
     unknown: BTreeMap<String, i64>,
     rejected: BTreeMap<Arc<str>, Rejections>,
+    /// Those of `rejected` that look like the provider's.
+    from_provider: BTreeMap<Arc<str>, Rejections>,
 }
 
 /// The number of rejected requests, and the last one.
-#[derive(Debug)]
+#[derive(Debug, Clone, Copy)]
 struct Rejections {
     requests: i64,
     at: Instant,
     status: u16,
     reason: &'static str,
+    /// Whether none of them has an unknown sender.
+    is_classified: bool,
+}
+
+impl Rejections {
+    fn add_to(mut self, counts: &mut BTreeMap<Arc<str>, Self>, source: &Arc<str>) {
+        if let Some(earlier) = counts.get(source) {
+            self.requests += earlier.requests;
+            self.is_classified &= earlier.is_classified;
+        }
+        counts.insert(source.clone(), self);
+    }
 }
 
 impl RejectionCounts {
@@ -66,18 +81,26 @@ impl RejectionCounts {
     }
 
     /// Counts a request that a source has rejected.
-    pub fn add_rejected(&self, source: &Arc<str>, status: u16, reason: &'static str) {
-        let rejected = &mut self.lock().rejected;
-        let requests = rejected.get(source).map_or(0, |earlier| earlier.requests) + 1;
-        rejected.insert(
-            source.clone(),
-            Rejections {
-                requests,
-                at: Instant::now(),
-                status,
-                reason,
-            },
-        );
+    pub fn add_rejected(
+        &self,
+        source: &Arc<str>,
+        sender: Sender,
+        status: u16,
+        reason: &'static str,
+    ) {
+        let rejection = Rejections {
+            requests: 1,
+            at: Instant::now(),
+            status,
+            reason,
+            is_classified: sender != Sender::Unknown,
+        };
+
+        let mut counts = self.lock();
+        rejection.add_to(&mut counts.rejected, source);
+        if sender == Sender::Provider {
+            rejection.add_to(&mut counts.from_provider, source);
+        }
     }
 
     /// Counts a request for an unknown source. Returns the name as it is safe to show.
@@ -93,7 +116,11 @@ impl RejectionCounts {
     }
 
     async fn write(&self, pool: &Pool) -> Result<(), StoreError> {
-        let PendingCounts { unknown, rejected } = std::mem::take(&mut *self.lock());
+        let PendingCounts {
+            unknown,
+            rejected,
+            from_provider,
+        } = std::mem::take(&mut *self.lock());
 
         for (name, rejections) in rejected {
             let connection = pool.get().await?;
@@ -106,9 +133,24 @@ impl RejectionCounts {
                 requests: rejections.requests,
                 age_seconds,
                 status,
-                reason: rejections.reason
+                reason: rejections.reason,
+                is_classified: rejections.is_classified
             });
             connection.run(query).await?;
+
+            if let Some(rejections) = from_provider.get(&name) {
+                let status = i32::from(rejections.status);
+                let age_seconds = rejections.at.elapsed().as_secs_f64();
+
+                let query = query!(store::COUNT_PROVIDER_REJECTIONS {
+                    source,
+                    requests: rejections.requests,
+                    age_seconds,
+                    status,
+                    reason: rejections.reason
+                });
+                connection.run(query).await?;
+            }
         }
 
         if !unknown.is_empty() {

@@ -13,6 +13,7 @@ use crate::http::error::IngestError;
 use crate::http::fetch::HttpFetch;
 use crate::sources::vault::{self, CaptureOutcome, Vault};
 use crate::sources::{CurrentSources, ReadySource};
+use actix_web::http::header::HeaderMap;
 use counts::RejectionCounts;
 use duplicates::Duplicates;
 use handshakes::{Handshake, HandshakeLog, HandshakeOutcome};
@@ -173,6 +174,22 @@ impl SideTasks {
         });
     }
 
+    /// Counts a rejected request, separately if it looks like the provider's.
+    pub fn count_rejected(
+        &self,
+        source: &ReadySource,
+        headers: &HeaderMap,
+        cause: &RejectionCause,
+    ) {
+        let reason = match cause {
+            RejectionCause::Verification(rejection) => Some(rejection.reason),
+            RejectionCause::Known { .. } => None,
+        };
+        let sender = source.provider_headers.sender(headers, reason);
+        self.counts
+            .add_rejected(&source.name, sender, cause.status(source), cause.label());
+    }
+
     /// Queues a rejected request, and records it as a handshake if it was one. Takes at most one
     /// request per second, source and cause, and drops the others. Never waits.
     pub fn record_rejected(
@@ -183,8 +200,6 @@ impl SideTasks {
         body_bytes: usize,
         now: OffsetDateTime,
     ) {
-        self.counts
-            .add_rejected(&source.name, cause.status(source), cause.label());
         if !self.recorder.try_admit(source, cause.label(), now) {
             return;
         }

@@ -3,6 +3,7 @@
 
 mod current;
 pub mod rows;
+pub mod senders;
 pub mod vault;
 
 pub use current::{CurrentSources, ServedSource, Sources};
@@ -14,6 +15,7 @@ use hooks_core::{Config, ExposeSecret as _, Secret};
 use hooks_verify::{
     Ack, CompiledVerifier, KeyStore, SettingsError, Verifier, VerifierSettings, stale_after,
 };
+use senders::ProviderHeaders;
 use serde_json::Value;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -33,6 +35,7 @@ pub struct ReadySource {
     /// requests.
     pub settings: VerifierSettings,
     pub record_rejected: bool,
+    pub provider_headers: ProviderHeaders,
     /// Whether the operator's own applications publish the events, instead of a provider.
     pub is_published: bool,
     /// The largest body that the source's settings or its preset allow, in bytes.
@@ -98,6 +101,7 @@ impl ReadySource {
             recover: source.recover.clone(),
             dedupe_window: source.dedupe_window,
             verification_slots: Arc::new(Semaphore::new(MAX_LARGE_VERIFICATIONS / 2)),
+            provider_headers: ProviderHeaders::new(&source.verifier, source.is_published()),
             definition: source.clone(),
             captured: captured.cloned(),
             compiled_at: Instant::now(),

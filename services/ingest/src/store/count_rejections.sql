@@ -1,11 +1,13 @@
 -- Adds $requests rejected requests of a source. $age_seconds, $status and $reason describe the last
--- one. The lock on the source's row serialises concurrent processes.
+-- one. $is_classified says that each was either the provider's or a stray.
+-- The lock on the source's row serialises concurrent processes.
 with counted as (
     -- Updates the source's counts. `requests` starts again after an event, or after a day without a
     -- rejection.
     insert into hooks_relay.source_rejections as existing
-        (source, requests, total, first_at, last_at, last_status, last_reason)
-    select $source, $requests::bigint, $requests::bigint, at, at, $status, $reason
+        (source, requests, total, first_at, last_at, last_status, last_reason, classified_total)
+    select $source, $requests::bigint, $requests::bigint, at, at, $status, $reason,
+        case when $is_classified::bool then $requests::bigint end
     from (select now() - make_interval(secs => $age_seconds) as at) last_rejection
     on conflict (source) do update
     set (requests, first_at) = (
@@ -20,6 +22,7 @@ with counted as (
             ) streak
         ),
         total = existing.total + excluded.total,
+        classified_total = existing.total + excluded.classified_total,
         last_at = greatest(existing.last_at, excluded.last_at),
         last_status = excluded.last_status,
         last_reason = excluded.last_reason

@@ -193,9 +193,12 @@ impl Ingest {
         incoming: &IncomingRequest,
         rejection: &Rejection,
     ) {
+        let cause = RejectionCause::Verification(rejection.clone());
+        self.side_tasks
+            .count_rejected(request.source, request.http.headers(), &cause);
         self.side_tasks.record_rejected(
             request.source,
-            RejectionCause::Verification(rejection.clone()),
+            cause,
             || incoming.copy(request.raw_head),
             incoming.body.len(),
             self.clock.now(),

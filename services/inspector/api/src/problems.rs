@@ -121,13 +121,15 @@ text_enum! {
         CertificateUnreadable = "certificate_unreadable",
         /// Late deliveries keep an old signature. Ends when ingest hands over the secret.
         SignatureNotRenewed = "signature_not_renewed",
-        /// The filter has excluded ten or more events in a row. Ends with a match or a new filter.
+        /// The filter has excluded, or the script has cancelled, ten or more events in a row. Ends
+        /// when one passes, or with a new filter or script.
         NoMatches = "no_matches",
         /// Ingest cannot use the source's settings. Ends when they are corrected.
         SourceInvalid = "source_invalid",
         /// The source has no secret. Ends when it gets one.
         NeedsSecret = "needs_secret",
-        /// The source has only rejected requests since its last event. Ends with the next event.
+        /// The source rejects requests that look like its provider's. Ends after an hour without
+        /// one. If the scheme cannot tell who sent them, it ends with the next event.
         Rejecting = "rejecting",
         /// No event has arrived within `expect_every`. Ends with the next event.
         Silent = "silent",
@@ -138,7 +140,7 @@ text_enum! {
         SourceRemoved = "source_removed",
         /// hooks.yaml overrides a managed source. Ends when one of them is removed.
         SourceOverridden = "source_overridden",
-        /// The source has rejected some requests. Ends after an hour. Only for administrators.
+        /// The source has rejected stray requests. Ends after an hour. Only for administrators.
         RequestsRejected = "requests_rejected",
         /// Ingest accepts smaller bodies than the source's settings or its preset allow. Ends when
         /// ingest's limit is raised, or the source's is lowered.

@@ -67,7 +67,7 @@ pub struct Source {
     pub overrides_managed: bool,
     /// Whether events are stored but not delivered.
     pub paused: bool,
-    /// Set while it has only rejected requests since its last event: the last verdict, such as
+    /// Set while it rejects requests that seem to be its provider's: the last verdict, such as
     /// `bad_signature`.
     pub rejecting: Option<String>,
     /// The preset that verifies requests, or `custom`.

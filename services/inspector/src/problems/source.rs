@@ -31,7 +31,7 @@ pub fn examine(
 ) -> Vec<Draft> {
     let drafts = [
         unusable(source).or_else(|| missed_handshake(facts)),
-        rejections(source, facts, recent),
+        rejecting(source, facts, recent).or_else(|| recent.map(strays)),
         silent(facts),
         failed_recovery(facts),
         definition.and_then(|definition| lowered_body_limit(definition, facts)),
@@ -104,38 +104,55 @@ fn missed_handshake(facts: &SourceFacts) -> Option<Draft> {
     Some(draft)
 }
 
-/// Reports a source that rejects all requests, or else one that has recently rejected some.
-fn rejections(source: &Source, facts: &SourceFacts, recent: Option<&Rejections>) -> Option<Draft> {
-    let summary = recent.map(|recent| {
-        let requests = counted(recent.requests, "request");
-        format!(
-            "{requests} rejected in the last hour{}.",
-            recent.qualifier()
-        )
-    });
-
-    let mut draft = if let Some(verdict) = &source.rejecting {
-        let label = format!("Rejecting: {}", verdict.replace('_', " "));
-        let message = match summary {
-            Some(summary) => format!("{label}, with {summary}"),
-            None => format!("{label}."),
-        };
-        Draft::new(ProblemKind::Rejecting, Severity::Warning, message)
-            .label(label)
-            .since(facts.rejecting_since)
+/// Reports rejected requests that seem to be the provider's. Without `recent`, which only
+/// administrators get, it has no diagnosis.
+fn rejecting(source: &Source, facts: &SourceFacts, recent: Option<&Rejections>) -> Option<Draft> {
+    let verdict = source.rejecting.as_ref()?;
+    let last_age = phrases::age(OffsetDateTime::now_utc() - facts.last_rejected_at?);
+    let requests = counted(facts.rejected_requests, "request");
+    let circumstance = if facts.rejects_provider {
+        "apparently from the provider"
     } else {
-        Draft::new(ProblemKind::RequestsRejected, Severity::Warning, summary?)
+        "and none accepted since"
     };
 
-    if let Some(id) = recent.and_then(|recent| recent.newest_id) {
+    let label = format!("Rejecting: {}", verdict.replace('_', " "));
+    let message =
+        format!("{label}. {requests} rejected, {circumstance}. The last was {last_age} ago.");
+    let draft = Draft::new(ProblemKind::Rejecting, Severity::Warning, message)
+        .label(label)
+        .since(facts.rejecting_since);
+
+    let Some(recent) = recent else {
+        return Some(with_diagnosis(draft, None, None));
+    };
+
+    // The diagnosis is that of the newest request, which may be a stray.
+    let is_about_example = recent.newest_id == facts.rejected_example;
+    let diagnosis = recent.reason.as_deref().filter(|_| is_about_example);
+    Some(with_diagnosis(draft, facts.rejected_example, diagnosis))
+}
+
+/// Mentions other rejected requests. Anybody can send them, so their number means nothing.
+fn strays(recent: &Rejections) -> Draft {
+    let requests = counted(recent.requests, "request");
+    let message = format!(
+        "{requests} rejected in the last hour{}.",
+        recent.qualifier()
+    );
+    let draft = Draft::new(ProblemKind::RequestsRejected, Severity::Notice, message);
+    with_diagnosis(draft, recent.newest_id, recent.reason.as_deref())
+}
+
+/// Lets the next step lead to a rejected request. Ingest's diagnosis says what to change.
+fn with_diagnosis(mut draft: Draft, rejected_id: Option<i64>, diagnosis: Option<&str>) -> Draft {
+    if rejected_id.is_some() {
         draft.next_step.action = NextAction::ExplainRejection;
-        draft.next_step.rejected_id = Some(id);
+        draft.next_step.rejected_id = rejected_id;
     }
 
-    // Ingest's diagnosis says what to change.
-    let diagnosis = recent.and_then(|recent| recent.reason.as_deref());
     let advice = diagnosis.unwrap_or("compare the source's settings with the provider's");
-    Some(draft.advice(sentence_case(advice.trim_end_matches('.')) + "."))
+    draft.advice(sentence_case(advice.trim_end_matches('.')) + ".")
 }
 
 fn silent(facts: &SourceFacts) -> Option<Draft> {

@@ -73,7 +73,7 @@ impl Rules<'_> {
 
         drafts.extend(self.lagging());
         drafts.extend(self.no_worker());
-        drafts.extend(self.no_matches());
+        drafts.extend(self.no_matches().or_else(|| self.all_cancelled()));
         drafts
     }
 
@@ -357,6 +357,16 @@ impl Rules<'_> {
             .action(NextAction::TryFilter)
             .advice("Check the filter, unless such events are rare.");
         Some(draft)
+    }
+
+    fn all_cancelled(&self) -> Option<Draft> {
+        if !self.facts.script_cancels_all {
+            return None;
+        }
+
+        let message = format!("Its script has cancelled all of the last {MIN_UNMATCHED} events.");
+        let draft = Draft::new(ProblemKind::NoMatches, Severity::Notice, message);
+        Some(draft.advice("Check the script, unless the events that it sends are rare."))
     }
 
     fn failed_deliveries(&self) -> Option<Draft> {

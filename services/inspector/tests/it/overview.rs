@@ -180,7 +180,12 @@ async fn trouble_is_listed_with_the_most_urgent_first() {
     subscribe(&app, &ada, "shop", "failed").await;
     reject(&app, "beta", "5 minutes").await;
     reject(&app, "beta", "6 minutes").await;
-    reject(&app, "alpha", "3 hours").await;
+    reject(&app, "alpha", "3 minutes").await;
+    app.store("beta", "1 minute", &[EVENT]).await;
+    let from_provider = "insert into source_rejections (source, requests, total, first_at, last_at,
+            last_status, last_reason, provider_requests, provider_last_at, provider_last_reason)
+         values ('beta', 2, 2, now(), now(), 401, 'stale', 2, now(), 'stale')";
+    app.db.execute(from_provider, &[]).await;
 
     let page = page_text(&app.get(As::Browser(&ada), "/").await);
     let order = [
@@ -188,7 +193,8 @@ async fn trouble_is_listed_with_the_most_urgent_first() {
         "push-worker Not running.",
         "1 delivery failed.",
         "subscribe Not responding.",
-        "2 requests rejected in the last hour. The clock is wrong.",
+        "2 requests rejected, apparently from the provider.",
+        "The clock is wrong.",
     ];
     let places: Vec<Option<usize>> = order.iter().map(|text| page.find(text)).collect();
     assert!(

@@ -227,6 +227,13 @@ pub const INDEPENDENT: &[Case] = &[
         ..PLAIN
     },
     Case {
+        kind: "no_matches",
+        prefix: "script-",
+        cause: &[Subscribe("--transform DIR/picky.js"), Store(10, "cus_other")],
+        repair: &[EVENT],
+        ..PLAIN
+    },
+    Case {
         kind: "certificate_expiring",
         cause: &[Run(
             "push add NAME https://localhost:9 --name NAME --cacert DIR/expired.pem",
@@ -279,8 +286,24 @@ pub const INDEPENDENT: &[Case] = &[
         ..PLAIN
     },
     Case {
+        kind: "rejecting",
+        prefix: "partly-",
+        cause: &[WrongKey(2), EVENT, WrongKey(1), EVENT],
+        delay: &[
+            Await("select provider_requests = 3 from source_rejections where source = 'NAME'"),
+            Sql("update source_rejections set provider_first_at = provider_last_at - interval '6 min'
+            where source = 'NAME'"),
+        ],
+        repair: &[Sql("update source_rejections set provider_last_at = now() - interval '2 hours'
+            where source = 'NAME'")],
+        alert: Some("source.rejecting"),
+        all_clear: Some("source.recovered"),
+        ..PLAIN
+    },
+    Case {
         kind: "requests_rejected",
-        cause: &[EVENT, Forge(1)],
+        source: Some("verifier: github, secret: KEY"),
+        cause: &[Forge(5)],
         repair: &[Sql(
             "update rejection_minutes set minute = minute - interval '2 hours';
             update rejected_requests set at = at - interval '2 hours'",

@@ -40,6 +40,10 @@ impl Scenario {
         config.rewrite(&with_sources(&yaml));
         config.add_file("expired.pem", Certificate::expired(&["localhost"]).pem());
         config.add_file("valid.pem", Certificate::self_signed(&["localhost"]).pem());
+        config.add_file(
+            "picky.js",
+            "function handler(w) { w.cancel = w.payload.customer !== 'cus_fine'; return w; }",
+        );
         config.add_file("secret", "whsec_0123456789abcdef0123456789abcdef");
         Step::ProviderResponds(200).run(&mut relay, "").await;
         relay.start(&Program::ALL).await;

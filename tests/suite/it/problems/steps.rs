@@ -27,6 +27,8 @@ pub enum Step {
     FailToStore,
     /// Sends this many requests without the key.
     Forge(usize),
+    /// Sends this many requests with a wrong key.
+    WrongKey(usize),
     /// Makes the source's events older by this SQL interval.
     AgeEvents(&'static str),
     Sql(&'static str),
@@ -85,10 +87,9 @@ impl Step {
             Self::FailToStore => {
                 assert_eq!(post_with_key(relay, name, &[], b"{}").await.status, 503)
             }
-            Self::Forge(count) => {
-                for _ in 0..count {
-                    assert_eq!(relay.post(name, &[], b"{}").await.status, 401);
-                }
+            Self::Forge(count) => send_rejected(relay, name, &[], count).await,
+            Self::WrongKey(count) => {
+                send_rejected(relay, name, &[("X-Api-Key", "wrong")], count).await
             }
             Self::AgeEvents(by) => relay.db.age_events(name, by).await,
             Self::Sql(sql) => {
@@ -118,6 +119,12 @@ impl Step {
                     .await;
             }
         }
+    }
+}
+
+async fn send_rejected(relay: &Relay, source: &str, headers: &[(&str, &str)], count: usize) {
+    for _ in 0..count {
+        assert_eq!(relay.post(source, headers, b"{}").await.status, 401);
     }
 }
 

@@ -184,7 +184,8 @@ impl RelayStatus {
                     name: "Rejected",
                     value: &grouped(rejected),
                     path: "/rejected",
-                    class: if rejected > 0 { "wait" } else { "" },
+                    // Most are strays. The list of problems has those that matter.
+                    class: "",
                     period: Some(self.period.min(REJECTIONS_KEPT)),
                 })
             }

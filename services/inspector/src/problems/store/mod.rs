@@ -59,6 +59,8 @@ pub struct SubscriptionFacts {
     pub state_at: OffsetDateTime,
     /// How many events in a row its filter has excluded.
     pub unmatched: i64,
+    /// Whether its script has cancelled all of the last [`MIN_UNMATCHED`] deliveries.
+    pub script_cancels_all: bool,
     pub failing_since: Option<OffsetDateTime>,
     pub last_status: Option<i32>,
     pub last_error: Option<String>,
@@ -140,7 +142,19 @@ pub async fn has_subscriptions(
 pub struct SourceFacts {
     pub source: String,
     pub silent_since: Option<OffsetDateTime>,
+    /// The first of the rejected requests that are a problem. Strays are none.
     pub rejecting_since: Option<OffsetDateTime>,
+    /// The number of those requests.
+    pub rejected_requests: i64,
+    pub last_rejected_at: Option<OffsetDateTime>,
+    pub last_rejected_status: Option<i32>,
+    pub last_rejected_verdict: Option<String>,
+    /// The id of the newest stored request with that verdict.
+    pub rejected_example: Option<i64>,
+    /// Whether they look like the provider's. Otherwise their sender is unknown.
+    pub rejects_provider: bool,
+    /// Whether they are worth an alert: at least three, over five minutes.
+    pub keeps_rejecting: bool,
     /// Set while the provider has yet to send its secret.
     pub handshake_opened_at: Option<OffsetDateTime>,
     pub recovery_problem: Option<String>,

@@ -4,6 +4,15 @@ select head.source,
     source_row.configured_body_limit,
     source_row.body_limit,
     rejections.first_at as rejecting_since,
+    coalesce(rejections.requests, 0) as rejected_requests,
+    rejections.last_at as last_rejected_at,
+    rejections.last_status as last_rejected_status,
+    rejections.last_reason as last_rejected_verdict,
+    rejections.is_from_provider is true as rejects_provider,
+    rejections.is_persistent is true as keeps_rejecting,
+    (select max(request.id) from hooks_relay.rejected_requests request
+     where rejections.source is not null and request.source = rejections.source
+         and request.verdict = rejections.last_reason) as rejected_example,
     case when source_row.expects_handshake
             and head.source not in (select source from hooks_relay.captured_secrets)
         then source_row.handshake_opened_at end as handshake_opened_at,
@@ -12,7 +21,7 @@ select head.source,
         then recovery.problem end as recovery_problem
 from hooks_relay.source_heads head
 left join hooks_relay.sources source_row on source_row.name = head.source
-left join hooks_relay.source_rejections rejections on rejections.source = head.source
+left join hooks_relay.rejection_streaks rejections on rejections.source = head.source
 left join hooks_relay.recoveries recovery on recovery.source = head.source
 cross join greatest(head.last_received_at, source_row.expected_since) as last_sign (at)
 where $source::text is null or head.source = $source

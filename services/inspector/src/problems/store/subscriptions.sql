@@ -16,7 +16,7 @@ lag as materialized (
     from hooks_relay.subscription_lag($id::text, $source::text)
 ),
 subscriptions as (
-    select subscription.id, subscription.name, subscription.source,
+    select subscription.id, subscription.name, subscription.source, subscription.updated_at,
         subscription.ordering_key is not null as has_ordering_key,
         subscription.latest_only is not null as is_latest_only,
         'transform' = any(subscription.encrypted_names) as has_script,
@@ -54,6 +54,7 @@ subscriptions as (
 select subscription.*, now() as read_at,
     failures.total as failed, failures.since as failed_since,
     blocked.since as blocked_since, coalesce(blocked.ids, '{}') as blockers,
+    script.cancels_all as script_cancels_all,
     retrying.since as retrying_since,
     examples.failed as failed_example, examples.open as open_example,
     examples.blocked as blocked_example
@@ -72,6 +73,19 @@ cross join lateral (
         limit (select 1001)
     ) failure
 ) failures
+-- Whether its script has cancelled all of the newest deliveries, with the current settings.
+cross join lateral (
+    select count(*) >= $min_unmatched::bigint as cancels_all
+    from (
+        select script_cancelled_at, completed_at
+        from hooks_relay.deliveries
+        where subscription.has_script
+            and subscription_id = subscription.id and source = subscription.source
+        order by sequence desc
+        limit (select $min_unmatched::bigint)
+    ) newest
+    where script_cancelled_at = completed_at and completed_at >= subscription.updated_at
+) script
 -- The deliveries that block their keys.
 cross join lateral (
     select min(since) as since, array_agg(delivery_id order by since, sequence) as ids
@@ -162,5 +176,5 @@ cross join lateral (
 where subscription.events > 0 or subscription.may_have_failed or subscription.state <> 'active'
     or subscription.source_paused or subscription.lacks_renewal_secret
     or subscription.sealed_certificates is not null or subscription.unmatched >= $min_unmatched
-    or subscription.set_aside_error is not null
+    or subscription.set_aside_error is not null or script.cancels_all
     or subscription.id = any($with_incidents::text[])
