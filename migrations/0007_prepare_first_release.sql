@@ -8,6 +8,23 @@ insert into hooks_relay.schema_versions (version, oldest_build) values (7, 6);
 create materialized view hooks_relay.database_identity as
 select gen_random_uuid() as id;
 
+-- The periods in which webhooks may be missing (ADR 47).
+create table hooks_relay.missing_periods (
+    -- Random, because a restore can take a number back.
+    id uuid primary key default gen_random_uuid(),
+    -- `promotion`, `restore`, `declared` (with `hooksctl doctor`), `dropped` or `vanished`.
+    cause text not null,
+    -- Identifies the occurrence: the log's version, or the id of the outage's event or the process.
+    evidence text not null,
+    since timestamptz not null,
+    -- Null until an ingest process reports again.
+    until timestamptz,
+    -- The list of problems shows it for a day from this time.
+    listed_from timestamptz not null default now(),
+    dismissed_at timestamptz,
+    unique (cause, evidence)
+);
+
 select hooks_relay.lock_for_migration(
     'hooks_relay.subscription_cursors', 'hooks_relay.deliveries', 'hooks_relay.sources',
     'hooks_relay.log_state', 'hooks_relay.source_rejections'

@@ -64,7 +64,8 @@ grant select, insert, update, delete on hooks_relay.redelivery_requests to PREFI
 grant execute
     on function hooks_relay.ensure_events_partition, hooks_relay.raise_heads,
         hooks_relay.record_duplicate, hooks_relay.append_system_event, hooks_relay.report_outage,
-        hooks_relay.publish_scopes, hooks_relay.must_raise_heads
+        hooks_relay.publish_scopes, hooks_relay.must_raise_heads,
+        hooks_relay.record_dropped_webhooks
     to PREFIX_ingest;
 
 -- Subscribe.
@@ -98,6 +99,7 @@ grant select (
 ), update (request_id, requested_at, request_since, request_dry_run)
     on hooks_relay.recoveries
     to PREFIX_inspector;
+grant select, update (dismissed_at) on hooks_relay.listed_missing_periods to PREFIX_inspector;
 grant update (renewable_until) on hooks_relay.captured_secrets to PREFIX_inspector;
 grant update (handshake_opened_at) on hooks_relay.sources to PREFIX_inspector;
 grant select, insert on hooks_relay.replay_requests to PREFIX_inspector;

@@ -87,9 +87,7 @@ create or replace function hooks_relay.outage_text(data jsonb)
                     'YYYY-MM-DD HH24:MI:SS'
                 )
             )
-        end,
-        'Other ingest processes may have ended during the outage and lost what they held; '
-        'check their logs.'
+        end
     )
     from jsonb_to_record(data) as outage(
         seconds bigint, stored bigint, dropped bigint, not_held bigint, lost jsonb, partial bool,

@@ -84,6 +84,8 @@ begin
     end if;
 
     perform from hooks_relay.source_heads order by source for no key update;
+    perform hooks_relay.record_log_change();
+
     state.floor := greatest(
         state.floor + 1, (extract(epoch from clock_timestamp()) * 1000000)::bigint
     );

@@ -40,6 +40,7 @@ pub fn statements() -> Vec<Sql> {
         erasure::store::STATEMENTS.to_vec(),
         event_log::store::statements(),
         events::store::statements(),
+        problems::missing::STATEMENTS.to_vec(),
         problems::store::STATEMENTS.to_vec(),
         push::store::statements(),
         sources::store::statements(),

@@ -33,6 +33,7 @@ mod managed_server;
 mod managed_sources;
 mod matching;
 mod migrations;
+mod missing_webhooks;
 mod package_dependencies;
 mod private_logs;
 mod privileges;

@@ -22,6 +22,7 @@ pub const HELPERS: &[RepeatableFile] = files!["helpers"];
 /// The files to apply after the migrations. Each file may use those before it.
 pub const DEFINITIONS: &[RepeatableFile] = files![
     "log",
+    "missing",
     "sources",
     "accounts",
     "push",

@@ -149,6 +149,10 @@ pub fn next_command(problem: &Problem, subscription: Option<&Subscription>) -> O
         NextAction::Recover => hooksctl!("sources recover {name}").needs(Role::Operator),
         NextAction::RemoveSource => hooksctl!("sources rm {name}").needs(Role::Admin),
         NextAction::ListSubscriptions => hooksctl!("push list --source {name}"),
+        NextAction::Dismiss => {
+            let id = problem.next_step.occurrence_id?;
+            hooksctl!("doctor --dismiss {id}").needs(Role::Admin)
+        }
         NextAction::CheckServices => return None,
     })
 }

@@ -157,6 +157,12 @@ impl Reporter {
     }
 
     async fn announce(&self, event_id: &str, data: &serde_json::Value) -> Result<(), StoreError> {
+        // This commits on its own, because a stopping process may still be unable to store events.
+        if !data["lost_since"].is_null() {
+            let query = query!(store::RECORD_DROPPED { event_id, data });
+            self.pool.get().await?.run(query).await?;
+        }
+
         let public_url = self.sources.all().snapshot.config().public_url.clone();
         let query = query!(store::REPORT_OUTAGE {
             event_id,

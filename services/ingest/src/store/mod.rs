@@ -42,6 +42,9 @@ hooks_core::statements! {
     /// database may have assigned.
     pub RAISE_HEADS = "select hooks_relay.raise_heads() as raised";
 
+    /// Records the period in which an outage has lost webhooks, once for each `$event_id`.
+    pub RECORD_DROPPED = "select hooks_relay.record_dropped_webhooks($event_id, $data)";
+
     /// The UTC days without a partition, from today to a week ahead. Today and tomorrow are
     /// `urgent`.
     pub MISSING_DAYS =

@@ -172,7 +172,8 @@ async fn held_webhooks_are_stored_once_and_before_newer_ones() {
     let text = report["text"].as_str().expect("a text");
     assert!(
         text.contains("the database is unreachable")
-            && text.contains("This process lost no webhook. Other ingest processes may have ended"),
+            && text.contains("This process lost no webhook.")
+            && !text.contains("may have"),
         "{text}"
     );
 

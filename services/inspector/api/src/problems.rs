@@ -5,6 +5,7 @@ use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::{Timestamp, text_enum};
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::{IntoParams, ToSchema};
+use uuid::Uuid;
 
 /// The parameters of `GET /api/problems`. The relay's own problems concern everything, so no
 /// parameter excludes them.
@@ -153,6 +154,9 @@ text_enum! {
         /// The database was restored from a dump. Ends with `hooksctl doctor --after-restore`. Only
         /// for administrators.
         DatabaseRestored = "database_restored",
+        /// Webhooks of a period may be missing, after a failover, a restore or an outage. Ends
+        /// after a day, or when it is dismissed. Only for administrators.
+        WebhooksMissing = "webhooks_missing",
         /// A kind that this version does not know.
         Other = "other",
     }
@@ -170,6 +174,8 @@ pub struct NextStep {
     pub delivery_id: Option<DeliveryId>,
     /// The rejected request to look at.
     pub rejected_id: Option<i64>,
+    /// The id with which the problem can be dismissed.
+    pub occurrence_id: Option<Uuid>,
 }
 
 text_enum! {
@@ -203,6 +209,8 @@ text_enum! {
         ListSubscriptions = "list_subscriptions",
         /// Look at the running services.
         CheckServices = "check_services",
+        /// Follow the advice, and then dismiss the problem `occurrence_id`.
+        Dismiss = "dismiss",
     }
 }
 

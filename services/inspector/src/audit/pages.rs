@@ -180,6 +180,7 @@ fn phrase(event: &AuditEvent) -> String {
         "source.delete" => "deleted",
         "source.set_secret" => "set the secret of",
         "source.recover" => "asked for the missed events of",
+        "problem.dismiss" => "dismissed the warning about missing webhooks",
         "source.renew_secret" => "allowed a new secret for",
         "source.show_secret" => "showed the secret of",
         "push.create" => "created the subscription",

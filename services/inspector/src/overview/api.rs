@@ -3,9 +3,9 @@
 use crate::event_log::store::events::subscription_choice;
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
-use crate::http::{Json, Query, RequestContext};
-use crate::problems::Problems;
+use crate::http::{Json, NoContent, Query, RequestContext};
 use crate::problems::store::rejections;
+use crate::problems::{Problems, missing};
 use crate::sources::series::{self, Aggregate, TOTAL};
 use crate::sources::store::samples;
 use crate::sources::{self};
@@ -107,6 +107,11 @@ pub async fn show(
 ) -> Result<Json<Overview>, Error> {
     let (overview, _) = read(&context, query.span.unwrap_or(Period::Hour)).await?;
     Ok(Json(overview))
+}
+
+pub async fn dismiss(context: RequestContext) -> Result<NoContent, Error> {
+    missing::dismiss(&context).await?;
+    Ok(NoContent)
 }
 
 pub async fn problems(

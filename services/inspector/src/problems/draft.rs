@@ -29,6 +29,7 @@ impl Draft {
                 advice: String::new(),
                 delivery_id: None,
                 rejected_id: None,
+                occurrence_id: None,
             },
             label: usual_label(kind).to_owned(),
             since: None,
@@ -118,6 +119,7 @@ fn usual_label(kind: ProblemKind) -> &'static str {
         ProblemKind::OutboxStalled => "Stalled",
         ProblemKind::ConfigurationsDiffer => "Configurations differ",
         ProblemKind::DatabaseRestored => "Restored",
+        ProblemKind::WebhooksMissing => "Webhooks may be missing",
         ProblemKind::Other => "Open alert",
     }
 }

@@ -5,6 +5,7 @@
 
 mod draft;
 mod incidents;
+pub mod missing;
 mod relay;
 pub mod source;
 pub mod store;
@@ -120,6 +121,9 @@ impl Examiner<'_> {
         problems.extend(self.relay.process_problems());
         if store::is_restored(self.db).await? {
             problems.push(relay::restored());
+        }
+        for period in missing::periods(self.db).await? {
+            problems.push(period.problem());
         }
 
         let configured: Vec<&String> = self.context.state.config.outboxes.iter().collect();

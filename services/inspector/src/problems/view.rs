@@ -154,6 +154,16 @@ fn remedy(context: &RequestContext, problem: &Problem) -> Option<Markup> {
         NextAction::ExplainRejection => {
             link(&format!("{here}/rejected/{}", step.rejected_id?), "See why")
         }
+        NextAction::Dismiss => {
+            let path = format!("/problems/{}/dismiss", step.occurrence_id?);
+            button(
+                context,
+                &path,
+                "Dismiss",
+                "",
+                Some("Dismiss this warning for everybody?"),
+            )
+        }
         NextAction::TryFilter => {
             button(context, &format!("{here}/try"), "Try the filter", "", None)
         }

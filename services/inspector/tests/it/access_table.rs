@@ -150,6 +150,8 @@ const ADMIN: &[&str] = &[
     "GET /api/sources/{source}/filter",
     "GET /api/sources/{source}/rejected",
     "GET /api/sources/{source}/rejected/{id}",
+    "POST /api/problems/{id}/dismiss",
+    "POST /problems/{id}/dismiss",
     "POST /api/sources/{source}/renew-secret",
     "POST /sources/{source}/renew-secret",
     "POST /sources/{name}/settings/recover",

@@ -29,6 +29,7 @@ crate::statements! {
         "insert into hooks_relay.retention_settings (name, retention)
          values ($name, make_interval(secs => $seconds))
          on conflict (name) do update set retention = excluded.retention";
+    LAST_HEARTBEAT = "update hooks_relay.service_instances set seen_at = now() where id = $id";
     REMOVE = "delete from hooks_relay.service_instances where id = $id";
 }
 
@@ -120,6 +121,8 @@ impl Instance {
             }
 
             if let Ok(connection) = pool.get().await {
+                // After an outage, only a heartbeat shows that this process has not vanished.
+                let _ = connection.run(query!(LAST_HEARTBEAT { id: self.id })).await;
                 let _ = connection.run(query!(REMOVE { id: self.id })).await;
             }
         }))

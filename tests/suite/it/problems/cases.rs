@@ -417,6 +417,17 @@ pub const MISCONFIGURED: &[Case] = &[
         repair: &[Sql("select raise_heads(true)")],
         ..PLAIN
     },
+    // The previous case restores the database.
+    Case {
+        kind: "webhooks_missing",
+        subject: Some("Event log"),
+        cause: &[Sql("select raise_heads()")],
+        repair: &[
+            Dismiss,
+            Await("select count(*) = 1 from audit where action = 'problem.dismiss'"),
+        ],
+        ..PLAIN
+    },
 ];
 
 /// Problems that stop all events.

@@ -37,6 +37,8 @@ pub enum Step {
     /// Replaces a text in hooks.yaml.
     Edit(&'static str, &'static str),
     Reload(&'static [Program]),
+    /// Dismisses the only problem that can be dismissed.
+    Dismiss,
     Stop(Program),
     Start(Program),
     /// Starts a service with this value of `HOOKS_SECRET_KEYS`.
@@ -107,6 +109,7 @@ impl Step {
                     relay.service(*program).signal(Signal::Hup);
                 }
             }
+            Self::Dismiss => dismiss(relay).await,
             Self::Stop(program) => {
                 relay.service(program).signal(Signal::Term);
                 relay.service(program).wait_exit(TIMEOUT).await;
@@ -126,6 +129,16 @@ async fn send_rejected(relay: &Relay, source: &str, headers: &[(&str, &str)], co
     for _ in 0..count {
         assert_eq!(relay.post(source, headers, b"{}").await.status, 401);
     }
+}
+
+async fn dismiss(relay: &Relay) {
+    let list = relay.get(ADMIN, "/api/problems").await.json();
+    let problems = list["items"].as_array().expect("items");
+    let id = problems
+        .iter()
+        .find_map(|problem| problem["next_step"]["occurrence_id"].as_str())
+        .expect("a problem to dismiss");
+    relay.ctl(&["doctor", "--dismiss", id]).await;
 }
 
 async fn hooksctl(relay: &Relay, command: &str) -> hooks_testkit::process::Output {

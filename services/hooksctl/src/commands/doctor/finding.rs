@@ -115,6 +115,7 @@ impl Finding {
             "maintenance" | "last maintenance" | "retention" => "Maintenance",
             "numbers" => "Numbers",
             "restore" => "Restore",
+            "missing webhooks" => "Webhooks",
             "stream" => "Stream",
             "deliveries" => "Deliveries",
             "alerts" => "Alerts",

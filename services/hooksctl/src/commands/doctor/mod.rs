@@ -17,7 +17,7 @@ use crate::args::Global;
 use crate::client::Inspector;
 use crate::error::{Exit, ExitExt as _, first_line};
 use crate::interrupt::unless_interrupted;
-use crate::output::{Hint, counted, hooksctl};
+use crate::output::{Hint, counted, hooksctl, note};
 use crate::whole_config::WholeConfig;
 use anyhow::Result;
 use finding::{Finding, SERVICES_SECTION};
@@ -60,6 +60,9 @@ pub struct Args {
     /// database, because the services should still be stopped.
     #[arg(long)]
     after_restore: bool,
+    /// Dismiss a warning that webhooks may be missing
+    #[arg(long, value_name = "ID", conflicts_with_all = ["after_failover", "after_restore"])]
+    dismiss: Option<uuid::Uuid>,
 }
 
 impl Args {
@@ -69,6 +72,12 @@ impl Args {
 }
 
 pub async fn run(global: &Global, args: Args) -> Result<()> {
+    if let Some(id) = args.dismiss {
+        global.inspector()?.dismiss_problem(id).await?;
+        note("Dismissed the warning.");
+        return Ok(());
+    }
+
     unless_interrupted(examine(global, args)).await
 }
 

@@ -95,6 +95,7 @@ fn check_name(problem: &Problem) -> &'static str {
         ProblemKind::ServiceDown => alive_check(&problem.subject.name),
         ProblemKind::ConfigurationsDiffer => "same config",
         ProblemKind::DatabaseRestored => "restore",
+        ProblemKind::WebhooksMissing => "missing webhooks",
         ProblemKind::OutboxStalled => "outbox",
         ProblemKind::AlertsUndelivered => "alerts",
         ProblemKind::RecoveryFailed => "recovery",

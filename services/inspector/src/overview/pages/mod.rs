@@ -6,7 +6,7 @@ mod routes;
 use super::api::{self, REJECTIONS_KEPT};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
-use crate::problems::{Problems, view};
+use crate::problems::{Problems, missing, view};
 use crate::push::pages::alerts;
 use crate::push::pages::chart::AttemptChart;
 use crate::sources;
@@ -40,6 +40,11 @@ struct RelayStatus {
     problems: Problems,
     has_subscriptions: bool,
     attempts: AttemptChart,
+}
+
+pub async fn dismiss(context: RequestContext) -> Result<Response, Error> {
+    missing::dismiss(&context).await?;
+    Ok(Response::see_other("/"))
 }
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {

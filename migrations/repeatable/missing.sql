@@ -1,0 +1,142 @@
+-- Records the periods in which webhooks may be missing (ADR 47). Their evidence does not last: the
+-- next heartbeat overwrites it, or maintenance deletes it.
+
+-- The periods that the list of problems shows.
+create or replace view hooks_relay.listed_missing_periods as
+select id, cause, since, until, dismissed_at
+from hooks_relay.missing_periods
+where dismissed_at is null and listed_from between now() - interval '1 day' and now();
+
+-- Records a promotion or a restore, once. Call this before the heads are raised.
+create or replace function hooks_relay.record_log_change()
+    returns void
+    language plpgsql as $$
+declare
+    change text;
+    last_event timestamptz;
+    last_heartbeat timestamptz;
+    installed_at timestamptz;
+begin
+    select case
+        when database_id <> hooks_relay.current_database_id() then 'restore'
+        when timeline <> hooks_relay.current_timeline() then 'promotion'
+        else 'declared'
+    end
+    into change
+    from hooks_relay.log_state;
+
+    -- `hooksctl doctor --after-restore` often follows a change that the services have just noticed.
+    if change = 'declared' and exists (
+        select from hooks_relay.listed_missing_periods
+        where cause in ('restore', 'promotion')
+            and coalesce(until, now()) > now() - interval '1 hour')
+    then
+        return;
+    end if;
+
+    -- If the services have not noticed the change, their heartbeats may be from after it.
+    if change <> 'declared' then
+        select max(seen_at) into last_heartbeat
+        from hooks_relay.service_instances
+        where service = 'ingest';
+    end if;
+
+    select max(last_received_at) into last_event
+    from hooks_relay.source_heads
+    where source <> 'hooks.system' and last_received_at > 'epoch' and last_received_at <= now();
+
+    select min(completed_at) into installed_at from hooks_relay.schema_versions;
+
+    insert into hooks_relay.missing_periods (cause, evidence, since)
+    select change, hooks_relay.log_version()::text,
+        coalesce(greatest(last_event, last_heartbeat), installed_at, now())
+    from hooks_relay.log_state
+    on conflict do nothing;
+end
+$$;
+revoke execute on function hooks_relay.record_log_change from public;
+
+-- Records a promotion or a restore before the last surviving heartbeat is overwritten.
+create or replace function hooks_relay.notice_log_change()
+    returns trigger
+    language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+    if hooks_relay.must_raise_heads() then
+        perform hooks_relay.record_log_change();
+    end if;
+    return null;
+end
+$$;
+revoke execute on function hooks_relay.notice_log_change from public;
+
+create or replace trigger notice_log_change
+before insert or delete on hooks_relay.service_instances
+execute function hooks_relay.notice_log_change();
+
+-- Records the webhooks that an outage has lost. The arguments are those of `report_outage`.
+create or replace function hooks_relay.record_dropped_webhooks(event_id text, data jsonb)
+    returns void
+    language sql security definer set search_path = pg_catalog, pg_temp as $$
+    insert into hooks_relay.missing_periods (cause, evidence, since, until)
+    values (
+        'dropped', event_id, (data->>'lost_since')::timestamptz, (data->>'lost_until')::timestamptz)
+    on conflict do nothing
+$$;
+revoke execute on function hooks_relay.record_dropped_webhooks from public;
+
+-- Records that an ingest process has stopped reporting. After an outage all seem to have, so each
+-- gets the time of three heartbeats to report again.
+create or replace function hooks_relay.record_vanished_ingest(instance uuid, seen_at timestamptz)
+    returns void
+    language sql as $$
+    insert into hooks_relay.missing_periods (cause, evidence, since, listed_from)
+    select 'vanished', instance::text, seen_at, now() + interval '30 seconds'
+    -- A dump contains the processes that ran when it was made.
+    where not exists (
+        select from hooks_relay.missing_periods
+        where cause = 'restore' and seen_at between since - interval '30 seconds' and since)
+    on conflict do nothing
+$$;
+revoke execute on function hooks_relay.record_vanished_ingest from public;
+
+-- Updates the periods after a heartbeat of ingest, or when maintenance forgets one of its processes.
+create or replace function hooks_relay.track_ingest()
+    returns trigger
+    language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+    -- Two processes that return together write each other's rows, and could deadlock.
+    perform pg_advisory_xact_lock(hashtextextended('hooks_relay.missing_periods', 0));
+
+    if tg_op = 'DELETE' then
+        perform hooks_relay.record_vanished_ingest(old.id, old.seen_at);
+        return null;
+    end if;
+
+    -- This process has not vanished, and reports its losses itself.
+    delete from hooks_relay.missing_periods where cause = 'vanished' and evidence = new.id::text;
+
+    perform hooks_relay.record_vanished_ingest(id, seen_at)
+    from hooks_relay.service_instances
+    where service = 'ingest' and seen_at < now() - interval '30 seconds';
+
+    update hooks_relay.missing_periods set until = clock_timestamp() where until is null;
+
+    -- A process that still has its row would be recorded again.
+    delete from hooks_relay.missing_periods
+    where listed_from < now() - interval '30 days'
+        and evidence not in (select id::text from hooks_relay.service_instances);
+    return null;
+end
+$$;
+revoke execute on function hooks_relay.track_ingest from public;
+
+create or replace trigger track_ingest_heartbeat
+after insert or update on hooks_relay.service_instances
+for each row when (new.service = 'ingest' and new.seen_at >= now())
+execute function hooks_relay.track_ingest();
+
+-- A process that stops cleanly deletes its row while that is fresh.
+create or replace trigger track_forgotten_ingest
+after delete on hooks_relay.service_instances
+for each row when (old.service = 'ingest' and old.seen_at < now() - interval '5 minutes')
+execute function hooks_relay.track_ingest();

@@ -1,0 +1,101 @@
+//! The periods in which webhooks may be missing. `migrations/repeatable/missing.sql` records them.
+
+use super::draft::Draft;
+use crate::http::RequestContext;
+use crate::http::error::Error;
+use hooks_core::db::{Connection, FromRow, StoreError, transaction};
+use hooks_core::{Timestamp, query};
+use hooks_inspector_api::problems::{NextAction, Problem, ProblemKind, Severity};
+use hooks_inspector_api::store::audit::{self, AuditEntry};
+use serde_json::json;
+use time::{Duration, OffsetDateTime};
+use uuid::Uuid;
+
+hooks_core::statements! {
+    MISSING_PERIODS =
+        "select id, cause, since, until from hooks_relay.listed_missing_periods order by since, id";
+
+    DISMISS_PERIOD =
+        "update hooks_relay.listed_missing_periods set dismissed_at = now() where id = $id
+         returning id, cause, since, until";
+}
+
+const ADVICE: &str = "Compare that period with your providers' delivery logs, and resend what is \
+                      missing. Then dismiss this warning.";
+
+/// One occurrence after which webhooks may be missing.
+#[derive(Debug, FromRow)]
+pub struct MissingPeriod {
+    pub id: Uuid,
+    /// `promotion`, `restore`, `declared`, `dropped` or `vanished`.
+    pub cause: String,
+    pub since: OffsetDateTime,
+    /// None until an ingest process reports again.
+    pub until: Option<OffsetDateTime>,
+}
+
+impl MissingPeriod {
+    pub fn problem(&self) -> Problem {
+        let kind = ProblemKind::WebhooksMissing;
+        let mut draft = Draft::new(kind, Severity::Warning, self.text())
+            .since(self.since)
+            .action(NextAction::Dismiss)
+            .advice(ADVICE);
+        draft.next_step.occurrence_id = Some(self.id);
+        draft.about(&super::relay::subject("Event log"))
+    }
+
+    /// The period, widened to whole seconds, and its cause. It has only fixed sentences and times.
+    pub fn text(&self) -> String {
+        let since = whole_second(self.since);
+        let until = match self.until {
+            Some(until) => whole_second(until.saturating_add(Duration::SECOND)).to_string(),
+            None => "now".to_owned(),
+        };
+
+        let cause = match self.cause.as_str() {
+            "promotion" => {
+                "A standby or a base backup became the primary database. A synchronous standby or \
+                 a planned move loses nothing."
+            }
+            "restore" => "The database was restored. A planned move loses nothing.",
+            "declared" => {
+                "An administrator reported a failover or a restore. A synchronous standby or a \
+                 planned move loses nothing."
+            }
+            "dropped" => "Ingest could neither store nor keep them. Its log names their sources.",
+            "vanished" => "An ingest process vanished, with any webhooks that it held.",
+            _ => "This version does not know the cause.",
+        };
+        format!("Webhooks between {since} and {until} may be missing. {cause}")
+    }
+}
+
+fn whole_second(time: OffsetDateTime) -> Timestamp {
+    Timestamp(time - Duration::nanoseconds(time.nanosecond().into()))
+}
+
+/// Reads the periods that were found within the last day and are not dismissed, oldest first.
+pub async fn periods(db: &Connection) -> Result<Vec<MissingPeriod>, StoreError> {
+    Ok(db.list(query!(MISSING_PERIODS)).await?)
+}
+
+/// Dismisses the period whose id is in the request's path, and records that in the audit log.
+pub async fn dismiss(context: &RequestContext) -> Result<(), Error> {
+    let id = context.uuid("id", "problem")?;
+    let db = context.connection().await?;
+
+    transaction(&db, async {
+        let dismissed: Vec<MissingPeriod> = db.list(query!(DISMISS_PERIOD { id })).await?;
+        let period = dismissed.first().ok_or(Error::NotFound("problem"))?;
+
+        let entry = AuditEntry::new("problem.dismiss", format!("problem:{id}")).details(json!({
+            "cause": period.cause,
+            "since": Timestamp(period.since),
+            "until": period.until.map(Timestamp),
+        }));
+        audit::record(&db, &context.actor(), entry).await?;
+        Ok(())
+    })
+    .await
+}
