@@ -71,6 +71,7 @@ enum Command {
     #[command(subcommand)]
     Admin(commands::admin::Command),
     Migrate(commands::migrate::Args),
+    Status(commands::status::Args),
     Doctor(commands::doctor::Args),
     Completions(commands::completions::Args),
     /// Explain the options that all commands have
@@ -172,6 +173,7 @@ async fn run(mut cli: Cli) -> anyhow::Result<()> {
         Command::Sources(command) => commands::sources::run(global, command).await,
         Command::Admin(command) => commands::admin::run(global, command).await,
         Command::Migrate(args) => commands::migrate::run(args).await,
+        Command::Status(args) => commands::status::run(global, args).await,
         Command::Doctor(args) => commands::doctor::run(global, args).await,
         Command::Completions(args) => commands::completions::run(args),
         Command::Options => output::line(help::OPTIONS),

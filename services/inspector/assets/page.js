@@ -241,17 +241,38 @@
     part.querySelector("details[open], .slots a:hover") ||
     (!window.getSelection().isCollapsed && window.getSelection().containsNode(part, true));
 
-  // Returns false if the session has ended.
+  // A refresh that takes longer has failed. Browsers would wait for minutes.
+  const REFRESH_TIMEOUT_MS = 20_000;
+  let currentAt = new Date();
+  const staleNote = document.createElement("p");
+  staleNote.className = "note wait stale";
+  staleNote.setAttribute("role", "alert");
+
+  function markCurrent() {
+    currentAt = new Date();
+    staleNote.remove();
+  }
+
+  function markStale(reason) {
+    const since = currentAt.toLocaleString([], { dateStyle: "medium", timeStyle: "long" });
+    const text = `This page has not been updated since ${since}. ${reason}`;
+    // Screen readers announce every change.
+    if (staleNote.textContent !== text) staleNote.textContent = text;
+    if (!staleNote.isConnected) document.querySelector("main").prepend(staleNote);
+  }
+
+  // Returns false if the session has ended. Throws if the page cannot be loaded.
   async function refresh() {
     const path = window.location.pathname;
     const address = document.getElementById("fresh-from")?.href ?? window.location.href;
-    const response = await fetch(address, { headers: { "X-Hooks-Refresh": "1" } });
+    const response = await fetch(address, {
+      headers: { "X-Hooks-Refresh": "1" },
+      signal: AbortSignal.timeout(REFRESH_TIMEOUT_MS),
+    });
     if (response.redirected) return false;
+    if (!response.ok) throw new Error(`status ${response.status}`);
 
-    const page = new DOMParser().parseFromString(
-      response.ok ? await response.text() : "",
-      "text/html",
-    );
+    const page = new DOMParser().parseFromString(await response.text(), "text/html");
     // Another event may have been opened meanwhile.
     if (path !== window.location.pathname) return true;
 
@@ -275,8 +296,16 @@
     const seconds = Math.min(...parts.map((part) => Number(part.dataset.fresh)));
     timer = window.setTimeout(async () => {
       if (!document.hidden && !parts.every(inUse)) {
-        const isSignedIn = await refresh().catch(() => true);
-        if (!isSignedIn) return;
+        try {
+          const isSignedIn = await refresh();
+          if (!isSignedIn) {
+            markStale("Reload it to sign in again.");
+            return;
+          }
+          markCurrent();
+        } catch {
+          markStale("Refreshing it has failed. Trying again…");
+        }
       }
       keepFresh();
     }, 1000 * seconds);
@@ -285,6 +314,7 @@
   keepFresh();
   document.addEventListener("hooks:replaced", ({ target }) => {
     prepare(target);
+    markCurrent();
     keepFresh();
   });
 

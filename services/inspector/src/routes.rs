@@ -197,7 +197,7 @@ fn deliveries_api() -> Vec<Route> {
         ),
         route!(Post "/api/deliveries/cancel" Operator api::deliveries::bulk_cancel).about(
             "cancelDeliveries",
-            "Cancel pending deliveries of a subscription; `dry_run` only counts them",
+            "Cancel pending or failed deliveries of a subscription; `dry_run` only counts them",
         ),
         route!(Get "/api/deliveries/{id}" Reader api::deliveries::show).about(
             "getDelivery",
@@ -206,7 +206,7 @@ fn deliveries_api() -> Vec<Route> {
         route!(Post "/api/deliveries/{id}/retry" Operator api::deliveries::retry)
             .about("retryDelivery", "Send a failed or pending delivery now"),
         route!(Post "/api/deliveries/{id}/cancel" Operator api::deliveries::cancel)
-            .about("cancelDelivery", "Cancel a pending delivery"),
+            .about("cancelDelivery", "Cancel a pending or failed delivery"),
     ]
 }
 

@@ -15,7 +15,7 @@ import { Relay, receiver } from "./relay.mjs";
 import { connectProvider, manageWithoutScriptOrMouse } from "./sources.mjs";
 
 /** Files whose default export needs only a signed-in administrator. `run browser NAME` runs one alone. */
-const standalone = ["subscription", "failures", "lists", "guide"];
+const standalone = ["subscription", "failures", "lists", "guide", "stale"];
 const chosen = process.argv.slice(4);
 const shots = process.env.HOOKS_SHOTS ?? join(import.meta.dirname, "shots");
 const began = Date.now();

@@ -21,7 +21,7 @@ Set up       sources     Add and check sources, explain rejected requests
              push        Send events to a URL, with retries
              login       Sign in to a relay (logout, whoami, profiles)
 Manage       users  tokens  audit
-Operate      doctor  migrate  admin  completions
+Operate      status  doctor  migrate  admin  completions
 
 hooksctl COMMAND -h      options of a command
 hooksctl help options    server addresses, tokens, --json, exit codes";

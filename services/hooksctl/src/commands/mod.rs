@@ -21,6 +21,7 @@ pub mod receive;
 pub mod replay;
 pub mod send;
 pub mod sources;
+pub mod status;
 pub mod tail;
 pub mod tokens;
 pub mod users;

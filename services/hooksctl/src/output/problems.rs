@@ -92,7 +92,8 @@ pub fn describe(problem: &Problem) -> String {
     format!("{}: {}", printable(&problem.subject.name), explain(problem))
 }
 
-fn explain(problem: &Problem) -> String {
+/// Returns what is wrong and what to do, without the subject.
+pub fn explain(problem: &Problem) -> String {
     printable(&format!("{} {}", problem.message, problem.next_step.advice))
 }
 

@@ -218,7 +218,21 @@ async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
     let output = as_admin(&relay)
         .run(&["deliveries", "cancel", &pending[0]])
         .await;
-    assert_says(&output, 4, &["only a pending one"]);
+    assert_says(&output, 4, &["only a pending or failed one"]);
+
+    let output = as_admin(&relay)
+        .run(&[
+            "deliveries",
+            "cancel",
+            "-s",
+            "a",
+            "--state",
+            "failed",
+            "--dry-run",
+        ])
+        .await
+        .expect_success();
+    assert_eq!(output.stdout.trim(), "0 failed deliveries");
 
     let plan = as_admin(&relay)
         .json(&["deliveries", "cancel", "-s", "a", "--dry-run"])
@@ -521,4 +535,36 @@ async fn named_deliveries_are_retried_oldest_first_and_cancelled_newest_first() 
         );
         relay.db.wait_for(&audited, order).await;
     }
+}
+
+#[tokio::test]
+async fn status_fails_until_the_failed_deliveries_are_cancelled() {
+    let relay = whole_relay("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/a", Script::status(500));
+    add_subscription(&relay, "a", &receiver.url("/a"), &["--retry", "none"]).await;
+    for n in 1..=3 {
+        store_demo(&relay, &format!("id-{n}"), b"{}").await;
+    }
+    wait_for_deliveries(&relay, "a", "failed", 3, 1).await;
+
+    let output = as_admin(&relay).run(&["status"]).await;
+    assert_says(&output, 1, &[]);
+    assert!(output.stdout.contains("Next step"), "{}", output.stdout);
+
+    as_admin(&relay)
+        .run(&["deliveries", "cancel", "demo/1"])
+        .await
+        .expect_success();
+    let output = as_admin(&relay)
+        .run(&["deliveries", "cancel", "-s", "a", "--state", "failed", "-y"])
+        .await;
+    assert_says(&output, 0, &["cancelled 2"]);
+
+    let output = as_admin(&relay).run(&["status"]).await.expect_success();
+    assert!(
+        output.stdout.contains("Nothing needs attention."),
+        "{}",
+        output.stdout
+    );
 }

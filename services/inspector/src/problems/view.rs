@@ -64,7 +64,7 @@ pub fn attention_list<'a>(
 
 /// A problem on the page of its subject.
 pub fn line(context: &RequestContext, problem: &Problem) -> Markup {
-    let words = marked_text(problem);
+    let words = marked(problem, text(problem));
     finding(
         tone(problem),
         words,
@@ -78,7 +78,7 @@ pub fn named_line(context: &RequestContext, problem: &Problem) -> Markup {
     let path = path(&problem.subject);
     let words = html! {
         strong { @if let Some(path) = &path { a href=(path) { (name) } } @else { (name) } }
-        " " (marked_text(problem))
+        " " (marked(problem, labelled_text(problem)))
     };
 
     // A subscription's page has the causes, and the actions for all its deliveries.
@@ -90,10 +90,10 @@ pub fn named_line(context: &RequestContext, problem: &Problem) -> Markup {
     finding(tone(problem), words, action.unwrap_or_default())
 }
 
-/// The [`text`] of a problem, with its kind and subject as attributes.
-fn marked_text(problem: &Problem) -> Markup {
+/// The words of a problem, with its kind and subject as attributes.
+fn marked(problem: &Problem, words: Markup) -> Markup {
     html! { span data-problem=(problem.kind) data-subject=(problem.subject.name) {
-        (text(problem))
+        (words)
     } }
 }
 
@@ -104,6 +104,37 @@ pub fn text(problem: &Problem) -> Markup {
         @if problem.kind == ProblemKind::ServiceDown && let Some(since) = problem.since {
             "Last seen " (time_ago(since)) ". "
         }
+        (advice(problem))
+    }
+}
+
+/// As [`text`], for a list that is skimmed: with a bold label, the age, and muted advice.
+fn labelled_text(problem: &Problem) -> Markup {
+    let (label, rest) = split_label(problem);
+    let is_down = problem.kind == ProblemKind::ServiceDown;
+
+    html! {
+        strong { (label) } " " (prose(rest.trim_start())) " "
+        @if let Some(since) = problem.since {
+            (if is_down { "Last seen " } else { "Began " }) (time_ago(since)) ". "
+        }
+        span.faint { (advice(problem)) }
+    }
+}
+
+/// The label with its punctuation, and the rest of the message, which may begin with the label.
+fn split_label(problem: &Problem) -> (String, &str) {
+    for separator in ['.', ':', ',', ' '] {
+        let label = format!("{}{separator}", problem.label);
+        if let Some(rest) = problem.message.strip_prefix(label.as_str()) {
+            return (label, rest);
+        }
+    }
+    (format!("{}.", problem.label), problem.message.as_str())
+}
+
+fn advice(problem: &Problem) -> Markup {
+    html! {
         (prose(&problem.next_step.advice))
         @if problem.next_step.action == NextAction::Recover {
             " " code { "hooksctl sources recover " (problem.subject.name) }

@@ -191,7 +191,7 @@ async fn trouble_is_listed_with_the_most_urgent_first() {
     let order = [
         "4 things need attention",
         "push-worker Not running.",
-        "1 delivery failed.",
+        "Has failures. 1 delivery failed.",
         "subscribe Not responding.",
         "2 requests rejected, apparently from the provider.",
         "The clock is wrong.",
@@ -253,8 +253,8 @@ async fn failing_outbox_and_recovery_need_an_administrators_attention() {
     let page = page_text(&app.get(As::Browser(&ada), "/").await);
     for text in [
         "3 things need attention",
-        "silent Outbox is failing: ingest does not report",
-        "shop Outbox is failing: cannot connect.",
+        "silent Stalled. Outbox is failing: ingest does not report",
+        "shop Stalled. Outbox is failing: cannot connect.",
         "alpha Recovery failed: invalid token.",
         "hooksctl sources recover alpha",
     ] {

@@ -65,8 +65,7 @@ async fn pending_deliveries_are_cancelled_by_selection_or_filter() {
         .get(0);
     app.db
         .execute(
-            "update deliveries set state = 'failed', failure = 'exhausted', completed_at = now()
-             where sequence = 2",
+            "update deliveries set state = 'delivered', completed_at = now() where sequence = 2",
             &[],
         )
         .await;
@@ -76,7 +75,7 @@ async fn pending_deliveries_are_cancelled_by_selection_or_filter() {
         .await
         .get(0);
 
-    // Deliveries that are no longer pending are skipped.
+    // Deliveries that were delivered meanwhile are skipped.
     let chosen = [("id", first.as_str()), ("id", second.as_str())];
     let done = app.form(Some(&ada), "/deliveries/cancel", &chosen).await;
     assert_eq!(
@@ -87,7 +86,7 @@ async fn pending_deliveries_are_cancelled_by_selection_or_filter() {
     );
     assert_eq!(
         states(&app).await,
-        ["cancelled", "failed", "pending", "pending"]
+        ["cancelled", "delivered", "pending", "pending"]
     );
 
     let body = app
@@ -117,7 +116,7 @@ async fn pending_deliveries_are_cancelled_by_selection_or_filter() {
     );
     assert_eq!(
         states(&app).await,
-        ["cancelled", "failed", "pending", "pending"],
+        ["cancelled", "delivered", "pending", "pending"],
         "a plan changes nothing"
     );
 
@@ -129,7 +128,7 @@ async fn pending_deliveries_are_cancelled_by_selection_or_filter() {
     );
     assert_eq!(
         states(&app).await,
-        ["cancelled", "failed", "cancelled", "cancelled"]
+        ["cancelled", "delivered", "cancelled", "cancelled"]
     );
 
     assert_eq!(
@@ -740,4 +739,66 @@ async fn provider_url_is_the_one_its_signature_covers() {
             .json();
         assert_eq!(detail["url"], url, "{detail}");
     }
+}
+
+/// Makes the deliveries of the first three events fail.
+const FAIL_THREE: &str =
+    "update deliveries set state = 'failed', failure = 'exhausted', completed_at = now()
+     where sequence <= 3";
+
+#[tokio::test]
+async fn failed_deliveries_are_cancelled_without_the_pending_ones() {
+    let app = TestApp::open_with(LOOPBACK).await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    subscribe_with_backlog(&app, &ada, 4).await;
+    app.db.execute(FAIL_THREE, &[]).await;
+
+    let first: String = app
+        .db
+        .query_one("select id from deliveries where sequence = 1", &[])
+        .await
+        .get(0);
+    let chosen = [("id", first.as_str())];
+    let done = app.form(Some(&ada), "/deliveries/cancel", &chosen).await;
+    assert_eq!(
+        done.header("location"),
+        Some("/deliveries?done=cancelled&n=1")
+    );
+
+    let again = app.form(Some(&ada), "/deliveries/cancel", &chosen).await;
+    assert_eq!(again.status, 400, "cancelling nothing is no success");
+
+    let path = "/deliveries/cancel?state=failed";
+    let list = app
+        .get(As::Browser(&ada), "/deliveries?state=failed")
+        .await
+        .text();
+    assert!(list.contains(path), "{list}");
+    let plan = app.get(As::Browser(&ada), path).await.text();
+    assert!(plan.contains("Cancel 2 failed deliveries"), "{plan}");
+
+    let all_failed = [("all", "1"), ("state", "failed")];
+    app.form(Some(&ada), "/deliveries/cancel", &all_failed)
+        .await;
+    assert_eq!(
+        states(&app).await,
+        ["cancelled", "cancelled", "cancelled", "pending"]
+    );
+}
+
+#[tokio::test]
+async fn overview_does_not_count_failures_of_a_deleted_subscription() {
+    let app = TestApp::open_with(LOOPBACK).await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    let subscription = subscribe_with_backlog(&app, &ada, 3).await;
+    app.db.execute(FAIL_THREE, &[]).await;
+
+    let before = app.get(As::Browser(&ada), "/api/overview").await.json();
+    assert_eq!(before["failed"], 3);
+
+    let path = format!("/api/push-subscriptions/{subscription}");
+    app.call(As::Browser(&ada), "DELETE", &path, Value::Null)
+        .await;
+    let after = app.get(As::Browser(&ada), "/api/overview").await.json();
+    assert_eq!(after["failed"], 0);
 }

@@ -40,16 +40,6 @@ impl Action {
             Action::Cancel => "cancelled",
         }
     }
-
-    fn applies_to(self, state: DeliveryState) -> bool {
-        match state {
-            DeliveryState::Pending => true,
-            DeliveryState::Failed => self == Action::Retry,
-            DeliveryState::Processing | DeliveryState::Delivered | DeliveryState::Cancelled => {
-                false
-            }
-        }
-    }
 }
 
 /// Applies the action to each delivery and prints the result. If all fail, the first error decides
@@ -238,7 +228,12 @@ fn choose(mut deliveries: Vec<Delivery>, action: Action) -> Result<Delivery> {
     let event = deliveries.first().map(event_name).unwrap_or_default();
     let resend_warning = deliveries.iter().find_map(Delivery::resend_warning);
     if deliveries.len() > 1 {
-        deliveries.retain(|delivery| action.applies_to(delivery.state));
+        deliveries.retain(|delivery| {
+            matches!(
+                delivery.state,
+                DeliveryState::Pending | DeliveryState::Failed
+            )
+        });
     }
 
     if deliveries.len() > 1 {

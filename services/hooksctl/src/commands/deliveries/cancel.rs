@@ -1,6 +1,7 @@
-//! `hooksctl deliveries cancel`: cancels pending deliveries.
+//! `hooksctl deliveries cancel`: cancels pending or failed deliveries.
 
 use super::act::{Action, act_on_each};
+use super::retry::failed_or_pending;
 use crate::args::Global;
 use crate::args::when::{Bounds, Period};
 use crate::client::Inspector;
@@ -9,25 +10,36 @@ use crate::output::confirm::confirm;
 use crate::output::fields::json_line;
 use crate::output::{counted, done, line, note};
 use anyhow::Result;
+use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::push::BulkCancel;
 use serde_json::json;
 
-/// Cancel pending deliveries
+/// Cancel pending or failed deliveries
 ///
 /// Without names, cancels the pending deliveries of a subscription: it shows how many, and asks.
 /// Without --since and --until, this includes the events that the subscription has not reached yet.
+/// With --state failed, it cancels only the failed deliveries.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Events such as demo/2, or ids of deliveries
-    #[arg(conflicts_with_all = ["since", "until", "include_failed", "dry_run"])]
+    #[arg(conflicts_with_all = ["since", "until", "state", "include_failed", "dry_run"])]
     deliveries: Vec<String>,
     /// Only to this push subscription
     #[arg(long, short = 's', value_name = "NAME")]
     subscription: Option<String>,
     #[command(flatten)]
     period: Period,
+    /// pending (the default) or failed
+    #[arg(
+        long,
+        value_name = "STATE",
+        value_parser = failed_or_pending(),
+        hide_possible_values = true,
+        conflicts_with = "include_failed"
+    )]
+    state: Option<DeliveryState>,
     /// Failed ones too, so that nobody retries them
     #[arg(long, requires = "subscription")]
     include_failed: bool,
@@ -72,6 +84,7 @@ async fn cancel_all(global: &Global, inspector: &Inspector, name: &str, args: &A
         subscription,
         from,
         until,
+        state: args.state,
         include_failed: args.include_failed,
         dry_run: true,
     };
@@ -85,7 +98,7 @@ async fn cancel_all(global: &Global, inspector: &Inspector, name: &str, args: &A
     let state = if args.include_failed {
         "pending or failed"
     } else {
-        "pending"
+        args.state.unwrap_or(DeliveryState::Pending).as_str()
     };
     let summary = format!("{at_least}{}", counted(count, &format!("{state} delivery")));
 

@@ -48,7 +48,7 @@ pub struct Args {
     #[arg(
         long,
         value_name = "STATE",
-        value_parser = retryable_state(),
+        value_parser = failed_or_pending(),
         hide_possible_values = true
     )]
     state: Option<DeliveryState>,
@@ -63,7 +63,7 @@ pub struct Args {
     yes: bool,
 }
 
-fn retryable_state() -> impl TypedValueParser<Value = DeliveryState> {
+pub(super) fn failed_or_pending() -> impl TypedValueParser<Value = DeliveryState> {
     let states = [DeliveryState::Failed, DeliveryState::Pending].map(DeliveryState::as_str);
     PossibleValuesParser::new(states).try_map(|text| text.parse::<DeliveryState>())
 }

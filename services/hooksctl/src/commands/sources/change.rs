@@ -275,6 +275,7 @@ async fn cancel_undelivered(inspector: &Inspector, source: &str, mode: CancelMod
             subscription: subscription.id,
             from: None,
             until: None,
+            state: None,
             include_failed: true,
             dry_run: mode == CancelMode::CountOnly,
         };

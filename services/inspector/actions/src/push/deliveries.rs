@@ -1,5 +1,5 @@
 //! Replays and cancels deliveries, one by one or in bulk. Failed deliveries are the dead letters,
-//! which stay failed until they are replayed.
+//! which stay failed until they are replayed or cancelled.
 
 use super::cause::Cause;
 use super::error::OperatorError;
@@ -609,7 +609,7 @@ impl FailedBatch {
     }
 }
 
-/// Cancels a pending delivery.
+/// Cancels a pending or failed delivery.
 ///
 /// # Errors
 /// [`OperatorError::NotCancellable`] in any other state, and [`OperatorError::Forbidden`] if the

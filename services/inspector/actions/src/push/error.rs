@@ -62,8 +62,8 @@ pub enum OperatorError {
         /// The state of the subscription.
         state: SubscriptionState,
     },
-    /// The delivery is not pending.
-    #[error("the delivery is {state}; only a pending one can be cancelled")]
+    /// The delivery is neither pending nor failed.
+    #[error("the delivery is {state}; only a pending or failed one can be cancelled")]
     NotCancellable {
         /// The state of the delivery.
         state: DeliveryState,

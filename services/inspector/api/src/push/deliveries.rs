@@ -403,7 +403,7 @@ impl BulkRetryResult {
     }
 }
 
-/// Which pending deliveries to cancel. Without `from` and `until`, this includes the events that
+/// Which deliveries to cancel. Without `from` and `until`, the pending ones include the events that
 /// the subscription has not reached yet.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -416,6 +416,9 @@ pub struct BulkCancel {
     /// Only events received before this time (RFC 3339).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
+    /// `pending` (the default) or `failed`. Cannot be combined with `include_failed`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub state: Option<DeliveryState>,
     /// Also cancel the failed deliveries, so that nobody retries them.
     #[serde(default)]
     pub include_failed: bool,

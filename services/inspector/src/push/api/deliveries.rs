@@ -343,10 +343,25 @@ fn operator_sources(context: &RequestContext) -> Option<Vec<String>> {
     }
 }
 
+/// The state of the deliveries that a bulk cancellation takes: pending, unless it asks for failed.
+pub(crate) fn state_to_cancel(requested: Option<DeliveryState>) -> Result<DeliveryState, Error> {
+    let state = requested.unwrap_or(DeliveryState::Pending);
+    if !matches!(state, DeliveryState::Pending | DeliveryState::Failed) {
+        return Err(Error::invalid("state: must be failed or pending"));
+    }
+    Ok(state)
+}
+
 pub async fn bulk_cancel(
     context: RequestContext,
     Json(input): Json<BulkCancel>,
 ) -> Result<Json<BulkCancelResult>, Error> {
+    let state = state_to_cancel(input.state)?;
+    if input.state.is_some() && input.include_failed {
+        return Err(Error::invalid(
+            "state: cannot be combined with include_failed",
+        ));
+    }
     if input.subscription.is_empty() {
         return Err(Error::invalid("subscription: is required"));
     }
@@ -366,18 +381,21 @@ pub async fn bulk_cancel(
         until: input.until.map(Into::into),
     };
 
-    // The backlog comes first, so that no worker turns it into deliveries after these were
-    // cancelled.
-    let mut cancelled = cancel_backlog(&context, &db, &subscription, &input).await?;
+    let mut cancelled = 0;
+    if state == DeliveryState::Pending {
+        // The backlog comes first, so that no worker turns it into deliveries after these were
+        // cancelled.
+        cancelled += cancel_backlog(&context, &db, &subscription, &input).await?;
 
-    cancelled += if input.dry_run {
-        count_pending(&db, scope).await?.count
-    } else {
-        deliveries::cancel_pending(&db, &actor, scope, deliveries::BATCH_SIZE).await?
-    };
+        cancelled += if input.dry_run {
+            count_pending(&db, scope).await?.count
+        } else {
+            deliveries::cancel_pending(&db, &actor, scope, deliveries::BATCH_SIZE).await?
+        };
+    }
 
     // The failed deliveries come last, because a pending one can fail meanwhile.
-    if input.include_failed {
+    if state == DeliveryState::Failed || input.include_failed {
         cancelled += if input.dry_run {
             count_failed(&db, scope).await?.count
         } else {

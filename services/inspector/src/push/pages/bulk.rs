@@ -4,7 +4,7 @@
 use super::deliveries::list_path;
 use crate::http::error::Error;
 use crate::http::{Json, Pairs, RequestContext, Response, encode};
-use crate::push::api::deliveries::{BulkMode, bulk_cancel, run_retry};
+use crate::push::api::deliveries::{BulkMode, bulk_cancel, run_retry, state_to_cancel};
 use crate::push::api::subscriptions::visible;
 use crate::push::deliveries::{self, BulkFilter};
 use crate::push::store::deliveries::CancelScope;
@@ -161,12 +161,12 @@ async fn affected_subscriptions(
 ) -> Result<Vec<Subscription>, Error> {
     if filter.status.is_some() {
         return Err(Error::invalid(
-            "status: pending deliveries cannot be cancelled by their last response",
+            "status: deliveries cannot be cancelled by their last response",
         ));
     }
     if filter.cause.is_some() {
         return Err(Error::invalid(
-            "cause: pending deliveries cannot be cancelled by their cause",
+            "cause: deliveries cannot be cancelled by their cause",
         ));
     }
 
@@ -175,7 +175,11 @@ async fn affected_subscriptions(
     if let Some(id) = &filter.subscription {
         all.retain(|subscription| subscription.id == *id);
     }
-    all.retain(|subscription| subscription.open > 0);
+    if filter.state == Some(DeliveryState::Failed) {
+        all.retain(|subscription| subscription.failed > 0);
+    } else {
+        all.retain(|subscription| subscription.open > 0);
+    }
     if let Some(source) = &filter.source
         && !context.caller.is_admin()
     {
@@ -200,12 +204,13 @@ fn cancel_scope<'a>(
     }
 }
 
-/// Shows which pending deliveries a cancellation would affect.
+/// Shows which deliveries a cancellation would affect.
 pub async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
     let filter = parse_filter(&context.query)?;
+    let state = state_to_cancel(filter.state)?;
     let mut preview = BulkPreview {
         action: BulkAction::Cancel,
-        state: "pending",
+        state: state.as_str(),
         facts: html! {},
         count: 0,
         oldest: None,
@@ -222,7 +227,11 @@ pub async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
     let db = context.connection().await?;
     for subscription in &subscriptions {
         let scope = cancel_scope(&context, &filter, subscription);
-        let plan = store::deliveries::count_pending(&db, scope).await?;
+        let plan = if state == DeliveryState::Failed {
+            store::deliveries::count_failed(&db, scope).await?
+        } else {
+            store::deliveries::count_pending(&db, scope).await?
+        };
 
         preview.count += plan.count;
         preview.oldest = [preview.oldest, plan.oldest].into_iter().flatten().min();
@@ -241,13 +250,14 @@ pub async fn cancel(context: RequestContext) -> Result<Response, Error> {
     if !form.flag("all") {
         let db = context.connection().await?;
         let cancelled = cancel_selected(&db, &actor, &selected_ids(&form)?).await?;
-        return Ok(redirect_back(&form, "cancelled", cancelled));
+        return report_cancelled(&form, cancelled);
     }
 
     let filter = parse_filter(&form)?;
+    let state = state_to_cancel(filter.state)?;
     if form.flag(UNDELIVERED) {
         let cancelled = cancel_undelivered(&context, &filter, BulkMode::Apply).await?;
-        return Ok(redirect_back(&form, "cancelled", cancelled));
+        return report_cancelled(&form, cancelled);
     }
 
     let subscriptions = affected_subscriptions(&context, &filter).await?;
@@ -255,9 +265,23 @@ pub async fn cancel(context: RequestContext) -> Result<Response, Error> {
     let mut cancelled = 0;
     for subscription in &subscriptions {
         let scope = cancel_scope(&context, &filter, subscription);
-        cancelled += deliveries::cancel_pending(&db, &actor, scope, deliveries::BATCH_SIZE).await?;
+        cancelled += if state == DeliveryState::Failed {
+            deliveries::cancel_failed(&db, &actor, scope, deliveries::BATCH_SIZE).await?
+        } else {
+            deliveries::cancel_pending(&db, &actor, scope, deliveries::BATCH_SIZE).await?
+        };
     }
-    Ok(redirect_back(&form, "cancelled", cancelled))
+    report_cancelled(&form, cancelled)
+}
+
+/// Leads back with the number of cancelled deliveries. It is an error if there were none.
+fn report_cancelled(form: &Pairs, cancelled: i64) -> Result<Response, Error> {
+    if cancelled == 0 {
+        return Err(Error::invalid(
+            "nothing was cancelled, because no pending or failed delivery matches; reload the list",
+        ));
+    }
+    Ok(redirect_back(form, "cancelled", cancelled))
 }
 
 /// Cancels all that the subscriptions of a source have not delivered, or only counts it.
@@ -285,6 +309,7 @@ async fn cancel_undelivered(
             subscription: subscription.id,
             from: filter.from.map(Timestamp),
             until: filter.until.map(Timestamp),
+            state: None,
             include_failed: true,
             dry_run: mode == BulkMode::DryRun,
         };
@@ -294,7 +319,7 @@ async fn cancel_undelivered(
     Ok(count)
 }
 
-/// Cancels these deliveries, and returns how many of them were still pending.
+/// Cancels these deliveries, and returns how many of them were still pending or failed.
 async fn cancel_selected(db: &Connection, actor: &Actor, ids: &[DeliveryId]) -> Result<i64, Error> {
     let ids = oldest_first(db, ids.to_vec()).await?;
 
@@ -365,6 +390,7 @@ impl BulkPreview {
         let total = format!("{number} {} {noun}", self.state);
         let verb = self.action.verb();
         let is_retry = self.action == BulkAction::Retry;
+        let takes_failed = is_retry || filter.state == Some(DeliveryState::Failed);
         let list = list_path(&context.query);
 
         let content = html! {
@@ -383,7 +409,7 @@ impl BulkPreview {
 
             @if self.count > 0 {
                 p.faint {
-                    "Deliveries that " (if is_retry { "fail" } else { "are added" })
+                    "Deliveries that " (if takes_failed { "fail" } else { "are added" })
                     " in the meantime are included."
                 }
                 form.buttons method="post" action=(self.action.path()) {

@@ -295,6 +295,13 @@ fn bulk_link(query: &Pairs, failed: i64) -> Markup {
     };
     let retry_failed = format!("/deliveries/retry?{}", query.with("state", Some("failed")));
 
+    // Deliveries cannot be cancelled by their cause.
+    let can_cancel = !query.has("cause")
+        && match query.get("state") {
+            Some("failed") => failed > 0,
+            state => state == Some("pending"),
+        };
+
     html! { p.bulk { @match query.get("state") {
         None | Some("failed") if failed == 1 && !has_period => a.button href=(retry_failed) {
             "Retry the failed delivery"
@@ -308,12 +315,14 @@ fn bulk_link(query: &Pairs, failed: i64) -> Markup {
         Some("pending") => {
             a.button href=(format!("/deliveries/retry?{query}")) {
                 "Send all that match this filter now"
-            } " "
-            a.button href=(format!("/deliveries/cancel?{query}")) {
-                "Cancel all that match this filter"
             }
         },
         _ => {},
+    }
+    @if can_cancel {
+        " " a.button href=(format!("/deliveries/cancel?{query}")) {
+            "Cancel all that match this filter"
+        }
     } } }
 }
 

@@ -361,9 +361,7 @@ pub fn buttons(context: &RequestContext, detail: &DeliveryDetail, is_first: bool
             }
         }
         @else { (resume_hint(context)) }
-        @if delivery.state == DeliveryState::Pending {
-            (button(context, &action("cancel"), "Cancel", "", Some("Cancel this delivery?")))
-        }
+        (button(context, &action("cancel"), "Cancel", "", Some("Cancel this delivery?")))
     } }
 }
 

@@ -459,7 +459,8 @@ impl Reference {
             Action::Resume => is_retrying,
             Action::Retry(_) => self.is_active && (is_failed || is_retrying),
             Action::RetryAll => is_failed || self.is_active && is_waiting,
-            Action::Cancel(_) | Action::CancelAll => {
+            Action::Cancel(_) => is_failed || matches!(event.state, State::Pending | State::InLog),
+            Action::CancelAll => {
                 matches!(event.state, State::Pending | State::InLog)
             }
             Action::Replay(_) => is_retrying || !event.is_open() && !event.is_erased,
@@ -602,6 +603,9 @@ impl Reference {
             }
             (_, Pending, Some(Retry(_) | Replay(_))) if event.awaits_action => self.reopen(index),
             (_, Pending, Some(ReplayAll)) if !event.is_open() => self.reopen(index),
+            (Failed, Cancelled, Some(Cancel(_))) if event.awaits_action => {
+                self.events[index].state = Cancelled;
+            }
             (InLog | Pending, Cancelled, Some(action @ (Cancel(_) | CancelAll))) => {
                 self.require(
                     Promise::NothingIsLost,

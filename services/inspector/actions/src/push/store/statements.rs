@@ -95,11 +95,13 @@ hooks_core::statements! {
     pub(crate) OLDEST_OPEN = include_str!("oldest_open.sql");
     pub(crate) ASSIGN_KEYS = include_str!("assign_keys.sql");
 
-    /// Cancels a pending delivery. Requires the lock on the subscription's cursor row.
+    /// Cancels a pending or failed delivery. Requires the lock on the subscription's cursor row.
     pub(crate) CANCEL_DELIVERY =
         "update hooks_relay.deliveries
-         set state = 'cancelled', completed_at = clock_timestamp()
-         where id = $id and state = 'pending'
+         set state = 'cancelled', failure = null,
+             unsent_reason = case when state = 'pending' then unsent_reason end,
+             completed_at = case when state = 'failed' then completed_at else clock_timestamp() end
+         where id = $id and state in ('pending', 'failed')
          returning id";
 
     pub(crate) CANCEL_FAILED = include_str!("cancel_failed.sql");
