@@ -70,3 +70,40 @@ alter table hooks_relay.subscription_cursors
     add column set_aside_error text,
     -- When that report ends, unless a worker renews it.
     add column set_aside_expires_at timestamptz;
+
+-- The problems that the inspector has announced, or that wait for their delay (ADR 54).
+create table hooks_relay.tracked_problems (
+    kind text not null,
+    -- The id of a subscription, or the name of anything else.
+    subject text not null,
+    subject_kind text not null,
+    severity text not null,
+    -- When the problem began, or else when it was first seen.
+    since timestamptz not null,
+    -- When it was announced. The six basic kinds have that in `incidents` instead.
+    opened_at timestamptz,
+    absent_since timestamptz,
+    -- The delivery that has last shown the problem.
+    delivery_id text collate "C",
+    primary key (kind, subject)
+);
+
+-- The schedule and the result of the inspectors' evaluations. It has one row.
+create table hooks_relay.alert_evaluation (
+    only_row bool primary key default true check (only_row),
+    next_at timestamptz not null default '-infinity',
+    -- Rises whenever incidents may have changed.
+    version bigint not null default 0,
+    started_at timestamptz,
+    evaluated_at timestamptz,
+    -- The numbers of problems, by kind and severity.
+    counts jsonb not null default '{}',
+    reminded_at timestamptz,
+    -- For how long workers have seen no evaluation, and when one last added to that.
+    missed_for interval not null default '0',
+    missed_at timestamptz,
+    -- Whether the workers raise the basic alerts.
+    uses_fallback bool not null default true
+);
+
+insert into hooks_relay.alert_evaluation default values;

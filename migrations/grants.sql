@@ -108,6 +108,11 @@ grant select, insert, update on hooks_relay.tokens to PREFIX_inspector;
 -- No service may update events. This function is the only way to change one.
 grant execute on function hooks_relay.erase_events to PREFIX_inspector;
 
+-- Alerts. The function adds events only to `hooks.system`.
+grant select on hooks_relay.tracked_problems, hooks_relay.basic_alerts to PREFIX_inspector;
+grant select, update (next_at) on hooks_relay.alert_evaluation to PREFIX_inspector;
+grant execute on function hooks_relay.record_evaluation to PREFIX_inspector;
+
 -- Managed sources. The inspector adds and erases their secrets through functions, and cannot read
 -- them.
 grant insert (

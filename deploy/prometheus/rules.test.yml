@@ -369,3 +369,43 @@ tests:
             exp_annotations:
               summary: The database's disk is almost full, or will be full within a day
               action: "Shorten the retention and run hooks-push-worker --maintain-once, or enlarge the disk."
+
+  - name: lasting problems and a stale evaluation
+    interval: 1m
+    input_series:
+      - series: 'hooks_inspector_problems{kind="retrying", severity="warning"}'
+        values: 1x70
+      - series: 'hooks_inspector_problems{kind="paused", severity="warning"}'
+        values: 1x70
+      - series: 'hooks_inspector_problems{kind="failing", severity="error"}'
+        values: 1x70
+      - series: 'hooks_inspector_problems{kind="no_matches", severity="notice"}'
+        values: 1x70
+      - series: hooks_inspector_evaluation_timestamp_seconds
+        values: 0+60x30 1800x40
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: HooksProblemLasts
+      - eval_time: 30m
+        alertname: HooksEvaluationStale
+      - eval_time: 70m
+        alertname: HooksProblem
+        exp_alerts:
+          - exp_labels: {severity: ticket, kind: retrying}
+            exp_annotations:
+              summary: "The relay has a problem: retrying"
+              action: Run hooksctl status.
+      - eval_time: 70m
+        alertname: HooksProblemLasts
+        exp_alerts:
+          - exp_labels: {severity: ticket, kind: paused}
+            exp_annotations:
+              summary: "A problem has lasted over an hour: paused"
+              action: Run hooksctl status.
+      - eval_time: 70m
+        alertname: HooksEvaluationStale
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations:
+              summary: "No inspector checks for problems"
+              action: Check that an inspector runs, and read its log.

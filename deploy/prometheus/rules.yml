@@ -155,6 +155,37 @@ groups:
           summary: "No push-worker reports when maintenance has last completed"
           action: "Check that these rules match the running build. Look at /metrics of a push-worker."
 
+      - alert: HooksProblem
+        expr: |
+          max by (kind) (hooks_inspector_problems{severity!="notice",
+            kind!~"cannot_store|failing|lagging|no_worker|outbox_stalled",
+            kind!~"paused|source_paused|needs_secret|backing_off|configurations_differ|rejecting"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The relay has a problem: {{ $labels.kind }}"
+          action: "Run hooksctl status."
+
+      - alert: HooksProblemLasts
+        expr: |
+          max by (kind) (hooks_inspector_problems{severity!="notice",
+            kind=~"paused|source_paused|needs_secret|backing_off|configurations_differ|rejecting"}) > 0
+        for: 65m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A problem has lasted over an hour: {{ $labels.kind }}"
+          action: "Run hooksctl status."
+
+      - alert: HooksEvaluationStale
+        expr: |
+          time() - max(hooks_inspector_evaluation_timestamp_seconds) > 300
+          or absent(hooks_inspector_evaluation_timestamp_seconds)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "No inspector checks for problems"
+          action: "Check that an inspector runs, and read its log."
+
       - alert: HooksListenDown
         # Everything still works by polling, but later.
         expr: min by (instance) (hooks_subscribe_listen_healthy) == 0

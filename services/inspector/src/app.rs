@@ -6,7 +6,7 @@ use crate::events::feed::EventFeed;
 use crate::events::search::indexer;
 use crate::overview::sampler;
 use crate::state::{ProcessState, State};
-use crate::{http, routes};
+use crate::{alerts, http, routes};
 use actix_web::{App, web};
 use hooks_core::config::{Listen, Service};
 use hooks_core::db::{self, ConnectionOptions, Standby, Target};
@@ -198,6 +198,11 @@ fn spawn_tasks(
         let state = state.clone();
         async move || sampler::run(state.clone(), state.stopping.clone()).await
     });
+    let evaluator = restarting("alerts", {
+        let state = state.clone();
+        let metrics = alerts::metrics::Metrics::register(&skeleton.metrics);
+        async move || alerts::run(state.clone(), metrics.clone()).await
+    });
     let oidc_policy = restarting("single sign-on", {
         let state = state.clone();
         async move || restore_oidc_policy(state.clone()).await
@@ -210,6 +215,7 @@ fn spawn_tasks(
     skeleton.tasks.extend([
         tokio::spawn(indexer),
         tokio::spawn(sampler),
+        tokio::spawn(evaluator),
         tokio::spawn(oidc_policy),
         tokio::spawn(feed),
     ]);

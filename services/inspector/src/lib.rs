@@ -18,6 +18,7 @@ pub mod http;
 pub mod routes;
 
 mod accounts;
+mod alerts;
 mod audit;
 mod erasure;
 mod event_log;
@@ -36,6 +37,7 @@ use hooks_core::db::Sql;
 pub fn statements() -> Vec<Sql> {
     let features = [
         accounts::store::statements(),
+        alerts::store::STATEMENTS.to_vec(),
         audit::store::statements(),
         erasure::store::STATEMENTS.to_vec(),
         event_log::store::statements(),

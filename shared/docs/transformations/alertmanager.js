@@ -8,6 +8,7 @@ const INCIDENTS = [
   "source.rejecting",
   "source.silent",
   "outbox.stalled",
+  "problem.opened",
 ];
 const HOUR = 60 * 60 * 1000;
 
@@ -20,13 +21,18 @@ function handler(webhook) {
     "subscription.unblocked": "subscription.blocked",
     "source.recovered": data?.after,
     "outbox.recovered": "outbox.stalled",
+    "problem.ended": data?.after ?? "problem.opened",
   }[type];
+  const alertname = ended ?? type;
+  const problem = alertname === "problem.opened" ? { kind: data.kind, subject: data.subject } : {};
+  // A message about many subjects may get no matching end, and missing webhooks never do.
+  const lasts = INCIDENTS.includes(type) && !data?.subjects && data?.kind !== "webhooks_missing";
   // hooks reports an incident only once, and Alertmanager resolves an alert without `endsAt` after five minutes.
-  const duration = ended ? 0 : INCIDENTS.includes(type) ? 7 * 24 * HOUR : HOUR;
+  const duration = ended ? 0 : lasts ? 7 * 24 * HOUR : HOUR;
 
   webhook.payload = [
     {
-      labels: { alertname: ended ?? type, job: "hooks", subscription, source, outbox },
+      labels: { alertname, job: "hooks", subscription, source, outbox, ...problem },
       annotations: { summary: text },
       startsAt: data?.since ?? at,
       endsAt: new Date(Date.parse(at) + duration).toISOString(),

@@ -53,8 +53,13 @@ export async function incidentBecomesAnAlertAndIsResolved({ alertmanager }) {
     where failing_since is not null and subscription_id = (select id from push_subscriptions where name = 'shop') returning 1`),
   );
 
-  const active = async () =>
-    (await (await fetch(`${alertmanager}/api/v2/alerts?filter=subscription=shop`)).json())[0];
+  const active = async () => {
+    // Skips the waits for the next evaluation, and for the end of an absent problem.
+    await sql("update tracked_problems set absent_since = absent_since - interval '5 minutes'");
+    await sql("update alert_evaluation set next_at = now()");
+    const response = await fetch(`${alertmanager}/api/v2/alerts?filter=subscription=shop`);
+    return (await response.json())[0];
+  };
   const alert = await until("the alert", active);
   assert.deepEqual(alert.labels, {
     alertname: "subscription.failing",

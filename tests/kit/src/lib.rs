@@ -10,6 +10,7 @@
 #![forbid(unsafe_code)]
 
 mod admission;
+mod alerts;
 pub mod config;
 pub mod db;
 pub mod events;

@@ -118,7 +118,8 @@ async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
     relay
         .db
         .execute(
-            "update source_rejections set first_at = first_at - interval '6 minutes'",
+            "update source_rejections set first_at = first_at - interval '6 minutes',
+                 provider_first_at = provider_first_at - interval '6 minutes'",
             &[],
         )
         .await;

@@ -96,7 +96,7 @@ pub async fn system_events(relay: &Relay, expected: &str) -> Vec<Value> {
     let system_rows = "from events where source = 'hooks.system'";
     relay
         .db
-        .wait_for(
+        .wait_for_alerts(
             &format!("select string_agg(event_type, ' ' order by sequence) {system_rows}"),
             expected,
         )
@@ -320,6 +320,7 @@ async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
         )
         .await;
 
+    system_events(&relay, "subscription.failing").await;
     let failing = arrivals(&relay, "/chat", 1).await[0].json();
     let text = "Subscription shop has been failing for 6 minutes: the receiver responded with \
         status 500. 2 events are waiting.";
@@ -603,10 +604,10 @@ async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_th
     system_events(&relay, "source.rejecting").await;
 
     store_event(&relay, "door", &[], b"{}").await;
+    let hour_later = "update source_rejections set provider_last_at = now() - interval '1 hour'";
+    relay.db.execute(hour_later, &[]).await;
     system_events(&relay, "source.rejecting source.recovered").await;
 
-    // The source is not reported again on the same day.
-    reject_for_six_minutes(&relay).await;
     relay
         .db
         .execute(

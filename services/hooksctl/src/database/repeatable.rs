@@ -30,6 +30,8 @@ pub const DEFINITIONS: &[RepeatableFile] = files![
     "lag",
     "erasure",
     "alerts",
+    "fallback",
+    "incidents",
     "durability"
 ];
 

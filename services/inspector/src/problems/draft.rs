@@ -7,13 +7,59 @@ use hooks_inspector_api::problems::{
 };
 use time::OffsetDateTime;
 
-/// A [`Problem`] without its subject.
+/// What a rule says about a problem. About an absent one, it says nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Presence {
+    Present,
+    /// It is listed, but is no reason for an alert.
+    Quiet,
+    /// It exists, but another problem explains it. It is not listed, and keeps its incident.
+    Hidden,
+    /// The rule cannot tell. It is not listed, and keeps its incident.
+    Unknown,
+}
+
+/// The result of a rule.
+#[derive(Debug, Clone)]
+pub struct Finding {
+    pub problem: Problem,
+    pub presence: Presence,
+    pub occurrence: Option<Occurrence>,
+}
+
+/// One of several problems with the same kind and subject.
+#[derive(Debug, Clone)]
+pub struct Occurrence {
+    pub id: String,
+    /// What its alert says. It may contain only fixed sentences and times.
+    pub summary: String,
+}
+
+impl Finding {
+    pub fn is_listed(&self) -> bool {
+        matches!(self.presence, Presence::Present | Presence::Quiet)
+    }
+
+    /// Identifies the subject, even after a subscription is renamed.
+    pub fn subject_key(&self) -> &str {
+        if let Some(occurrence) = &self.occurrence {
+            return &occurrence.id;
+        }
+        match &self.problem.subject.subscription_id {
+            Some(id) => id.as_str(),
+            None => &self.problem.subject.name,
+        }
+    }
+}
+
+/// A [`Finding`] without its subject.
 #[derive(Debug)]
 pub struct Draft {
     pub kind: ProblemKind,
     pub severity: Severity,
     pub message: String,
     pub next_step: NextStep,
+    presence: Presence,
     label: String,
     since: Option<OffsetDateTime>,
 }
@@ -33,7 +79,30 @@ impl Draft {
             },
             label: usual_label(kind).to_owned(),
             since: None,
+            presence: Presence::Present,
         }
+    }
+
+    /// Says that the rule for this kind cannot tell.
+    pub fn unknown(kind: ProblemKind) -> Self {
+        Self {
+            presence: Presence::Unknown,
+            ..Self::new(kind, Severity::Warning, "")
+        }
+    }
+
+    pub fn alerts_if(mut self, is_worth_it: bool) -> Self {
+        if !is_worth_it {
+            self.presence = Presence::Quiet;
+        }
+        self
+    }
+
+    pub fn hidden_if(mut self, is_explained: bool) -> Self {
+        if is_explained && self.presence == Presence::Present {
+            self.presence = Presence::Hidden;
+        }
+        self
     }
 
     /// Replaces the usual label of its kind.
@@ -66,8 +135,8 @@ impl Draft {
         self
     }
 
-    pub fn about(self, subject: &Subject) -> Problem {
-        Problem {
+    pub fn about(self, subject: &Subject) -> Finding {
+        let problem = Problem {
             kind: self.kind,
             subject: subject.clone(),
             severity: self.severity,
@@ -75,6 +144,11 @@ impl Draft {
             label: self.label,
             message: self.message,
             next_step: self.next_step,
+        };
+        Finding {
+            problem,
+            presence: self.presence,
+            occurrence: None,
         }
     }
 }
@@ -120,6 +194,6 @@ fn usual_label(kind: ProblemKind) -> &'static str {
         ProblemKind::ConfigurationsDiffer => "Configurations differ",
         ProblemKind::DatabaseRestored => "Restored",
         ProblemKind::WebhooksMissing => "Webhooks may be missing",
-        ProblemKind::Other => "Open alert",
+        ProblemKind::Other => "Problem",
     }
 }

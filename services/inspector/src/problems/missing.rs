@@ -1,11 +1,11 @@
 //! The periods in which webhooks may be missing. `migrations/repeatable/missing.sql` records them.
 
-use super::draft::Draft;
+use super::draft::{Draft, Finding, Occurrence};
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use hooks_core::db::{Connection, FromRow, StoreError, transaction};
 use hooks_core::{Timestamp, query};
-use hooks_inspector_api::problems::{NextAction, Problem, ProblemKind, Severity};
+use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity};
 use hooks_inspector_api::store::audit::{self, AuditEntry};
 use serde_json::json;
 use time::{Duration, OffsetDateTime};
@@ -35,14 +35,22 @@ pub struct MissingPeriod {
 }
 
 impl MissingPeriod {
-    pub fn problem(&self) -> Problem {
+    pub fn finding(&self) -> Finding {
         let kind = ProblemKind::WebhooksMissing;
         let mut draft = Draft::new(kind, Severity::Warning, self.text())
             .since(self.since)
             .action(NextAction::Dismiss)
+            // `ingest.recovered` has announced dropped webhooks.
+            .alerts_if(self.cause != "dropped")
             .advice(ADVICE);
         draft.next_step.occurrence_id = Some(self.id);
-        draft.about(&super::relay::subject("Event log"))
+
+        let mut finding = draft.about(&super::relay::subject("Event log"));
+        finding.occurrence = Some(Occurrence {
+            id: self.id.to_string(),
+            summary: format!("{} {ADVICE}", self.text()),
+        });
+        finding
     }
 
     /// The period, widened to whole seconds, and its cause. It has only fixed sentences and times.

@@ -3,8 +3,7 @@
 //! `store` reads facts. `relay`, `source` and `subscription` have the rules. `view` renders the
 //! result.
 
-mod draft;
-mod incidents;
+pub mod draft;
 pub mod missing;
 mod relay;
 pub mod source;
@@ -12,15 +11,18 @@ pub mod store;
 mod subscription;
 pub mod view;
 
+pub use draft::{Finding, Presence};
+pub use subscription::{BRIEF_BLOCK, BRIEF_FAILURE};
+
 use crate::http::RequestContext;
 use crate::http::error::Error;
+use crate::state::State;
 use hooks_actions::push::ordering::key_of_delivery;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_ingest_api::store_problems::store_problems;
 use hooks_inspector_api::problems::{Problem, ProblemQuery, SubjectKind};
 use hooks_inspector_api::sources::{Source, SourceStatus};
-use incidents::Incidents;
 use relay::Relay;
 use std::collections::HashMap;
 use store::SubscriptionFacts;
@@ -30,6 +32,8 @@ use time::{Duration, OffsetDateTime};
 const KEYS_PER_PROBLEM: usize = 3;
 /// How many blocked keys one list names. Each takes reading an event.
 const KEYS_PER_LIST: usize = 30;
+/// How many unreadable sources a survey skips before it fails. Each can cost a timeout.
+const MAX_UNREADABLE: usize = 10;
 
 /// The problems that a caller may see. The list is never cut off, so a subject without an entry is
 /// healthy.
@@ -54,26 +58,26 @@ impl Problems {
         let visible = context.caller.visible_sources();
         let db = context.connection().await?;
         let examiner = Examiner {
-            context,
+            state: &context.state,
             db: &db,
-            incidents: Incidents::read(&db).await?,
-            relay: Relay {
-                services: store::services(&db).await?,
-                store_problems: store_problems(&db).await?,
-                has_subscriptions: store::has_subscriptions(&db, visible.names()).await?,
-            },
+            relay: read_relay(&db, visible.names()).await?,
+            is_admin: context.caller.is_admin(),
+            is_operator: context.caller.is_operator(),
+            max_keys: KEYS_PER_LIST,
         };
 
         let mut subscriptions = Vec::new();
         if let Some(query) = query {
-            let with_incidents = examiner.incidents.subjects();
-            subscriptions =
-                store::subscriptions(&db, query, visible.names(), &with_incidents).await?;
+            subscriptions = store::subscriptions(&db, query, visible.names()).await?;
         }
 
-        let mut all = examiner.relay().await?;
-        all.extend(examiner.sources(sources).await?);
-        all.extend(examiner.subscriptions(&subscriptions).await?);
+        let mut findings = examiner.examine(sources, &subscriptions).await?;
+        findings.retain(Finding::is_listed);
+
+        let mut all: Vec<Problem> = findings
+            .into_iter()
+            .map(|finding| finding.problem)
+            .collect();
         all.sort_by(|a, b| urgency(a).cmp(&urgency(b)));
 
         Ok(Self { all, subscriptions })
@@ -99,6 +103,70 @@ impl Problems {
     }
 }
 
+/// All findings about the whole relay, for alerts.
+#[derive(Debug)]
+pub struct Survey {
+    pub findings: Vec<Finding>,
+    /// The sources about whose subscriptions nothing is known.
+    pub unreadable_sources: Vec<String>,
+}
+
+impl Survey {
+    pub async fn read(state: &State, db: &Connection, sources: &[Source]) -> Result<Self, Error> {
+        let examiner = Examiner {
+            state,
+            db,
+            relay: read_relay(db, None).await?,
+            is_admin: true,
+            is_operator: true,
+            max_keys: 0,
+        };
+
+        let (subscriptions, unreadable_sources) = readable_subscriptions(db, sources).await?;
+        let findings = examiner.examine(sources, &subscriptions).await?;
+        Ok(Self {
+            findings,
+            unreadable_sources,
+        })
+    }
+}
+
+/// Reads all subscriptions, if need be source by source. Also returns the sources that fail.
+async fn readable_subscriptions(
+    db: &Connection,
+    sources: &[Source],
+) -> Result<(Vec<SubscriptionFacts>, Vec<String>), Error> {
+    let mut query = ProblemQuery::default();
+    if let Ok(all) = store::subscriptions(db, &query, None).await {
+        return Ok((all, Vec::new()));
+    }
+
+    let mut subscriptions = Vec::new();
+    let mut unreadable = Vec::new();
+    for source in sources {
+        query.source = Some(source.name.clone());
+        match store::subscriptions(db, &query, None).await {
+            Ok(facts) => subscriptions.extend(facts),
+            Err(error) => {
+                log::warn!("cannot check the subscriptions of {}: {error}", source.name);
+                unreadable.push(source.name.clone());
+                if unreadable.len() > MAX_UNREADABLE || unreadable.len() == sources.len() {
+                    return Err(error.into());
+                }
+            }
+        }
+    }
+    Ok((subscriptions, unreadable))
+}
+
+async fn read_relay(db: &Connection, visible: Option<&[String]>) -> Result<Relay, Error> {
+    Ok(Relay {
+        services: store::services(db).await?,
+        store_problems: store_problems(db).await?,
+        has_subscriptions: store::has_subscriptions(db, visible).await?,
+    })
+}
+
 /// The sort key of a problem. The most urgent has the lowest.
 fn urgency(problem: &Problem) -> impl Ord {
     (problem.severity, problem.kind, &problem.subject.name)
@@ -106,16 +174,30 @@ fn urgency(problem: &Problem) -> impl Ord {
 
 /// Gives the rules the facts that the caller may see.
 struct Examiner<'a> {
-    context: &'a RequestContext,
+    state: &'a State,
     db: &'a Connection,
-    incidents: Incidents,
+    is_admin: bool,
+    is_operator: bool,
+    /// How many blocked keys to name.
+    max_keys: usize,
     relay: Relay,
 }
 
 impl Examiner<'_> {
-    async fn relay(&self) -> Result<Vec<Problem>, Error> {
+    async fn examine(
+        &self,
+        sources: &[Source],
+        subscriptions: &[SubscriptionFacts],
+    ) -> Result<Vec<Finding>, Error> {
+        let mut findings = self.relay().await?;
+        findings.extend(self.sources(sources).await?);
+        findings.extend(self.subscriptions(subscriptions).await?);
+        Ok(findings)
+    }
+
+    async fn relay(&self) -> Result<Vec<Finding>, Error> {
         let mut problems = self.relay.outages();
-        if !self.context.caller.is_admin() {
+        if !self.is_admin {
             return Ok(problems);
         }
         problems.extend(self.relay.process_problems());
@@ -123,19 +205,19 @@ impl Examiner<'_> {
             problems.push(relay::restored());
         }
         for period in missing::periods(self.db).await? {
-            problems.push(period.problem());
+            problems.push(period.finding());
         }
 
-        let configured: Vec<&String> = self.context.state.config.outboxes.iter().collect();
+        let configured: Vec<&String> = self.state.config.outboxes.iter().collect();
         for outbox in store::outboxes(self.db, &configured).await? {
             let drafts = Vec::from_iter(relay::stalled(&outbox));
             let subject = relay::subject(&outbox.name);
-            problems.extend(self.incidents.complete(&subject, drafts));
+            problems.extend(drafts.into_iter().map(|draft| draft.about(&subject)));
         }
         Ok(problems)
     }
 
-    async fn sources(&self, sources: &[Source]) -> Result<Vec<Problem>, Error> {
+    async fn sources(&self, sources: &[Source]) -> Result<Vec<Finding>, Error> {
         let only = match sources {
             [] => return Ok(Vec::new()),
             [source] => Some(source.name.as_str()),
@@ -144,7 +226,7 @@ impl Examiner<'_> {
         let mut all_facts = store::sources(self.db, only).await?;
 
         let mut rejections = HashMap::new();
-        if self.context.caller.is_admin() {
+        if self.is_admin {
             let hour_ago = OffsetDateTime::now_utc() - Duration::HOUR;
             for recent in store::rejections(self.db, hour_ago).await? {
                 rejections.insert(recent.source.clone(), recent);
@@ -160,19 +242,19 @@ impl Examiner<'_> {
             }
 
             let mut facts = all_facts.remove(&source.name).unwrap_or_default();
-            if !self.context.caller.is_operator() {
+            if !self.is_operator {
                 facts.recovery_problem = None;
             }
-            let definition = self.context.state.source(&source.name);
+            let definition = self.state.source(&source.name);
             let drafts = source::examine(source, definition, &facts, rejections.get(&source.name));
-            problems.extend(self.incidents.complete(&subject, drafts));
+            problems.extend(drafts.into_iter().map(|draft| draft.about(&subject)));
         }
         Ok(problems)
     }
 
-    async fn subscriptions(&self, all: &[SubscriptionFacts]) -> Result<Vec<Problem>, Error> {
-        let state = &self.context.state;
-        let mut keys_left = KEYS_PER_LIST;
+    async fn subscriptions(&self, all: &[SubscriptionFacts]) -> Result<Vec<Finding>, Error> {
+        let state = self.state;
+        let mut keys_left = self.max_keys;
 
         let mut problems = Vec::new();
         for facts in all {
@@ -188,7 +270,13 @@ impl Examiner<'_> {
                 has_worker: self.relay.has_worker(),
                 keyring: state.keyring.as_ref(),
             };
-            problems.extend(self.incidents.complete(&rules.subject(), rules.examine()));
+            let subject = rules.subject();
+            problems.extend(
+                rules
+                    .examine()
+                    .into_iter()
+                    .map(|draft| draft.about(&subject)),
+            );
         }
         Ok(problems)
     }

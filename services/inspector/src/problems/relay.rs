@@ -1,11 +1,9 @@
 //! The rules for services, outboxes, the database and the configuration.
 
-use super::draft::{Draft, with_cause};
+use super::draft::{Draft, Finding, with_cause};
 use super::store::{OutboxFacts, ServiceFacts};
 use hooks_ingest_api::store_problems::StoreProblem;
-use hooks_inspector_api::problems::{
-    NextAction, Problem, ProblemKind, Severity, Subject, SubjectKind,
-};
+use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject, SubjectKind};
 use std::collections::BTreeSet;
 
 const INGEST: &str = "ingest";
@@ -26,7 +24,7 @@ impl Relay {
     }
 
     /// The problems that stop the caller's events. Every caller sees them.
-    pub fn outages(&self) -> Vec<Problem> {
+    pub fn outages(&self) -> Vec<Finding> {
         let mut problems = Vec::new();
         for problem in &self.store_problems {
             let message = with_cause("Cannot store events", Some(problem.reason()));
@@ -35,7 +33,9 @@ impl Relay {
         }
 
         for name in [INGEST, WORKER] {
-            if self.can_report() && self.is_outage(name) {
+            if !self.can_report() {
+                problems.push(Draft::unknown(ProblemKind::ServiceDown).about(&subject(name)));
+            } else if self.is_outage(name) {
                 problems.push(self.service_down(name, Severity::Error));
             }
         }
@@ -43,7 +43,7 @@ impl Relay {
     }
 
     /// The other problems of processes, which only administrators see.
-    pub fn process_problems(&self) -> Vec<Problem> {
+    pub fn process_problems(&self) -> Vec<Finding> {
         let mut problems = Vec::new();
         for facts in &self.services {
             if facts.missing_since.is_some() && self.can_report() && !self.is_outage(&facts.service)
@@ -89,7 +89,7 @@ impl Relay {
         is_needed && !self.service(name).is_some_and(|facts| facts.is_running)
     }
 
-    fn service_down(&self, name: &str, severity: Severity) -> Problem {
+    fn service_down(&self, name: &str, severity: Severity) -> Finding {
         let facts = self.service(name);
         let message = match facts {
             Some(facts) if facts.is_running => "One of its processes is not responding.",
@@ -106,7 +106,13 @@ impl Relay {
             _ => "Read its log, and start it again.",
         };
 
+        let label = if facts.is_some() {
+            "Not responding"
+        } else {
+            "Not running"
+        };
         Draft::new(ProblemKind::ServiceDown, severity, message)
+            .label(label)
             .since(facts.and_then(|facts| facts.missing_since))
             .action(NextAction::CheckServices)
             .advice(advice)
@@ -114,7 +120,7 @@ impl Relay {
     }
 }
 
-pub fn restored() -> Problem {
+pub fn restored() -> Finding {
     let message = "It was restored from a dump. Later events are missing, and later changes are \
                    undone.";
     let advice = "Withdrawn secrets, revoked tokens and erased events are back. Run \

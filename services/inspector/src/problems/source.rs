@@ -121,6 +121,7 @@ fn rejecting(source: &Source, facts: &SourceFacts, recent: Option<&Rejections>) 
         format!("{label}. {requests} rejected, {circumstance}. The last was {last_age} ago.");
     let draft = Draft::new(ProblemKind::Rejecting, Severity::Warning, message)
         .label(label)
+        .alerts_if(facts.keeps_rejecting)
         .since(facts.rejecting_since);
 
     let Some(recent) = recent else {

@@ -16,9 +16,9 @@ use time::{Duration, OffsetDateTime};
 use tokio_postgres::types::Json;
 
 /// A few failures are normal. This is the delay of the alert `subscription.failing`.
-const BRIEF_FAILURE: Duration = Duration::minutes(5);
+pub const BRIEF_FAILURE: Duration = Duration::minutes(5);
 /// The delay of the alert `subscription.blocked`.
-const BRIEF_BLOCK: Duration = Duration::minutes(15);
+pub const BRIEF_BLOCK: Duration = Duration::minutes(15);
 /// How early to warn of an expiring certificate: early enough to get a new one from another team.
 const EXPIRY_NOTICE: Duration = Duration::days(14);
 /// How many keys the SQL function `blocked_keys` returns at most.
@@ -46,10 +46,23 @@ impl Rules<'_> {
 
     /// Applies all rules.
     pub fn examine(&self) -> Vec<Draft> {
-        let mut drafts = match self.undelivered_alerts().or_else(|| self.stopped()) {
-            Some(draft) => vec![draft],
-            None => self.sending_problems(),
-        };
+        // Each of these explains those after it, and all problems with sending.
+        let obstacles = [self.undelivered_alerts(), self.stopped(), self.set_aside()];
+        let mut drafts = Vec::new();
+        for draft in obstacles.into_iter().flatten() {
+            let is_explained = !drafts.is_empty();
+            drafts.push(draft.hidden_if(is_explained));
+        }
+
+        let is_stopped = !drafts.is_empty();
+        for draft in self.sending_problems() {
+            drafts.push(draft.hidden_if(is_stopped));
+        }
+        // Lag is only measured while a subscription can send.
+        if self.facts.lag.events > 0 && (is_stopped || self.is_outage()) {
+            drafts.push(Draft::unknown(ProblemKind::Lagging));
+        }
+
         drafts.extend(self.failed_deliveries());
         drafts.extend(self.certificates());
         drafts.extend(self.old_signatures());
@@ -58,43 +71,50 @@ impl Rules<'_> {
 
     /// The problems of a subscription that should be sending. One cause is reported once.
     fn sending_problems(&self) -> Vec<Draft> {
-        if let Some(draft) = self.set_aside() {
-            return vec![draft];
-        }
         if self.only_waits_for_period() {
             return Vec::new();
         }
 
-        let mut drafts = self.blocked_or_failing();
-        if drafts.is_empty() {
-            drafts.extend(self.retrying());
-            drafts.extend(self.backing_off());
-        }
-
+        let mut drafts = self.failures();
         drafts.extend(self.lagging());
         drafts.extend(self.no_worker());
         drafts.extend(self.no_matches().or_else(|| self.all_cancelled()));
         drafts
     }
 
-    /// Reports blocked keys and a failing receiver, but both only if they are separate problems.
-    fn blocked_or_failing(&self) -> Vec<Draft> {
-        let Some(blocked) = self.blocked() else {
-            return Vec::from_iter(self.failing());
-        };
-        let Some(failing) = self.failing() else {
-            return vec![blocked];
-        };
+    /// Reports failing requests in each way that applies, and hides those that repeat another.
+    fn failures(&self) -> Vec<Draft> {
+        let facts = self.facts;
+        let is_blocked = facts.blocked_since.is_some();
+        let others_succeed =
+            facts.retrying_since.is_some() && facts.recovered_at > facts.retrying_since;
 
-        // Each retry of a blocked key is a brief failure, until another key succeeds.
-        if failing.severity != Severity::Error {
-            return vec![blocked];
-        }
-        // With one key for all events, both would say the same.
-        if !self.facts.has_ordering_key {
-            return vec![failing];
-        }
-        vec![blocked, failing]
+        // Each retry of a stuck delivery is a brief failure, until another delivery succeeds.
+        let is_only_a_retry = !self.is_outage() && (is_blocked || others_succeed);
+        let failing = self.failing();
+        let is_failing = failing.is_some() && !is_only_a_retry;
+        // With one key for all events, "blocked" would say the same as "failing".
+        let repeats_failing = is_failing && !facts.has_ordering_key;
+
+        let drafts = [
+            (self.blocked(), repeats_failing),
+            (failing, is_only_a_retry),
+            (self.retrying(), is_blocked || is_failing),
+            (self.backing_off(), is_blocked || is_failing),
+        ];
+        drafts
+            .into_iter()
+            .filter_map(|(draft, is_explained)| Some(draft?.hidden_if(is_explained)))
+            .collect()
+    }
+
+    /// Whether requests have been failing for more than a moment.
+    fn is_outage(&self) -> bool {
+        let facts = self.facts;
+        let Some(since) = facts.failing_since else {
+            return false;
+        };
+        facts.read_at - since >= BRIEF_FAILURE || facts.backoff_until.is_some()
     }
 
     fn only_waits_for_period(&self) -> bool {
@@ -191,8 +211,7 @@ impl Rules<'_> {
             return None;
         }
 
-        let is_outage = facts.read_at - since >= BRIEF_FAILURE || facts.backoff_until.is_some();
-        let severity = if is_outage {
+        let severity = if self.is_outage() {
             Severity::Error
         } else {
             Severity::Warning
@@ -405,7 +424,10 @@ impl Rules<'_> {
                 Severity::Warning,
                 message,
             );
-            return vec![draft.advice("Add their key to HOOKS_SECRET_KEYS, or set them again.")];
+            return vec![
+                draft.advice("Add their key to HOOKS_SECRET_KEYS, or set them again."),
+                Draft::unknown(ProblemKind::CertificateExpiring),
+            ];
         };
 
         let tls = settings.tls.unwrap_or_default();

@@ -60,6 +60,8 @@ const HIGHER_LIMITS: &[(&str, i64)] = &[
 
 /// Statements that no request of this test runs.
 const NOT_WALKED: &[&str] = &[
+    // Only evaluations run it, with a few look-ups for each incident.
+    "store::TRACKED_INCIDENTS",
     // Used only by live pages and by the indexer. tests/it/plans.rs checks their plans.
     "events::AFTER",
     "index::PAGE",

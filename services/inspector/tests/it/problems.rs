@@ -75,7 +75,7 @@ async fn stuck_delivery_is_a_problem_until_it_succeeds() {
 }
 
 #[tokio::test]
-async fn member_sees_outages_and_only_their_own_incidents() {
+async fn member_sees_outages_and_no_incident_without_a_problem() {
     let (app, member) = with_subscriptions(1).await;
     let incidents = "insert into incidents (kind, subject, since, opened_at)
         select kind, subject, now(), now() from (values ('source.silent', 'alpha'),
@@ -83,10 +83,7 @@ async fn member_sees_outages_and_only_their_own_incidents() {
             ('subscription.failing', 'sub_alpha1'), ('subscription.failing', 'sub_beta1')
         ) as given (kind, subject)";
     app.db.execute(incidents, &[]).await;
-    assert_eq!(
-        problems(&app, &member, "").await,
-        "alpha-1 failing warning, alpha silent warning"
-    );
+    assert_eq!(problems(&app, &member, "").await, "");
 
     app.db.execute("delete from service_instances", &[]).await;
     app.db.execute("delete from incidents", &[]).await;
@@ -114,7 +111,7 @@ async fn member_sees_outages_and_only_their_own_incidents() {
     }
 
     app.db
-        .execute("alter table incidents rename to unreadable", &[])
+        .execute("alter table service_instances rename to unreadable", &[])
         .await;
     for path in ["/api/problems", "/", "/push", "/sources"] {
         assert!(app.get(As::Browser(&member), path).await.status >= 500);
@@ -149,4 +146,38 @@ async fn problems_come_first_at_any_size() {
             && !second.contains("beta"),
         "{second}"
     );
+}
+
+#[tokio::test]
+async fn paused_source_alerts_once_at_any_size() {
+    let total: i32 = hooks_testkit::size("HOOKS_TEST_SUBSCRIPTIONS", 200);
+    let (app, _) = with_subscriptions(0).await;
+    print_evaluation_time(&app, "idle").await;
+
+    subscribe_all(&app, "values ('alpha')", total, "active").await;
+    app.db
+        .execute("analyze push_subscriptions, subscription_cursors", &[])
+        .await;
+    print_evaluation_time(&app, &format!("{total} subscriptions")).await;
+
+    for sql in [
+        "select ensure_events_partition((now() at time zone 'UTC')::date)",
+        "insert into sources (name, paused) values ('alpha', true)
+         on conflict (name) do update set paused = true",
+        "update subscription_cursors set cursor = 0",
+    ] {
+        app.db.execute(sql, &[]).await;
+    }
+    print_evaluation_time(&app, "all of them with a backlog").await;
+
+    let alerts = "select count(*) from events
+        where source = 'hooks.system' and encode(body, 'escape') like '%Source alpha%is paused%'";
+    app.db.wait_for_alerts(alerts, "1").await;
+}
+
+async fn print_evaluation_time(app: &TestApp, situation: &str) {
+    app.db.evaluate_alerts(1).await;
+    let sql = "select (evaluated_at - started_at)::text from alert_evaluation";
+    let time: String = app.db.query_one(sql, &[]).await.get(0);
+    println!("an evaluation, {situation}: {time}");
 }

@@ -1,6 +1,5 @@
-//! Reports on `hooks.system` when trouble has lasted for minutes, and when it has ended. The view
-//! `incident_changes` has the rules. Every worker looks, and the database lets only one of them
-//! report.
+//! Raises the basic alerts while no inspector evaluates problems (ADR 54). `fallback.sql` has the
+//! rules. Every worker looks, and the database lets only one of them report.
 
 use crate::attempt::config::LiveConfig;
 use crate::store;

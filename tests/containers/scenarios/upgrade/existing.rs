@@ -81,6 +81,20 @@ impl Outage {
     }
 }
 
+/// Waits until the new inspector has taken over the open incident.
+pub async fn until_inspector_evaluates(stack: &Stack) {
+    let sql = "update alert_evaluation set next_at = now() returning uses_fallback";
+    stack.until_psql(TIMEOUT, sql, "f").await;
+}
+
+/// Skips the ten minutes after a rollback in which workers still wait for an evaluation.
+pub async fn until_workers_take_over(stack: &Stack) {
+    let sql = "update alert_evaluation
+        set missed_for = '10 minutes', missed_at = now() - interval '1 minute'
+        returning uses_fallback";
+    stack.until_psql(TIMEOUT, sql, "t").await;
+}
+
 /// A line for each delivery of a subscription with an open incident.
 async fn describe_outage(stack: &Stack) -> String {
     let sql = "

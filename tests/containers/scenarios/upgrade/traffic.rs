@@ -62,12 +62,15 @@ pub async fn upgrade_and_rollback_under_load_lose_nothing() {
     session.assert_signed_in(&stack).await;
     old_hooksctl::assert_tails_and_lists(&stack, &token).await;
     assert_stream_is_complete(&stack, &token).await;
+    existing::until_inspector_evaluates(&stack).await;
     outage.assert_unchanged(&stack).await;
-    outage.end(&stack).await;
     end_debouncing(&stack, debounced).await;
 
     let stack = stack.set("HOOKS_TAG", PREVIOUS);
     roll_back(&stack, &traffic).await;
+    existing::until_workers_take_over(&stack).await;
+    outage.assert_unchanged(&stack).await;
+    outage.end(&stack).await;
     session.assert_signed_in(&stack).await;
 
     let outcome = traffic.finish().await;

@@ -16,6 +16,8 @@ pub struct Case {
     pub cause: &'static [Step],
     /// Moves times in the database, so that the alert's delay is over.
     pub delay: &'static [Step],
+    /// Causes it a second time, if that takes other steps than `cause` without its setup.
+    pub again: Option<&'static [Step]>,
     pub repair: &'static [Step],
     /// The types of the alerts about the beginning and the end.
     pub alert: Option<&'static str>,
@@ -40,9 +42,17 @@ const PLAIN: Case = Case {
     source: Some("verifier: generic_api_key, secret: KEY"),
     cause: &[],
     delay: &[],
+    again: None,
     repair: &[],
     alert: None,
     all_clear: None,
+};
+
+/// A problem whose alerts have no types of their own.
+const ALERTING: Case = Case {
+    alert: Some("problem.opened"),
+    all_clear: Some("problem.ended"),
+    ..PLAIN
 };
 
 /// The value of the blocked key. Its end would clear a terminal, and is markup.
@@ -73,10 +83,9 @@ pub const INDEPENDENT: &[Case] = &[
     Case {
         kind: "failing",
         cause: &[Respond(400), Subscribe("--retry 1h"), EVENT],
-        delay: &[Sql(
-            "update subscription_cursors set failing_since = now() - interval '6 minutes'
-            where source = 'NAME'",
-        )],
+        delay: &[Sql("update subscription_cursors
+                set failing_since = now() - interval '6 minutes'
+            where source = 'NAME'")],
         repair: &[Respond(200), RETRY],
         alert: Some("subscription.failing"),
         all_clear: Some("subscription.recovered"),
@@ -113,10 +122,9 @@ pub const INDEPENDENT: &[Case] = &[
             EVENT,
         ],
         delay: &[
-            Sql(
-                "update deliveries set key_failing_since = key_failing_since - interval '16 minutes'
-                where source = 'NAME'",
-            ),
+            Sql("update deliveries
+                set key_failing_since = key_failing_since - interval '16 minutes'
+                where source = 'NAME'"),
             AGE_STATE,
         ],
         repair: &[Store(1, STUCK_CUSTOMER)],
@@ -141,9 +149,24 @@ pub const INDEPENDENT: &[Case] = &[
             Respond(200),
             Sql("update deliveries set next_attempt_at = now()
                 where source = 'NAME' and state = 'pending'"),
-            Await("select bool_or(state = 'delivered') from deliveries where source = 'NAME'"),
+            Await(
+                "select state = 'delivered' from deliveries where source = 'NAME'
+                order by sequence desc limit 1",
+            ),
             EVENT,
         ],
+        again: Some(&[
+            Respond(400),
+            EVENT,
+            Await(
+                "select cursor = last_sequence from subscription_cursors
+                join source_heads using (source) where source = 'NAME'",
+            ),
+            Sql("update deliveries set next_attempt_at = now()
+                where source = 'NAME' and state = 'pending'"),
+            UNTIL_NEWEST_IS_TRIED,
+            EVENT,
+        ]),
         ..PLAIN
     },
     Case {
@@ -158,27 +181,38 @@ pub const INDEPENDENT: &[Case] = &[
         ],
         delay: &[AGE_ATTEMPTS],
         repair: &[RETRY],
-        ..PLAIN
+        ..ALERTING
     },
     Case {
         kind: "failed_deliveries",
         cause: &[Respond(400), Subscribe("--retry none"), EVENT],
         repair: &[Respond(200), RETRY_FAILED],
         alert: Some("delivery.failed"),
-        ..PLAIN
+        ..ALERTING
+    },
+    Case {
+        kind: "failed_deliveries",
+        prefix: "cancel-",
+        cause: &[Respond(400), Subscribe("--retry none"), EVENT],
+        repair: &[Run(
+            "deliveries cancel --subscription NAME --state failed --yes",
+        )],
+        alert: Some("delivery.failed"),
+        ..ALERTING
     },
     Case {
         kind: "disabled",
         cause: &[Respond(410), Subscribe(""), EVENT],
         repair: &[Respond(200), RESUME, RETRY_FAILED],
         alert: Some("subscription.disabled"),
-        ..PLAIN
+        ..ALERTING
     },
     Case {
         kind: "paused",
         cause: &[Subscribe(""), Run("push pause NAME"), EVENT],
         repair: &[RESUME],
-        ..PLAIN
+        delay: &[AGE_STATE],
+        ..ALERTING
     },
     Case {
         kind: "lagging",
@@ -192,6 +226,12 @@ pub const INDEPENDENT: &[Case] = &[
         repair: &[Run("push update NAME --rate 1000")],
         alert: Some("subscription.lagging"),
         all_clear: Some("subscription.caught_up"),
+        again: Some(&[
+            Run("push update NAME --rate 0.01"),
+            Store(5, "cus_fine"),
+            AGE_STATE,
+            AgeEvents("1 hour"),
+        ]),
         ..PLAIN
     },
     Case {
@@ -205,7 +245,7 @@ pub const INDEPENDENT: &[Case] = &[
             Sql("update subscription_cursors set failing_since = null where source = 'NAME'"),
         ],
         repair: &[Respond(200), RETRY],
-        ..PLAIN
+        ..ALERTING
     },
     Case {
         kind: "set_aside",
@@ -215,7 +255,7 @@ pub const INDEPENDENT: &[Case] = &[
             EVENT,
         ],
         repair: &[Sql("alter table deliveries drop constraint broken")],
-        ..PLAIN
+        ..ALERTING
     },
     Case {
         kind: "no_matches",
@@ -229,7 +269,10 @@ pub const INDEPENDENT: &[Case] = &[
     Case {
         kind: "no_matches",
         prefix: "script-",
-        cause: &[Subscribe("--transform DIR/picky.js"), Store(10, "cus_other")],
+        cause: &[
+            Subscribe("--transform DIR/picky.js"),
+            Store(10, "cus_other"),
+        ],
         repair: &[EVENT],
         ..PLAIN
     },
@@ -239,7 +282,8 @@ pub const INDEPENDENT: &[Case] = &[
             "push add NAME https://localhost:9 --name NAME --cacert DIR/expired.pem",
         )],
         repair: &[Run("push update NAME --cacert DIR/valid.pem")],
-        ..PLAIN
+        again: Some(&[Run("push update NAME --cacert DIR/expired.pem")]),
+        ..ALERTING
     },
     Case {
         kind: "alerts_undelivered",
@@ -248,7 +292,8 @@ pub const INDEPENDENT: &[Case] = &[
             Run("push pause NAME"),
         ],
         repair: &[RESUME],
-        ..PLAIN
+        delay: &[AGE_STATE],
+        ..ALERTING
     },
     Case {
         kind: "source_paused",
@@ -256,19 +301,31 @@ pub const INDEPENDENT: &[Case] = &[
             Subscribe(""),
             Edit(" NAME: {", " NAME: {paused: true, "),
             RELOAD,
+            Await("select paused from sources where name = 'NAME'"),
+            EVENT,
         ],
         repair: &[Edit("paused: true, ", ""), RELOAD],
-        ..PLAIN
+        ..ALERTING
     },
     Case {
         kind: "silent",
         source: Some("verifier: generic_api_key, secret: KEY, expect_every: 1h"),
         cause: &[Sql(
-            "update sources set expected_since = now() - interval '2 hours' where name = 'NAME'",
+            "update sources set expected_since = now() - interval '2 hours'
+            where name = 'NAME'",
         )],
         repair: &[Edit(", expect_every: 1h", ""), RELOAD],
         alert: Some("source.silent"),
         all_clear: Some("source.recovered"),
+        again: Some(&[
+            Edit(" NAME: {", " NAME: {paused: false, expect_every: 1h, "),
+            RELOAD,
+            Await("select expect_every is not null from sources where name = 'NAME'"),
+            Sql(
+                "update sources set expected_since = now() - interval '2 hours'
+                where name = 'NAME'",
+            ),
+        ]),
         ..PLAIN
     },
     Case {
@@ -291,11 +348,14 @@ pub const INDEPENDENT: &[Case] = &[
         cause: &[WrongKey(2), EVENT, WrongKey(1), EVENT],
         delay: &[
             Await("select provider_requests = 3 from source_rejections where source = 'NAME'"),
-            Sql("update source_rejections set provider_first_at = provider_last_at - interval '6 min'
+            Sql("update source_rejections
+            set provider_first_at = provider_last_at - interval '6 min'
             where source = 'NAME'"),
         ],
-        repair: &[Sql("update source_rejections set provider_last_at = now() - interval '2 hours'
-            where source = 'NAME'")],
+        repair: &[Sql(
+            "update source_rejections set provider_last_at = now() - interval '2 hours'
+            where source = 'NAME'",
+        )],
         alert: Some("source.rejecting"),
         all_clear: Some("source.recovered"),
         ..PLAIN
@@ -315,7 +375,11 @@ pub const INDEPENDENT: &[Case] = &[
         source: None,
         cause: &[Run("sources add NAME --verifier stripe")],
         repair: &[Run("sources set-secret NAME --secret-file DIR/secret")],
-        ..PLAIN
+        again: Some(&[
+            Run("sources rm NAME --yes"),
+            Run("sources add NAME --verifier stripe --restore"),
+        ]),
+        ..ALERTING
     },
     Case {
         kind: "source_invalid",
@@ -327,13 +391,13 @@ pub const INDEPENDENT: &[Case] = &[
         repair: &[Sql(
             r#"update sources set verifier = '"github"' where name = 'NAME'"#,
         )],
-        ..PLAIN
+        ..ALERTING
     },
     Case {
         kind: "body_limit_lowered",
         cause: &[Edit(" NAME: {", " NAME: {body_size_limit: 1GiB, "), RELOAD],
         repair: &[Edit("body_size_limit: 1GiB, ", ""), RELOAD],
-        ..PLAIN
+        ..ALERTING
     },
     Case {
         kind: "source_overridden",
@@ -344,13 +408,13 @@ pub const INDEPENDENT: &[Case] = &[
             RELOAD,
         ],
         repair: &[Edit(" NAME:", " # NAME:"), RELOAD],
-        ..PLAIN
+        ..ALERTING
     },
     Case {
         kind: "source_removed",
         cause: &[Subscribe(""), Edit(" NAME:", " # NAME:"), RELOAD],
         repair: &[Edit(" # NAME:", " NAME:"), RELOAD],
-        ..PLAIN
+        ..ALERTING
     },
     Case {
         kind: "recovery_failed",
@@ -360,7 +424,7 @@ pub const INDEPENDENT: &[Case] = &[
         cause: &[ProviderResponds(401), RunAndFail("sources recover NAME")],
         repair: &[ProviderResponds(200), Run("sources recover NAME")],
         alert: Some("recovery.failed"),
-        ..PLAIN
+        ..ALERTING
     },
     Case {
         kind: "outbox_stalled",
@@ -388,7 +452,12 @@ pub const MISCONFIGURED: &[Case] = &[
             Sql("update push_subscriptions set updated_at = now() - interval '1 minute'"),
         ],
         repair: &[Stop(Ingest), Start(Ingest)],
-        ..PLAIN
+        again: Some(&[
+            Stop(Ingest),
+            Sql("delete from source_secrets"),
+            StartWithKeys(Ingest, ""),
+        ]),
+        ..ALERTING
     },
     Case {
         kind: "certificate_unreadable",
@@ -398,7 +467,7 @@ pub const MISCONFIGURED: &[Case] = &[
             StartWithKeys(Inspector, OTHER_KEYS),
         ],
         repair: &[Stop(Inspector), Start(Inspector)],
-        ..PLAIN
+        ..ALERTING
     },
     Case {
         kind: "configurations_differ",
@@ -408,14 +477,15 @@ pub const MISCONFIGURED: &[Case] = &[
             Reload(&[Ingest]),
         ],
         repair: &[RELOAD],
-        ..PLAIN
+        again: Some(&[Edit("1KiB", "2KiB"), Reload(&[Ingest])]),
+        ..ALERTING
     },
     Case {
         kind: "database_restored",
         subject: Some("Database"),
         cause: &[Sql("refresh materialized view database_identity")],
         repair: &[Sql("select raise_heads(true)")],
-        ..PLAIN
+        ..ALERTING
     },
     // The previous case restores the database.
     Case {
@@ -424,9 +494,10 @@ pub const MISCONFIGURED: &[Case] = &[
         cause: &[Sql("select raise_heads()")],
         repair: &[
             Dismiss,
-            Await("select count(*) = 1 from audit where action = 'problem.dismiss'"),
+            Await("select count(*) > 0 from audit where action = 'problem.dismiss'"),
         ],
-        ..PLAIN
+        all_clear: None,
+        ..ALERTING
     },
 ];
 
@@ -437,7 +508,7 @@ pub const OUTAGES: &[Case] = &[
         subject: Some("push-worker"),
         cause: &[Stop(PushWorker)],
         repair: &[Start(PushWorker)],
-        ..PLAIN
+        ..ALERTING
     },
     // The previous case stops and starts the worker.
     Case {

@@ -1,5 +1,6 @@
 //! Causes each kind of problem and repairs it. The API, pages, commands and alerts must agree.
 
+mod alerts;
 mod cases;
 mod steps;
 mod views;
@@ -19,6 +20,8 @@ struct Scenario {
     cases: &'static [Case],
     member_token: String,
     member_source: &'static str,
+    /// Alerts up to this sequence number belong to an earlier round.
+    old_alerts: i64,
 }
 
 impl Scenario {
@@ -47,6 +50,8 @@ impl Scenario {
         config.add_file("secret", "whsec_0123456789abcdef0123456789abcdef");
         Step::ProviderResponds(200).run(&mut relay, "").await;
         relay.start(&Program::ALL).await;
+        // Ends the fallback.
+        relay.db.evaluate_alerts(1).await;
 
         let (_, member_token) = relay.user("mia", "member", &[member_source]).await;
         Self {
@@ -54,6 +59,7 @@ impl Scenario {
             cases,
             member_token,
             member_source,
+            old_alerts: 0,
         }
     }
 
@@ -61,10 +67,33 @@ impl Scenario {
         self.expect_everywhere(&[]).await;
 
         self.run(|case| case.cause).await;
+        self.expect_problems_and_alerts().await;
+    }
+
+    /// Causes the repaired problems again, which must raise new alerts.
+    async fn cause_again(&mut self) {
+        let newest = "select last_sequence from source_heads where source = 'hooks.system'";
+        self.old_alerts = self.relay.db.query_one(newest, &[]).await.get(0);
+
+        for case in self.cases {
+            for step in case.again.unwrap_or(case.cause) {
+                if case.again.is_some() || !step.is_setup() {
+                    step.run(&mut self.relay, &case.name()).await;
+                }
+            }
+        }
+        self.expect_problems_and_alerts().await;
+    }
+
+    async fn expect_problems_and_alerts(&mut self) {
         self.expect_everywhere(self.cases).await;
 
         self.run(|case| case.delay).await;
         self.expect_alerts(|case| case.alert).await;
+        if self.cases.iter().any(|case| case.all_clear.is_some()) {
+            // Some incidents open without an alert of their own.
+            self.relay.db.evaluate_alerts(1).await;
+        }
         self.expect_everywhere(self.cases).await;
     }
 
@@ -120,10 +149,12 @@ impl Scenario {
 
             let has_alert = format!(
                 "select count(*) > 0 from events
-                 where event_type = '{alert_type}' and encode(body, 'escape') like '%: \"{}\"%'",
-                case.subject()
+                 where event_type = '{alert_type}' and encode(body, 'escape') like '%: \"{}\"%'
+                     and sequence > {}",
+                case.subject(),
+                self.old_alerts
             );
-            self.relay.db.wait_for(&has_alert, "true").await;
+            self.relay.db.wait_for_alerts(&has_alert, "true").await;
         }
     }
 }
@@ -161,6 +192,7 @@ async fn problems_of_sources_and_subscriptions_show_everywhere_until_repaired() 
     assert_doctor_helps_without_the_inspector(&scenario.relay).await;
 
     scenario.repair().await;
+    scenario.cause_again().await;
 
     let alerts_with_key = "select count(*) from events
         where source = 'hooks.system' and encode(body, 'escape') like '%cus_stuck%'";
@@ -196,6 +228,7 @@ async fn misconfigured_services_show_everywhere_until_repaired() {
     let mut scenario = Scenario::start(MISCONFIGURED, "signature-not-renewed").await;
     scenario.cause().await;
     scenario.repair().await;
+    scenario.cause_again().await;
 }
 
 #[tokio::test]
@@ -208,6 +241,10 @@ async fn outages_show_everywhere_until_repaired() {
         scenario.cases = cases;
         scenario.cause().await;
         scenario.repair().await;
+        if cases[0].alert.is_some() {
+            scenario.cause_again().await;
+            scenario.repair().await;
+        }
     }
 }
 

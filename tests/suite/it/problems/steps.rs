@@ -46,6 +46,15 @@ pub enum Step {
 }
 
 impl Step {
+    /// Whether it creates a source or a subscription, and so cannot be repeated.
+    pub fn is_setup(self) -> bool {
+        match self {
+            Self::Subscribe(_) => true,
+            Self::Run(command) => command.contains(" add "),
+            _ => false,
+        }
+    }
+
     pub async fn run(self, relay: &mut Relay, name: &str) {
         let path = format!("/{name}");
         let url = relay.receiver.url(&path);

@@ -30,7 +30,7 @@ const EVENTS: &[SystemEvent] = &[
     },
     SystemEvent {
         kind: "subscription.recovered",
-        when: "A request has succeeded after `subscription.failing`. `data` counts what is still \
+        when: "The incident `subscription.failing` has ended. `data` counts what is still \
             stuck at that moment: `blocked_keys` up to 20, and the deliveries that are `retrying` \
             or have `failed` up to 1,000.",
         subject: SUBSCRIPTION,
@@ -110,9 +110,10 @@ const EVENTS: &[SystemEvent] = &[
     },
     SystemEvent {
         kind: "source.rejecting",
-        when: "Since its last event, a source has rejected at least three requests, the first one \
-            five minutes ago or earlier. A source reports this at most once a day, and never \
-            before its first event. `status` and `error` describe the last request.",
+        when: "Over five minutes, a source has rejected at least three requests that \
+                look like its provider's (`from_provider`). If its verifier cannot tell, \
+                any three since its last event count. `status` and `error` describe the \
+                last request.",
         subject: "github",
         count: 1,
         data: r#"{"source": "github", "rejected": 12, "status": 401, "error": "bad_signature",
@@ -127,7 +128,7 @@ const EVENTS: &[SystemEvent] = &[
     },
     SystemEvent {
         kind: "source.recovered",
-        when: "A source has stored an event after `source.rejecting` or `source.silent`. `after` \
+        when: "The incident `source.rejecting` or `source.silent` has ended. `after` \
             says which. If `setting_changed` is true, `expect_every` was raised or removed instead.",
         subject: "github",
         count: 1,
@@ -186,6 +187,42 @@ const EVENTS: &[SystemEvent] = &[
             "set_aside": 0, "partial": false, "lost": [{"source": "slack", "count": 2}],
             "lost_sources": 1, "lost_since": "2026-01-15T09:00:04Z",
             "lost_until": "2026-01-15T09:00:19Z"}"#,
+    },
+    SystemEvent {
+        kind: "problem.opened",
+        when: "A [problem](troubleshooting.md) without a type of its own has lasted, or \
+                has become an error. More than ten of one `kind` at once become one \
+                event, in which `subjects` names ten.",
+        subject: SUBSCRIPTION,
+        count: 1,
+        data: r#"{"kind": "paused", "severity": "warning", "subject": "shop", "since": null,
+            "subject_kind": "subscription", "source": "github",
+            "summary": "Events wait, because the subscription is paused."}"#,
+    },
+    SystemEvent {
+        kind: "problem.ended",
+        when: "Such a problem has ended. If another type has announced it, `after` \
+                names that type.",
+        subject: SUBSCRIPTION,
+        count: 1,
+        data: r#"{"kind": "paused", "severity": "warning", "subject": "shop", "since": null,
+            "subject_kind": "subscription", "source": "github",
+            "summary": "Events wait, because the subscription is paused.", "reason": "repaired"}"#,
+    },
+    SystemEvent {
+        kind: "problem.reminder",
+        when: "Once a day, this names up to ten incidents that are still open.",
+        subject: "",
+        count: 1,
+        data: r#"{"incidents": [{"kind": "paused", "subject": "shop"}]}"#,
+    },
+    SystemEvent {
+        kind: "evaluation.stopped",
+        when: "No inspector has checked for problems for ten minutes. Until one does, \
+                push-workers report only the six incidents with types of their own.",
+        subject: "inspector",
+        count: 1,
+        data: r#"{"since": null}"#,
     },
 ];
 

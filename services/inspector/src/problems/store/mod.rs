@@ -27,9 +27,6 @@ hooks_core::statements! {
     /// Returns a row if the database is a restored dump.
     RESTORED = "select where hooks_relay.is_unreviewed_restore()";
 
-    OPEN_INCIDENTS =
-        "select kind, subject, since from hooks_relay.incidents where closed_at is null";
-
     /// A subscription of one of the sources `$visible`, or of any.
     ANY_SUBSCRIPTION =
         "select id from hooks_relay.push_subscriptions
@@ -62,6 +59,8 @@ pub struct SubscriptionFacts {
     /// Whether its script has cancelled all of the last [`MIN_UNMATCHED`] deliveries.
     pub script_cancels_all: bool,
     pub failing_since: Option<OffsetDateTime>,
+    /// When a request last succeeded after a failure.
+    pub recovered_at: Option<OffsetDateTime>,
     pub last_status: Option<i32>,
     pub last_error: Option<String>,
     pub window_size: i32,
@@ -104,12 +103,11 @@ pub struct LastTry {
 
 /// Reads the subscriptions of the `visible` sources, or of all, that match the query.
 ///
-/// Leaves out idle ones to which no rule can apply, unless their id is in `with_incidents`.
+/// Leaves out idle ones to which no rule can apply.
 pub async fn subscriptions(
     db: &Connection,
     query: &ProblemQuery,
     visible: Option<&[String]>,
-    with_incidents: &[&str],
 ) -> Result<Vec<SubscriptionFacts>, StoreError> {
     // Given both, `subscription_lag` would return the subscription twice.
     let source = match query.subscription {
@@ -120,8 +118,7 @@ pub async fn subscriptions(
         id: query.subscription,
         source,
         visible,
-        min_unmatched: MIN_UNMATCHED,
-        with_incidents
+        min_unmatched: MIN_UNMATCHED
     });
     Ok(db.list(query).await?)
 }
@@ -147,9 +144,7 @@ pub struct SourceFacts {
     /// The number of those requests.
     pub rejected_requests: i64,
     pub last_rejected_at: Option<OffsetDateTime>,
-    pub last_rejected_status: Option<i32>,
-    pub last_rejected_verdict: Option<String>,
-    /// The id of the newest stored request with that verdict.
+    /// The id of the newest stored request with the last one's verdict.
     pub rejected_example: Option<i64>,
     /// Whether they look like the provider's. Otherwise their sender is unknown.
     pub rejects_provider: bool,
@@ -211,19 +206,6 @@ pub async fn outboxes(
     configured: &[&String],
 ) -> Result<Vec<OutboxFacts>, StoreError> {
     Ok(db.list(query!(OUTBOX_FACTS { configured })).await?)
-}
-
-/// A problem that an alert has reported, and whose end no alert has reported yet.
-#[derive(Debug, FromRow)]
-pub struct Incident {
-    /// The type of the alert, such as `source.silent`.
-    pub kind: String,
-    pub subject: String,
-    pub since: OffsetDateTime,
-}
-
-pub async fn open_incidents(db: &Connection) -> Result<Vec<Incident>, StoreError> {
-    Ok(db.list(query!(OPEN_INCIDENTS)).await?)
 }
 
 /// Whether the database is a restored dump for which nobody has run `doctor --after-restore`.

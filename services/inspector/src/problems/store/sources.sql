@@ -6,8 +6,6 @@ select head.source,
     rejections.first_at as rejecting_since,
     coalesce(rejections.requests, 0) as rejected_requests,
     rejections.last_at as last_rejected_at,
-    rejections.last_status as last_rejected_status,
-    rejections.last_reason as last_rejected_verdict,
     rejections.is_from_provider is true as rejects_provider,
     rejections.is_persistent is true as keeps_rejecting,
     (select max(request.id) from hooks_relay.rejected_requests request

@@ -29,7 +29,7 @@ subscriptions as (
         $id is not null or subscription.id in (select id from with_failed) as may_have_failed,
         cursor_row.state, cursor_row.state_reason, cursor_row.state_by, cursor_row.state_at,
         cursor_row.unmatched, cursor_row.failing_since, cursor_row.last_status,
-        cursor_row.last_error,
+        cursor_row.last_error, cursor_row.recovered_at,
         least(cursor_row.window_size, subscription.max_in_flight) as window_size,
         case when not subscription.ordered then cursor_row.window_reason end as window_reason,
         case when cursor_row.backoff_until > now()
@@ -177,4 +177,3 @@ where subscription.events > 0 or subscription.may_have_failed or subscription.st
     or subscription.source_paused or subscription.lacks_renewal_secret
     or subscription.sealed_certificates is not null or subscription.unmatched >= $min_unmatched
     or subscription.set_aside_error is not null or script.cancels_all
-    or subscription.id = any($with_incidents::text[])

@@ -6,6 +6,7 @@ use crate::sources::series::rates;
 use crate::sources::store::managed::StoredSource;
 use crate::sources::store::sources::Head;
 use crate::sources::store::{self, samples};
+use crate::state::State;
 use hooks_core::api::Page;
 use hooks_core::db::Connection;
 use hooks_core::sources::Entry;
@@ -22,16 +23,16 @@ use time::{Duration, OffsetDateTime};
 
 /// The URL to which the provider sends. An inspector of `hooksctl dev` knows at least the one on
 /// this machine.
-pub fn ingest_url(context: &RequestContext, name: &str) -> Option<String> {
-    let config = &context.state.config;
-    let source = context.state.source(name)?;
+pub fn ingest_url(state: &State, is_admin: bool, name: &str) -> Option<String> {
+    let config = &state.config;
+    let source = state.source(name)?;
     if let Some(url) = public_address(&source.verification(config), &source.path()) {
         return Some(url);
     }
 
-    let dev = context.state.dev.as_ref()?;
+    let dev = state.dev.as_ref()?;
     if name == "try"
-        && context.caller.is_admin()
+        && is_admin
         && let Some(url) = &dev.try_url
     {
         return Some(url.expose_secret().to_owned());
@@ -55,8 +56,7 @@ impl From<SourceStatus> for Diagnosis {
 }
 
 /// Determines the status of a source. `stored` is its row if it is managed.
-fn diagnose(context: &RequestContext, name: &str, stored: Option<&StoredSource>) -> Diagnosis {
-    let state = &context.state;
+fn diagnose(state: &State, name: &str, stored: Option<&StoredSource>) -> Diagnosis {
     if !state.config.managed_sources && stored.is_some_and(|row| !row.is_deleted) {
         return Diagnosis {
             status: SourceStatus::Deleted,
@@ -86,20 +86,20 @@ fn diagnose(context: &RequestContext, name: &str, stored: Option<&StoredSource>)
 
 /// Combines a source's definition, its row and its head into what the API shows.
 fn view(
-    context: &RequestContext,
+    state: &State,
+    is_admin: bool,
     name: &str,
     stored: Option<&StoredSource>,
     head: Option<&Head>,
     last_hour: Option<i64>,
 ) -> Source {
-    let definition = context.state.source(name);
-    let scheme = context.state.schemes.get(name);
-    let in_file = context.state.config.file_sources().contains_key(name);
+    let definition = state.source(name);
+    let scheme = state.schemes.get(name);
+    let in_file = state.config.file_sources().contains_key(name);
     let overrides_managed = in_file && stored.is_some_and(|stored| !stored.is_deleted);
     let managed_row = if in_file { None } else { stored };
-    let Diagnosis { status, reason } = diagnose(context, name, managed_row);
+    let Diagnosis { status, reason } = diagnose(state, name, managed_row);
 
-    let is_admin = context.caller.is_admin();
     let settings = match managed_row {
         Some(row) if is_admin => SourceSettings::parse(row.shown_members()).ok(),
         _ => None,
@@ -112,7 +112,7 @@ fn view(
 
     Source {
         name: name.to_owned(),
-        configured: context.state.knows_source(name),
+        configured: state.knows_source(name),
         managed_by: if managed_row.is_some() {
             ManagedBy::Api
         } else {
@@ -131,7 +131,7 @@ fn view(
             .unwrap_or_default(),
         body_protected: scheme.is_some_and(|scheme| scheme.body_protected),
         time_protected: scheme.is_some_and(|scheme| scheme.time_protected),
-        url: ingest_url(context, name),
+        url: ingest_url(state, is_admin, name),
         last_sequence: head.map_or(0, |head| head.newest),
         last_received_at: head.and_then(|head| head.received_at).map(Timestamp),
         listeners: head.map_or(0, |head| head.listeners),
@@ -218,7 +218,14 @@ pub async fn describe_saved(
 ) -> Result<Source, Error> {
     let stored = store::managed::list(db, Some(name)).await?.pop();
     let head = store::sources::select_heads(db, Some(name)).await?.pop();
-    let source = view(context, name, stored.as_ref(), head.as_ref(), None);
+    let source = view(
+        &context.state,
+        context.caller.is_admin(),
+        name,
+        stored.as_ref(),
+        head.as_ref(),
+        None,
+    );
     let Some(stored) = stored else {
         return Ok(source);
     };
@@ -244,10 +251,24 @@ pub async fn describe_saved(
 /// The sources that the caller may see, or only the one with this name.
 pub async fn select(context: &RequestContext, only: Option<&str>) -> Result<Vec<Source>, Error> {
     let db = context.connection().await?;
-    let heads = store::sources::select_heads(&db, only).await?;
+    let mut sources = read(&context.state, &db, context.caller.is_admin(), only).await?;
+
+    let visible = context.caller.visible_sources();
+    sources.retain(|source| visible.covers(&source.name));
+    Ok(sources)
+}
+
+/// All sources, or only the one with this name, whoever may see them.
+pub async fn read(
+    state: &State,
+    db: &Connection,
+    is_admin: bool,
+    only: Option<&str>,
+) -> Result<Vec<Source>, Error> {
+    let heads = store::sources::select_heads(db, only).await?;
     let (last_hour, _) =
-        count_received(&db, &heads, OffsetDateTime::now_utc() - Duration::HOUR).await?;
-    let stored = store::managed::list(&db, only).await?;
+        count_received(db, &heads, OffsetDateTime::now_utc() - Duration::HOUR).await?;
+    let stored = store::managed::list(db, only).await?;
 
     let heads: HashMap<&str, &Head> = heads
         .iter()
@@ -257,7 +278,7 @@ pub async fn select(context: &RequestContext, only: Option<&str>) -> Result<Vec<
         stored.iter().map(|row| (row.name.as_str(), row)).collect();
 
     // A source is listed if it is defined, was deleted, or has a head in the log.
-    let mut defined_names = context.state.source_names();
+    let mut defined_names = state.source_names();
     if let Some(only) = only {
         defined_names.retain(|name| name == only);
     }
@@ -266,12 +287,18 @@ pub async fn select(context: &RequestContext, only: Option<&str>) -> Result<Vec<
     names.extend(deleted_rows.map(|row| row.name.as_str()));
     names.extend(heads.keys().copied());
 
-    let visible = context.caller.visible_sources();
     let mut sources = Vec::new();
-    for name in names.into_iter().filter(|name| visible.covers(name)) {
+    for name in names {
         let row = stored.get(name).copied();
         let head = heads.get(name).copied();
-        sources.push(view(context, name, row, head, last_hour.get(name).copied()));
+        sources.push(view(
+            state,
+            is_admin,
+            name,
+            row,
+            head,
+            last_hour.get(name).copied(),
+        ));
     }
     Ok(sources)
 }

@@ -223,7 +223,7 @@ impl<'a> SetupPage<'a> {
     fn result(&self) -> Markup {
         let source = self.source;
         if let Some(draft) = problems::source::unusable(source) {
-            let problem = draft.about(&problems::source::subject(source));
+            let problem = draft.about(&problems::source::subject(source)).problem;
             return finding(view::tone(&problem), view::text(&problem), html! {});
         }
         if let Some(rejected) = &self.rejected {

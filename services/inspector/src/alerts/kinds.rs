@@ -1,0 +1,307 @@
+//! What each kind of problem means, and when it alerts. The page "Troubleshooting" is made from it.
+
+use crate::problems::{BRIEF_BLOCK, BRIEF_FAILURE};
+use hooks_inspector_api::problems::ProblemKind;
+use time::Duration;
+
+/// Longer than a restart or a deployment takes.
+const USUAL_DELAY: Duration = Duration::minutes(5);
+const SOON: Alerting = Alerting::After(USUAL_DELAY);
+/// For states that are normal while somebody works on the relay or on a receiver.
+const LATER: Alerting = Alerting::After(Duration::HOUR);
+
+/// How an error or a warning is announced.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Alerting {
+    /// With `problem.opened` after this delay, and with `problem.ended`.
+    After(Duration),
+    /// With types of its own, which the fallback in SQL sends too.
+    Basic {
+        delay: Duration,
+        opens: &'static str,
+        ends: &'static str,
+    },
+    /// With this type, by the service that causes it. Only `problem.ended` is left to send.
+    AnnouncedBy(&'static str),
+    /// With one `problem.opened` for each occurrence. It ends silently.
+    Once,
+    Never,
+}
+
+impl Alerting {
+    /// How long a problem must last until its incident opens. None if it gets no incident.
+    pub fn delay(self) -> Option<Duration> {
+        match self {
+            Self::After(delay) | Self::Basic { delay, .. } => Some(delay),
+            Self::AnnouncedBy(_) | Self::Once => Some(Duration::ZERO),
+            Self::Never => None,
+        }
+    }
+}
+
+#[derive(Debug)]
+pub struct Description {
+    pub alerting: Alerting,
+    /// What it means. Alerts say this instead of the problem's message.
+    pub sentence: &'static str,
+    #[cfg_attr(not(test), expect(dead_code, reason = "only for the generated page"))]
+    advice: &'static str,
+    #[cfg_attr(not(test), expect(dead_code, reason = "only for the generated page"))]
+    end: &'static str,
+}
+
+#[expect(
+    clippy::too_many_lines,
+    reason = "a table with one entry for each kind"
+)]
+pub fn describe(kind: ProblemKind) -> Description {
+    match kind {
+        ProblemKind::CannotStore => Description {
+            alerting: SOON,
+            sentence: "It cannot store events.",
+            advice: "Run `hooksctl doctor`, which names the cause.",
+            end: "Ingest stores events again.",
+        },
+        ProblemKind::ServiceDown => Description {
+            alerting: SOON,
+            sentence: "The service, or one of its processes, is not running.",
+            advice: "Read its log, and start it again.",
+            end: "A process starts, or a spare one is forgotten.",
+        },
+        ProblemKind::AlertsUndelivered => Description {
+            alerting: SOON,
+            sentence: "Alerts do not arrive there.",
+            advice: "Resume the subscription, or correct its URL and format.",
+            end: "An alert is delivered, or the subscription is deleted.",
+        },
+        ProblemKind::Disabled => Description {
+            alerting: Alerting::AnnouncedBy("subscription.disabled"),
+            sentence: "The relay has disabled the subscription.",
+            advice: "Repair the receiver, and run `hooksctl push resume`.",
+            end: "It is resumed.",
+        },
+        ProblemKind::Paused => Description {
+            alerting: LATER,
+            sentence: "Events wait, because the subscription is paused.",
+            advice: "Run `hooksctl push resume`.",
+            end: "It is resumed.",
+        },
+        ProblemKind::SourcePaused => Description {
+            alerting: LATER,
+            sentence: "Events wait, because the source is paused.",
+            advice: "Resume the source.",
+            end: "It is resumed.",
+        },
+        ProblemKind::SetAside => Description {
+            alerting: SOON,
+            sentence: "The database fails on the subscription's work.",
+            advice: "Read the database's log, and look for a long lock.",
+            end: "A push-worker's next try succeeds.",
+        },
+        ProblemKind::Failing => Description {
+            alerting: Alerting::Basic {
+                delay: BRIEF_FAILURE,
+                opens: "subscription.failing",
+                ends: "subscription.recovered",
+            },
+            sentence: "No request succeeds.",
+            advice: "Check the URL, and read the receiver's log.",
+            end: "The failing deliveries succeed, fail for good or are cancelled.",
+        },
+        ProblemKind::Blocked => Description {
+            alerting: Alerting::Basic {
+                delay: BRIEF_BLOCK,
+                opens: "subscription.blocked",
+                ends: "subscription.unblocked",
+            },
+            sentence: "Events wait behind a failing delivery with the same key.",
+            advice: "Repair the receiver, or cancel that delivery.",
+            end: "That delivery ends.",
+        },
+        ProblemKind::FailedDeliveries => Description {
+            alerting: Alerting::AnnouncedBy("delivery.failed"),
+            sentence: "Deliveries have failed for good.",
+            advice: "Retry or cancel them.",
+            end: "They are retried, cancelled or expired.",
+        },
+        ProblemKind::Lagging => Description {
+            alerting: Alerting::Basic {
+                delay: Duration::ZERO,
+                opens: "subscription.lagging",
+                ends: "subscription.caught_up",
+            },
+            sentence: "An event has waited 15 minutes for its first try.",
+            advice: "Remove the limit that the problem names.",
+            end: "No event has been waiting for five minutes.",
+        },
+        ProblemKind::NoWorker => Description {
+            alerting: Alerting::Never,
+            sentence: "Events wait for a push-worker. The alert is that of `service_down`.",
+            advice: "Start `hooks-push-worker`.",
+            end: "One starts.",
+        },
+        ProblemKind::Retrying => Description {
+            alerting: SOON,
+            sentence: "A delivery keeps failing, although others may succeed.",
+            advice: "Read the receiver's log, or cancel the delivery.",
+            end: "It succeeds, fails for good or is cancelled.",
+        },
+        ProblemKind::BackingOff => Description {
+            alerting: LATER,
+            sentence: "Events wait, because the receiver is overloaded.",
+            advice: "Check the receiver's load, or set a rate limit.",
+            end: "The receiver recovers, or no event waits.",
+        },
+        ProblemKind::CertificateExpiring => Description {
+            alerting: SOON,
+            sentence: "A certificate has expired, or will within 14 days.",
+            advice: "Replace it with `hooksctl push update`.",
+            end: "It is replaced.",
+        },
+        ProblemKind::CertificateUnreadable => Description {
+            alerting: SOON,
+            sentence: "The inspector cannot decrypt the certificates.",
+            advice: "Add their key to `HOOKS_SECRET_KEYS`, or set them again.",
+            end: "The inspector can read them.",
+        },
+        ProblemKind::SignatureNotRenewed => Description {
+            alerting: SOON,
+            sentence: "Late deliveries keep the provider's old signature.",
+            advice: "Run ingest with this source and with `HOOKS_SECRET_KEYS`.",
+            end: "Ingest hands over the secret.",
+        },
+        ProblemKind::NoMatches => Description {
+            alerting: Alerting::Never,
+            sentence: "The filter or the script has excluded many events in a row.",
+            advice: "Check it, unless such events are rare.",
+            end: "An event passes.",
+        },
+        ProblemKind::SourceInvalid => Description {
+            alerting: SOON,
+            sentence: "The source's settings are invalid, so it responds with 503.",
+            advice: "Correct its settings or its secret.",
+            end: "Ingest can use them.",
+        },
+        ProblemKind::NeedsSecret => Description {
+            alerting: LATER,
+            sentence: "The source has no secret, so it accepts no events.",
+            advice: "Run `hooksctl sources set-secret`, or repeat the handshake.",
+            end: "It has a secret.",
+        },
+        ProblemKind::Rejecting => Description {
+            alerting: Alerting::Basic {
+                delay: USUAL_DELAY,
+                opens: "source.rejecting",
+                ends: "source.recovered",
+            },
+            sentence: "Requests that look like the provider's are rejected.",
+            advice: "Compare the source's secret and settings with the provider's.",
+            end: "No such request is rejected for an hour.",
+        },
+        ProblemKind::Silent => Description {
+            alerting: Alerting::Basic {
+                delay: Duration::ZERO,
+                opens: "source.silent",
+                ends: "source.recovered",
+            },
+            sentence: "No event has arrived within `expect_every`.",
+            advice: "Check the webhook at the provider, or raise `expect_every`.",
+            end: "An event arrives, or the setting changes.",
+        },
+        ProblemKind::RecoveryFailed => Description {
+            alerting: Alerting::AnnouncedBy("recovery.failed"),
+            sentence: "Missed events cannot be recovered.",
+            advice: "Correct the cause, and run `hooksctl sources recover`.",
+            end: "A run succeeds.",
+        },
+        ProblemKind::SourceRemoved => Description {
+            alerting: SOON,
+            sentence: "The source is turned off, or was removed and still has subscriptions.",
+            advice: "Restore the source, or delete its subscriptions.",
+            end: "It is back, or they are deleted.",
+        },
+        ProblemKind::SourceOverridden => Description {
+            alerting: SOON,
+            sentence: "hooks.yaml overrides a managed source.",
+            advice: "Remove one of the two.",
+            end: "Only one is left.",
+        },
+        ProblemKind::RequestsRejected => Description {
+            alerting: Alerting::Never,
+            sentence: "The source has rejected stray requests.",
+            advice: "Nothing, unless you miss events.",
+            end: "An hour has passed.",
+        },
+        ProblemKind::BodyLimitLowered => Description {
+            alerting: SOON,
+            sentence: "Ingest accepts smaller bodies than the source allows.",
+            advice: "Raise ingest's limit, or lower `body_size_limit`.",
+            end: "The limits agree.",
+        },
+        ProblemKind::OutboxStalled => Description {
+            alerting: Alerting::Basic {
+                delay: USUAL_DELAY,
+                opens: "outbox.stalled",
+                ends: "outbox.recovered",
+            },
+            sentence: "Ingest cannot move the outbox's events.",
+            advice: "Correct the cause that the problem names.",
+            end: "Ingest can move them.",
+        },
+        ProblemKind::ConfigurationsDiffer => Description {
+            alerting: LATER,
+            sentence: "Services run with different versions of hooks.yaml.",
+            advice: "Send the older ones SIGHUP, or restart them.",
+            end: "All have read the same version.",
+        },
+        ProblemKind::DatabaseRestored => Description {
+            alerting: SOON,
+            sentence: "The database was restored from a dump.",
+            advice: "Run `hooksctl doctor --after-restore`, and follow its steps.",
+            end: "That command has run.",
+        },
+        ProblemKind::WebhooksMissing => Description {
+            alerting: Alerting::Once,
+            sentence: "Webhooks may be missing after a failover, a restore or an outage.",
+            advice: "Resend them from the providers' delivery logs, and dismiss the warning.",
+            end: "Silently, after a day or when an administrator dismisses it.",
+        },
+        ProblemKind::Other => Description {
+            alerting: Alerting::Never,
+            sentence: "Only a newer version knows this kind.",
+            advice: "Follow the problem's advice, and update hooksctl.",
+            end: "It depends on the kind.",
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use hooks_testkit::generated::assert_section_current;
+
+    fn when(alerting: Alerting) -> String {
+        let event_type = match alerting {
+            Alerting::After(_) | Alerting::Once => "problem.opened",
+            Alerting::Basic { opens, .. } | Alerting::AnnouncedBy(opens) => opens,
+            Alerting::Never => return "None".to_owned(),
+        };
+        match alerting.delay().unwrap().whole_minutes() {
+            0 => format!("`{event_type}`, at once"),
+            minutes => format!("`{event_type}`, after {minutes} minutes"),
+        }
+    }
+
+    #[test]
+    fn troubleshooting_reference_is_current() {
+        let mut text = String::new();
+        for kind in ProblemKind::ALL {
+            let description = describe(kind);
+            text += &format!("### `{kind}`\n\n{}\n\n", description.sentence);
+            text += &format!("- **Alert:** {}.\n", when(description.alerting));
+            text += &format!("- **What to do:** {}\n", description.advice);
+            text += &format!("- **How it ends:** {}\n\n", description.end);
+        }
+        assert_section_current("troubleshooting.md", "kinds", &text);
+    }
+}

@@ -1,0 +1,58 @@
+//! The result of the last evaluation. Every replica reports it, whichever has evaluated.
+
+use super::store::{Counts, Status};
+use crate::problems::Finding;
+use hooks_inspector_api::problems::{ProblemKind, Severity};
+use prometheus_client::encoding::EncodeLabelSet;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+
+#[derive(Debug, Default, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub struct ProblemLabels {
+    kind: &'static str,
+    severity: &'static str,
+}
+
+hooks_core::metrics! {
+    Metrics in "hooks_inspector" {
+        "Problems that the last evaluation has listed"
+        problems: Family<ProblemLabels, Gauge>;
+        "Unix time of the last successful evaluation by any inspector; 0 if none is known"
+        evaluation_timestamp_seconds: Gauge;
+    }
+}
+
+impl Metrics {
+    pub fn show(&self, status: &Status) {
+        let Some(evaluated_at) = status.evaluated_at else {
+            return;
+        };
+        self.evaluation_timestamp_seconds
+            .set(evaluated_at.unix_timestamp());
+
+        for kind in ProblemKind::ALL.map(ProblemKind::as_str) {
+            let of_kind = status.counts.0.get(kind);
+            for severity in Severity::ALL.map(Severity::as_str) {
+                let count = of_kind.and_then(|counts| counts.get(severity));
+                let labels = ProblemLabels { kind, severity };
+                self.problems
+                    .get_or_create(&labels)
+                    .set(count.copied().unwrap_or(0));
+            }
+        }
+    }
+}
+
+/// Counts the problems that an administrator sees.
+pub fn count(findings: &[Finding]) -> Counts {
+    let mut counts = Counts::new();
+    for finding in findings {
+        if finding.is_listed() {
+            let of_kind = counts.entry(finding.problem.kind.to_string()).or_default();
+            *of_kind
+                .entry(finding.problem.severity.to_string())
+                .or_default() += 1;
+        }
+    }
+    counts
+}

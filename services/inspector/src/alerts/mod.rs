@@ -1,0 +1,127 @@
+//! Raises an alert for every problem that lasts, and another for its end (ADR 54).
+//!
+//! An evaluation applies the rules of `problems`. `step` compares the findings with the stored
+//! incidents, `messages` makes events of the changes, and `store` writes both in one statement.
+
+mod kinds;
+mod messages;
+pub mod metrics;
+mod step;
+pub mod store;
+#[cfg(test)]
+mod tests;
+
+use crate::http::error::Error;
+use crate::problems::{Finding, Presence, Survey};
+use crate::sources::api::sources;
+use crate::state::State;
+use hooks_core::config::SYSTEM_SOURCE;
+use hooks_core::db::{Connection, notify_or_log};
+use hooks_inspector_api::problems::{ProblemKind, SubjectKind};
+use hooks_inspector_api::sources::{Source, SourceStatus};
+use metrics::Metrics;
+use std::collections::HashSet;
+use std::time::Duration;
+use step::{Incident, Reason};
+use store::Turn;
+
+/// How often each replica reads the one row that says whether an evaluation is due.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Takes turns with the other replicas until shutdown.
+pub async fn run(state: State, metrics: Metrics) {
+    let polling = async {
+        loop {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            if let Err(error) = poll(&state, &metrics).await {
+                log::debug!("cannot check whether alerts are due, will retry: {error}");
+            }
+        }
+    };
+    state.stopping.run_until_cancelled(polling).await;
+}
+
+async fn poll(state: &State, metrics: &Metrics) -> Result<(), Error> {
+    let db = state.connection().await?;
+    let status = store::status(&db).await?;
+    metrics.show(&status);
+
+    if status.is_due
+        && let Some(turn) = store::take_turn(&db).await?
+        && let Err(error) = evaluate(&state.current(), &db, &turn).await
+    {
+        log::warn!("cannot evaluate problems for alerts, will retry: {error}");
+    }
+    Ok(())
+}
+
+async fn evaluate(state: &State, db: &Connection, turn: &Turn) -> Result<(), Error> {
+    let is_admin = true;
+    let sources = sources::read(state, db, is_admin, None).await?;
+    let mut survey = Survey::read(state, db, &sources).await?;
+    let counts = metrics::count(&survey.findings);
+    merge_common_causes(&mut survey.findings);
+
+    let mut incidents = store::incidents(db).await?;
+    correct_reasons(&mut incidents, &sources, &survey.unreadable_sources);
+
+    let now = turn.started_at;
+    let changes = step::step(&survey.findings, &incidents, now);
+    let mut reports = messages::reports(changes, now);
+    reports.extend(messages::reminder(&incidents, turn.reminded_at, now));
+
+    let public_url = state.config.public_url.as_deref();
+    let events = store::record(db, turn, &reports, &counts, public_url).await?;
+    for event in &events {
+        log::warn!("reported on {SYSTEM_SOURCE}: {event}");
+    }
+    if !events.is_empty() {
+        notify_or_log(db, SYSTEM_SOURCE).await;
+    }
+    Ok(())
+}
+
+/// Leaves one alert for a cause that pages show in many places.
+fn merge_common_causes(findings: &mut Vec<Finding>) {
+    // Alerts about a chat would add to its trouble, and to that of other chats.
+    findings.retain(|finding| {
+        finding.problem.subject.source.as_deref() != Some(SYSTEM_SOURCE)
+            || finding.problem.kind == ProblemKind::AlertsUndelivered
+    });
+
+    let lacks_worker = findings
+        .iter()
+        .any(|finding| finding.problem.kind == ProblemKind::NoWorker);
+    for finding in findings {
+        let subject = &mut finding.problem.subject;
+        if finding.problem.kind == ProblemKind::SourcePaused {
+            subject.kind = SubjectKind::Source;
+            subject.name = subject.source.clone().unwrap_or_default();
+            subject.subscription_id = None;
+        }
+
+        if lacks_worker && subject.kind == SubjectKind::Subscription {
+            finding.presence = finding.presence.max(Presence::Hidden);
+        }
+    }
+}
+
+/// Adds what the database does not know: which sources are gone, and which could not be read.
+fn correct_reasons(incidents: &mut [Incident], sources: &[Source], unreadable: &[String]) {
+    let existing: HashSet<&String> = sources
+        .iter()
+        .filter(|source| source.status != SourceStatus::Deleted)
+        .map(|source| &source.name)
+        .collect();
+
+    for incident in incidents {
+        let Some(source) = &incident.source else {
+            continue;
+        };
+        if unreadable.contains(source) {
+            incident.reason = None;
+        } else if incident.subject_kind == SubjectKind::Source && !existing.contains(source) {
+            incident.reason = Some(Reason::Deleted);
+        }
+    }
+}

@@ -1,0 +1,68 @@
+-- The incidents of these $kinds, each with the reason for its end in case that no rule finds it.
+-- For the six basic kinds, only the table `incidents` says whether one is open. Takes no locks.
+with basic as (
+    select basic_kind.kind, basic_kind.subject_kind, incident.subject, incident.since,
+        incident.opened_at
+    from hooks_relay.incidents incident
+    join hooks_relay.basic_alerts basic_kind on basic_kind.type = incident.kind
+    where incident.closed_at is null
+),
+incident as (
+    select kind, subject, subject_kind, tracked.absent_since, tracked.delivery_id,
+        coalesce(tracked.severity, 'error') as severity,
+        coalesce(basic.since, tracked.since) as since,
+        coalesce(basic.opened_at, tracked.opened_at) as opened_at
+    from hooks_relay.tracked_problems tracked
+    full join basic using (kind, subject, subject_kind)
+    where kind = any($kinds::text[])
+)
+select incident.*, null::text as summary,
+    coalesce(subscription.name, incident.subject) as name,
+    case incident.subject_kind when 'source' then incident.subject
+        else subscription.source end as source,
+    case
+        -- The provider may just have given up.
+        when incident.kind = 'rejecting' and incident.since > (
+            select last_received_at from hooks_relay.source_heads where source = incident.subject)
+            then 'expired'
+        when incident.subject_kind <> 'subscription' then 'repaired'
+        when subscription.is_deleted is not false then 'deleted'
+        -- Cancelling a chat's alerts does not show that it works.
+        when incident.kind = 'alerts_undelivered' and incident.opened_at is not null then (
+            select 'repaired'
+            from (
+                select state, completed_at
+                from hooks_relay.deliveries
+                where subscription_id = subscription.id and source = subscription.source
+                order by sequence desc
+                limit (select 100)
+            ) newest
+            where state = 'delivered' and completed_at > incident.since
+            limit 1)
+        when delivery.failure = 'expired' and delivery.state = 'failed' then 'expired'
+        when incident.delivery_id is not null and delivery.state is null then 'expired'
+        when delivery.state = 'failed' then 'failed'
+        when delivery.state = 'cancelled' and delivery.replaced_by is null then 'cancelled'
+        when incident.kind = 'failing' and subscription.recovered_at > incident.since
+            then 'repaired'
+        -- The rules can miss a retry in the middle of a backlog (ADR 47), or after a pause.
+        when incident.kind in ('failing', 'retrying')
+            and delivery.state in ('pending', 'processing') then null
+        when incident.kind = 'failing' and delivery.state is distinct from 'delivered'
+            then 'cancelled'
+        else 'repaired'
+    end as reason
+from incident
+left join lateral (
+    select id, name, settings.source, deleted_at is not null as is_deleted, recovered_at
+    from hooks_relay.push_subscriptions settings
+    join hooks_relay.subscription_cursors on subscription_id = id
+    where incident.subject_kind = 'subscription' and id = incident.subject collate "C"
+    limit 1
+) subscription on true
+left join lateral (
+    select state, failure, replaced_by
+    from hooks_relay.deliveries
+    where id = incident.delivery_id
+    limit 1
+) delivery on true

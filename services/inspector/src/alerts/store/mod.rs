@@ -1,0 +1,88 @@
+//! Stores incidents and the schedule of evaluations. No lock outlasts its statement, so a frozen
+//! replica blocks nobody.
+
+use super::messages::Report;
+use super::step::Incident;
+use hooks_core::db::{Connection, FromRow, StoreError};
+use hooks_core::query;
+use hooks_inspector_api::problems::ProblemKind;
+use std::collections::BTreeMap;
+use time::OffsetDateTime;
+use tokio_postgres::types::Json;
+
+hooks_core::statements! {
+    TRACKED_INCIDENTS = include_str!("incidents.sql");
+
+    EVALUATION_STATUS =
+        "select next_at <= now() as is_due, evaluated_at, counts from hooks_relay.alert_evaluation";
+
+    /// Schedules the next evaluation, and returns a row if the caller is to run this one. A turn
+    /// that is long overdue is skipped: after an outage, the services must first report again.
+    TAKE_EVALUATION =
+        "with taken as (
+             update hooks_relay.alert_evaluation set next_at = now() + interval '30 seconds'
+             where next_at <= now()
+             returning version, reminded_at)
+         select version, reminded_at, now() as started_at
+         from taken
+         where (select next_at from hooks_relay.alert_evaluation) > now() - interval '1 minute'";
+
+    RECORD_EVALUATION =
+        "select hooks_relay.record_evaluation($version, $started_at, $reports, $counts, $public_url)
+             as reported";
+}
+
+/// Numbers of problems by kind and severity. The keys are text, as a newer replica may know more.
+pub type Counts = BTreeMap<String, BTreeMap<String, i64>>;
+
+#[derive(Debug, FromRow)]
+pub struct Status {
+    pub is_due: bool,
+    pub evaluated_at: Option<OffsetDateTime>,
+    pub counts: Json<Counts>,
+}
+
+pub async fn status(db: &Connection) -> Result<Status, StoreError> {
+    Ok(db.one(query!(EVALUATION_STATUS)).await?)
+}
+
+/// The right to run one evaluation.
+#[derive(Debug, FromRow)]
+pub struct Turn {
+    /// The result is discarded if the incidents no longer have this version.
+    version: i64,
+    /// By the database's clock.
+    pub started_at: OffsetDateTime,
+    pub reminded_at: Option<OffsetDateTime>,
+}
+
+pub async fn take_turn(db: &Connection) -> Result<Option<Turn>, StoreError> {
+    let mut turns: Vec<Turn> = db.list(query!(TAKE_EVALUATION)).await?;
+    Ok(turns.pop())
+}
+
+/// Reads the incidents, except those of kinds that only a newer replica knows.
+pub async fn incidents(db: &Connection) -> Result<Vec<Incident>, StoreError> {
+    let kinds = ProblemKind::ALL.map(ProblemKind::as_str).to_vec();
+    Ok(db.list(query!(TRACKED_INCIDENTS { kinds })).await?)
+}
+
+/// Stores an evaluation's result. Returns the type and the subject of each stored event.
+pub async fn record(
+    db: &Connection,
+    turn: &Turn,
+    reports: &[Report],
+    counts: &Counts,
+    public_url: Option<&str>,
+) -> Result<Vec<String>, StoreError> {
+    let rows = db
+        .rows(query!(RECORD_EVALUATION {
+            version: turn.version,
+            started_at: turn.started_at,
+            reports: Json(reports),
+            counts: Json(counts),
+            public_url
+        }))
+        .await?;
+    Ok(rows.iter().map(|row| row.get("reported")).collect())
+}
