@@ -137,12 +137,12 @@ async fn connection_stays_open_after_a_chunked_webhook() {
 }
 
 /// A signed request as a proxy would send it, without the only byte of its body, `x`.
-fn unfinished_upload(sender: &str, padding: usize) -> Vec<u8> {
-    let mut headers = signed(sender, b"x");
+fn unfinished_upload(sender: &str, padding: usize, body: &[u8]) -> Vec<u8> {
+    let mut headers = signed(sender, body);
     headers.push(("X-Forwarded-For".into(), sender.into()));
     headers.push(("X-Padding".into(), "p".repeat(padding)));
 
-    let mut bytes = request("POST", "/ingest/hub", &borrowed(&headers), b"x");
+    let mut bytes = request("POST", "/ingest/hub", &borrowed(&headers), body);
     bytes.pop();
     bytes
 }
@@ -156,7 +156,7 @@ async fn sender_behind_a_proxy_displaces_only_its_own_requests_which_count_as_re
     let relay = Relay::builder(&yaml).start(&[Program::Ingest]).await;
 
     // Ingest waits ten seconds for a body, so everything slow comes first.
-    let large_upload = unfinished_upload("203.0.113.9", 120_000);
+    let large_upload = unfinished_upload("203.0.113.9", 120_000, b"x");
     let mut provider = used_connection(relay.ingest()).await;
     let mut attackers = Vec::new();
     for _ in 0..300 {
@@ -175,8 +175,9 @@ async fn sender_behind_a_proxy_displaces_only_its_own_requests_which_count_as_re
     pooled.send(&earlier).await.expect("send");
     pooled.recv().await.expect("a response");
 
+    // Each 64 KiB earn the provider another second.
     provider
-        .send(&unfinished_upload("192.0.2.1", 0))
+        .send(&unfinished_upload("192.0.2.1", 0, &vec![b'x'; 3 << 20]))
         .await
         .expect("send");
     for attacker in &mut attackers {

@@ -25,8 +25,19 @@ select incident.*, null::text as summary,
         when incident.kind = 'rejecting' and incident.since > (
             select last_received_at from hooks_relay.source_heads where source = incident.subject)
             then 'expired'
+        -- A spare process was forgotten, and none has taken its place.
+        when incident.kind = 'service_down' and incident.severity = 'warning' and not exists (
+            select from hooks_relay.service_instances
+            where service = incident.subject and started_at > incident.since)
+            then 'expired'
         when incident.subject_kind <> 'subscription' then 'repaired'
         when subscription.is_deleted is not false then 'deleted'
+        when incident.kind in ('lagging', 'paused', 'backing_off') and incident.since < (
+            select cancelled_at from hooks_relay.cancelled_backlogs
+            where subscription_id = subscription.id
+            order by last_sequence desc
+            limit 1)
+            then 'cancelled'
         -- Cancelling a chat's alerts does not show that it works.
         when incident.kind = 'alerts_undelivered' and incident.opened_at is not null then (
             select 'repaired'
