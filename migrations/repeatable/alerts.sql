@@ -254,6 +254,8 @@ create or replace function hooks_relay.system_event_text(
                 case
                     when data->'setting_changed' = 'true'
                         then 'Source %s no longer counts as silent: it was changed or deleted.'
+                    when data->>'after' = 'source.rejecting' and data ? 'reason'
+                        then 'Source %s has accepted events, and rejected no more of its provider''s.'
                     else 'Source %s receives events again.'
                 end,
                 name

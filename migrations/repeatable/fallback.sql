@@ -219,7 +219,12 @@ begin
 
     for change in
         select *
-        from hooks_relay.incident_changes
+        from hooks_relay.incident_changes due
+        -- The inspector also opens this one while events arrive, so an event does not end it.
+        where not (due.kind = 'source.rejecting' and due.type = 'source.recovered' and exists (
+            select from hooks_relay.source_rejections
+            where source = due.subject collate "default"
+                and provider_last_at > now() - interval '1 hour'))
         order by since
         limit cardinality(event_ids)
     loop

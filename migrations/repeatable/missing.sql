@@ -119,7 +119,9 @@ begin
     from hooks_relay.service_instances
     where service = 'ingest' and seen_at < now() - interval '30 seconds';
 
-    update hooks_relay.missing_periods set until = clock_timestamp() where until is null;
+    -- A process that is cut off goes on taking webhooks, so only its replacement ends its period.
+    update hooks_relay.missing_periods set until = clock_timestamp()
+    where until is null and (cause <> 'vanished' or new.started_at > since);
 
     -- A process that still has its row would be recorded again.
     delete from hooks_relay.missing_periods

@@ -324,7 +324,14 @@ from (
     select source, true as is_from_provider, provider_requests as requests,
         provider_first_at as first_at, provider_last_at as last_at,
         provider_last_status as last_status, provider_last_reason as last_reason,
-        provider_requests >= 3 and provider_last_at >= provider_first_at + interval '5 minutes'
+        -- One burst is enough if no event has followed it.
+        provider_requests >= 3 and provider_first_at + interval '5 minutes' <= case
+            when provider_first_at > (
+                select head.last_received_at from hooks_relay.source_heads head
+                where head.source = source_rejections.source)
+            then now()
+            else provider_last_at
+        end
             as is_persistent
     from hooks_relay.source_rejections
     where provider_last_at > now() - interval '1 hour'

@@ -111,7 +111,7 @@ async fn listener_that_has_seen_lost_events_is_notified_and_gets_all_new_events(
     assert_eq!(sequences, [4, 5, raised, raised + 1]);
 
     let promoted = relay.db.after_failover_to(&standby);
-    let periods = "select count(*) from listed_missing_periods
+    let periods = "select count(*) from missing_periods
         where cause = 'promotion' and since < listed_from
             and since >= (select received_at from events where source = 'one' and sequence = 5)";
     promoted.wait_for(periods, "1").await;

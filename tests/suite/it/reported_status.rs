@@ -328,7 +328,10 @@ async fn failed_deliveries_are_counted_and_announced_once_an_hour() {
 
     assert_has(
         &page(&relay, "/").await,
-        &["shop 1,000+ deliveries failed.", "1,200 Failed"],
+        &[
+            "shop Has failures. 1,000+ deliveries failed.",
+            "1,200 Failed",
+        ],
     );
     assert_has(
         &output(&relay, "doctor").await,

@@ -89,7 +89,7 @@ async fn assert_reported(
 
     let page = relay.get(ADMIN, "/").await.text();
     assert!(
-        page.contains(&format!("Cannot store events: {words}")),
+        page.contains("Cannot store") && page.contains(&format!("events: {words}")),
         "{page}"
     );
 

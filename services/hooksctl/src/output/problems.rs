@@ -146,6 +146,11 @@ pub fn next_command(problem: &Problem, subscription: Option<&Subscription>) -> O
         NextAction::SetSecret => {
             hooksctl!("sources set-secret {name} --secret-file -").needs(Role::Admin)
         }
+        // The newest request may be a stray.
+        NextAction::ExplainRejection if problem.needs_attention() => {
+            let id = problem.next_step.rejected_id?;
+            hooksctl!("sources explain {name} {id}").needs(Role::Admin)
+        }
         NextAction::ExplainRejection => hooksctl!("sources explain {name}").needs(Role::Admin),
         NextAction::Recover => hooksctl!("sources recover {name}").needs(Role::Operator),
         NextAction::RemoveSource => hooksctl!("sources rm {name}").needs(Role::Admin),

@@ -11,6 +11,7 @@ pub mod rejected;
 use crate::dependencies::Dependencies;
 use crate::http::error::IngestError;
 use crate::http::fetch::HttpFetch;
+use crate::sources::senders::Sender;
 use crate::sources::vault::{self, CaptureOutcome, Vault};
 use crate::sources::{CurrentSources, ReadySource};
 use actix_web::http::header::HeaderMap;
@@ -185,7 +186,12 @@ impl SideTasks {
             RejectionCause::Verification(rejection) => Some(rejection.reason),
             RejectionCause::Known { .. } => None,
         };
-        let sender = source.provider_headers.sender(headers, reason);
+        // Scanners try passwords with methods that no provider uses.
+        let sender = if cause.status(source) == 405 {
+            Sender::Stray
+        } else {
+            source.provider_headers.sender(headers, reason)
+        };
         self.counts
             .add_rejected(&source.name, sender, cause.status(source), cause.label());
     }

@@ -35,13 +35,19 @@ pub struct MissingPeriod {
 }
 
 impl MissingPeriod {
-    pub fn finding(&self) -> Finding {
+    /// `earlier` are the periods before it. A process that keeps crashing alerts only once.
+    pub fn finding(&self, earlier: &[Self]) -> Finding {
+        let is_repeat = self.cause == "vanished"
+            && earlier.iter().any(|other| {
+                other.cause == self.cause && other.until.is_some_and(|end| end >= self.since)
+            });
+
         let kind = ProblemKind::WebhooksMissing;
         let mut draft = Draft::new(kind, Severity::Warning, self.text())
             .since(self.since)
             .action(NextAction::Dismiss)
             // `ingest.recovered` has announced dropped webhooks.
-            .alerts_if(self.cause != "dropped")
+            .alerts_if(self.cause != "dropped" && !is_repeat)
             .advice(ADVICE);
         draft.next_step.occurrence_id = Some(self.id);
 

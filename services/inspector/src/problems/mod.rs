@@ -204,8 +204,9 @@ impl Examiner<'_> {
         if store::is_restored(self.db).await? {
             problems.push(relay::restored());
         }
-        for period in missing::periods(self.db).await? {
-            problems.push(period.finding());
+        let periods = missing::periods(self.db).await?;
+        for (index, period) in periods.iter().enumerate() {
+            problems.push(period.finding(&periods[..index]));
         }
 
         let configured: Vec<&String> = self.state.config.outboxes.iter().collect();

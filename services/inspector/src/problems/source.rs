@@ -119,7 +119,12 @@ fn rejecting(source: &Source, facts: &SourceFacts, recent: Option<&Rejections>) 
     let label = format!("Rejecting: {}", verdict.replace('_', " "));
     let message =
         format!("{label}. {requests} rejected, {circumstance}. The last was {last_age} ago.");
-    let draft = Draft::new(ProblemKind::Rejecting, Severity::Warning, message)
+    let severity = if facts.rejects_provider && facts.keeps_rejecting {
+        Severity::Error
+    } else {
+        Severity::Warning
+    };
+    let draft = Draft::new(ProblemKind::Rejecting, severity, message)
         .label(label)
         .alerts_if(facts.keeps_rejecting)
         .since(facts.rejecting_since);

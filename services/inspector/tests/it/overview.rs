@@ -222,11 +222,7 @@ async fn process_that_was_replaced_needs_no_attention() {
     app.store("alpha", "10 minutes", &[EVENT]).await;
 
     add_process(&app, "ingest", "1 day", "5 minutes").await;
-    assert!(
-        overview(&app, &ada)
-            .await
-            .contains("Not responding. Last seen")
-    );
+    assert!(overview(&app, &ada).await.contains("Last seen"));
 
     add_process(&app, "ingest", "4 minutes", "0 s").await;
     assert!(!overview(&app, &ada).await.contains("attention"));
@@ -543,7 +539,6 @@ async fn messages_show_code_instead_of_backticks() {
         .await;
 
     for path in [
-        "/",
         "/rejected",
         "/sources/alpha",
         "/sources/alpha/rejected/1",

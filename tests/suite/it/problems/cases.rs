@@ -75,7 +75,8 @@ const AGE_ATTEMPTS: Step = Sql(
     where delivery_id in (select id from deliveries where source = 'NAME')",
 );
 const AGE_STATE: Step = Sql(
-    "update subscription_cursors set state_at = now() - interval '1 day' where source = 'NAME'",
+    "update subscription_cursors set state_at = now() - interval '1 day'
+    where subscription_id in (select id from push_subscriptions where name = 'NAME')",
 );
 
 /// Problems that do not affect one another, so that they can share the waits for alerts.

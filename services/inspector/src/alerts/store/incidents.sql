@@ -32,6 +32,8 @@ select incident.*, null::text as summary,
             then 'expired'
         when incident.subject_kind <> 'subscription' then 'repaired'
         when subscription.is_deleted is not false then 'deleted'
+        when (incident.kind, subscription.state) in (('disabled', 'paused'), ('paused', 'disabled'))
+            then null
         when incident.kind in ('lagging', 'paused', 'backing_off') and incident.since < (
             select cancelled_at from hooks_relay.cancelled_backlogs
             where subscription_id = subscription.id
@@ -57,7 +59,7 @@ select incident.*, null::text as summary,
         when incident.kind = 'failing' and subscription.recovered_at > incident.since
             then 'repaired'
         -- The rules can miss a retry in the middle of a backlog (ADR 47), or after a pause.
-        when incident.kind in ('failing', 'retrying')
+        when incident.kind in ('failing', 'retrying', 'failed_deliveries')
             and delivery.state in ('pending', 'processing') then null
         when incident.kind = 'failing' and delivery.state is distinct from 'delivered'
             then 'cancelled'
@@ -65,7 +67,7 @@ select incident.*, null::text as summary,
     end as reason
 from incident
 left join lateral (
-    select id, name, settings.source, deleted_at is not null as is_deleted, recovered_at
+    select id, name, settings.source, deleted_at is not null as is_deleted, recovered_at, state
     from hooks_relay.push_subscriptions settings
     join hooks_relay.subscription_cursors on subscription_id = id
     where incident.subject_kind = 'subscription' and id = incident.subject collate "C"
