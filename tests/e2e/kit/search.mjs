@@ -19,16 +19,13 @@ export async function pages(paths) {
     .getSetCookie()
     .map((header) => header.split(";")[0])
     .join("; ");
-  return (
-    await Promise.all(
-      paths.map(async (path) => {
-        const response = await fetch(link.origin + path, {
-          headers: { cookie },
-          redirect: "manual",
-        });
-        assert.equal(response.status, 200, path);
-        return response.text();
-      }),
-    )
-  ).join("\n");
+
+  // One at a time, because the inspector has few connections to the database.
+  const texts = [];
+  for (const path of paths) {
+    const response = await fetch(link.origin + path, { headers: { cookie }, redirect: "manual" });
+    assert.equal(response.status, 200, path);
+    texts.push(await response.text());
+  }
+  return texts.join("\n");
 }

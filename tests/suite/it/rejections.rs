@@ -135,9 +135,13 @@ async fn doctor_shows_every_rejection_and_unknown_sources() {
     let response = relay.get(ADMIN, "/api/sources/door/rejected").await;
     assert!(!response.text().contains(KEY));
 
+    relay
+        .db
+        .wait_for("select count(*) from rejecting_sources", "2")
+        .await;
     let doctor = relay.try_ctl_on_database(&["doctor"]).await.stdout;
     for part in [
-        "2 requests rejected",
+        "door: Rejecting: too large",
         "body_size_limit",
         "1 request rejected",
         "`dor` (2)",

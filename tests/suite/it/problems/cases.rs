@@ -251,7 +251,7 @@ pub const INDEPENDENT: &[Case] = &[
     Case {
         kind: "set_aside",
         cause: &[
-            Sql("alter table deliveries add constraint broken check (source <> 'NAME')"),
+            Sql("alter table deliveries add constraint broken check (source <> 'NAME') not valid"),
             Subscribe(""),
             EVENT,
         ],
