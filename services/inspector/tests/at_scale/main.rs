@@ -113,6 +113,10 @@ impl Walker<'_> {
 async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries() {
     let db = load::load().await;
 
+    // The statements of an evaluation would count for whichever request runs at that moment.
+    let postpone = "update alert_evaluation set next_at = 'infinity'";
+    db.execute(postpone, &[]).await;
+
     // The inspector takes its first sample at the start. The next one comes after the test has
     // finished.
     mark(&db.client().await, "the start").await;
