@@ -60,6 +60,12 @@ const HIGHER_LIMITS: &[(&str, i64)] = &[
 
 /// Statements that no request of this test runs.
 const NOT_WALKED: &[&str] = &[
+    // They need a change from `ordered`, or failures with `latest_only`, which the walk lacks. Each
+    // has a limit or a list of ids, but no test checks their plans yet.
+    "statements::ASSIGN_KEYS",
+    "statements::NEWEST_OF_KEYS",
+    "statements::OLDEST_OPEN",
+    "statements::REPLACE_FAILED",
     // Only evaluations run it, with a few look-ups for each incident.
     "store::TRACKED_INCIDENTS",
     // Used only by live pages and by the indexer. tests/it/plans.rs checks their plans.
