@@ -100,3 +100,6 @@ insert into audit (at, actor, action, subject, outcome)
 select now() - n * interval '10 minutes', 'person7@example.com', 'token.create', 'token:' || n,
     'done'
 from fixture.size, generate_series(days * 144, 1, -1) n;
+
+-- Evaluations would add to the costs of the statements that pages run.
+update alert_evaluation set next_at = 'infinity';

@@ -9,8 +9,6 @@ create view fixture.timed (pattern) as values
     ('subscribe/log::HEADS'),
     ('inspector/(index::(BEHIND|PAGE|ADD)|sources::LOCATIONS)'),
     ('inspector/store::(.*EVALUATION.*|TRACKED_INCIDENTS)'),
-    -- Evaluations run these too.
-    ('inspector/(store::(.*_FACTS|ANY_SUBSCRIPTION|REJECTIONS)|sources::HEADS)'),
     ('inspector/samples::TAKE');
 
 -- Statements that run more often in a larger database.
