@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
-/// The readiness condition that claims succeed.
+/// The readiness condition that claims succeed. Waiting for a lock does not affect it.
 pub const CLAIMS: &str = "claims";
 
 /// The shortest time between claims under load, because a claim of many events costs little more
@@ -114,6 +114,7 @@ impl Claimer {
 
         self.requeue_unfinished(&batch);
         let can_pause = batch.keeps_up_with_load() && !self.work.has_ready();
+        let has_deliveries = !batch.claims.is_empty();
         self.start_attempts(&connection, batch).await?;
 
         if let Some(trial) = trial {
@@ -124,7 +125,11 @@ impl Claimer {
         connection.replan_after(claim_duration).await;
         self.state.backoff.reset();
         self.state.last_success = Some(began);
-        self.readiness.pass(CLAIMS);
+
+        // An empty claim also succeeds if all subscriptions with work are set aside.
+        if has_deliveries || !self.state.isolation.has_errors() {
+            self.readiness.pass(CLAIMS);
+        }
 
         if can_pause {
             tokio::time::sleep_until((began + LOAD_INTERVAL).into()).await;
@@ -150,9 +155,16 @@ impl Claimer {
             return Err(error.into());
         }
 
-        // A prepared statement may be the cause, such as one for a partition that was dropped.
-        if db::failure_kind(&error) != FailureKind::Contended {
+        let kind = db::failure_kind(&error);
+        if kind != FailureKind::Contended {
+            // A prepared statement may be the cause, such as one for a partition that was dropped.
             self.database.close();
+
+            // A known failure does not count again, because other claims may have succeeded since.
+            if trial.is_none_or(|trial| trial.last_failure != kind) {
+                let reason = format!("claiming failed: {}", db::describe(&error));
+                self.readiness.fail(CLAIMS, reason);
+            }
         }
         self.state
             .isolation

@@ -54,6 +54,8 @@ pub struct Trial {
     pub subscriptions: Vec<SubscriptionId>,
     /// How many trials in a row they have failed.
     failures: u32,
+    /// How the last batch or trial with them has failed.
+    pub last_failure: FailureKind,
     due_at: Instant,
     /// The error of a subscription that is set aside.
     error: Option<String>,
@@ -74,6 +76,13 @@ impl Isolation {
     /// Returns the subscriptions that wait for a trial.
     pub fn excluded(&self) -> impl Iterator<Item = &SubscriptionId> {
         self.trials.iter().flat_map(|trial| &trial.subscriptions)
+    }
+
+    /// Whether a subscription waits for a trial for any other reason than a lock.
+    pub fn has_errors(&self) -> bool {
+        self.trials
+            .iter()
+            .any(|trial| trial.last_failure != FailureKind::Contended)
     }
 
     /// Whether a batch has failed recently, so that none should wait long for a lock.
@@ -132,19 +141,20 @@ impl Isolation {
         duration: Duration,
     ) {
         let now = Instant::now();
+        let last_failure = db::failure_kind(error);
         let error = db::describe(error);
         self.failed_at = Some(now);
 
         let Some(trial) = trial else {
             log::warn!("a batch failed, trying its subscriptions separately: {error}");
-            self.split(groups, 0);
+            self.split(groups, 0, last_failure);
             return;
         };
         self.no_trial_before = Some(now + duration.min(MAX_TRIAL_GAP));
         let failures = trial.failures.saturating_add(1);
 
         let [id] = trial.subscriptions.as_slice() else {
-            self.split(groups, failures);
+            self.split(groups, failures, last_failure);
             return;
         };
         if trial.error.is_none() {
@@ -156,13 +166,19 @@ impl Isolation {
         self.trials.push(Trial {
             subscriptions: vec![id.clone()],
             failures,
+            last_failure,
             due_at: now + wait,
             error: Some(error),
         });
     }
 
     /// Schedules a trial for each group, or for each half of the only one.
-    fn split(&mut self, mut groups: Vec<Vec<SubscriptionId>>, failures: u32) {
+    fn split(
+        &mut self,
+        mut groups: Vec<Vec<SubscriptionId>>,
+        failures: u32,
+        last_failure: FailureKind,
+    ) {
         if let [only] = groups.as_mut_slice()
             && only.len() > 1
         {
@@ -175,6 +191,7 @@ impl Isolation {
             self.trials.push(Trial {
                 subscriptions,
                 failures,
+                last_failure,
                 due_at: Instant::now(),
                 error: None,
             });

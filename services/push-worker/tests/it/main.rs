@@ -21,6 +21,7 @@ mod outcomes;
 mod period_health;
 mod probes;
 mod processes;
+mod readiness;
 mod receivers;
 mod reload;
 mod replays;
