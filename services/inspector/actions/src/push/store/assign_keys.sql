@@ -23,12 +23,11 @@ with_turn as (
     update hooks_relay.deliveries delivery
     set key_hash = queued.key_hash
     from queued
-    where delivery.id = any($ids) and delivery.id = queued.id and queued.has_turn
+    where delivery.id = queued.id and queued.has_turn
 )
 
 -- A second open request of a key cannot wait, so it gets no key.
 update hooks_relay.deliveries delivery
 set key_hash = queued.key_hash, next_attempt_at = null
 from queued
-where delivery.id = any($ids) and delivery.id = queued.id
-    and not queued.has_turn and queued.state = 'pending'
+where delivery.id = queued.id and not queued.has_turn and queued.state = 'pending'

@@ -23,6 +23,7 @@ from (
         and source = (select source from subscription)
         and sequence > $after_sequence
     order by sequence
-    limit $limit
+    -- With a known limit, PostgreSQL may read and sort all later deliveries for each page.
+    limit (select $limit::bigint)
 ) page
 group by 1
