@@ -52,6 +52,15 @@ const HIGHER_LIMITS: &[(&str, i64)] = &[
     ("statements::RETRY_PICKED", 30_000),
     ("statements::CANCEL_WHERE", 25_000),
     ("statements::CANCEL_FAILED", 25_000),
+    ("statements::REPLACE_FAILED", 25_000),
+    // A page of 20,000 deliveries, which here lie next to each other.
+    ("statements::NEWEST_OF_KEYS", 1_500),
+    // 2,000 open deliveries, each with a look-up among the erased events.
+    ("statements::OLDEST_OPEN", 5_000),
+    // The same deliveries. Each is locked, found again, and changed in its indexes.
+    ("statements::ASSIGN_KEYS", 80_000),
+    // About 200 pages. A new connection also reads the catalog, and this step is not repeated.
+    ("store::RECORD_EVALUATION", 3_500),
     // Once per action, the index entries of the deliveries that it has cancelled: here, 20,000.
     ("statements::END_FAILING", 25_000),
     // The subscription's backlog: here, a thousand deliveries.
@@ -60,14 +69,6 @@ const HIGHER_LIMITS: &[(&str, i64)] = &[
 
 /// Statements that no request of this test runs.
 const NOT_WALKED: &[&str] = &[
-    // They need a change from `ordered`, or failures with `latest_only`, which the walk lacks. Each
-    // has a limit or a list of ids, but no test checks their plans yet.
-    "statements::ASSIGN_KEYS",
-    "statements::NEWEST_OF_KEYS",
-    "statements::OLDEST_OPEN",
-    "statements::REPLACE_FAILED",
-    // Only evaluations run it, with a few look-ups for each incident.
-    "store::TRACKED_INCIDENTS",
     // Used only by live pages and by the indexer. tests/it/plans.rs checks their plans.
     "events::AFTER",
     "index::PAGE",

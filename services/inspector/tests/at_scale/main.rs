@@ -13,6 +13,7 @@ mod test_app;
 mod walk;
 
 use crate::test_app::{As, Browser, TestApp};
+use hooks_actions::push::subscriptions::MAX_REKEYED;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::until;
 use plans::mark;
@@ -46,6 +47,28 @@ async fn newest_sample(db: &TestDb) -> OffsetDateTime {
     db.query_one("select max(at) from samples", &[])
         .await
         .get(0)
+}
+
+/// Lets the inspector evaluate the problems exactly once. Evaluations must be postponed before, and
+/// are so afterwards.
+async fn evaluate_once(client: &tokio_postgres::Client) {
+    let limit = Duration::from_secs(120);
+    let make_due = "update alert_evaluation set next_at = now() returning next_at";
+    let row = client.query_one(make_due, &[]).await.expect(make_due);
+    let due_at: OffsetDateTime = row.get(0);
+
+    // An evaluation begins by scheduling the next one.
+    let postpone = "update alert_evaluation set next_at = 'infinity' where next_at > $1";
+    until(limit, "an evaluation to begin", async || {
+        client.execute(postpone, &[&due_at]).await.expect(postpone) == 1
+    })
+    .await;
+
+    let stored = "select from alert_evaluation where started_at >= $1";
+    until(limit, "the evaluation to end", async || {
+        client.execute(stored, &[&due_at]).await.expect(stored) == 1
+    })
+    .await;
 }
 
 /// Whether a request has succeeded, or names something that its caller may not see.
@@ -112,10 +135,6 @@ impl Walker<'_> {
 #[tokio::test]
 async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries() {
     let db = load::load().await;
-
-    // The statements of an evaluation would count for whichever request runs at that moment.
-    let postpone = "update alert_evaluation set next_at = 'infinity'";
-    db.execute(postpone, &[]).await;
 
     // The inspector takes its first sample at the start. The next one comes after the test has
     // finished.
@@ -191,7 +210,12 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
         }
     }
 
+    mark(&walker.log, "an evaluation of alerts").await;
+    evaluate_once(&walker.log).await;
+
     run_bulk_actions(&walker, &admin, &places).await;
+    replace_ordered_with_key(&walker, &admin).await;
+    retry_with_latest_only(&walker, &admin).await;
     mark(&walker.log, "the end").await;
 
     let mut requests = plans::read(app.db.cluster());
@@ -291,6 +315,40 @@ async fn run_bulk_actions(walker: &Walker<'_>, admin: &Browser, places: &Places)
             serde_json::Value::Null,
         )
         .await;
+}
+
+/// Gives keys to a backlog: the 40,000 deliveries that `run_bulk_actions` has retried.
+async fn replace_ordered_with_key(walker: &Walker<'_>, admin: &Browser) {
+    let path = "/api/push-subscriptions/sub_down";
+    for change in [
+        json!({"ordered": true}),
+        json!({"ordered": false, "ordering_key": ["data.kind"]}),
+    ] {
+        walker.send(admin, "PATCH", path, change).await;
+    }
+
+    let keyed = "select count(key_hash) from deliveries where subscription_id = 'sub_down'";
+    let keyed: i64 = walker.app.db.query_one(keyed, &[]).await.get(0);
+    assert_eq!(keyed, MAX_REKEYED);
+}
+
+/// Retries more than a batch of failures, which are spread among 150,000 newer deliveries.
+async fn retry_with_latest_only(walker: &Walker<'_>, admin: &Browser) {
+    let fail = "update deliveries set state = 'failed', failure = 'exhausted'
+        where subscription_id = 'sub_busy' and source = 'alpha' and sequence in (
+            select 450001 + 100 * n from generate_series(0, 1199) n)";
+    load::run(&walker.app.db, fail).await;
+
+    let path = "/api/push-subscriptions/sub_busy";
+    let change = json!({"latest_only": "30s"});
+    walker.send(admin, "PATCH", path, change).await;
+
+    let filter = json!({"subscription": "sub_busy", "state": "failed"});
+    let response = walker
+        .send(admin, "POST", "/api/deliveries/retry", filter)
+        .await;
+    let summary: serde_json::Value = serde_json::from_str(&response).expect("JSON");
+    assert_eq!(summary["replaced"], 1200, "{summary}");
 }
 
 /// Queues one batch. No worker runs, so the second request finds the subscription busy.

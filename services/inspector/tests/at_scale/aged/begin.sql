@@ -101,5 +101,5 @@ select now() - n * interval '10 minutes', 'person7@example.com', 'token.create',
     'done'
 from fixture.size, generate_series(days * 144, 1, -1) n;
 
--- Evaluations would add to the costs of the statements that pages run.
+-- Only the step `evaluate` starts an evaluation, so that both databases get the same number.
 update alert_evaluation set next_at = 'infinity';

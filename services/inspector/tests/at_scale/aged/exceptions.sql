@@ -8,7 +8,7 @@ create view fixture.timed (pattern) as values
     ('ingest/store::.*'),
     ('subscribe/log::HEADS'),
     ('inspector/(index::(BEHIND|PAGE|ADD)|sources::LOCATIONS)'),
-    ('inspector/store::(.*EVALUATION.*|TRACKED_INCIDENTS)'),
+    ('inspector/store::EVALUATION_STATUS'),
     ('inspector/samples::TAKE');
 
 -- Statements that run more often in a larger database.

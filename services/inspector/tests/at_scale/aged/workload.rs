@@ -3,7 +3,7 @@
 use super::read;
 use crate::test_app::{PASSWORD, parse_browser};
 use crate::walk::{self, Places};
-use crate::{load, places};
+use crate::{evaluate_once, load, places};
 use hooks_core::Secret;
 use hooks_core::secrets::sealed::{Keyring, Location};
 use hooks_testkit::db::TestDb;
@@ -82,6 +82,7 @@ impl Workload {
             "start" => self.relay.start(&[program(rest)]).await,
             "run" => self.run(rest).await,
             "until" => self.until(rest).await,
+            "evaluate" => evaluate_once(&self.observer).await,
             "pages" => self.pages(rest).await,
             "webhooks" => self.webhooks(rest).await,
             "listen" => {
