@@ -1,6 +1,6 @@
 //! Tasks of operators: reverse proxies, monitoring, backup and restore.
 
-use crate::engine::docker;
+use crate::engine::{docker, until_slowly};
 use crate::ledger;
 use crate::load;
 use crate::report::say;
@@ -81,6 +81,13 @@ pub async fn alerts_and_dashboard_use_existing_metrics() {
     let mut stream = Stream::open(stack.subscribe(), "/subscribe/demo", &token).await;
     load::send(stack.ingest(), "counted", 3, 1).await;
     stream.collect_until(3, 20 * SECOND).await;
+
+    // The inspector counts problems only after its first evaluation, which takes half a minute.
+    until_slowly(120 * SECOND, "the first evaluation", async || {
+        let metrics = stack.admin("inspector", 9082, "/metrics").await;
+        metrics.is_ok_and(|text| text.contains("hooks_inspector_problems{"))
+    })
+    .await;
 
     let rare = [
         "hooks_subscribe_cuts_total",
