@@ -46,6 +46,58 @@ async fn age_periods(db: &TestDb, by: &str) {
     db.execute(&sql, &[]).await;
 }
 
+/// Writes the first heartbeat of an ingest process, which is named by its `version`.
+async fn start_process(db: &TestDb, name: &str) {
+    let sql =
+        "insert into service_instances (id, service, version, config_hash, started_at, seen_at)
+        values (gen_random_uuid(), 'ingest', $1, '', now(), now())";
+    db.execute(sql, &[&name]).await;
+}
+
+/// Lets a minute pass without a heartbeat.
+async fn pass_a_minute(db: &TestDb) {
+    let processes = "update service_instances
+        set started_at = started_at - interval '1 minute', seen_at = seen_at - interval '1 minute'";
+    let periods = "update missing_periods
+        set since = since - interval '1 minute', until = until - interval '1 minute'";
+    db.execute(processes, &[]).await;
+    db.execute(periods, &[]).await;
+    age_periods(db, "1 minute").await;
+}
+
+#[tokio::test]
+async fn period_of_a_vanished_ingest_lasts_until_it_is_replaced() {
+    let db = TestDb::create().await;
+    start_process(&db, "survivor").await;
+    start_process(&db, "cut off").await;
+    pass_a_minute(&db).await;
+
+    let heartbeat = "update service_instances set seen_at = now() where version = 'survivor'";
+    db.execute(heartbeat, &[]).await;
+    let is_open = "select until is null from missing_periods";
+    db.wait_for(is_open, "true").await;
+
+    start_process(&db, "replacement").await;
+    db.wait_for(is_open, "false").await;
+}
+
+#[tokio::test]
+async fn ingest_that_keeps_crashing_alerts_once() {
+    let mut relay = shop_relay().start(&[]).await;
+    for _ in 0..4 {
+        start_process(&relay.db, "crashing").await;
+        pass_a_minute(&relay.db).await;
+    }
+    let listed = "select count(*) from listed_missing_periods";
+    relay.db.wait_for(listed, "3").await;
+
+    relay.start(&[Program::Inspector]).await;
+    relay.db.evaluate_alerts(2).await;
+    let alerts = "select count(*) from events
+        where encode(body, 'escape') like '%An ingest process vanished%'";
+    relay.db.wait_for(alerts, "1").await;
+}
+
 #[tokio::test]
 async fn only_ingest_that_is_killed_in_an_outage_is_reported_for_a_day() {
     let (mut relay, link) = relay_in_outage("1h").await;

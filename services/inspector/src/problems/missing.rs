@@ -78,7 +78,10 @@ impl MissingPeriod {
                  planned move loses nothing."
             }
             "dropped" => "Ingest could neither store nor keep them. Its log names their sources.",
-            "vanished" => "An ingest process vanished, with any webhooks that it held.",
+            "vanished" => {
+                "An ingest process vanished. Nothing is lost if it could store events until it \
+                 ended, and providers have retried the requests that got no response."
+            }
             _ => "This version does not know the cause.",
         };
         format!("Webhooks between {since} and {until} may be missing. {cause}")
