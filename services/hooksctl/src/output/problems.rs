@@ -5,7 +5,7 @@ use super::{Hint, Mark, Paint, hooksctl, is_unicode, line, note, printable, pros
 use crate::error::first_line;
 use anyhow::Result;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::problems::{NextAction, Problem, Severity, SubjectKind};
+use hooks_inspector_api::problems::{NextAction, Problem, ProblemKind, Severity, SubjectKind};
 use hooks_inspector_api::push::Subscription;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -147,7 +147,7 @@ pub fn next_command(problem: &Problem, subscription: Option<&Subscription>) -> O
             hooksctl!("sources set-secret {name} --secret-file -").needs(Role::Admin)
         }
         // The newest request may be a stray.
-        NextAction::ExplainRejection if problem.needs_attention() => {
+        NextAction::ExplainRejection if problem.kind == ProblemKind::Rejecting => {
             let id = problem.next_step.rejected_id?;
             hooksctl!("sources explain {name} {id}").needs(Role::Admin)
         }

@@ -312,13 +312,13 @@ async fn summary_names_failing_deliveries_and_rejected_requests() {
     );
 
     let expected = [
-        "! Deliveries      shop: Failing for ",
+        "- Deliveries      shop: Failing for ",
         "\n                    hooksctl deliveries show dlv_",
         "- Requests        demo: 1 request rejected in the last hour. \
          Header webhook-signature is missing or empty.\n\
          \x20                   hooksctl sources explain demo\n",
     ];
-    until(TIMEOUT, "the warning and the notice", async || {
+    until(TIMEOUT, "both notices", async || {
         let output = as_admin(&relay)
             .run_with(&["doctor"], &more)
             .await

@@ -13,6 +13,9 @@ use hooks_inspector_api::quantity;
 use hooks_inspector_api::sources::{ManagedBy, Source, SourceStatus};
 use time::OffsetDateTime;
 
+/// Fewer rejected requests may be forgeries. An alert takes as many (`rejection_streaks`).
+const MIN_REJECTIONS: i64 = 3;
+
 pub fn subject(source: &Source) -> Subject {
     Subject {
         kind: SubjectKind::Source,
@@ -121,6 +124,8 @@ fn rejecting(source: &Source, facts: &SourceFacts, recent: Option<&Rejections>) 
         format!("{label}. {requests} rejected, {circumstance}. The last was {last_age} ago.");
     let severity = if facts.rejects_provider && facts.keeps_rejecting {
         Severity::Error
+    } else if facts.has_accepted_since && facts.rejected_requests < MIN_REJECTIONS {
+        Severity::Notice
     } else {
         Severity::Warning
     };

@@ -15,7 +15,8 @@ use hooks_push_api::{
 use time::{Duration, OffsetDateTime};
 use tokio_postgres::types::Json;
 
-/// A few failures are normal. This is the delay of the alert `subscription.failing`.
+/// A few failures are normal, so a shorter one is only a notice. This is also the delay of the
+/// alert `subscription.failing`.
 pub const BRIEF_FAILURE: Duration = Duration::minutes(5);
 /// The delay of the alert `subscription.blocked`.
 pub const BRIEF_BLOCK: Duration = Duration::minutes(15);
@@ -102,10 +103,19 @@ impl Rules<'_> {
             (self.retrying(), is_blocked || is_failing),
             (self.backing_off(), is_blocked || is_failing),
         ];
-        drafts
-            .into_iter()
-            .filter_map(|(draft, is_explained)| Some(draft?.hidden_if(is_explained)))
-            .collect()
+
+        let mut failures = Vec::new();
+        for (draft, is_explained) in drafts {
+            let Some(draft) = draft else {
+                continue;
+            };
+            // A brief failure may be a relapse, so it must not count as a recovery.
+            if draft.severity == Severity::Notice && draft.kind != ProblemKind::Retrying {
+                failures.push(Draft::unknown(draft.kind));
+            }
+            failures.push(draft.hidden_if(is_explained));
+        }
+        failures
     }
 
     /// Whether requests have been failing for more than a moment.
@@ -150,7 +160,13 @@ impl Rules<'_> {
         }
 
         let since = facts.failing_since?;
-        let draft = undelivered(facts.last_error.as_deref().unwrap_or("no request succeeds"));
+        let mut draft = undelivered(facts.last_error.as_deref().unwrap_or("no request succeeds"));
+
+        // Unlike a wrong URL or format, a chat's server error usually passes.
+        let is_server_error = matches!(facts.last_status, Some(500..));
+        if is_server_error && facts.failed == 0 && !self.is_outage() {
+            draft.severity = Severity::Notice;
+        }
         Some(
             draft
                 .since(since)
@@ -214,7 +230,7 @@ impl Rules<'_> {
         let severity = if self.is_outage() {
             Severity::Error
         } else {
-            Severity::Warning
+            Severity::Notice
         };
         let cause = failure_cause(facts.last_status, facts.last_error.as_deref());
         let backlog = phrases::pending(&facts.lag);
@@ -255,10 +271,13 @@ impl Rules<'_> {
     fn blocked(&self) -> Option<Draft> {
         let facts = self.facts;
         let since = facts.blocked_since?;
-        let severity = if facts.read_at - since >= BRIEF_BLOCK {
+        let duration = facts.read_at - since;
+        let severity = if duration >= BRIEF_BLOCK {
             Severity::Error
-        } else {
+        } else if duration >= BRIEF_FAILURE {
             Severity::Warning
+        } else {
+            Severity::Notice
         };
 
         let age = self.age(since);

@@ -13,11 +13,23 @@ const MAX_LINES: usize = 5;
 /// How many it shows after unfolding the rest.
 const MAX_UNFOLDED: usize = 50;
 
+/// Whether requests fail, but not yet for long enough to need attention.
+fn is_brief_failure(problem: &Problem) -> bool {
+    let is_failure = matches!(
+        problem.kind,
+        ProblemKind::AlertsUndelivered
+            | ProblemKind::Failing
+            | ProblemKind::Blocked
+            | ProblemKind::Retrying
+    );
+    is_failure && !problem.needs_attention()
+}
+
 pub fn tone(problem: &Problem) -> Tone {
     match problem.severity {
         Severity::Error => Tone::Bad,
         Severity::Warning => Tone::Warning,
-        Severity::Notice if problem.kind == ProblemKind::Retrying => Tone::Busy,
+        Severity::Notice if is_brief_failure(problem) => Tone::Busy,
         Severity::Notice => Tone::Idle,
     }
 }
@@ -60,6 +72,12 @@ pub fn attention_list<'a>(
             @if total > listed.len() { p.hint { "Only the first " (MAX_UNFOLDED) " are listed." } }
         } } }
     } } }
+}
+
+/// The lines of the first few failures that need no attention yet.
+pub fn brief_failures(context: &RequestContext, problems: &[Problem]) -> Markup {
+    let brief = problems.iter().filter(|problem| is_brief_failure(problem));
+    html! { @for problem in brief.take(MAX_LINES) { (named_line(context, problem)) } }
 }
 
 /// A problem on the page of its subject.

@@ -204,7 +204,8 @@ async fn failing_receiver_needs_attention_before_a_delivery_is_given_up() {
     deliver(&app, &id, 1, "pending", 503).await;
     app.db
         .execute(
-            "update subscription_cursors set failing_since = now(), last_status = 503",
+            "update subscription_cursors set failing_since = now() - interval '5 minutes',
+                last_status = 503",
             &[],
         )
         .await;

@@ -2,6 +2,7 @@
 
 mod alerts;
 mod cases;
+mod severity;
 mod steps;
 mod views;
 

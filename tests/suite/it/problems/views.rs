@@ -49,9 +49,18 @@ impl Viewer<'_> {
     }
 
     async fn compare_overview(&self, problems: &[Problem]) -> Result<(), String> {
+        let needs_attention = problems.iter().any(|problem| problem.severity != "notice");
+        let is_shown = |problem: &&Problem| {
+            if needs_attention {
+                return problem.severity != "notice";
+            }
+            // Brief failures get the space that nothing else needs.
+            ["alerts_undelivered", "failing", "blocked", "retrying"]
+                .contains(&problem.kind.as_str())
+        };
         let expected: BTreeSet<_> = problems
             .iter()
-            .filter(|problem| problem.severity != "notice")
+            .filter(is_shown)
             .map(|problem| (problem.kind.clone(), problem.name.clone()))
             .collect();
 

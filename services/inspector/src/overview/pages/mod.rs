@@ -125,12 +125,15 @@ impl RelayStatus {
             .sum()
     }
 
-    /// What needs attention, or one line that says that nothing does.
+    /// What needs attention, or else a line that says that nothing does, and any brief failures.
     fn findings(&self, context: &RequestContext) -> Markup {
         if self.problems.all.iter().any(Problem::needs_attention) {
             return view::attention_list(context, &self.problems.all);
         }
-        html! { ul.findings.named { (self.no_problems()) } }
+        html! { ul.findings.named {
+            (self.no_problems())
+            (view::brief_failures(context, &self.problems.all))
+        } }
     }
 
     fn no_problems(&self) -> Markup {

@@ -150,6 +150,8 @@ pub struct SourceFacts {
     pub rejects_provider: bool,
     /// Whether they are worth an alert: at least three, over five minutes.
     pub keeps_rejecting: bool,
+    /// Whether an event has followed the last of them.
+    pub has_accepted_since: bool,
     /// Set while the provider has yet to send its secret.
     pub handshake_opened_at: Option<OffsetDateTime>,
     pub recovery_problem: Option<String>,

@@ -8,6 +8,7 @@ select head.source,
     rejections.last_at as last_rejected_at,
     rejections.is_from_provider is true as rejects_provider,
     rejections.is_persistent is true as keeps_rejecting,
+    (head.last_received_at > rejections.last_at) is true as has_accepted_since,
     (select max(request.id) from hooks_relay.rejected_requests request
      where rejections.source is not null and request.source = rejections.source
          and request.verdict = rejections.last_reason) as rejected_example,

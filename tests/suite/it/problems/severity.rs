@@ -1,0 +1,133 @@
+//! When failures and rejected requests begin to need attention.
+
+use super::steps::Step::{self, *};
+use crate::receiver_outage::system_events;
+use crate::support::{shop_relay, whole_relay};
+use hooks_testkit::relay::{ADMIN, Program, Relay};
+use hooks_testkit::{TIMEOUT, http, until};
+
+const SHOP: &str = "  shop: {verifier: generic_api_key, secret: KEY}";
+const EVENT: Step = Store(1, "cus_1");
+const UNTIL_FAILING: Step = Await("select failing_since is not null from subscription_cursors");
+const UNTIL_THREE_ARE_REJECTED: Step =
+    Await("select sum(provider_requests) = 3 from source_rejections");
+const AGE_FAILURE: Step =
+    Sql("update subscription_cursors set failing_since = now() - interval '5 minutes'");
+
+async fn run(relay: &mut Relay, steps: &[Step]) {
+    for step in steps {
+        step.run(relay, "shop").await;
+    }
+}
+
+/// Waits until `hooksctl status` prints all these texts and exits with this code.
+async fn expect_status(relay: &Relay, code: i32, texts: &[&str]) {
+    until(TIMEOUT, "the status", async || {
+        let output = relay.hooksctl(ADMIN).run(&["status"]).await;
+        if output.code() == code && texts.iter().all(|text| output.stdout.contains(text)) {
+            Ok(())
+        } else {
+            Err(output)
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn brief_failure_is_shown_but_is_neither_an_outage_nor_a_recovery() {
+    let mut relay = whole_relay(SHOP).await;
+    let subscribe = Subscribe("--retry 1h --ordering-key customer");
+    run(&mut relay, &[Respond(500), subscribe, EVENT]).await;
+    expect_status(&relay, 0, &["Failing: shop"]).await;
+
+    let overview = relay.get(ADMIN, "/").await.text();
+    assert!(overview.contains("responds with 500"), "{overview}");
+
+    run(&mut relay, &[EVENT]).await;
+    expect_status(&relay, 0, &["Blocked: shop"]).await;
+
+    relay.db.evaluate_alerts(1).await;
+    run(&mut relay, &[AGE_FAILURE]).await;
+    expect_status(&relay, 1, &["Failing: shop"]).await;
+    system_events(&relay, "subscription.failing").await;
+
+    let relapse = [
+        Respond(200),
+        Run("deliveries retry --subscription NAME --yes"),
+        Await("select bool_and(state = 'delivered') from deliveries"),
+        Await("select failing_since is null from subscription_cursors"),
+        Respond(500),
+        EVENT,
+        UNTIL_FAILING,
+    ];
+    run(&mut relay, &relapse).await;
+    relay.db.evaluate_alerts(3).await;
+    system_events(&relay, "subscription.failing").await;
+}
+
+#[tokio::test]
+async fn server_error_of_a_chat_needs_attention_only_if_it_lasts() {
+    let mut relay = whole_relay(SHOP).await;
+    let first_alert_fails = [
+        Respond(500),
+        Run("push add hooks.system URL --name chat --retry 1h"),
+        Sql(
+            "select store_system_event('shop', 'source.recovered', 'evt_1',
+                '{\"source\": \"shop\"}', 1, null)",
+        ),
+    ];
+    run(&mut relay, &first_alert_fails).await;
+    expect_status(&relay, 0, &["Alerts fail: chat"]).await;
+
+    run(&mut relay, &[AGE_FAILURE]).await;
+    expect_status(&relay, 1, &["Alerts fail: chat"]).await;
+}
+
+#[tokio::test]
+async fn fewer_than_three_rejections_need_attention_only_until_the_next_event() {
+    let mut relay = whole_relay(SHOP).await;
+    run(&mut relay, &[EVENT, WrongKey(1)]).await;
+    expect_status(&relay, 1, &["Rejecting"]).await;
+
+    run(&mut relay, &[EVENT]).await;
+    expect_status(&relay, 0, &["Rejecting"]).await;
+
+    run(&mut relay, &[WrongKey(2), UNTIL_THREE_ARE_REJECTED, EVENT]).await;
+    expect_status(&relay, 1, &["Rejecting"]).await;
+}
+
+#[tokio::test]
+async fn burst_of_rejections_alerts_if_no_event_follows() {
+    let mut relay = whole_relay(SHOP).await;
+    relay.db.evaluate_alerts(1).await;
+
+    let five_minutes_later = Sql(
+        "update source_heads set last_received_at = last_received_at - interval '5 minutes'
+        where source = 'NAME';
+        update source_rejections
+        set provider_first_at = provider_first_at - interval '5 minutes',
+            provider_last_at = provider_last_at - interval '5 minutes'",
+    );
+    let burst = [
+        EVENT,
+        WrongKey(3),
+        UNTIL_THREE_ARE_REJECTED,
+        five_minutes_later,
+    ];
+    run(&mut relay, &burst).await;
+    system_events(&relay, "source.rejecting").await;
+}
+
+#[tokio::test]
+async fn get_with_a_credential_is_not_the_providers() {
+    let mut relay = shop_relay().start(&[Program::Ingest]).await;
+    let ingest = relay.address(Program::Ingest);
+    let response = http::get(ingest, "/ingest/shop", &[("X-Api-Key", "guess")]).await;
+    assert_eq!(response.status, 405);
+
+    // Once this one is counted, so is the GET.
+    run(&mut relay, &[WrongKey(1)]).await;
+    let counts = "select max(total || ' ' || provider_requests) from source_rejections
+        where provider_last_status = 401";
+    relay.db.wait_for(counts, "2 1").await;
+}
