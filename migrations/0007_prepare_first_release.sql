@@ -69,7 +69,9 @@ alter table hooks_relay.subscription_cursors
     -- The database's error for which a worker has set the subscription aside.
     add column set_aside_error text,
     -- When that report ends, unless a worker renews it.
-    add column set_aside_expires_at timestamptz;
+    add column set_aside_expires_at timestamptz,
+    -- When an operator last cancelled deliveries or skipped events. That is no repair (ADR 54).
+    add column cancelled_at timestamptz;
 
 -- The problems that the inspector has announced, or that wait for their delay (ADR 54).
 create table hooks_relay.tracked_problems (

@@ -626,10 +626,11 @@ pub async fn cancel(db: &Connection, actor: &Actor, id: &DeliveryId) -> Result<(
                 state: find(db, id).await?.state,
             });
         }
-        db.run(query!(END_FAILING {
-            subscription_id: delivery.subscription_id
-        }))
-        .await?;
+
+        let subscription_id = &delivery.subscription_id;
+        db.run(query!(NOTE_CANCELLATION { subscription_id }))
+            .await?;
+        db.run(query!(END_FAILING { subscription_id })).await?;
 
         record(db, actor, AuditEntry::new("delivery.cancel", id)).await?;
         Ok(())
@@ -680,6 +681,10 @@ async fn cancel_in_batches(
             authorize(db, actor, subscription_id, Action::Deliveries(scope.source)).await?;
 
             let count = cancel_batch(db, scope, state, batch_size).await?;
+            if count > 0 {
+                db.run(query!(NOTE_CANCELLATION { subscription_id }))
+                    .await?;
+            }
             if count < batch_size {
                 db.run(query!(END_FAILING { subscription_id })).await?;
                 db.run(query!(RELEASE {
@@ -779,6 +784,10 @@ pub async fn cancel_backlog(
         db.run(query).await?;
 
         if count > 0 {
+            let subscription_id = subscription;
+            db.run(query!(NOTE_CANCELLATION { subscription_id }))
+                .await?;
+
             let entry = AuditEntry::new("delivery.cancel_many", subscription).affected(count);
             record(db, actor, entry).await?;
         }

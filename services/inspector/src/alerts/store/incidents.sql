@@ -25,21 +25,16 @@ select incident.*, null::text as summary,
         when incident.kind = 'rejecting' and incident.since > (
             select last_received_at from hooks_relay.source_heads where source = incident.subject)
             then 'expired'
-        -- A spare process was forgotten, and none has taken its place.
-        when incident.kind = 'service_down' and incident.severity = 'warning' and not exists (
+        -- A process was forgotten or dismissed, and none has taken its place.
+        when incident.kind = 'service_down' and not exists (
             select from hooks_relay.service_instances
-            where service = incident.subject and started_at > incident.since)
+            where service = incident.subject and seen_at > now() - interval '30 seconds'
+                and (incident.severity = 'error' or started_at > incident.since))
             then 'expired'
         when incident.subject_kind <> 'subscription' then 'repaired'
         when subscription.is_deleted is not false then 'deleted'
         when (incident.kind, subscription.state) in (('disabled', 'paused'), ('paused', 'disabled'))
             then null
-        when incident.kind in ('lagging', 'paused', 'backing_off') and incident.since < (
-            select cancelled_at from hooks_relay.cancelled_backlogs
-            where subscription_id = subscription.id
-            order by last_sequence desc
-            limit 1)
-            then 'cancelled'
         -- Cancelling a chat's alerts does not show that it works.
         when incident.kind = 'alerts_undelivered' and incident.opened_at is not null then (
             select 'repaired'
@@ -63,11 +58,16 @@ select incident.*, null::text as summary,
             and delivery.state in ('pending', 'processing') then null
         when incident.kind = 'failing' and delivery.state is distinct from 'delivered'
             then 'cancelled'
+        -- These concern many deliveries, and the one that is remembered may be the only success.
+        when subscription.cancelled_at > incident.since and incident.kind in (
+            'failed_deliveries', 'retrying', 'blocked', 'lagging', 'paused', 'backing_off')
+            then 'cancelled'
         else 'repaired'
     end as reason
 from incident
 left join lateral (
-    select id, name, settings.source, deleted_at is not null as is_deleted, recovered_at, state
+    select id, name, settings.source, deleted_at is not null as is_deleted, recovered_at, state,
+        cancelled_at
     from hooks_relay.push_subscriptions settings
     join hooks_relay.subscription_cursors on subscription_id = id
     where incident.subject_kind = 'subscription' and id = incident.subject collate "C"

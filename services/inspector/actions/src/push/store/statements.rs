@@ -112,6 +112,11 @@ hooks_core::statements! {
 
     pub(crate) SKIP_BACKLOG = include_str!("skip_backlog.sql");
 
+    /// Keeps alerts from reporting a cancellation as a repair. Requires the lock on the cursor row.
+    pub(crate) NOTE_CANCELLATION =
+        "update hooks_relay.subscription_cursors set cancelled_at = clock_timestamp()
+         where subscription_id = $subscription_id";
+
     /// Marks a subscription without open deliveries as no longer failing, so that its next failure
     /// counts as the first. Requires the lock on its cursor row.
     pub(crate) END_FAILING =
