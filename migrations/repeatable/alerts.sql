@@ -109,10 +109,12 @@ create or replace function hooks_relay.problem_text(occurrences int, data jsonb)
             else '%s, ' || (data->>'severity') || ': %s'
         end,
         case
-            when data ? 'subjects' then format(
-                '%s and %s more',
-                (select string_agg(name, ', ') from jsonb_array_elements_text(data->'subjects') name),
-                occurrences - jsonb_array_length(data->'subjects')
+            when data ? 'subjects' then (
+                select concat(
+                    string_agg(name #>> '{}', ', '),
+                    ' and ' || nullif(occurrences - count(*), 0) || ' more'
+                )
+                from jsonb_path_query(data, '$.subjects[0 to 9].subject') name
             )
             else concat_ws(' ', initcap(nullif(data->>'subject_kind', 'relay')), data->>'subject')
         end,

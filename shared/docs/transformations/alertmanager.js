@@ -24,20 +24,28 @@ function handler(webhook) {
     "problem.ended": data?.after ?? "problem.opened",
   }[type];
   const alertname = ended ?? type;
-  const problem = alertname === "problem.opened" ? { kind: data.kind, subject: data.subject } : {};
-  // A message about many subjects may get no matching end, and missing webhooks never do.
-  const lasts = INCIDENTS.includes(type) && !data?.subjects && data?.kind !== "webhooks_missing";
+  // Missing webhooks get no matching end.
+  const lasts = INCIDENTS.includes(type) && data?.kind !== "webhooks_missing";
   // hooks reports an incident only once, and Alertmanager resolves an alert without `endsAt` after five minutes.
   const duration = ended ? 0 : lasts ? 7 * 24 * HOUR : HOUR;
 
-  webhook.payload = [
-    {
+  // A message about many subjects becomes one alert for each, because they can end separately.
+  const subjects = data?.subjects?.map((item) => ({
+    subject: item.subject,
+    subscription: data.subject_kind === "subscription" ? item.subject : undefined,
+    source: item.source ?? undefined,
+    summary: `${item.subject}, ${data.reason ?? data.severity}: ${data.summary}`,
+  })) ?? [{ subject: data?.subject, subscription, source, summary: text }];
+
+  webhook.payload = subjects.map(({ subject, subscription, source, summary }) => {
+    const problem = alertname === "problem.opened" ? { kind: data.kind, subject } : {};
+    return {
       labels: { alertname, job: "hooks", subscription, source, outbox, ...problem },
-      annotations: { summary: text },
+      annotations: { summary },
       startsAt: data?.since ?? at,
       endsAt: new Date(Date.parse(at) + duration).toISOString(),
       generatorURL: link,
-    },
-  ];
+    };
+  });
   return webhook;
 }

@@ -1,6 +1,6 @@
 //! Turns changes into events of `hooks.system`.
 //!
-//! It sees incidents and no problems, so it cannot copy what a problem quotes.
+//! It sees incidents and no problems, so it cannot copy a problem's message or advice.
 
 use super::kinds::{Alerting, describe};
 use super::step::{Change, Incident};
@@ -11,8 +11,11 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use time::{Duration, OffsetDateTime};
 
-/// How many incidents one message names. More equal changes than these become one message.
+/// How many incidents a text names. More equal changes than these become one message.
 const MAX_NAMED: usize = 10;
+/// How many incidents such a message lists in its data. A script can make an alert of a kilobyte
+/// from each, and stay within its limit of 1 MiB.
+const MAX_LISTED: usize = 1000;
 /// How many events of one type an evaluation stores, while other system events wait for it. The
 /// next evaluation finds the rest.
 const MAX_EVENTS_PER_TYPE: usize = 200;
@@ -50,8 +53,10 @@ pub fn reports(changes: Vec<(Change, Incident)>, now: OffsetDateTime) -> Vec<Rep
         let alerting = describe(kind).alerting;
         let event_type = event_type(alerting, change);
         let is_flood = incidents.len() > MAX_NAMED && !matches!(alerting, Alerting::Basic { .. });
-        let size = if is_flood || event_type.is_none() {
+        let size = if event_type.is_none() {
             incidents.len()
+        } else if is_flood {
+            MAX_LISTED
         } else {
             1
         };
@@ -114,8 +119,11 @@ fn event(
         data["subject"] = json!(first.name);
         data["source"] = json!(first.source);
     } else {
-        let named = incidents.iter().take(MAX_NAMED);
-        data["subjects"] = named.map(|incident| incident.name.as_str()).collect();
+        // Incidents that open together can end apart, so receivers need all of them.
+        data["subjects"] = incidents
+            .iter()
+            .map(|incident| json!({"subject": incident.name, "source": incident.source}))
+            .collect();
     }
 
     Some(Event {

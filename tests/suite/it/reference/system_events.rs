@@ -192,12 +192,13 @@ const EVENTS: &[SystemEvent] = &[
         kind: "problem.opened",
         when: "A [problem](troubleshooting.md) without a type of its own has lasted, or \
                 has become an error. More than ten of one `kind` at once become one \
-                event, in which `subjects` names ten.",
+                event, whose `subjects` has the `subject` and `source` of each, up to 1,000 \
+                per event. They can end separately.",
         subject: SUBSCRIPTION,
         count: 1,
         data: r#"{"kind": "paused", "severity": "warning", "subject": "shop", "since": null,
             "subject_kind": "subscription", "source": "github",
-            "summary": "Events wait, because the subscription is paused."}"#,
+            "summary": "It is paused. 227 deliveries are pending."}"#,
     },
     SystemEvent {
         kind: "problem.ended",
