@@ -43,8 +43,10 @@ fn overview() -> Vec<Route> {
             .about("getOverview", "Show the status of the relay"),
         route!(Get "/api/problems" Reader api::problems)
             .about("listProblems", "List what is wrong now"),
-        route!(Post "/api/problems/{id}/dismiss" Admin api::dismiss)
-            .about("dismissProblem", "Dismiss a warning about missing webhooks"),
+        route!(Post "/api/problems/{id}/dismiss" Admin api::dismiss).about(
+            "dismissProblem",
+            "Dismiss a warning about missing webhooks or a stopped service",
+        ),
         route!(Post "/problems/{id}/dismiss" Admin pages::dismiss),
         route!(Get "/" Reader pages::show),
     ]

@@ -89,7 +89,8 @@ text_enum! {
         /// Ingest cannot store events. Ends when it can.
         CannotStore = "cannot_store",
         /// No ingest runs, no push-worker runs for the subscriptions, or a process has stopped
-        /// reporting. Ends when one starts. A spare process is forgotten after an hour.
+        /// reporting. Ends when one starts. A warning also ends when it is dismissed, or when
+        /// another process of the service has carried on for some minutes.
         ServiceDown = "service_down",
         /// A subscription to alerts is paused, disabled or failing. Ends when it sends again.
         AlertsUndelivered = "alerts_undelivered",

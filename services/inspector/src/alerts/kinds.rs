@@ -65,8 +65,8 @@ pub fn describe(kind: ProblemKind) -> Description {
         ProblemKind::ServiceDown => Description {
             alerting: SOON,
             sentence: "The service, or one of its processes, is not running.",
-            advice: "Read its log, and start it again.",
-            end: "A process starts, or a spare one is forgotten.",
+            advice: "Read its log, and start it again. If it is not needed, dismiss the warning.",
+            end: "A process starts, another one carries on, or the warning is dismissed.",
         },
         ProblemKind::AlertsUndelivered => Description {
             alerting: SOON,

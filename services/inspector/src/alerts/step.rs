@@ -42,7 +42,7 @@ pub struct Incident {
     pub delivery_id: Option<DeliveryId>,
     /// Why it has ended, if no rule finds it. None if it is not known to have ended.
     pub reason: Option<Reason>,
-    /// What an occurrence's alert says instead of its kind's sentence. It is not stored.
+    /// What its opening alert says instead of its kind's sentence. It is not stored.
     pub summary: Option<String>,
 }
 
@@ -146,10 +146,7 @@ fn when_found(
     };
     if is_due && finding.presence == Presence::Present && !is_covered {
         incident.name.clone_from(&problem.subject.name);
-        incident.summary = finding
-            .occurrence
-            .clone()
-            .map(|occurrence| occurrence.summary);
+        incident.summary.clone_from(&finding.summary);
         incident.severity = problem.severity;
         incident.opened_at.get_or_insert(Timestamp(now));
         return Some((Change::Open, incident));

@@ -180,6 +180,9 @@ fn phrase(event: &AuditEvent) -> String {
         "source.delete" => "deleted",
         "source.set_secret" => "set the secret of",
         "source.recover" => "asked for the missed events of",
+        "problem.dismiss" if detail(event, "service").is_string() => {
+            "dismissed the warning about a stopped service"
+        }
         "problem.dismiss" => "dismissed the warning about missing webhooks",
         "source.renew_secret" => "allowed a new secret for",
         "source.show_secret" => "showed the secret of",

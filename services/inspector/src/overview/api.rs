@@ -4,8 +4,8 @@ use crate::event_log::store::events::subscription_choice;
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{Json, NoContent, Query, RequestContext};
+use crate::problems::Problems;
 use crate::problems::store::rejections;
-use crate::problems::{Problems, missing};
 use crate::sources::series::{self, Aggregate, TOTAL};
 use crate::sources::store::samples;
 use crate::sources::{self};
@@ -110,7 +110,7 @@ pub async fn show(
 }
 
 pub async fn dismiss(context: RequestContext) -> Result<NoContent, Error> {
-    missing::dismiss(&context).await?;
+    crate::problems::dismiss(&context).await?;
     Ok(NoContent)
 }
 

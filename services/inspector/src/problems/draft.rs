@@ -24,15 +24,10 @@ pub enum Presence {
 pub struct Finding {
     pub problem: Problem,
     pub presence: Presence,
-    pub occurrence: Option<Occurrence>,
-}
-
-/// One of several problems with the same kind and subject.
-#[derive(Debug, Clone)]
-pub struct Occurrence {
-    pub id: String,
-    /// What its alert says. It may contain only fixed sentences and times.
-    pub summary: String,
+    /// See [`Draft::summary`].
+    pub summary: Option<String>,
+    /// The id that tells it from other problems with the same kind and subject.
+    pub occurrence: Option<String>,
 }
 
 impl Finding {
@@ -43,7 +38,7 @@ impl Finding {
     /// Identifies the subject, even after a subscription is renamed.
     pub fn subject_key(&self) -> &str {
         if let Some(occurrence) = &self.occurrence {
-            return &occurrence.id;
+            return occurrence;
         }
         match &self.problem.subject.subscription_id {
             Some(id) => id.as_str(),
@@ -61,6 +56,7 @@ pub struct Draft {
     pub next_step: NextStep,
     presence: Presence,
     label: String,
+    summary: Option<String>,
     since: Option<OffsetDateTime>,
 }
 
@@ -78,6 +74,7 @@ impl Draft {
                 occurrence_id: None,
             },
             label: usual_label(kind).to_owned(),
+            summary: None,
             since: None,
             presence: Presence::Present,
         }
@@ -108,6 +105,15 @@ impl Draft {
     /// Replaces the usual label of its kind.
     pub fn label(mut self, label: impl Into<String>) -> Self {
         self.label = label.into();
+        self
+    }
+
+    /// Sets what its alert says instead of its kind's sentence.
+    ///
+    /// Whoever reads alerts reads about all sources. So use only fixed sentences, names, counts,
+    /// times and verdicts, and never what a user, a provider or a receiver has written.
+    pub fn summary(mut self, summary: impl Into<String>) -> Self {
+        self.summary = Some(summary.into());
         self
     }
 
@@ -148,6 +154,7 @@ impl Draft {
         Finding {
             problem,
             presence: self.presence,
+            summary: self.summary,
             occurrence: None,
         }
     }

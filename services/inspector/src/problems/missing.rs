@@ -1,6 +1,6 @@
 //! The periods in which webhooks may be missing. `migrations/repeatable/missing.sql` records them.
 
-use super::draft::{Draft, Finding, Occurrence};
+use super::draft::{Draft, Finding};
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use hooks_core::db::{Connection, FromRow, StoreError, transaction};
@@ -52,10 +52,8 @@ impl MissingPeriod {
         draft.next_step.occurrence_id = Some(self.id);
 
         let mut finding = draft.about(&super::relay::subject("Event log"));
-        finding.occurrence = Some(Occurrence {
-            id: self.id.to_string(),
-            summary: format!("{} {ADVICE}", self.text()),
-        });
+        finding.occurrence = Some(self.id.to_string());
+        finding.summary = Some(format!("{} {ADVICE}", self.text()));
         finding
     }
 

@@ -18,12 +18,14 @@ use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::state::State;
 use hooks_actions::push::ordering::key_of_delivery;
-use hooks_core::db::Connection;
+use hooks_core::db::{Connection, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_ingest_api::store_problems::store_problems;
 use hooks_inspector_api::problems::{Problem, ProblemQuery, SubjectKind};
 use hooks_inspector_api::sources::{Source, SourceStatus};
+use hooks_inspector_api::store::audit::{self, AuditEntry};
 use relay::Relay;
+use serde_json::json;
 use std::collections::HashMap;
 use store::SubscriptionFacts;
 use time::{Duration, OffsetDateTime};
@@ -165,6 +167,33 @@ async fn read_relay(db: &Connection, visible: Option<&[String]>) -> Result<Relay
         store_problems: store_problems(db).await?,
         has_subscriptions: store::has_subscriptions(db, visible).await?,
     })
+}
+
+/// Dismisses the problem whose `occurrence_id` is in the request's path, and records that in the
+/// audit log.
+pub async fn dismiss(context: &RequestContext) -> Result<(), Error> {
+    if dismiss_service(context).await? {
+        return Ok(());
+    }
+    missing::dismiss(context).await
+}
+
+/// Returns whether the id is that of a stopped service.
+async fn dismiss_service(context: &RequestContext) -> Result<bool, Error> {
+    let id = context.uuid("id", "problem")?;
+    let db = context.connection().await?;
+
+    transaction(&db, async {
+        let Some(service) = store::forget_processes(&db, id).await? else {
+            return Ok(false);
+        };
+
+        let entry = AuditEntry::new("problem.dismiss", format!("problem:{id}"))
+            .details(json!({"service": service}));
+        audit::record(&db, &context.actor(), entry).await?;
+        Ok(true)
+    })
+    .await
 }
 
 /// The sort key of a problem. The most urgent has the lowest.

@@ -2,9 +2,11 @@
 
 use super::draft::{Draft, Finding, with_cause};
 use super::store::{OutboxFacts, ServiceFacts};
+use crate::ui::phrases;
 use hooks_ingest_api::store_problems::StoreProblem;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject, SubjectKind};
 use std::collections::BTreeSet;
+use time::OffsetDateTime;
 
 const INGEST: &str = "ingest";
 const WORKER: &str = "push-worker";
@@ -48,7 +50,7 @@ impl Relay {
         for facts in &self.services {
             if facts.missing_since.is_some() && self.can_report() && !self.is_outage(&facts.service)
             {
-                problems.push(self.service_down(&facts.service, Severity::Warning));
+                problems.push(self.stopped_process(facts));
             }
         }
 
@@ -89,6 +91,19 @@ impl Relay {
         is_needed && !self.service(name).is_some_and(|facts| facts.is_running)
     }
 
+    /// Reports a process without which events still flow. If it was its service's last, the problem
+    /// stays until one runs again, or until an administrator says that none should.
+    fn stopped_process(&self, facts: &ServiceFacts) -> Finding {
+        let mut finding = self.service_down(&facts.service, Severity::Warning);
+        if !facts.is_running {
+            let step = &mut finding.problem.next_step;
+            step.advice += " If you no longer need it, dismiss this warning.";
+            step.action = NextAction::Dismiss;
+            step.occurrence_id = Some(facts.last_process_id);
+        }
+        finding
+    }
+
     fn service_down(&self, name: &str, severity: Severity) -> Finding {
         let facts = self.service(name);
         let message = match facts {
@@ -106,14 +121,22 @@ impl Relay {
             _ => "Read its log, and start it again.",
         };
 
+        let missing_since = facts.and_then(|facts| facts.missing_since);
+        let mut summary = message.to_owned();
+        if let Some(since) = missing_since {
+            let age = phrases::age(OffsetDateTime::now_utc() - since);
+            summary += &format!(" Last seen {age} ago.");
+        }
+
         let label = if facts.is_some() {
             "Not responding"
         } else {
             "Not running"
         };
         Draft::new(ProblemKind::ServiceDown, severity, message)
+            .summary(summary)
             .label(label)
-            .since(facts.and_then(|facts| facts.missing_since))
+            .since(missing_since)
             .action(NextAction::CheckServices)
             .advice(advice)
             .about(&subject(name))

@@ -189,7 +189,11 @@ impl Rules<'_> {
         let draft = match facts.state {
             SubscriptionState::Active if facts.source_paused => {
                 let message = format!("Its source is paused.{backlog}");
-                let draft = Draft::new(ProblemKind::SourcePaused, severity, message);
+                // One alert stands for all of the source's subscriptions.
+                let pending = phrases::pending(&facts.lag);
+                let summary = format!("It is paused. {pending} for {} alone.", facts.name);
+                let draft =
+                    Draft::new(ProblemKind::SourcePaused, severity, message).summary(summary);
                 return Some(draft.advice("Events wait until the source is resumed."));
             }
             SubscriptionState::Active | SubscriptionState::Deleted => return None,
@@ -197,7 +201,8 @@ impl Rules<'_> {
                 ProblemKind::Paused,
                 severity,
                 format!("Paused{cause}.{backlog}"),
-            ),
+            )
+            .summary(format!("It is paused.{backlog}")),
             SubscriptionState::Disabled => {
                 let message = format!("Disabled{cause}.{backlog}");
                 Draft::new(ProblemKind::Disabled, Severity::Error, message)
@@ -340,6 +345,7 @@ impl Rules<'_> {
 
         let draft = Draft::new(ProblemKind::Retrying, severity, message)
             .since(since)
+            .summary(format!("{event} has been failing for {}.", self.age(since)))
             .advice("It is retried automatically. Look at the receiver's log, or cancel it.");
         Some(with_example(draft, example))
     }
@@ -356,7 +362,9 @@ impl Rules<'_> {
             (None, None | Some(WindowReason::Slow)) => return None,
             (None, reason) => window::sending(facts.window_size.into(), reason) + ".",
         };
-        let draft = Draft::new(ProblemKind::BackingOff, Severity::Warning, message);
+        let pending = phrases::pending(&facts.lag);
+        let draft = Draft::new(ProblemKind::BackingOff, Severity::Warning, message)
+            .summary(format!("The receiver is overloaded. {pending}."));
         Some(draft.advice("Check the receiver's load, or set a rate limit."))
     }
 
@@ -494,7 +502,7 @@ fn expiring(name: &str, end: OffsetDateTime, now: OffsetDateTime) -> Option<Draf
         (Severity::Warning, "expires")
     };
     let message = format!("{name} {verb} on {}.", end.date());
-    let draft = Draft::new(ProblemKind::CertificateExpiring, severity, message);
+    let draft = Draft::new(ProblemKind::CertificateExpiring, severity, &message).summary(&message);
     Some(draft.label(format!("Certificate {verb}")).since(since))
 }
 

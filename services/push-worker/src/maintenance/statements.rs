@@ -91,8 +91,14 @@ hooks_core::statements! {
         "delete from hooks_relay.replay_requests where requested_at < now() - interval '1 hour'";
     /// Deletes the rows that ended processes have left behind. A running process updates its row
     /// every ten seconds.
+    ///
+    /// The last row of a service stays, because nothing else shows that it should run. Ingest
+    /// always should, and deleting its row records that it has vanished.
     pub PURGE_INSTANCES =
-        "delete from hooks_relay.service_instances where seen_at < now() - interval '5 minutes'";
+        "delete from hooks_relay.service_instances ended
+         where seen_at < now() - interval '5 minutes' and (service = 'ingest' or exists (
+             select from hooks_relay.service_instances later
+             where later.service = ended.service and later.seen_at > ended.seen_at))";
     /// Deletes the listeners that ended processes have left behind. Running processes update them
     /// every five seconds.
     pub PURGE_LISTENERS =

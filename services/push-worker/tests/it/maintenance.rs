@@ -420,7 +420,8 @@ async fn expired_rows_are_deleted() {
              values (1, 'a', 1, now(), 'me', now() - interval '2 hours'),
                  (2, 'a', 1, now(), 'me', now());
              insert into service_instances
-                 values (gen_random_uuid(), 'x', '1', '', now(), now() - interval '1 hour');
+             values (gen_random_uuid(), 'x', '1', '', now(), now() - interval '1 hour'),
+                 (gen_random_uuid(), 'x', '1', '', now(), now());
              insert into listeners
              values (gen_random_uuid(), gen_random_uuid(), gen_random_uuid(), 'a', now(), 0,
                  now() - interval '1 hour');

@@ -60,7 +60,7 @@ pub struct Args {
     /// database, because the services should still be stopped.
     #[arg(long)]
     after_restore: bool,
-    /// Dismiss a warning that webhooks may be missing
+    /// Dismiss a warning, by the id that `doctor` shows
     #[arg(long, value_name = "ID", conflicts_with_all = ["after_failover", "after_restore"])]
     dismiss: Option<uuid::Uuid>,
 }

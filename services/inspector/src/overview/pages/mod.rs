@@ -6,7 +6,7 @@ mod routes;
 use super::api::{self, REJECTIONS_KEPT};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
-use crate::problems::{Problems, missing, view};
+use crate::problems::{Problems, view};
 use crate::push::pages::alerts;
 use crate::push::pages::chart::AttemptChart;
 use crate::sources;
@@ -18,7 +18,7 @@ use crate::ui::plot::{self, Span, Unit};
 use crate::ui::words::{Tone, count, grouped, status, time_ago};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::overview::{Overview, Period};
-use hooks_inspector_api::problems::{NextAction, Problem, ProblemQuery};
+use hooks_inspector_api::problems::{NextAction, Problem, ProblemKind, ProblemQuery};
 use hooks_inspector_api::push::MAX_COUNTED;
 use hooks_inspector_api::sources::Source;
 use hooks_push_api::Lag;
@@ -43,7 +43,7 @@ struct RelayStatus {
 }
 
 pub async fn dismiss(context: RequestContext) -> Result<Response, Error> {
-    missing::dismiss(&context).await?;
+    crate::problems::dismiss(&context).await?;
     Ok(Response::see_other("/"))
 }
 
@@ -234,10 +234,10 @@ impl RelayStatus {
             .map(|process| process.version.as_str())
             .collect();
         let versions = versions.into_iter().collect::<Vec<_>>().join(", ");
-        let has_problems = self
-            .problems
-            .of_relay()
-            .any(|problem| problem.next_step.action == NextAction::CheckServices);
+        let has_problems = self.problems.of_relay().any(|problem| {
+            problem.kind == ProblemKind::ServiceDown
+                || problem.next_step.action == NextAction::CheckServices
+        });
 
         html! { details.more id="services" open[has_problems] {
             summary { (counted(running, "service")) " running, version " (versions) }

@@ -11,12 +11,21 @@ use serde::Deserialize;
 use std::collections::HashMap;
 use time::OffsetDateTime;
 use tokio_postgres::types::Json;
+use uuid::Uuid;
 
 hooks_core::statements! {
     SUBSCRIPTION_FACTS = include_str!("subscriptions.sql");
     SOURCE_FACTS = include_str!("sources.sql");
     SERVICE_FACTS = include_str!("services.sql");
     REJECTIONS = include_str!("rejections.sql");
+
+    /// Deletes the silent processes of the service to which the process `$id` belongs. Those of
+    /// ingest are evidence of missing webhooks.
+    FORGET_PROCESSES =
+        "delete from hooks_relay.service_instances
+         where service = (select service from hooks_relay.service_instances where id = $id)
+             and service <> 'ingest' and seen_at <= now() - interval '30 seconds'
+         returning service";
 
     /// The outboxes that ingest knows, and the configured ones (`$configured`).
     OUTBOX_FACTS =
@@ -188,11 +197,19 @@ pub struct ServiceFacts {
     pub is_running: bool,
     /// The last report of a process that has stopped and was not replaced.
     pub missing_since: Option<OffsetDateTime>,
+    /// The process that has reported last.
+    pub last_process_id: Uuid,
     pub config_hashes: Vec<String>,
 }
 
 pub async fn services(db: &Connection) -> Result<Vec<ServiceFacts>, StoreError> {
     Ok(db.list(query!(SERVICE_FACTS)).await?)
+}
+
+/// Forgets the stopped processes of this process's service. Returns its name, if there were any.
+pub async fn forget_processes(db: &Connection, id: Uuid) -> Result<Option<String>, StoreError> {
+    let rows = db.rows(query!(FORGET_PROCESSES { id })).await?;
+    Ok(rows.first().map(|row| row.get("service")))
 }
 
 /// The state of an outbox.

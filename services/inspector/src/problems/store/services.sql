@@ -1,12 +1,18 @@
--- The services whose processes have reported within the last hour. Each does so every ten seconds.
+-- The services whose processes have reported. Each does so every ten seconds, and deletes its row
+-- when it stops cleanly. A service's last process counts however long it has been silent.
 select service,
     bool_or(alive) as is_running,
     -- The last report of a process that has stopped, unless a newer one has taken its place.
     case when max(seen_at) filter (where not alive)
             >= coalesce(max(started_at) filter (where alive), '-infinity')
         then max(seen_at) filter (where not alive) end as missing_since,
+    (array_agg(id order by seen_at desc))[1] as last_process_id,
     coalesce(array_agg(distinct config_hash) filter (where alive), '{}') as config_hashes
-from hooks_relay.service_instances
-cross join lateral (select seen_at > now() - interval '30 seconds' as alive) report
-where seen_at > now() - interval '1 hour'
+from (
+    select id, service, config_hash, started_at, seen_at,
+        seen_at > now() - interval '30 seconds' as alive,
+        seen_at = max(seen_at) over (partition by service) as is_last
+    from hooks_relay.service_instances
+) process
+where is_last or seen_at > now() - interval '1 hour'
 group by service
