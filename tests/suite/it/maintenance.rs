@@ -154,7 +154,7 @@ fn systemd_keeps_the_role_from_the_workers() {
 }
 
 /// Starts the job with nothing but the configuration and its URL.
-fn start_job(db: &TestDb, config: &ConfigFile) -> Service {
+pub fn start_job(db: &TestDb, config: &ConfigFile) -> Service {
     let launch = Launch::binary("hooks-push-worker")
         .arg("--maintain")
         .config(config.path());

@@ -5,25 +5,26 @@ use crate::receiver_outage::system_events;
 use crate::support::whole_relay;
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::process::Signal;
-use hooks_testkit::receiver::Script;
+use hooks_testkit::receiver::{Certificate, Script};
 use hooks_testkit::relay::{Program, Relay};
 
-const FAIL_FOR_SIX_MINUTES: &[Step] = &[
+pub const FAIL_FOR_SIX_MINUTES: &[Step] = &[
     Store(1, "PRIVATE"),
     Await("select count(*) = 1 from deliveries where state = 'pending' and attempts = 1"),
     Await("select failing_since is not null from subscription_cursors"),
     Sql("update subscription_cursors set failing_since = now() - interval '6 minutes'"),
 ];
-const AGE_PAUSES: Step = Sql("update subscription_cursors set state_at = now() - interval '2h'");
+pub const AGE_PAUSES: Step =
+    Sql("update subscription_cursors set state_at = now() - interval '2h'");
 
-async fn run(relay: &mut Relay, steps: &[Step]) {
+pub async fn run(relay: &mut Relay, steps: &[Step]) {
     for step in steps {
         step.run(relay, "shop").await;
     }
 }
 
 /// A relay whose inspector evaluates, with a subscription whose receiver rejects everything.
-async fn broken_shop() -> Relay {
+pub async fn broken_shop() -> Relay {
     let mut relay = whole_relay("  shop: {verifier: generic_api_key, secret: KEY}").await;
     relay
         .receiver
@@ -38,7 +39,7 @@ async fn broken_shop() -> Relay {
 }
 
 /// Checks that there are these alerts, and that further evaluations add none.
-async fn assert_only(relay: &Relay, types: &str) {
+pub async fn assert_only(relay: &Relay, types: &str) {
     system_events(relay, types).await;
     relay.db.evaluate_alerts(2).await;
     for alert in system_events(relay, types).await {
@@ -61,6 +62,26 @@ async fn pause_is_no_recovery() {
 
     run(&mut relay, &[Run("push resume NAME")]).await;
     assert_only(&relay, "subscription.failing problem.opened problem.ended").await;
+}
+
+#[tokio::test]
+async fn alerts_have_counts_and_dates() {
+    let mut relay = broken_shop().await;
+    let pause = [Run("push pause NAME"), Store(3, "PRIVATE"), AGE_PAUSES];
+    run(&mut relay, &pause).await;
+    let alerts = system_events(&relay, "problem.opened").await;
+    assert_eq!(
+        alerts[0]["text"],
+        "Subscription shop, warning: It is paused. 3 deliveries are pending."
+    );
+
+    let certificate = Certificate::expired(&["localhost"]);
+    relay.config.add_file("expired.pem", certificate.pem());
+    let add = Run("push add NAME https://localhost:9 --name tls --cacert DIR/expired.pem");
+    run(&mut relay, &[add]).await;
+    let alerts = system_events(&relay, "problem.opened problem.opened").await;
+    let text = alerts[1]["text"].to_string();
+    assert!(text.contains("A CA certificate expired on 20"), "{text}");
 }
 
 #[tokio::test]

@@ -18,6 +18,7 @@ pub struct Case {
     pub delay: &'static [Step],
     /// Causes it a second time, if that takes other steps than `cause` without its setup.
     pub again: Option<&'static [Step]>,
+    /// Does what the problem advises, as a user would.
     pub repair: &'static [Step],
     /// The types of the alerts about the beginning and the end.
     pub alert: Option<&'static str>,
@@ -61,7 +62,14 @@ const OTHER_KEYS: &str = "other:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 
 const EVENT: Step = Store(1, "cus_fine");
 const RELOAD: Step = Reload(&Program::ALL);
-const RETRY: Step = Run("deliveries retry --subscription NAME --yes");
+const CANCEL_FIRST: Step = Run("deliveries cancel NAME/1 --subscription NAME");
+/// Ends the waits for retries, periods and overloaded receivers.
+const NEXT_TRY: Step = Elapse(
+    "update subscription_cursors set backoff_until = now()
+    where source = 'NAME' and backoff_until > now();
+    update deliveries set next_attempt_at = now(), retry_after_until = null
+    where source = 'NAME' and state = 'pending' and next_attempt_at is not null",
+);
 const RETRY_FAILED: Step = Run("deliveries retry --subscription NAME --state failed --yes");
 const RESUME: Step = Run("push resume NAME");
 const UNTIL_FAILING: Step =
@@ -79,6 +87,62 @@ const AGE_STATE: Step = Sql(
     where subscription_id in (select id from push_subscriptions where name = 'NAME')",
 );
 
+const BLOCKED: Case = Case {
+    kind: "blocked",
+    cause: &[
+        Respond(400),
+        Subscribe("--retry 1h --ordering-key customer"),
+        Store(2, STUCK_CUSTOMER),
+        UNTIL_FAILING,
+        Respond(200),
+        EVENT,
+    ],
+    delay: &[AGE_ATTEMPTS, AGE_STATE],
+    repair: &[NEXT_TRY],
+    alert: Some("subscription.blocked"),
+    all_clear: Some("subscription.unblocked"),
+    ..PLAIN
+};
+
+const RETRYING: Case = Case {
+    kind: "retrying",
+    cause: &[
+        Respond(400),
+        Subscribe("--retry 1h"),
+        EVENT,
+        UNTIL_FAILING,
+        Respond(200),
+        EVENT,
+    ],
+    delay: &[AGE_ATTEMPTS],
+    repair: &[NEXT_TRY],
+    ..ALERTING
+};
+
+/// The provider's requests are rejected, while others are accepted.
+pub const PARTLY_REJECTING: Case = Case {
+    kind: "rejecting",
+    prefix: "partly-",
+    cause: &[WrongKey(2), EVENT, WrongKey(1), EVENT],
+    delay: &[
+        Await("select provider_requests = 3 from source_rejections where source = 'NAME'"),
+        Sql("update source_rejections
+            set provider_first_at = provider_last_at - interval '6 min'
+            where source = 'NAME'"),
+    ],
+    // The provider gets the right key.
+    repair: &[
+        EVENT,
+        Elapse(
+            "update source_rejections set provider_last_at = now() - interval '2 hours'
+            where source = 'NAME'",
+        ),
+    ],
+    alert: Some("source.rejecting"),
+    all_clear: Some("source.recovered"),
+    ..PLAIN
+};
+
 /// Problems that do not affect one another, so that they can share the waits for alerts.
 pub const INDEPENDENT: &[Case] = &[
     Case {
@@ -87,26 +151,16 @@ pub const INDEPENDENT: &[Case] = &[
         delay: &[Sql("update subscription_cursors
                 set failing_since = now() - interval '6 minutes'
             where source = 'NAME'")],
-        repair: &[Respond(200), RETRY],
+        repair: &[Respond(200), NEXT_TRY],
         alert: Some("subscription.failing"),
         all_clear: Some("subscription.recovered"),
         ..PLAIN
     },
+    BLOCKED,
     Case {
-        kind: "blocked",
-        cause: &[
-            Respond(400),
-            Subscribe("--retry 1h --ordering-key customer"),
-            Store(2, STUCK_CUSTOMER),
-            UNTIL_FAILING,
-            Respond(200),
-            EVENT,
-        ],
-        delay: &[AGE_ATTEMPTS, AGE_STATE],
-        repair: &[RETRY],
-        alert: Some("subscription.blocked"),
-        all_clear: Some("subscription.unblocked"),
-        ..PLAIN
+        prefix: "cancel-",
+        repair: &[CANCEL_FIRST],
+        ..BLOCKED
     },
     // A busy key that always fails. Each of its events replaces the one before.
     Case {
@@ -148,8 +202,7 @@ pub const INDEPENDENT: &[Case] = &[
         // The last event waits for its period until the test ends, which is no problem.
         repair: &[
             Respond(200),
-            Sql("update deliveries set next_attempt_at = now()
-                where source = 'NAME' and state = 'pending'"),
+            NEXT_TRY,
             Await(
                 "select state = 'delivered' from deliveries where source = 'NAME'
                 order by sequence desc limit 1",
@@ -163,26 +216,17 @@ pub const INDEPENDENT: &[Case] = &[
                 "select cursor = last_sequence from subscription_cursors
                 join source_heads using (source) where source = 'NAME'",
             ),
-            Sql("update deliveries set next_attempt_at = now()
-                where source = 'NAME' and state = 'pending'"),
+            NEXT_TRY,
             UNTIL_NEWEST_IS_TRIED,
             EVENT,
         ]),
         ..PLAIN
     },
+    RETRYING,
     Case {
-        kind: "retrying",
-        cause: &[
-            Respond(400),
-            Subscribe("--retry 1h"),
-            EVENT,
-            UNTIL_FAILING,
-            Respond(200),
-            EVENT,
-        ],
-        delay: &[AGE_ATTEMPTS],
-        repair: &[RETRY],
-        ..ALERTING
+        prefix: "cancel-",
+        repair: &[CANCEL_FIRST],
+        ..RETRYING
     },
     Case {
         kind: "failed_deliveries",
@@ -245,7 +289,7 @@ pub const INDEPENDENT: &[Case] = &[
             // As if a concurrent request had succeeded.
             Sql("update subscription_cursors set failing_since = null where source = 'NAME'"),
         ],
-        repair: &[Respond(200), RETRY],
+        repair: &[Respond(200), NEXT_TRY],
         ..ALERTING
     },
     Case {
@@ -255,7 +299,7 @@ pub const INDEPENDENT: &[Case] = &[
             Subscribe(""),
             EVENT,
         ],
-        repair: &[Sql("alter table deliveries drop constraint broken")],
+        repair: &[FixDatabase("alter table deliveries drop constraint broken")],
         ..ALERTING
     },
     Case {
@@ -264,7 +308,11 @@ pub const INDEPENDENT: &[Case] = &[
             Subscribe("--where customer=cus_fine"),
             Store(10, "cus_other"),
         ],
-        repair: &[EVENT],
+        repair: &[
+            Run("push update NAME --where customer=cus_other"),
+            Store(1, "cus_other"),
+        ],
+        again: Some(&[Store(10, "cus_fine")]),
         ..PLAIN
     },
     Case {
@@ -274,7 +322,11 @@ pub const INDEPENDENT: &[Case] = &[
             Subscribe("--transform DIR/picky.js"),
             Store(10, "cus_other"),
         ],
-        repair: &[EVENT],
+        repair: &[Run("push update NAME --transform DIR/plain.js")],
+        again: Some(&[
+            Run("push update NAME --transform DIR/picky.js"),
+            Store(10, "cus_other"),
+        ]),
         ..PLAIN
     },
     Case {
@@ -315,18 +367,13 @@ pub const INDEPENDENT: &[Case] = &[
             "update sources set expected_since = now() - interval '2 hours'
             where name = 'NAME'",
         )],
-        repair: &[Edit(", expect_every: 1h", ""), RELOAD],
+        repair: &[Edit("expect_every: 1h", "expect_every: 1d"), RELOAD],
         alert: Some("source.silent"),
         all_clear: Some("source.recovered"),
-        again: Some(&[
-            Edit(" NAME: {", " NAME: {paused: false, expect_every: 1h, "),
-            RELOAD,
-            Await("select expect_every is not null from sources where name = 'NAME'"),
-            Sql(
-                "update sources set expected_since = now() - interval '2 hours'
-                where name = 'NAME'",
-            ),
-        ]),
+        again: Some(&[Sql(
+            "update sources set expected_since = now() - interval '2 days'
+            where name = 'NAME'",
+        )]),
         ..PLAIN
     },
     Case {
@@ -343,29 +390,12 @@ pub const INDEPENDENT: &[Case] = &[
         all_clear: Some("source.recovered"),
         ..PLAIN
     },
-    Case {
-        kind: "rejecting",
-        prefix: "partly-",
-        cause: &[WrongKey(2), EVENT, WrongKey(1), EVENT],
-        delay: &[
-            Await("select provider_requests = 3 from source_rejections where source = 'NAME'"),
-            Sql("update source_rejections
-            set provider_first_at = provider_last_at - interval '6 min'
-            where source = 'NAME'"),
-        ],
-        repair: &[Sql(
-            "update source_rejections set provider_last_at = now() - interval '2 hours'
-            where source = 'NAME'",
-        )],
-        alert: Some("source.rejecting"),
-        all_clear: Some("source.recovered"),
-        ..PLAIN
-    },
+    PARTLY_REJECTING,
     Case {
         kind: "requests_rejected",
         source: Some("verifier: github, secret: KEY"),
         cause: &[Forge(5)],
-        repair: &[Sql(
+        repair: &[Elapse(
             "update rejection_minutes set minute = minute - interval '2 hours';
             update rejected_requests set at = at - interval '2 hours'",
         )],
@@ -389,15 +419,19 @@ pub const INDEPENDENT: &[Case] = &[
             Run("sources add NAME --verifier github --secret-file DIR/secret"),
             Sql(r#"update sources set verifier = '"gitlab"' where name = 'NAME'"#),
         ],
-        repair: &[Sql(
-            r#"update sources set verifier = '"github"' where name = 'NAME'"#,
+        repair: &[Run(
+            "sources set-secret NAME --secret-file DIR/secret --now",
         )],
+        again: Some(&[Sql(
+            r#"update sources set verifier = '"github"' where name = 'NAME'"#,
+        )]),
         ..ALERTING
     },
     Case {
         kind: "body_limit_lowered",
         cause: &[Edit(" NAME: {", " NAME: {body_size_limit: 1GiB, "), RELOAD],
-        repair: &[Edit("body_size_limit: 1GiB, ", ""), RELOAD],
+        repair: &[Edit("1GiB", "1MiB"), RELOAD],
+        again: Some(&[Edit("1MiB", "1GiB"), RELOAD]),
         ..ALERTING
     },
     Case {
@@ -430,11 +464,13 @@ pub const INDEPENDENT: &[Case] = &[
     Case {
         kind: "outbox_stalled",
         subject: Some("app"),
-        cause: &[Sql("alter schema hooks rename to moved")],
+        cause: &[Sql("drop schema hooks cascade")],
         delay: &[Sql(
             "update outboxes set healthy_at = now() - interval '6 minutes'",
         )],
-        repair: &[Sql("alter schema moved rename to hooks")],
+        repair: &[Run(
+            "admin install-outbox --database DATABASE --mover hooks_ingest",
+        )],
         alert: Some("outbox.stalled"),
         all_clear: Some("outbox.recovered"),
         ..PLAIN
@@ -485,7 +521,7 @@ pub const MISCONFIGURED: &[Case] = &[
         kind: "database_restored",
         subject: Some("Database"),
         cause: &[Sql("refresh materialized view database_identity")],
-        repair: &[Sql("select raise_heads(true)")],
+        repair: &[RunOnDatabase("doctor --after-restore")],
         ..ALERTING
     },
     // The previous case restores the database.
@@ -529,7 +565,7 @@ pub const OUTAGES: &[Case] = &[
             ),
             FailToStore,
         ],
-        repair: &[Sql("drop trigger no_room on events")],
+        repair: &[FixDatabase("drop trigger no_room on events")],
         ..PLAIN
     },
 ];

@@ -1,7 +1,9 @@
 //! Causes each kind of problem and repairs it. The API, pages, commands and alerts must agree.
 
+mod alertmanager;
 mod alerts;
 mod cases;
+mod ends;
 mod severity;
 mod steps;
 mod views;
@@ -48,6 +50,7 @@ impl Scenario {
             "picky.js",
             "function handler(w) { w.cancel = w.payload.customer !== 'cus_fine'; return w; }",
         );
+        config.add_file("plain.js", "function handler(w) { return w; }");
         config.add_file("secret", "whsec_0123456789abcdef0123456789abcdef");
         Step::ProviderResponds(200).run(&mut relay, "").await;
         relay.start(&Program::ALL).await;
@@ -96,9 +99,31 @@ impl Scenario {
             self.relay.db.evaluate_alerts(1).await;
         }
         self.expect_everywhere(self.cases).await;
+        self.assert_no_alert_has_a_diagnosis().await;
+    }
+
+    /// The advice for rejected requests is their diagnosis, which only administrators may read.
+    async fn assert_no_alert_has_a_diagnosis(&self) {
+        let quoting = "select count(*)
+            from events, btrim(to_jsonb($1::text)::text, '\".') as advice
+            where source = 'hooks.system'
+                and strpos(lower(convert_from(body, 'UTF8')), lower(advice)) > 0";
+
+        for problem in self.viewer(ADMIN).problems().await {
+            if !["rejecting", "requests_rejected"].contains(&problem.kind.as_str()) {
+                continue;
+            }
+            let row = self.relay.db.query_one(quoting, &[&problem.advice]).await;
+            assert_eq!(row.get::<_, i64>(0), 0, "{problem:?}");
+        }
     }
 
     async fn repair(&mut self) {
+        for case in self.cases {
+            let uses_sql = case.repair.iter().any(|step| matches!(step, Step::Sql(_)));
+            assert!(!uses_sql, "{} must follow its advice", case.name());
+        }
+
         self.run(|case| case.repair).await;
         self.expect_alerts(|case| case.all_clear).await;
         self.expect_everywhere(&[]).await;

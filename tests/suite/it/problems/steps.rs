@@ -11,10 +11,13 @@ use hooks_testkit::relay::{ADMIN, Program, Relay};
 pub enum Step {
     /// Creates the subscription with these options.
     Subscribe(&'static str),
-    /// Runs hooksctl. `URL` is that of the case's receiver, and `DIR` the folder of hooks.yaml.
+    /// Runs hooksctl. `URL` is that of the case's receiver, `DIR` the folder of hooks.yaml, and
+    /// `DATABASE` the database's URL.
     Run(&'static str),
     /// The same, for a command that must fail.
     RunAndFail(&'static str),
+    /// The same, with `HOOKS_DATABASE_URL`.
+    RunOnDatabase(&'static str),
     /// Sets the receiver's status.
     Respond(u16),
     /// Lets the receiver ask for an hour's break.
@@ -31,7 +34,12 @@ pub enum Step {
     WrongKey(usize),
     /// Makes the source's events older by this SQL interval.
     AgeEvents(&'static str),
+    /// Causes a problem with SQL. No repair may use it.
     Sql(&'static str),
+    /// Moves times in the database instead of waiting.
+    Elapse(&'static str),
+    /// Removes a simulated fault of the database, as its administrator would remove a real one.
+    FixDatabase(&'static str),
     /// Waits until the query returns true.
     Await(&'static str),
     /// Replaces a text in hooks.yaml.
@@ -71,6 +79,10 @@ impl Step {
             Self::RunAndFail(command) => {
                 assert_ne!(hooksctl(relay, &fill(command)).await.code(), 0);
             }
+            Self::RunOnDatabase(command) => {
+                let words: Vec<&str> = command.split_whitespace().collect();
+                relay.try_ctl_on_database(&words).await.expect_success();
+            }
             Self::Respond(status) => relay.receiver.respond(&path, Script::status(status)),
             Self::Overload => {
                 let response = Script::status(429).header("Retry-After", "3600");
@@ -103,7 +115,7 @@ impl Step {
                 send_rejected(relay, name, &[("X-Api-Key", "wrong")], count).await
             }
             Self::AgeEvents(by) => relay.db.age_events(name, by).await,
-            Self::Sql(sql) => {
+            Self::Sql(sql) | Self::Elapse(sql) | Self::FixDatabase(sql) => {
                 let client = relay.db.client().await;
                 client.batch_execute(&fill(sql)).await.expect(sql);
             }
@@ -154,7 +166,10 @@ async fn hooksctl(relay: &Relay, command: &str) -> hooks_testkit::process::Outpu
     let folder = relay.config.dir().display().to_string();
     let words: Vec<String> = command
         .split_whitespace()
-        .map(|word| word.replace("DIR", &folder))
+        .map(|word| match word {
+            "DATABASE" => relay.db.url(),
+            _ => word.replace("DIR", &folder),
+        })
         .collect();
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     relay.hooksctl(ADMIN).run(&words).await

@@ -12,7 +12,7 @@ pub struct Problem {
     subject_kind: String,
     severity: String,
     label: String,
-    advice: String,
+    pub advice: String,
 }
 
 fn text(value: &Value) -> String {
