@@ -18,6 +18,7 @@ use hooks_testkit::db::TestDb;
 use hooks_testkit::until;
 use plans::mark;
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use time::OffsetDateTime;
 use walk::Places;
@@ -190,25 +191,9 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
         walker.follow_pages(&admin, path, 5).await;
     }
 
-    // A connection reads up to 3,200 pages of the catalog when it first plans a function. Chance
-    // decides which request gets such a connection, so expensive reads are measured a second time.
     let failed = 44_000; // As set in begin.sql.
-    mark(&walker.log, "the repetitions").await;
-    let first = plans::read(app.db.cluster());
-    let mut repeated = Vec::new();
-    for (index, request) in first
-        .iter()
-        .enumerate()
-        .filter(|(_, request)| bounds::exceeds(request, failed))
-    {
-        for (name, caller) in [("admin", &admin), ("busy", &busy), ("quiet", &quiet)] {
-            let path = request.label.strip_prefix("GET ");
-            if let Some(path) = path.and_then(|rest| rest.strip_suffix(&format!(" as {name}"))) {
-                walker.get(caller, name, path).await;
-                repeated.push(index);
-            }
-        }
-    }
+    let callers = [("admin", &admin), ("busy", &busy), ("quiet", &quiet)];
+    let repeated = repeat_expensive_reads(&walker, &callers, failed).await;
 
     mark(&walker.log, "an evaluation of alerts").await;
     evaluate_once(&walker.log).await;
@@ -224,6 +209,46 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
     }
     bounds::report(&requests);
     bounds::check(&requests, failed);
+}
+
+/// Measures reads again that exceed a limit. Returns the indexes of the replaced measurements.
+///
+/// A connection reads up to 3,200 pages of the catalog when it first plans a function. The
+/// inspector's timers share the pool, so chance decides which request gets such a connection.
+async fn repeat_expensive_reads(
+    walker: &Walker<'_>,
+    callers: &[(&str, &Browser)],
+    failed: i64,
+) -> BTreeSet<usize> {
+    // Each round warms up another of the few connections that are open.
+    const MAX_ROUNDS: usize = 4;
+
+    let mut repeated = BTreeSet::new();
+    for _ in 0..MAX_ROUNDS {
+        mark(&walker.log, "the repetitions").await;
+        let before = repeated.len();
+
+        for (index, request) in plans::read(walker.app.db.cluster()).iter().enumerate() {
+            let Some(label) = request.label.strip_prefix("GET ") else {
+                continue;
+            };
+            if repeated.contains(&index) || !bounds::exceeds(request, failed) {
+                continue;
+            }
+
+            for (name, caller) in callers {
+                if let Some(path) = label.strip_suffix(&format!(" as {name}")) {
+                    walker.get(caller, name, path).await;
+                    repeated.insert(index);
+                }
+            }
+        }
+
+        if repeated.len() == before {
+            break;
+        }
+    }
+    repeated
 }
 
 /// Plans and runs the bulk actions of operators.
