@@ -232,15 +232,17 @@ impl Stack {
 
     /// Runs `hooksctl` on this machine as the first administrator. It connects to the inspector.
     pub async fn operate(&self, args: &[&str]) -> String {
+        self.try_operate(args).await.expect_success().stdout
+    }
+
+    /// As [`Self::operate`], for a command that may fail.
+    pub async fn try_operate(&self, args: &[&str]) -> process::Output {
         let inspector = format!("http://127.0.0.1:{}", self.inspector);
         let env = [
             ("HOOKS_INSPECTOR", inspector.as_str()),
             ("HOOKS_TOKEN", ADMINISTRATOR),
         ];
-        process::run("hooksctl", args, &env, b"")
-            .await
-            .expect_success()
-            .stdout
+        process::run("hooksctl", args, &env, b"").await
     }
 
     /// Creates a listener token for the source `demo`.

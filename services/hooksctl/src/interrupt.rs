@@ -50,3 +50,58 @@ pub async fn unless_interrupted<T>(
         () = interrupts.next() => Err(CommandError::silent(Exit::Interrupted).into()),
     }
 }
+
+/// Lets signals stop a command between the requests that change something, so that it knows what
+/// it has done.
+#[derive(Debug)]
+pub struct GracefulStop {
+    interrupts: Interrupts,
+    is_requested: bool,
+}
+
+impl GracefulStop {
+    /// Starts watching, as [`Interrupts::watch`] does.
+    pub fn watch() -> std::io::Result<Self> {
+        Ok(Self {
+            interrupts: Interrupts::watch()?,
+            is_requested: false,
+        })
+    }
+
+    /// Runs `work` until it ends or a signal arrives. Does not start it after a signal.
+    pub async fn abortable<T>(
+        &mut self,
+        work: impl Future<Output = anyhow::Result<T>>,
+    ) -> anyhow::Result<T> {
+        if !self.is_requested {
+            tokio::select! {
+                biased;
+                () = self.interrupts.next() => self.is_requested = true,
+                result = work => return result,
+            }
+        }
+        Err(CommandError::silent(Exit::Interrupted).into())
+    }
+
+    /// Runs `request` to its end, unless two signals arrive. Does not start it after a signal.
+    /// Calls `on_signal` when the first one arrives during the request.
+    pub async fn finish<T>(
+        &mut self,
+        request: impl Future<Output = anyhow::Result<T>>,
+        on_signal: impl FnOnce(),
+    ) -> anyhow::Result<T> {
+        self.abortable(async { Ok(()) }).await?;
+
+        let mut request = std::pin::pin!(request);
+        tokio::select! {
+            result = &mut request => return result,
+            () = self.interrupts.next() => self.is_requested = true,
+        }
+
+        on_signal();
+        tokio::select! {
+            result = request => result,
+            () = self.interrupts.next() => Err(CommandError::silent(Exit::Interrupted).into()),
+        }
+    }
+}

@@ -26,7 +26,8 @@
   /** Shows the new progress. The button stays in place, so that it keeps focus and clicks. */
   function update(form, next) {
     form.action = next.getAttribute("action");
-    if (!next.dataset.pending) history.replaceState(null, "", form.action);
+    if (form.action !== location.href) history.replaceState(null, "", form.action);
+    form.toggleAttribute("data-only-reads", "onlyReads" in next.dataset);
 
     const parts = [...next.children];
     const index = parts.findIndex((part) => part.querySelector("button"));
@@ -77,6 +78,11 @@
   });
 
   window.addEventListener("beforeunload", (event) => {
-    if (isRunning) event.preventDefault();
+    if (isRunning && !document.querySelector("#batches[data-only-reads]")) event.preventDefault();
+  });
+
+  // Everything is queued, so submitting the form only reads the results.
+  window.addEventListener("load", () => {
+    document.querySelector("#batches[data-only-reads]")?.requestSubmit();
   });
 })();

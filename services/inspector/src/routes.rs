@@ -77,6 +77,10 @@ fn events_api() -> Vec<Route> {
             "replayEvents",
             "Replay a batch of events to push subscriptions",
         ),
+        route!(Post "/api/replay-results" Operator crate::events::bulk_replay::results_api).about(
+            "getReplayResults",
+            "Count the results of replayed events; changes nothing",
+        ),
         route!(Post "/api/events/{source}/{sequence}/replay" Reader api::replay).about(
             "replayEvent",
             "Replay an event to listeners or push subscriptions",

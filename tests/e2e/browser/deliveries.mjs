@@ -183,7 +183,7 @@ export async function tasks(scenario) {
   await see(eve, "Replay 2 events");
   await eve.getByLabel("Subscription", { exact: true }).first().check();
   await press(eve, "Replay 2 events");
-  await see(eve, "Sent again: 2 events.");
+  await see(eve, "Replay started for 2 events.");
   await eve.context().close();
   // The pictures need a failed delivery.
   pushed.status = 503;

@@ -13,7 +13,7 @@ export async function withoutScript({ step }) {
   await rows(plain).first().click();
   await plain.getByText("Replay…").click();
   await press(plain, "Replay");
-  await see(plain, "Sent again");
+  await see(plain, "Replay started");
   await plain.context().close();
   step("signing in, filtering, reading and replaying work without scripts");
 }

@@ -105,7 +105,7 @@ export async function replayToForward({ relay, admin: ada, forwarded, step }) {
   await ada.getByText("Replay…").click();
   await ada.getByLabel("Connected listeners (1)").check();
   await press(ada, "Replay");
-  await see(ada, "Sent again");
+  await see(ada, "Replay started");
   await until("the replay to arrive", () =>
     forwarded.got.some((request) => request.body.includes("o-live")),
   ).catch((error) => {

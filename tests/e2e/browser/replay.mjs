@@ -38,6 +38,8 @@ export default async function replay({ relay, admin, step, picture }) {
   await press(admin, "Continue");
   await until("all events to arrive", () => night.got.length >= EVENTS, 180);
   await see(admin, new RegExp(`Finished. Queued ${COUNT}`));
+  await see(admin, `${EVENTS} delivered.`);
+  await picture(admin, "replay-results");
   assert.equal(new Set(night.got.map((request) => request.body)).size, EVENTS);
   night.stop();
   step(`${EVENTS} events are replayed, across a pause and a reload`);

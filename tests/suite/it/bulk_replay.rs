@@ -6,7 +6,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::events::NewEvent;
-use hooks_testkit::process::{Service, Signal};
+use hooks_testkit::process::{Output, Service, Signal};
 use hooks_testkit::receiver::Script;
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use serde_json::json;
@@ -168,7 +168,10 @@ async fn keys_keep_their_order_and_a_blocked_one_stalls_nothing() {
     });
     relay.start(&[Program::PushWorker]).await;
 
-    expect_success(&replay(&relay, "shop/1..600")).await;
+    let command = replay(&relay, "shop/1..600");
+    assert_eq!(command.wait_exit(TIMEOUT * 4).await.code(), Some(1));
+    let counts = "480 delivered, 1 being retried, 119 still queued";
+    assert!(command.logs().contains(counts), "{}", command.logs());
     relay.db.wait_for(DELIVERED, "480").await;
 
     let numbers = received(&relay);
@@ -207,8 +210,11 @@ async fn ignoring_the_filter_also_sends_excluded_events_that_are_not_reached() {
     store_event(&relay, "shop", &[], br#"{"n":2}"#).await;
     store_event(&relay, "shop", &[], br#"{"n":3}"#).await;
 
-    expect_success(&replay(&relay, "shop/1..3 --ignore-filter")).await;
+    let command = replay(&relay, "shop/1..3 --ignore-filter");
+    let queued = "select count(*) from deliveries";
+    relay.db.wait_for(queued, "2").await;
     relay.start(&[Program::PushWorker]).await;
+    expect_success(&command).await;
 
     let delivered = "select count(*) from deliveries where state = 'delivered'";
     relay.db.wait_for(delivered, "3").await;
@@ -307,5 +313,183 @@ async fn subscription_starts_at_a_time_and_retry_suggests_a_replay() {
             .stderr
             .contains("hooksctl replay shop/3 --subscription late"),
         "{output:?}"
+    );
+}
+
+/// Runs the command that `messages` suggest and that begins with `start`. Returns its output.
+async fn follow_advice(relay: &Relay, messages: &str, start: &str, extra: &[&str]) -> String {
+    let at = messages.find(&format!("hooksctl {start}")).expect(messages);
+    let command = messages[at..].lines().next().expect(messages);
+    let mut words: Vec<_> = command.split_whitespace().skip(1).collect();
+    words.extend(extra);
+
+    let service = relay.hooksctl(ADMIN).launch(&words).start();
+    expect_success(&service).await;
+    service.logs()
+}
+
+async fn run(relay: &Relay, command: &str) -> Output {
+    let words: Vec<_> = command.split(' ').collect();
+    relay.try_ctl_with(&words, &[]).await
+}
+
+#[tokio::test]
+async fn replay_into_a_failing_handler_stops_and_its_advice_delivers_everything() {
+    let mut relay = start(TestDb::create().await, 4 * BATCH, &["--retry", "1h"]).await;
+    relay.receiver.respond("/ledger", Script::status(500));
+    relay.start(&[Program::PushWorker]).await;
+
+    let command = replay(&relay, "shop --since 1h");
+    assert_eq!(command.wait_exit(TIMEOUT * 4).await.code(), Some(1));
+    let messages = command.logs();
+    for part in [
+        "500 events of shop to ledger: 0 delivered",
+        "being retried",
+        "most of a batch",
+    ] {
+        assert!(messages.contains(part), "{messages}");
+    }
+    assert!(!messages.contains('✓'), "{messages}");
+
+    let untried = "select count(*) from deliveries where attempts = 0";
+    relay.db.wait_for(untried, "0").await;
+    let list = follow_advice(&relay, &messages, "deliveries list", &[]).await;
+    assert!(list.contains("500 Internal Server Error"), "{list}");
+
+    relay.receiver.respond("/ledger", Script::status(200));
+    follow_advice(&relay, &messages, "deliveries retry", &["--yes"]).await;
+    let rest = follow_advice(&relay, &messages, "replay", &[]).await;
+    assert!(rest.contains("to ledger: 1500 delivered"), "{rest}");
+    relay.db.wait_for(DELIVERED, "2000").await;
+}
+
+#[tokio::test]
+async fn single_replay_fails_if_its_first_attempt_does() {
+    let mut relay = start(TestDb::create().await, 1, &["--retry", "none"]).await;
+    relay.receiver.respond("/ledger", Script::status(500));
+    relay.start(&[Program::PushWorker]).await;
+
+    for option in ["--yes", "--json"] {
+        let output = run(
+            &relay,
+            &format!("replay shop/1 --subscription ledger {option}"),
+        )
+        .await;
+        assert_eq!(output.code(), 1, "{output:?}");
+        assert!(
+            output.stderr.contains("0 delivered, 1 failed"),
+            "{output:?}"
+        );
+
+        let list = follow_advice(&relay, &output.stderr, "deliveries list", &[]).await;
+        assert!(list.contains("500 Internal Server Error"), "{list}");
+    }
+}
+
+#[tokio::test]
+async fn interrupted_replay_counts_its_open_request_and_continues_without_duplicates() {
+    let mut relay = start(TestDb::create().await, BATCH + 2, &[]).await;
+    let lock = relay.db.client().await;
+    let hold = "begin; select from subscription_cursors for update";
+    lock.batch_execute(hold).await.expect(hold);
+
+    let command = replay(&relay, "shop --since 1h");
+    let is_waiting = "select count(*) > 0 from pg_stat_activity
+        where datname = current_database() and wait_event_type = 'Lock'";
+    relay.db.wait_for(is_waiting, "true").await;
+    command.signal(Signal::Int);
+    command
+        .wait_log("Waiting for the open request", TIMEOUT)
+        .await;
+    lock.batch_execute("commit").await.expect("commit");
+
+    assert_eq!(command.wait_exit(TIMEOUT).await.code(), Some(130));
+    let messages = command.logs();
+    assert!(messages.contains("Stopped with 500 events"), "{messages}");
+
+    relay.start(&[Program::PushWorker]).await;
+    relay.db.wait_for(DELIVERED, "500").await;
+    follow_advice(&relay, &messages, "replay", &[]).await;
+    assert_eq!(received(&relay).len(), BATCH + 2);
+}
+
+#[tokio::test]
+async fn replay_selects_by_state_and_search() {
+    let mut relay = start(TestDb::create().await, 9, &["--retry", "none"]).await;
+    relay.receiver.respond_with("/ledger", |request| {
+        Script::status(if request.json()["key"] == 2 { 422 } else { 200 })
+    });
+    relay.start(&[Program::PushWorker]).await;
+    let all = run(&relay, "replay shop/1..9 --subscription ledger --yes").await;
+    assert!(all.stderr.contains("7 delivered, 2 failed"), "{all:?}");
+
+    for (selection, events) in [
+        ("shop --state failed", "2,7"),
+        ("shop/1..5 --state undelivered", "2"),
+        ("shop/1 --state failed", ""),
+        ("shop --search 7", "7"),
+        (
+            "shop --since 1h --state delivered --search body.n>6",
+            "8..9",
+        ),
+        ("shop/1..5 --state failed --listeners", "2"),
+    ] {
+        let command = format!("replay {selection} --subscription ledger --dry-run --json");
+        let plan = run(&relay, &command).await;
+        let expected = format!("\"events\":\"{events}\"");
+        assert!(plan.stdout.contains(&expected), "{command}: {plan:?}");
+    }
+
+    for options in [
+        "--since 1h --where cus_7 --subscription ledger",
+        "--state failed --to 3000",
+        "--state failed --subscription ledger --subscription other",
+        "--search= --subscription ledger",
+    ] {
+        let output = run(&relay, &format!("replay shop --yes {options}")).await;
+        assert_eq!(output.code(), 2, "{options}: {output:?}");
+    }
+
+    relay.receiver.respond("/ledger", Script::status(200));
+    relay.receiver.clear();
+    expect_success(&replay(&relay, "shop --state failed")).await;
+    let mut numbers = received(&relay);
+    numbers.sort_unstable();
+    assert_eq!(numbers, [2, 7]);
+}
+
+#[tokio::test]
+async fn cancelling_a_replay_leaves_a_delivered_event_delivered() {
+    let mut relay = start(TestDb::create().await, 1, &["--retry", "1h"]).await;
+    relay.start(&[Program::PushWorker]).await;
+    store_event(&relay, "shop", &[], b"{}").await;
+    let delivered = "select count(*) from deliveries where state = 'delivered'";
+    relay.db.wait_for(delivered, "1").await;
+
+    relay.receiver.respond("/ledger", Script::status(500));
+    for event in ["shop/1", "shop/2"] {
+        replay(&relay, event).wait_exit(TIMEOUT).await;
+    }
+    let in_state = async |state: &str| {
+        let list = relay
+            .get(ADMIN, &format!("/api/events?source=shop&push={state}"))
+            .await;
+        let events = list.json()["items"].as_array().cloned().expect("items");
+        events
+            .iter()
+            .map(|event| event["sequence"].clone())
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(in_state("pending").await, [2, 1]);
+
+    let cancel = run(&relay, "deliveries cancel --subscription ledger --yes").await;
+    cancel.expect_success();
+    assert_eq!(in_state("undelivered").await, [1]);
+    assert_eq!(in_state("delivered").await, [2]);
+
+    let list = run(&relay, "deliveries list --subscription ledger").await;
+    assert!(
+        list.stdout.contains("Delivered, replay cancelled"),
+        "{list:?}"
     );
 }

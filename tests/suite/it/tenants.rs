@@ -144,7 +144,7 @@ async fn replay_shows_its_plan_and_sends_only_what_the_filter_matches() {
         &relay,
         "replay shop/2 --subscription acme --ignore-filter",
         0,
-        "shop/2 is being delivered",
+        "shop/2 to acme: 1 delivered",
     )
     .await;
     expect(&relay, "shop/1:2 shop/2:1").await;

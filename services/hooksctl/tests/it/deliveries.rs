@@ -343,7 +343,7 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
         ])
         .await
         .expect_success();
-    assert_says(&all, 0, &["2 events of demo queued for a"]);
+    assert_says(&all, 0, &["2 events of demo to a: 2 delivered"]);
 
     let range = as_admin(&relay)
         .run(&["replay", "-y", "demo/2..9", "--listeners", "--json"])

@@ -189,3 +189,123 @@ impl ReplayTotals {
         Some(format!("Left alone: {}.", parts.join(", ")))
     }
 }
+
+/// The most events in a batch, and in a request for results. A new event may have to wait until all
+/// events of a batch are sent.
+pub const BATCH_EVENTS: usize = 500;
+
+/// Names events that were replayed to one subscription.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReplayedEvents {
+    /// Name of the source.
+    pub source: String,
+    /// Id of the push subscription.
+    pub subscription: SubscriptionId,
+    /// The numbers of up to 500 events, such as `queued` of a batch.
+    pub events: Vec<i64>,
+}
+
+/// What has become of events that were replayed to one subscription.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+pub struct BatchResults {
+    /// Id of the push subscription.
+    pub id: SubscriptionId,
+    /// Its name.
+    pub name: String,
+    /// Its state. Unless it is active, waiting does not help.
+    pub state: SubscriptionState,
+    /// Whether its receiver is failing.
+    pub is_failing: bool,
+    /// Whether requests are suspended, because the receiver is unreachable or asks for a pause.
+    pub is_backing_off: bool,
+    /// The queued deliveries that do not wait behind a failing one.
+    pub awaited: i64,
+    /// The deliveries by their result.
+    #[from_row(flatten)]
+    pub counts: ResultCounts,
+}
+
+impl BatchResults {
+    /// Whether more deliveries have failed than succeeded, and the rest cannot soon change that.
+    pub fn mostly_fails(&self) -> bool {
+        let counts = &self.counts;
+        let failing = counts.retrying + counts.failed;
+        let may_succeed = if self.is_backing_off { 0 } else { self.awaited };
+        failing > counts.delivered + may_succeed
+    }
+
+    /// The first attempts that are worth waiting for, if there are any.
+    pub fn waiting_for(&self) -> Option<BusySubscription> {
+        if self.awaited == 0 || self.state != SubscriptionState::Active || self.mostly_fails() {
+            return None;
+        }
+
+        Some(BusySubscription {
+            id: self.id.clone(),
+            name: self.name.clone(),
+            state: self.state,
+            is_failing: self.is_failing,
+            untried: self.awaited,
+            new_events: 0,
+        })
+    }
+}
+
+/// Numbers of replayed deliveries. Attempts before the replay do not count.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema, FromRow)]
+pub struct ResultCounts {
+    /// The receiver has accepted them.
+    pub delivered: i64,
+    /// Those of `delivered` whose first attempt failed.
+    pub delivered_on_retry: i64,
+    /// An attempt has failed, and another follows.
+    pub retrying: i64,
+    /// They have failed, and no attempt follows.
+    pub failed: i64,
+    /// An operator, a script or an erasure has cancelled them.
+    pub cancelled: i64,
+    /// Their first attempt has no result yet.
+    pub queued: i64,
+}
+
+impl ResultCounts {
+    /// Adds the counts of other deliveries.
+    pub fn add(&mut self, other: &Self) {
+        let add = |total: &mut i64, count: i64| *total = total.saturating_add(count);
+
+        add(&mut self.delivered, other.delivered);
+        add(&mut self.delivered_on_retry, other.delivered_on_retry);
+        add(&mut self.retrying, other.retrying);
+        add(&mut self.failed, other.failed);
+        add(&mut self.cancelled, other.cancelled);
+        add(&mut self.queued, other.queued);
+    }
+
+    /// Whether a first attempt has failed.
+    pub fn has_failure(&self) -> bool {
+        self.retrying > 0 || self.failed > 0 || self.delivered_on_retry > 0
+    }
+}
+
+/// Displays as `480 delivered, 1 being retried, 19 still queued`.
+impl fmt::Display for ResultCounts {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} delivered", self.delivered)?;
+        if self.delivered_on_retry > 0 {
+            write!(formatter, " ({} after a retry)", self.delivered_on_retry)?;
+        }
+
+        for (count, label) in [
+            (self.retrying, "being retried"),
+            (self.failed, "failed"),
+            (self.cancelled, "cancelled"),
+            (self.queued, "still queued"),
+        ] {
+            if count > 0 {
+                write!(formatter, ", {count} {label}")?;
+            }
+        }
+        Ok(())
+    }
+}

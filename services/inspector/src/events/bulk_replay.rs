@@ -6,21 +6,22 @@ use super::{EventFilter, SCAN_TIME};
 use crate::event_log::store::events::{self, EventRow, SearchHit, SequenceRange};
 use crate::http::error::Error;
 use crate::http::{Json, RequestContext, paging};
-use hooks_actions::push::batch_replay::{backlogs, lagging_positions, replay_batch};
+use hooks_actions::push::batch_replay::{backlogs, batch_results, lagging_positions, replay_batch};
 use hooks_actions::push::event_replay::{Candidate, find_recipients};
 use hooks_actions::push::recipients::Recipient;
 use hooks_core::db::{Connection, StoreError};
 use hooks_core::event::{body_memory, decode_headers};
 use hooks_filter::Document;
-use hooks_inspector_api::bulk_replay::{BulkReplay, BusySubscription, EventRange, ReplayBatch};
+use hooks_inspector_api::bulk_replay::{
+    BATCH_EVENTS, BatchResults, BulkReplay, BusySubscription, EventRange, ReplayBatch,
+    ReplayedEvents,
+};
 use hooks_inspector_api::events::ReplayTargets;
 use hooks_subscribe_api::event_days::day_after;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::time::Instant;
 
-/// The maximum number of events in a batch. A new event may have to wait until all are sent.
-const BATCH_EVENTS: usize = 500;
 /// The maximum number of deliveries in a batch, so that one for many subscriptions ends in time.
 const BATCH_DELIVERIES: usize = 10_000;
 /// The next batch waits while a subscription has more untried deliveries than this.
@@ -45,6 +46,29 @@ pub async fn api(
     Json(request): Json<BulkReplay>,
 ) -> Result<Json<ReplayBatch>, Error> {
     Ok(Json(next_batch(&context, &request).await?))
+}
+
+pub async fn results_api(
+    context: RequestContext,
+    Json(replayed): Json<ReplayedEvents>,
+) -> Result<Json<BatchResults>, Error> {
+    Ok(Json(results(&context, &replayed).await?))
+}
+
+/// Reads what has become of the events that a batch has queued for one subscription.
+pub async fn results(
+    context: &RequestContext,
+    replayed: &ReplayedEvents,
+) -> Result<BatchResults, Error> {
+    check_source(context, &replayed.source)?;
+    if replayed.events.len() > BATCH_EVENTS {
+        let message = format!("must have at most {BATCH_EVENTS} numbers");
+        return Err(Error::invalid_field("events", message));
+    }
+
+    let db = context.connection().await?;
+    let results = batch_results(&db, &context.actor(), replayed).await?;
+    results.ok_or(Error::NotFound("push subscription"))
 }
 
 /// Queues the next batch, unless a subscription is still busy with the previous one.
@@ -116,11 +140,16 @@ pub async fn next_batch(
     })
 }
 
-fn check(context: &RequestContext, request: &BulkReplay) -> Result<(), Error> {
+fn check_source(context: &RequestContext, source: &str) -> Result<(), Error> {
     // PostgreSQL rejects text with NUL.
-    if !context.caller.visible_sources().covers(&request.source) || request.source.contains('\0') {
+    if !context.caller.visible_sources().covers(source) || source.contains('\0') {
         return Err(Error::NotFound("source"));
     }
+    Ok(())
+}
+
+fn check(context: &RequestContext, request: &BulkReplay) -> Result<(), Error> {
+    check_source(context, &request.source)?;
 
     let mut ranges = request.ranges.iter().flatten();
     if ranges.any(|range| range.first < 0 || range.first > range.last) {

@@ -302,7 +302,7 @@ fn bulk_notice(context: &RequestContext, done: &str) -> Option<String> {
     let deliveries = counted(total, "delivery");
 
     match done {
-        "replayed" => Some(format!("Sent again: {deliveries}.")),
+        "replayed" => Some(format!("Replay started for {deliveries}.")),
         "replayed_events" => Some(replayed_events_notice(context, total)),
         "retried" => Some(retried_notice(context, &deliveries)),
         "cancelled" => Some(format!("Cancelled: {deliveries}.")),
@@ -325,7 +325,7 @@ fn replayed_events_notice(context: &RequestContext, total: i64) -> String {
         ("skipped", "Already on the way, or no longer stored"),
     ];
 
-    let mut text = format!("Sent again: {}.", counted(total, "event"));
+    let mut text = format!("Replay started for {}.", counted(total, "event"));
     for (parameter, label) in omissions {
         if let Ok(Some(count)) = context.query.number(parameter, 1, i64::MAX) {
             text += &format!(" {label}: {}.", counted(count, "event"));
@@ -336,7 +336,7 @@ fn replayed_events_notice(context: &RequestContext, total: i64) -> String {
 
 fn plain_notice(done: &str) -> Option<&'static str> {
     let text = match done {
-        "replayed" => "Sent again.",
+        "replayed" => "Replay started.",
         "retried" => "Retry started.",
         "cancelled" => "Cancelled.",
         "paused" => "Paused. New events wait until you resume it.",

@@ -24,6 +24,7 @@ const HIGHER_LIMITS: &[(&str, i64)] = &[
     // A batch of 500 events: a few index look-ups for each.
     ("statements::CHECK_BATCH", 6_000),
     ("statements::LOCK_BATCH", 6_000),
+    ("statements::REPLAY_RESULTS", 6_000),
     // Rows read per filtered page.
     ("deliveries::NEWEST", 3_000),
     ("deliveries::NEWEST_FAILED", 3_000),

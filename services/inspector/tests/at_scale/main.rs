@@ -377,6 +377,7 @@ async fn retry_with_latest_only(walker: &Walker<'_>, admin: &Browser) {
 }
 
 /// Queues one batch. No worker runs, so the second request finds the subscription busy.
+/// Then reads the results, also for a subscription that keeps an order.
 async fn replay_in_batches(walker: &Walker<'_>, admin: &Browser) {
     let mut request = json!({
         "source": "beta",
@@ -390,5 +391,13 @@ async fn replay_in_batches(walker: &Walker<'_>, admin: &Browser) {
             .await;
         let batch: serde_json::Value = serde_json::from_str(&response).expect("JSON");
         request["cursor"] = batch["cursor"].clone();
+    }
+
+    let events: Vec<i64> = (60_001..=60_500).collect();
+    for subscription in ["sub_quiet", "sub_ordered"] {
+        let replayed = json!({"source": "beta", "subscription": subscription, "events": events});
+        walker
+            .send(admin, "POST", "/api/replay-results", replayed)
+            .await;
     }
 }

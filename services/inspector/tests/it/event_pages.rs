@@ -658,12 +658,15 @@ async fn selected_events_are_replayed_to_one_target() {
         ("subscription", &id),
     ];
     let done = app.form(Some(&ada), "/events/replay", &chosen).await;
-    assert_eq!(
-        done.header("location"),
-        Some("/events?done=replayed_events&n=2&filtered=0&skipped=1"),
-        "{}",
-        done.text()
-    );
+    let location = done.header("location").expect("a redirect");
+    let results = page_text(&app.get(As::Browser(&ada), location).await);
+    for part in [
+        "Replay started for 2 events.",
+        "no longer stored: 1 event.",
+        "0 delivered, 2 still queued.",
+    ] {
+        assert!(results.contains(part), "{results}");
+    }
 
     let rows = app
         .db
@@ -774,7 +777,7 @@ async fn replay_forms_respect_the_filter() {
     let result = page_text(&get(done.header("location").expect("a redirect")).await);
     assert_order(
         &result,
-        &["Sent again: 1 event. Left out by a filter: 2 events."],
+        &["Replay started for 1 event. Left out by a filter: 2 events."],
     );
 
     let member = app.user("member", "mem@example.com", &["alpha"]).await;

@@ -29,6 +29,7 @@ mod problems;
 mod push;
 mod rejected;
 mod replaced;
+mod replay_results;
 mod script_preview;
 mod search;
 mod settings;

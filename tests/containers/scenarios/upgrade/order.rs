@@ -124,9 +124,13 @@ async fn replay_from(stack: &Stack, first: u64) {
     let single = format!("demo/{first}");
     let batch = format!("demo/{}..{}", first + 1, first + EVENTS_PER_REPLAY - 1);
     for events in [single, batch] {
-        stack
-            .operate(&["replay", &events, "--subscription=keyed", "--yes"])
+        let output = stack
+            .try_operate(&["replay", &events, "--subscription=keyed", "--yes"])
             .await;
+
+        // The receiver rejects some requests, so a first attempt may fail.
+        let has_results = output.stderr.contains(" delivered");
+        assert!(has_results && matches!(output.code(), 0 | 1), "{output:?}");
     }
 }
 

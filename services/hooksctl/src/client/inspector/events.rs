@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use hooks_inspector_api::bulk_replay::{BulkReplay, ReplayBatch};
+use hooks_inspector_api::bulk_replay::{BatchResults, BulkReplay, ReplayBatch, ReplayedEvents};
 use hooks_inspector_api::events::{
     EventDetail, EventQuery, EventSummary, LiveEventQuery, ReplayResult, ReplayTargets,
 };
@@ -51,6 +51,12 @@ impl Inspector {
     pub async fn replay_batch(&self, request: &BulkReplay) -> Result<ReplayBatch> {
         let url = self.url(&["api", "events", "replay"]);
         self.post(url, request, "such source or subscription").await
+    }
+
+    pub async fn replay_results(&self, replayed: &ReplayedEvents) -> Result<BatchResults> {
+        let url = self.url(&["api", "replay-results"]);
+        self.post(url, replayed, "such source or subscription")
+            .await
     }
 
     pub async fn replay_event(

@@ -1,29 +1,21 @@
 //! Replays any number of events to push subscriptions, one batch per request (ADR 48).
 
 use super::plan::{self, ReplayPlan};
+use super::results::{FINISHING, Results};
+use super::wait::Wait;
 use super::{Args, ReplayScope};
 use crate::args::Global;
 use crate::client::Inspector;
 use crate::error::CommandError;
-use crate::interrupt::unless_interrupted;
+use crate::interrupt::GracefulStop;
 use crate::output::delivery::{is_stopped, resume};
-use crate::output::{Hint, Screen, done, hooksctl, note, printable, quoted, step, with_commands};
+use crate::output::{Screen, note, printable, with_commands};
 use crate::ranges::Ranges;
 use anyhow::Result;
 use hooks_inspector_api::bulk_replay::{
-    BulkReplay, BusySubscription, EventRange, ReplayBatch, ReplayTotals,
+    BulkReplay, EventRange, ReplayBatch, ReplayTotals, ReplayedEvents,
 };
 use hooks_inspector_api::events::{PushTargets, ReplayResult};
-use std::time::{Duration, Instant};
-
-/// The shortest and the longest pause before asking again for a batch.
-const MIN_PAUSE: Duration = Duration::from_millis(50);
-const MAX_PAUSE: Duration = Duration::from_secs(1);
-/// When a wait is first reported, and how often after that.
-const FIRST_NOTICE: Duration = Duration::from_secs(10);
-const NOTICE_INTERVAL: Duration = Duration::from_secs(60);
-/// How long a subscription may send nothing. Probes find a repaired receiver within ten minutes.
-const STALL_LIMIT: Duration = Duration::from_secs(15 * 60);
 
 /// A planned replay. It does not include events that arrive after the plan was made.
 pub struct Replay<'a> {
@@ -33,6 +25,7 @@ pub struct Replay<'a> {
     /// The numbers for which the inspector has not confirmed a batch.
     remaining: Ranges,
     totals: ReplayTotals,
+    results: Results,
 }
 
 impl<'a> Replay<'a> {
@@ -43,13 +36,16 @@ impl<'a> Replay<'a> {
         scope: &ReplayScope,
         push: &PushTargets,
     ) -> Result<Option<(Self, ReplayPlan)>> {
-        if args.listeners || args.provider_id.is_some() || scope.is_single() {
+        let is_named = scope.is_single() && !args.has_search();
+        if args.listeners || args.provider_id.is_some() || is_named {
             return Ok(None);
         }
 
         let mut request = BulkReplay {
             source: args.selection.source.clone(),
-            q: args.matching.filter.as_ref().map(ToString::to_string),
+            q: args.search_text(),
+            subscription: args.state_subscription(push),
+            state: args.state,
             push: push.clone(),
             ignore_filter: args.ignore_filter,
             ..BulkReplay::default()
@@ -93,59 +89,62 @@ impl<'a> Replay<'a> {
             request,
             remaining,
             totals: ReplayTotals::default(),
+            results: Results::default(),
         };
         Ok(Some((replay, plan)))
     }
 
-    /// Queues all batches. Prints a summary, or how to continue.
-    pub async fn run(mut self, global: &Global, plan: &ReplayPlan) -> Result<()> {
+    /// Queues all batches, and prints how to continue if it stops. Returns the results so far.
+    pub async fn run(mut self, global: &Global, plan: &ReplayPlan) -> Result<Results> {
         let screen = Screen::with_progress(global.json, plan.events.count());
-        let result = unless_interrupted(self.queue_all(&screen)).await;
+        let result = self.queue_all(&screen).await;
         screen.clear();
 
         let queued = plan::events(self.totals.queued.into());
+        if !global.json || result.is_err() || self.results.counts().has_failure() {
+            let subject = format!(
+                "{queued} of {} to {}",
+                self.request.source,
+                self.args.names()
+            );
+            self.results.print(&subject, result.is_ok());
+        }
         if result.is_err() && !self.remaining.is_empty() {
             // The inspector may have queued a batch whose response did not arrive.
             let text = format!(
                 "Stopped with {queued} confirmed as queued. What is queued is still sent. \
                  Continue with"
             );
-            note(&with_commands(&text, &[("", &self.continuation())]));
+            let continuation = self.args.continuation(&self.remaining);
+            note(&with_commands(&text, &[("", &continuation)]));
         }
         result?;
 
-        if global.json {
-            return Ok(());
+        if !global.json {
+            plan::report_filtered_out(&self.totals);
+            if let Some(text) = self.totals.left_alone() {
+                note(&text);
+            }
         }
-
-        let source = &self.request.source;
-        let names = printable(&self.args.subscription.join(", "));
-        done(&format!("{queued} of {source} queued for {names}"));
-        plan::report_filtered_out(&self.totals);
-        if let Some(text) = self.totals.left_alone() {
-            note(&text);
-        }
-
-        let list = hooksctl!("deliveries list --source {}", quoted(source));
-        note(&step("Check that they arrive", &list));
-        Ok(())
+        Ok(self.results)
     }
 
     async fn queue_all(&mut self, screen: &Screen) -> Result<()> {
+        let mut stop = GracefulStop::watch()?;
         let mut wait = Wait::begin();
         loop {
-            let batch = self.inspector.replay_batch(&self.request).await?;
-            self.totals.add(&batch.subscriptions);
-            self.remaining = within(&self.remaining, batch.next_sequence, i64::MAX);
+            let request = self.inspector.replay_batch(&self.request);
+            let batch = stop.finish(request, || screen.note(FINISHING)).await?;
+            let replayed = self.record(screen, &batch)?;
 
-            let queued = batch.events(|result| &result.queued).len();
-            screen.advance(queued as u64);
-            if screen.json && queued > 0 {
-                screen.line(&serde_json::to_string(&json_result(&batch))?)?;
-            }
-
+            let follow = self.results.follow(self.inspector, screen, &replayed);
+            let mostly_fails = stop.abortable(follow).await?;
             if batch.cursor.is_none() {
                 return Ok(());
+            }
+            if mostly_fails {
+                let message = "the replay has stopped, because most of a batch failed";
+                return Err(CommandError::failed(message).into());
             }
             self.request.cursor = batch.cursor;
 
@@ -156,78 +155,34 @@ impl<'a> Replay<'a> {
                     let text = with_commands(&printable(&busy.to_string()), &[("first", &resume)]);
                     return Err(CommandError::rejected(text).into());
                 }
-                Some(busy) => wait.pause(screen, busy).await?,
+                Some(busy) => stop.abortable(wait.pause(screen, busy)).await?,
             }
         }
     }
 
-    /// The command that replays the remaining events.
-    fn continuation(&self) -> Hint {
-        let mut words = vec![format!("replay {}/{}", self.request.source, self.remaining)];
-        for name in &self.args.subscription {
-            words.push(format!("--subscription {}", quoted(name)));
-        }
-        if let Some(filter) = &self.request.q {
-            words.push(format!("--where {}", quoted(filter)));
-        }
-        if self.request.ignore_filter {
-            words.push("--ignore-filter".to_owned());
-        }
-        if self.args.yes {
-            words.push("--yes".to_owned());
-        }
-        Hint::new(&words.join(" "))
-    }
-}
+    /// Counts and prints a batch. Returns the events that it has queued for each subscription.
+    fn record(&mut self, screen: &Screen, batch: &ReplayBatch) -> Result<Vec<ReplayedEvents>> {
+        self.totals.add(&batch.subscriptions);
+        self.remaining = within(&self.remaining, batch.next_sequence, i64::MAX);
 
-/// The wait until a busy subscription has room for the next batch.
-struct Wait {
-    began_at: Instant,
-    /// How long after `began_at` the wait is reported next.
-    next_notice: Duration,
-    /// When `pending` last fell.
-    progressed_at: Instant,
-    /// The subscription's backlog in the previous response.
-    pending: i64,
-}
-
-impl Wait {
-    fn begin() -> Self {
-        let now = Instant::now();
-        Self {
-            began_at: now,
-            next_notice: FIRST_NOTICE,
-            progressed_at: now,
-            pending: 0,
-        }
-    }
-
-    /// Sleeps until the next request. Explains a long wait, and fails if nothing is being sent.
-    async fn pause(&mut self, screen: &Screen, busy: &BusySubscription) -> Result<()> {
-        if busy.pending() < self.pending {
-            self.progressed_at = Instant::now();
-        }
-        self.pending = busy.pending();
-
-        let mut reason = printable(&busy.to_string());
-        if self.progressed_at.elapsed() >= FIRST_NOTICE {
-            let purpose = "check the receiver and the push-workers";
-            reason = with_commands(&reason, &[(purpose, &hooksctl!("doctor"))]);
-        }
-        if self.progressed_at.elapsed() > STALL_LIMIT {
-            return Err(CommandError::failed(format!("no progress: {reason}")).into());
+        let mut replayed = Vec::new();
+        for result in &batch.subscriptions {
+            if !result.queued.is_empty() {
+                self.results.expect(result.queued.len());
+                replayed.push(ReplayedEvents {
+                    source: self.request.source.clone(),
+                    subscription: result.id.clone(),
+                    events: result.queued.clone(),
+                });
+            }
         }
 
-        let waited = self.began_at.elapsed();
-        if waited > self.next_notice {
-            screen.note(&format!("Waiting: {reason}"));
-            self.next_notice = waited + NOTICE_INTERVAL;
+        let queued = batch.events(|result| &result.queued).len();
+        screen.advance(queued as u64);
+        if screen.json && queued > 0 {
+            screen.line(&serde_json::to_string(&json_result(batch))?)?;
         }
-
-        // Short pauses keep a fast receiver busy. They grow, so that a long wait costs little.
-        let pause = (waited / 10).clamp(MIN_PAUSE, MAX_PAUSE);
-        tokio::time::sleep(pause).await;
-        Ok(())
+        Ok(replayed)
     }
 }
 
@@ -252,7 +207,7 @@ fn json_result(batch: &ReplayBatch) -> ReplayResult {
 }
 
 /// The numbers from `first` to `last`.
-fn within(numbers: &Ranges, first: i64, last: i64) -> Ranges {
+pub fn within(numbers: &Ranges, first: i64, last: i64) -> Ranges {
     let mut kept = Ranges::default();
     for range in numbers.starting_at(first) {
         kept.push(*range.start()..=last.min(*range.end()));

@@ -6,14 +6,18 @@ mod file;
 mod matching;
 mod plan;
 mod relayed;
+mod results;
+mod wait;
 
 use crate::args::when::{Bounds, Period};
 use crate::args::{Global, SendOptions, Where};
 use crate::error::CommandError;
-use crate::output::printable;
+use crate::output::{Hint, printable, quoted};
 use crate::ranges::Ranges;
 use anyhow::Result;
+use hooks_core::event::delivery::SubscriptionId;
 use hooks_filter::Filter;
+use hooks_inspector_api::events::{PushFilter, PushTargets};
 use hooks_subscribe_api::{EventQuery, Order};
 use std::ops::RangeInclusive;
 use std::str::FromStr;
@@ -21,8 +25,8 @@ use std::str::FromStr;
 /// Send stored events again
 ///
 /// EVENTS are numbers of a source: demo/17, demo/5..9 (both included) or demo/5..9,17. With a
-/// period or --provider-id it is only the source. Unless you name one event, the command shows its
-/// plan and asks.
+/// period, --provider-id, --state or --search it is only the source. Unless you name one event, the
+/// command shows its plan and asks.
 ///
 /// With --to, the events are sent from here, whatever their age. Old events have old signatures:
 /// add --sign-with if the receiver checks them. With --subscription or --listeners, the relay sends
@@ -30,8 +34,9 @@ use std::str::FromStr;
 /// matches; `all` means every subscription of the source. Listeners get it without a change of
 /// their position.
 ///
-/// Subscriptions get any number of events, in batches. If you stop the command, it prints how to
-/// continue.
+/// Subscriptions get any number of events, in batches. The command waits for the first attempts,
+/// and exits with 1 if one fails. It stops if most of a batch fails. Whenever it stops, it prints
+/// how to continue.
 ///
 /// Talks to: the subscribe service; with --subscription and --listeners the inspector.
 #[derive(Debug, clap::Args)]
@@ -83,6 +88,17 @@ pub struct Args {
     provider_id: Option<String>,
     #[command(flatten)]
     matching: Where,
+    /// Only events that this search finds
+    ///
+    /// Values and conditions, as in the search box: 'cus_123 type=invoice.paid'. Not with --to.
+    #[arg(long, value_name = "TEXT", conflicts_with_all = ["to", "filter"], hide_short_help = true)]
+    search: Option<String>,
+    /// Only events in this state, such as failed or undelivered
+    ///
+    /// The states are those of `events list`. If you name a subscription, only its state counts.
+    /// Not with --to.
+    #[arg(long, conflicts_with = "to", hide_short_help = true)]
+    state: Option<PushFilter>,
     #[command(flatten)]
     sending: SendOptions,
     /// Stop at the first event that is not accepted
@@ -104,6 +120,63 @@ pub struct Args {
     /// Do not ask
     #[arg(long, short = 'y')]
     yes: bool,
+}
+
+impl Args {
+    /// Whether --search or --state narrows the events.
+    fn has_search(&self) -> bool {
+        self.search.is_some() || self.state.is_some()
+    }
+
+    /// The search or the filter, as the inspector takes it.
+    fn search_text(&self) -> Option<String> {
+        let filter = self.matching.filter.as_ref();
+        self.search.clone().or(filter.map(Filter::to_string))
+    }
+
+    /// The subscription to which --state refers. Without one, it refers to all.
+    fn state_subscription(&self, push: &PushTargets) -> Option<SubscriptionId> {
+        match push {
+            PushTargets::Only(ids) if self.state.is_some() => ids.first().cloned(),
+            _ => None,
+        }
+    }
+
+    /// The subscriptions, for messages.
+    fn names(&self) -> String {
+        if self.subscription == ["all"] {
+            return "all matching subscriptions".to_owned();
+        }
+        printable(&self.subscription.join(", "))
+    }
+
+    /// The command that makes the relay replay the `remaining` events.
+    fn continuation(&self, remaining: &Ranges) -> Hint {
+        let mut words = vec![format!("replay {}/{remaining}", self.selection.source)];
+        for name in &self.subscription {
+            words.push(format!("--subscription {}", quoted(name)));
+        }
+        if let Some(filter) = &self.matching.filter {
+            words.push(format!("--where {}", quoted(&filter.to_string())));
+        }
+        if let Some(text) = &self.search {
+            words.push(format!("--search={}", quoted(text)));
+        }
+        if let Some(state) = self.state {
+            words.push(format!("--state {state}"));
+        }
+
+        for (is_set, flag) in [
+            (self.listeners, "--listeners"),
+            (self.ignore_filter, "--ignore-filter"),
+            (self.yes, "--yes"),
+        ] {
+            if is_set {
+                words.push(flag.to_owned());
+            }
+        }
+        Hint::new(&words.join(" "))
+    }
 }
 
 /// A source, or some of its events.
@@ -150,6 +223,20 @@ impl ReplayScope {
             return Err(ambiguous());
         }
         let events = args.selection.events.as_ref().or(args.events.as_ref());
+        if args
+            .search
+            .as_ref()
+            .is_some_and(|text| text.trim().is_empty())
+        {
+            return Err(CommandError::usage(
+                "--search is empty: give a value or a condition",
+            ));
+        }
+        if args.state.is_some() && args.subscription.len() > 1 {
+            return Err(CommandError::usage(
+                "--state differs between subscriptions: replay to one at a time",
+            ));
+        }
         let Bounds { from, until } = args.period.bounds()?;
 
         let selectors = [
@@ -158,7 +245,7 @@ impl ReplayScope {
             args.provider_id.is_some(),
         ];
         let selector_count = selectors.into_iter().filter(|is_given| *is_given).count();
-        if selector_count == 0 {
+        if selector_count == 0 && !args.has_search() {
             return Err(CommandError::usage(format!(
                 "say which events to send: {source}/17, {source}/5..9, --since 2h or \
                  --provider-id ID"

@@ -1,23 +1,24 @@
 //! Asks the relay to send events again, to push subscriptions or listeners.
 
 use super::plan::{self, ReplayPlan};
+use super::results::{FINISHING, Results};
 use super::{Args, ReplayScope, bulk, matching};
 use crate::args::Global;
 use crate::client::Inspector;
 use crate::error::{CommandError, Exit, ExitExt as _, is_erased};
-use crate::interrupt::unless_interrupted;
+use crate::interrupt::{GracefulStop, unless_interrupted};
 use crate::output::delivery::{is_stopped, resume, waiting};
 use crate::output::fields::warn_about;
 use crate::output::{
-    Screen, counted, done, hooksctl, line, note, printable, quoted, role, stdout_is_terminal, step,
-    with_commands,
+    Screen, counted, done, hooksctl, line, note, printable, role, stdout_is_terminal, with_commands,
 };
 use crate::ranges::Ranges;
 use anyhow::Result;
-use hooks_core::event::delivery::DeliveryId;
-use hooks_filter::Filter;
+use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
+use hooks_inspector_api::bulk_replay::{BATCH_EVENTS, ReplayedEvents};
 use hooks_inspector_api::events::{EventQuery, PushTargets, ReplayResult, ReplayTargets};
 use hooks_push_api::LatestOnly;
+use std::collections::HashMap;
 
 /// The most events that are replayed one by one. Each takes two requests.
 const MAX_EVENTS: usize = 1000;
@@ -39,7 +40,7 @@ pub async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()>
         Some((batches, plan)) => (Some(batches), plan),
         None => (
             None,
-            plan_one_by_one(&inspector, source, &scope, filter, &request).await?,
+            plan_one_by_one(&inspector, args, &scope, &request).await?,
         ),
     };
     if !plan.events.is_empty() {
@@ -55,6 +56,9 @@ pub async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()>
         }
 
         let error = match plan.totals.filtered_out {
+            0 if args.has_search() => {
+                CommandError::not_found(format!("no events of {source} match this search"))
+            }
             0 => CommandError::not_found(scope.empty_message(source, filter)),
             count => all_filtered_out(count.into()),
         };
@@ -63,14 +67,15 @@ pub async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()>
     plan.confirm(global, args, &scope)?;
 
     if let Some(batches) = batches {
-        batches.run(global, &plan).await?;
-        return report_inactive_subscriptions(&inspector, args).await;
+        let results = batches.run(global, &plan).await?;
+        report_inactive_subscriptions(&inspector, args).await?;
+        return results.exit();
     }
 
     replay_one_by_one(global, &inspector, args, &plan, &request).await
 }
 
-/// Replays each event of the plan with its own request, and prints a summary.
+/// Replays each event of the plan with its own request, and prints the results.
 async fn replay_one_by_one(
     global: &Global,
     inspector: &Inspector,
@@ -83,9 +88,29 @@ async fn replay_one_by_one(
         0 | 1 => Screen::plain(global.json),
         count => Screen::with_progress(global.json, count),
     };
-    let outcome =
-        unless_interrupted(send(inspector, source, &plan.events, request, &screen)).await?;
+    let mut outcome = ReplayOutcome::default();
+    let sent = send(
+        inspector,
+        source,
+        &plan.events,
+        request,
+        &screen,
+        &mut outcome,
+    )
+    .await;
     screen.clear();
+
+    if sent.is_err() && outcome.last_handled > 0 {
+        let count = plan::events(outcome.sent_events.count() as i64);
+        let mut text = format!("Stopped with {count} confirmed as queued.");
+        let remaining = bulk::within(&plan.events, outcome.last_handled + 1, i64::MAX);
+        if !remaining.is_empty() {
+            let continuation = args.continuation(&remaining);
+            text = with_commands(&format!("{text} Continue with"), &[("", &continuation)]);
+        }
+        note(&text);
+    }
+    sent?;
 
     plan::report_filtered_out(&plan.totals);
     if outcome.sent_events.is_empty() {
@@ -95,19 +120,15 @@ async fn replay_one_by_one(
         ))
         .into());
     }
-    if global.json {
-        return Ok(());
-    }
 
-    if args.listeners {
+    if args.listeners && !global.json {
         let listeners = inspector.listeners(source).await?;
         report_listeners(source, &outcome.sent_events, listeners.len());
     }
-    if !outcome.queued_events.is_empty() {
-        report_deliveries(inspector, args, &outcome.queued_events, &outcome.deliveries).await;
-        report_inactive_subscriptions(inspector, args).await?;
+    if outcome.queued_events.is_empty() {
+        return Ok(());
     }
-    Ok(())
+    report_deliveries(global, inspector, args, &outcome).await
 }
 
 /// Resolves the values of `--subscription`.
@@ -188,15 +209,19 @@ fn too_many() -> CommandError {
 /// Returns the numbers of the events to send. Some numbers of a range may have no event.
 async fn numbers(
     inspector: &Inspector,
-    source: &str,
+    args: &Args,
     scope: &ReplayScope,
-    filter: Option<&Filter>,
+    push: &PushTargets,
 ) -> Result<Ranges> {
     let mut query = EventQuery {
-        source: Some(source.to_owned()),
+        source: Some(args.selection.source.clone()),
+        q: args.search.clone(),
+        subscription: args.state_subscription(push),
+        push: args.state,
         ..EventQuery::default()
     };
     match scope {
+        ReplayScope::Events(_) if args.has_search() => {}
         ReplayScope::Events(events) if events.count() <= MAX_EVENTS as u64 => {
             return Ok(events.clone());
         }
@@ -209,7 +234,7 @@ async fn numbers(
             query.from = conditions.from;
             query.until = conditions.until;
             query.delivery_id = conditions.delivery_id.clone();
-            query.q = filter.map(Filter::to_string);
+            query.q = args.search_text();
         }
     }
 
@@ -237,16 +262,17 @@ async fn numbers(
 /// Asks the inspector who would get each event.
 async fn plan_one_by_one(
     inspector: &Inspector,
-    source: &str,
+    args: &Args,
     scope: &ReplayScope,
-    filter: Option<&Filter>,
     request: &ReplayTargets,
 ) -> Result<ReplayPlan> {
+    let source = args.selection.source.as_str();
+    let filter = args.matching.filter.as_ref();
     let request = ReplayTargets {
         dry_run: true,
         ..request.clone()
     };
-    let numbers = numbers(inspector, source, scope, filter).await?;
+    let numbers = numbers(inspector, args, scope, &request.push).await?;
 
     let mut plan = ReplayPlan::default();
     for number in numbers.iter().cloned().flatten() {
@@ -283,6 +309,25 @@ struct ReplayOutcome {
     queued_events: Ranges,
     /// The deliveries of the queued events.
     deliveries: Vec<DeliveryId>,
+    /// The queued events of each subscription.
+    events_by_subscription: HashMap<SubscriptionId, Vec<i64>>,
+    /// The number of the last event that was handled, or 0.
+    last_handled: i64,
+}
+
+impl ReplayOutcome {
+    /// The queued events, in parts that fit into a request for results.
+    fn batches(&self, source: &str) -> Vec<ReplayedEvents> {
+        let mut batches = Vec::new();
+        for (subscription, events) in &self.events_by_subscription {
+            batches.extend(events.chunks(BATCH_EVENTS).map(|events| ReplayedEvents {
+                source: source.to_owned(),
+                subscription: subscription.clone(),
+                events: events.to_vec(),
+            }));
+        }
+        batches
+    }
 }
 
 /// Asks the inspector to replay each event, and prints the results.
@@ -292,12 +337,14 @@ async fn send(
     events: &Ranges,
     request: &ReplayTargets,
     screen: &Screen,
-) -> Result<ReplayOutcome> {
-    let mut outcome = ReplayOutcome::default();
+    outcome: &mut ReplayOutcome,
+) -> Result<()> {
+    let mut stop = GracefulStop::watch()?;
 
     for number in events.iter().cloned().flatten() {
         let event = format!("{source}/{number}");
-        match inspector.replay_event(source, number, request).await {
+        let replay = inspector.replay_event(source, number, request);
+        match stop.finish(replay, || screen.note(FINISHING)).await {
             Ok(result) => {
                 if result.is_sent() {
                     outcome.sent_events.push(number..=number);
@@ -306,6 +353,10 @@ async fn send(
                     outcome.queued_events.push(number..=number);
                 }
                 print(screen, &event, &result)?;
+                for id in result.recipients {
+                    let events = outcome.events_by_subscription.entry(id).or_default();
+                    events.push(number);
+                }
                 outcome.deliveries.extend(result.deliveries);
             }
             Err(error) if is_erased(&error) && events.count() == 1 => return Err(error),
@@ -316,10 +367,12 @@ async fn send(
             }
             Err(error) => return Err(error),
         }
+        outcome.last_handled = number;
         screen.advance(1);
     }
 
-    Ok(outcome)
+    // A signal may have arrived during the last request.
+    stop.abortable(async { Ok(()) }).await
 }
 
 /// Prints the result for one event. Scripts get the ids of its deliveries.
@@ -367,25 +420,41 @@ fn report_listeners(source: &str, sent: &Ranges, listeners: usize) {
     }
 }
 
-/// Says that the events are being delivered, or names the first delivery that waits for one outside
-/// of this replay.
+/// Waits for the first attempts of the queued events, and prints their results.
 async fn report_deliveries(
+    global: &Global,
     inspector: &Inspector,
     args: &Args,
-    sent: &Ranges,
-    deliveries: &[DeliveryId],
-) {
+    outcome: &ReplayOutcome,
+) -> Result<()> {
     let source = &args.selection.source;
-    let names = args.subscription.join(", ");
-    let names = if names == "all" {
-        "all matching subscriptions"
-    } else {
-        &names
-    };
+    let screen = Screen::plain(global.json);
+    let batches = outcome.batches(source);
 
+    let mut results = Results::default();
+    results.expect(outcome.deliveries.len());
+    let followed = unless_interrupted(results.follow(inspector, &screen, &batches)).await;
+
+    if !global.json || followed.is_err() || results.counts().has_failure() {
+        let subject = format!("{source}/{} to {}", outcome.queued_events, args.names());
+        results.print(&subject, followed.is_ok());
+    }
+    followed?;
+
+    if !global.json {
+        if results.counts().queued > 0 {
+            report_blocker(inspector, &outcome.deliveries).await;
+        }
+        report_inactive_subscriptions(inspector, args).await?;
+    }
+    results.exit()
+}
+
+/// Names the first delivery that waits for one outside of this replay, if there is any.
+async fn report_blocker(inspector: &Inspector, deliveries: &[DeliveryId]) {
     for id in deliveries.iter().take(MAX_EVENTS) {
         let Ok(detail) = inspector.delivery(id).await else {
-            break;
+            return;
         };
         let is_blocked = detail
             .queue
@@ -393,15 +462,7 @@ async fn report_deliveries(
             .as_ref()
             .is_some_and(|first| !deliveries.contains(first));
         if is_blocked && let Some(text) = waiting(&detail) {
-            note(&format!("{source}/{sent} is queued for {names}."));
             return note(&text);
         }
     }
-
-    done(&format!("{source}/{sent} is being delivered to {names}"));
-    let show = match sent.count() {
-        1 => hooksctl!("deliveries show {source}/{sent}"),
-        _ => hooksctl!("deliveries list --source {}", quoted(source)),
-    };
-    note(&step("Check that it arrives", &show));
 }

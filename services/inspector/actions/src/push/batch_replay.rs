@@ -3,14 +3,16 @@
 use super::error::OperatorError;
 use super::event_replay::{Candidate, lock_recipient, queue_events};
 use super::recipients::Recipient;
-use super::rights::Action;
+use super::rights::{Action, authorize};
 use super::store::statements::{
-    BUSY_SUBSCRIPTIONS, CHECK_BATCH, END_BACKOFF, LAGGING_RECIPIENTS, LOCK_BATCH,
+    BUSY_SUBSCRIPTIONS, CHECK_BATCH, END_BACKOFF, LAGGING_RECIPIENTS, LOCK_BATCH, REPLAY_RESULTS,
 };
 use hooks_core::db::{Connection, FromRow, notify_or_log, transaction};
 use hooks_core::query;
 use hooks_core::timing::day::Day;
-use hooks_inspector_api::bulk_replay::{BulkReplay, BusySubscription, SubscriptionBatch};
+use hooks_inspector_api::bulk_replay::{
+    BatchResults, BulkReplay, BusySubscription, ReplayedEvents, SubscriptionBatch,
+};
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use serde_json::json;
 use std::collections::HashMap;
@@ -217,4 +219,25 @@ pub async fn backlogs(
         newest
     });
     Ok(db.list(query).await?)
+}
+
+/// Reads what has become of replayed events. Returns `None` if the subscription is gone.
+///
+/// # Errors
+/// If the actor may not replay these events to the subscription.
+pub async fn batch_results(
+    db: &Connection,
+    actor: &Actor,
+    replayed: &ReplayedEvents,
+) -> Result<Option<BatchResults>, OperatorError> {
+    let action = Action::Deliveries(Some(&replayed.source));
+    authorize(db, actor, &replayed.subscription, action).await?;
+
+    let query = query!(REPLAY_RESULTS {
+        subscription_id: replayed.subscription,
+        source: replayed.source,
+        sequences: replayed.events
+    });
+    let mut rows: Vec<BatchResults> = db.list(query).await?;
+    Ok(rows.pop())
 }

@@ -180,6 +180,9 @@ impl SendConditions {
 
         match delivery.state {
             DeliveryState::Delivered => "Delivered.".to_owned(),
+            DeliveryState::Cancelled if delivery.delivered_before_cancel => {
+                "Delivered. A later replay was cancelled.".to_owned()
+            }
             DeliveryState::Cancelled if delivery.cancelled_by_script => {
                 "Cancelled by the subscription's script.".to_owned()
             }

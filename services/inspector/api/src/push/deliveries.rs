@@ -84,6 +84,9 @@ pub struct Delivery {
     pub failure: Option<FailureReason>,
     /// Whether the subscription's script cancelled it.
     pub cancelled_by_script: bool,
+    /// Whether only a replay was cancelled, and the subscription has received the event before.
+    #[serde(default)]
+    pub delivered_before_cancel: bool,
     /// Whether its subscription has `latest_only`.
     #[serde(default)]
     pub is_latest_only: bool,
@@ -107,6 +110,11 @@ pub struct Delivery {
 }
 
 impl Delivery {
+    /// Whether the event has arrived, and no replay of it is pending or has failed.
+    pub fn is_delivered(&self) -> bool {
+        self.state == DeliveryState::Delivered || self.delivered_before_cancel
+    }
+
     /// What to know before it is sent again, if it has ended.
     pub fn resend_warning(&self) -> Option<&'static str> {
         let can_be_resent = self.state.is_final() && self.failure != Some(FailureReason::Expired);
@@ -139,6 +147,9 @@ impl Delivery {
             DeliveryState::Processing => "Sending",
             DeliveryState::Delivered => "Delivered",
             DeliveryState::Failed => "Failed",
+            DeliveryState::Cancelled if self.delivered_before_cancel => {
+                "Delivered, replay cancelled"
+            }
             DeliveryState::Cancelled => "Cancelled",
         };
         label.to_owned()

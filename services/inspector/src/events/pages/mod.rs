@@ -10,6 +10,7 @@ pub mod list;
 pub mod payload;
 pub mod replay;
 pub mod replay_all;
+mod replay_results;
 pub mod result;
 pub mod split;
 pub mod timeline;

@@ -2,6 +2,7 @@
 
 use super::detail_data::EventData;
 use super::list::parse_filter;
+use super::replay_results::results_path;
 use crate::events::replay::replay;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
@@ -11,7 +12,7 @@ use crate::ui::layout::{csrf, detail};
 use crate::ui::links::{EVENT_FILTERS, event_path};
 use crate::ui::phrases::counted;
 use crate::ui::words::date_time;
-use hooks_core::event::delivery::{DeliveryState, SubscriptionId};
+use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::LatestOnly;
@@ -32,8 +33,7 @@ fn may_replay(context: &RequestContext) -> bool {
 
 fn was_delivered(data: &EventData, subscription: &Subscription) -> bool {
     data.deliveries.iter().any(|detail| {
-        detail.delivery.subscription_id == subscription.id
-            && detail.delivery.state == DeliveryState::Delivered
+        detail.delivery.subscription_id == subscription.id && detail.delivery.is_delivered()
     })
 }
 
@@ -399,7 +399,8 @@ fn plan_facts(
     } })
 }
 
-/// Replays the events that the form of [`plan`] names, and returns to the list.
+/// Replays the events that the form of [`plan`] names. Shows the results if they are of one
+/// source and go to subscriptions, and otherwise returns to the list.
 pub async fn many(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let mut ids = chosen_events(&form)?;
@@ -407,13 +408,20 @@ pub async fn many(context: RequestContext) -> Result<Response, Error> {
 
     // The list has the newest event first, but each source's events must be sent oldest first.
     ids.sort();
+    ids.dedup();
 
     let mut sent = 0;
     let mut filtered = 0;
     let mut skipped = 0;
+    let mut queued: HashMap<SubscriptionId, Vec<i64>> = HashMap::new();
     for (source, sequence) in &ids {
         match replay(&context, source, *sequence, &targets).await {
-            Ok(result) if result.is_sent() => sent += 1,
+            Ok(result) if result.is_sent() => {
+                sent += 1;
+                for id in result.recipients {
+                    queued.entry(id).or_default().push(*sequence);
+                }
+            }
             Ok(result) if result.is_filtered_out() => filtered += 1,
             // It is being sent already, or has expired since.
             Ok(_)
@@ -424,7 +432,12 @@ pub async fn many(context: RequestContext) -> Result<Response, Error> {
         }
     }
 
-    Ok(Response::see_other(format!(
-        "/events?done=replayed_events&n={sent}&filtered={filtered}&skipped={skipped}"
-    )))
+    let notice = format!("done=replayed_events&n={sent}&filtered={filtered}&skipped={skipped}");
+    let sources: BTreeSet<&str> = ids.iter().map(|(source, _)| source.as_str()).collect();
+    if sources.len() == 1
+        && let Some(path) = results_path(&ids[0].0, &targets, &queued)
+    {
+        return Ok(Response::see_other(format!("{path}&{notice}")));
+    }
+    Ok(Response::see_other(format!("/events?{notice}")))
 }

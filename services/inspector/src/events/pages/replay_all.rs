@@ -5,6 +5,7 @@
 
 use super::list::parse_filter;
 use super::replay::{SEARCH_TIME, resend_warning, search_facts};
+use super::replay_results::{Latest, PATH, Progress, QueuedEvents};
 use crate::events::bulk_replay::next_batch;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, paging};
@@ -13,28 +14,15 @@ use crate::ui::layout::{csrf, detail};
 use crate::ui::links::EVENT_FILTERS;
 use crate::ui::phrases::counted;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_inspector_api::bulk_replay::{BulkReplay, BusySubscription, EventRange, ReplayTotals};
+use hooks_inspector_api::bulk_replay::{
+    BulkReplay, BusySubscription, EventRange, ReplayTotals, ResultCounts,
+};
 use hooks_inspector_api::events::{EventQuery, PushTargets};
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap};
 use std::time::Instant;
-
-const PATH: &str = "/events/replay-all";
-
-/// A replay that has begun, as the parameter `progress` holds it.
-#[derive(Serialize, Deserialize)]
-struct Progress {
-    range: EventRange,
-    push: PushTargets,
-    ignore_filter: bool,
-    next_sequence: i64,
-    /// None before the first batch and after the last.
-    cursor: Option<String>,
-    totals: ReplayTotals,
-}
 
 /// The request for a search, without its period. The plan turns that into a range.
 fn search_request(query: &Pairs) -> Result<BulkReplay, Error> {
@@ -50,18 +38,14 @@ fn search_request(query: &Pairs) -> Result<BulkReplay, Error> {
 }
 
 fn page(context: &RequestContext, content: Markup) -> Response {
-    detail(
-        context,
-        ("Events", "/events"),
-        "Replay all that match",
-        content,
-    )
+    detail(context, ("Events", "/events"), "Replay", content)
 }
 
 /// Shows the plan, or how far a replay has got.
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
     if let Some(progress) = paging::decode(context.query.get("progress"))? {
-        return progress_page(&context, &progress, None).await;
+        let latest = read_latest(&context, &progress).await?;
+        return progress_page(&context, &progress, &latest, None).await;
     }
 
     let filter = parse_filter(&context, &context.query, 0)?;
@@ -243,15 +227,42 @@ fn begin(form: &Pairs) -> Result<Progress, Error> {
         next_sequence: range.first,
         cursor: None,
         totals: ReplayTotals::default(),
+        earlier: ResultCounts::default(),
+        latest: Vec::new(),
+        has_stopped: false,
     })
 }
 
-/// Queues the next batch, and shows the progress.
+async fn read_latest(context: &RequestContext, progress: &Progress) -> Result<Latest, Error> {
+    let source = search_request(&context.query)?.source;
+    Latest::read(context, &source, &progress.latest).await
+}
+
+/// Queues the next batch if the results of the latest one allow it, and shows the progress.
 pub async fn advance(context: RequestContext) -> Result<Response, Error> {
-    let mut progress = match paging::decode(context.query.get("progress"))? {
-        Some(progress) => progress,
-        None => begin(&context.form()?)?,
+    let Some(mut progress) = paging::decode::<Progress>(context.query.get("progress"))? else {
+        let progress = begin(&context.form()?)?;
+        let latest = read_latest(&context, &progress).await?;
+        return queue_batch(&context, progress, latest).await;
     };
+
+    let latest = read_latest(&context, &progress).await?;
+    if progress.cursor.is_none() || latest.waiting_for().is_some() {
+        progress.has_stopped = false;
+        return progress_page(&context, &progress, &latest, None).await;
+    }
+    if latest.mostly_fails() && !progress.has_stopped {
+        progress.has_stopped = true;
+        return progress_page(&context, &progress, &latest, None).await;
+    }
+    queue_batch(&context, progress, latest).await
+}
+
+async fn queue_batch(
+    context: &RequestContext,
+    mut progress: Progress,
+    mut latest: Latest,
+) -> Result<Response, Error> {
     let request = BulkReplay {
         ranges: Some(vec![progress.range]),
         push: progress.push.clone(),
@@ -260,11 +271,23 @@ pub async fn advance(context: RequestContext) -> Result<Response, Error> {
         ..search_request(&context.query)?
     };
 
-    let batch = next_batch(&context, &request).await?;
+    let batch = next_batch(context, &request).await?;
     progress.totals.add(&batch.subscriptions);
     progress.next_sequence = batch.next_sequence;
     progress.cursor = batch.cursor;
-    progress_page(&context, &progress, batch.waiting_for.as_ref()).await
+
+    if batch.waiting_for.is_none() {
+        progress.earlier = latest.added_to(progress.earlier);
+        progress.has_stopped = false;
+        progress.latest = batch
+            .subscriptions
+            .into_iter()
+            .filter(|result| !result.queued.is_empty())
+            .map(|result| QueuedEvents::new(result.id, &result.queued))
+            .collect();
+        latest = read_latest(context, &progress).await?;
+    }
+    progress_page(context, &progress, &latest, batch.waiting_for).await
 }
 
 /// Names the subscriptions that get the events, and says which of them send nothing now.
@@ -292,7 +315,8 @@ async fn recipient_facts(context: &RequestContext, progress: &Progress) -> Resul
 async fn progress_page(
     context: &RequestContext,
     progress: &Progress,
-    busy: Option<&BusySubscription>,
+    latest: &Latest,
+    busy: Option<BusySubscription>,
 ) -> Result<Response, Error> {
     let recipients = recipient_facts(context, progress).await?;
 
@@ -308,30 +332,47 @@ async fn progress_page(
     let range = progress.range;
     let handled = progress.next_sequence.saturating_sub(range.first);
     let total = range.last.saturating_sub(range.first).saturating_add(1);
-    let is_stopped = busy.is_some_and(|busy| busy.state != SubscriptionState::Active);
     let has_more = progress.cursor.is_some();
+
+    // After the user has chosen to continue, a busy subscription is the only reason to wait.
+    let shows_failure = progress.has_stopped && busy.is_none();
+    let busy = busy.or_else(|| latest.waiting_for());
+    let busy = busy.as_ref();
+    let is_stopped = busy.is_some_and(|busy| busy.state != SubscriptionState::Active);
+    let is_running = has_more || busy.is_some();
 
     let content = html! {
         form.card.narrow id="batches" method="post" action=(action)
-            data-continues[has_more && !is_stopped]
+            data-continues[is_running && !is_stopped && !shows_failure]
+            data-only-reads[is_running && !has_more]
             data-pending=[busy.map(BusySubscription::pending)]
         {
             dl.facts { (range_fact(&query, range)) (search_facts(&query)?) (recipients) }
+            (latest.show(progress.earlier))
             @if has_more {
                 progress value=(handled) max=(total) aria-label="Progress" {}
                 p {
                     "Queued so far: " (totals_text(&progress.totals))
                     " The next event is " (progress.next_sequence) "."
                 }
+                @if shows_failure { p.note.wait role="status" {
+                    "Stopped, because most of the last batch failed. Repair the receiver, retry \
+                     those deliveries, and then continue."
+                } }
                 (csrf(&context.caller))
                 (controls("Continue"))
-                @if let Some(busy) = busy { p {
-                    "Waiting: " (busy) "." @if is_stopped { " Resume it, then continue." }
-                } }
+            } @else if is_running {
+                p { "Queued " (totals_text(&progress.totals)) " You can leave this page." }
+                (csrf(&context.caller))
+                p data-notice role="status" {}
+                div.buttons { button { "Update" } }
             } @else {
                 p role="status" { "Finished. Queued " (totals_text(&progress.totals)) }
-                div.buttons { a.button href="/deliveries" { "Show deliveries" } }
+                div.buttons { a.button href={ "/events?" (query) } { "Show events" } }
             }
+            @if let Some(busy) = busy { p {
+                "Waiting: " (busy) "." @if is_stopped { " Resume it, then continue." }
+            } }
         }
     };
     Ok(page(context, content))

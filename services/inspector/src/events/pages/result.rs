@@ -2,7 +2,7 @@
 
 use super::detail_data::EventData;
 use crate::http::{RequestContext, encode};
-use crate::push::pages::outcome::{line, line_with, resume_hint, tone};
+use crate::push::pages::outcome::{delivery_tone, line, line_with, resume_hint, tone};
 use crate::push::pages::status::blocker;
 use crate::push::status::Status;
 use crate::ui::layout::{csrf, finding};
@@ -42,7 +42,7 @@ pub fn show(context: &RequestContext, data: &EventData) -> Markup {
 /// One line for each subscription that has or will have a delivery, the most urgent first.
 fn subscription_lines(context: &RequestContext, data: &EventData) -> Vec<Markup> {
     let mut deliveries: Vec<&DeliveryDetail> = data.deliveries.iter().collect();
-    deliveries.sort_by_key(|detail| match tone(detail.delivery.state) {
+    deliveries.sort_by_key(|detail| match delivery_tone(&detail.delivery) {
         Tone::Bad => 0,
         Tone::Busy => 1,
         Tone::Idle => 2,
@@ -80,7 +80,7 @@ fn delivery_line(
 ) -> Markup {
     let delivery = &detail.delivery;
     let is_automatic = delivery.cancelled_by_script || delivery.replaced_by.is_some();
-    if delivery.state == DeliveryState::Cancelled && !is_automatic {
+    if delivery.state == DeliveryState::Cancelled && !is_automatic && !delivery.is_delivered() {
         let button = offer_replay(context, data, &delivery.subscription_id);
         return line_with(detail, button);
     }

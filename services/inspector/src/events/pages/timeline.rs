@@ -134,7 +134,8 @@ fn delivery_steps(detail: &DeliveryDetail, actions: &[AuditRow]) -> Vec<Step> {
         let has_action = actions
             .iter()
             .any(|row| row.subject == delivery.id.as_str() && between.contains(&row.at));
-        same_result(earlier, later) && !has_action
+        let has_same_origin = origin(detail, earlier) == origin(detail, later);
+        same_result(earlier, later) && has_same_origin && !has_action
     });
     let mut steps: Vec<Step> = runs.map(|run| run_step(detail, run)).collect();
 
@@ -142,6 +143,7 @@ fn delivery_steps(detail: &DeliveryDetail, actions: &[AuditRow]) -> Vec<Step> {
         DeliveryState::Failed => html! { "Gave up on " },
         DeliveryState::Cancelled => match delivery.replaced_by {
             Some(sequence) => html! { (replaced_by(&delivery.source, sequence)) " for " },
+            None if delivery.delivered_before_cancel => html! { "Replay cancelled for " },
             None => html! { "Cancelled for " },
         },
         DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Delivered => {
@@ -158,12 +160,54 @@ fn delivery_steps(detail: &DeliveryDetail, actions: &[AuditRow]) -> Vec<Step> {
     steps
 }
 
+/// Why a request was sent, unless it belongs to the event's ordinary delivery.
+#[derive(PartialEq)]
+enum Origin {
+    Replay,
+    /// After failures, a replay and an operator's retry leave the same traces.
+    ReplayOrRetry,
+}
+
+/// Derives the origin of a try from the delivery's history, because attempts do not store it.
+fn origin(detail: &DeliveryDetail, this_try: &Try<'_>) -> Option<Origin> {
+    let delivery = &detail.delivery;
+    if !delivery.replayed {
+        return None;
+    }
+
+    let follows_success = detail.attempt_history.iter().any(|attempt| {
+        attempt.outcome == Outcome::Succeeded
+            && !attempt.late
+            && attempt.started_at.0 < time_of(this_try)
+    });
+    if follows_success {
+        return Some(Origin::Replay);
+    }
+
+    let Try::Sent(attempt) = this_try else {
+        return None;
+    };
+    let earlier_attempts = delivery.attempts - delivery.cycle_attempts;
+    if attempt.number <= earlier_attempts {
+        None
+    } else if earlier_attempts == 0 && delivery.tries == delivery.attempts {
+        Some(Origin::Replay)
+    } else {
+        Some(Origin::ReplayOrRetry)
+    }
+}
+
 /// One step for equal tries, at the time of the first.
 fn run_step(detail: &DeliveryDetail, run: &[(i32, Try<'_>)]) -> Step {
     let name = &detail.delivery.subscription_name;
     let (_, first) = &run[0];
     let with_duration = run.len() == 1;
-    let description = html! { @match first {
+    let label = match origin(detail, first) {
+        Some(Origin::Replay) => "Replay: ",
+        Some(Origin::ReplayOrRetry) => "Sent again: ",
+        None => "",
+    };
+    let description = html! { (label) @match first {
         Try::Sent(attempt) => {
             (tries::fold_run(run, attempt_result(name, attempt, with_duration)))
             (earlier_text(detail, attempt))

@@ -29,6 +29,14 @@ pub fn tone(state: DeliveryState) -> Tone {
     }
 }
 
+/// The tone of a delivery. That of a cancelled replay is good if the event has arrived before.
+pub fn delivery_tone(delivery: &Delivery) -> Tone {
+    if delivery.is_delivered() {
+        return Tone::Good;
+    }
+    tone(delivery.state)
+}
+
 /// What a receiver did, after its name or "It": `responded with 503`, `refused the connection`.
 pub fn response(
     status: Option<i32>,
@@ -126,8 +134,8 @@ pub fn delivery_summary(row: &Delivery) -> Markup {
     };
 
     html! {
-        (sign(tone(row.state))) " " (state)
-        @if row.state != DeliveryState::Delivered && let Some(description) = description {
+        (sign(delivery_tone(row))) " " (state)
+        @if !row.is_delivered() && let Some(description) = description {
             ": " span title=[row.last_error.as_deref()] { (description) }
         }
         @if row.state == DeliveryState::Pending
@@ -168,6 +176,9 @@ pub fn line_with(detail: &DeliveryDetail, buttons: Markup) -> Markup {
             }
             "."
         }
+        DeliveryState::Cancelled if delivery.delivered_before_cancel => {
+            strong { "Delivered to " (name) "." } " A later replay was cancelled."
+        }
         DeliveryState::Cancelled => {
             strong { "Not sent to " (name) "." } " "
             @if let Some(sequence) = delivery.replaced_by {
@@ -181,7 +192,7 @@ pub fn line_with(detail: &DeliveryDetail, buttons: Markup) -> Markup {
         DeliveryState::Pending | DeliveryState::Failed => (undelivered_words(detail, &name)),
     } };
 
-    finding(tone(delivery.state), words, buttons)
+    finding(delivery_tone(delivery), words, buttons)
 }
 
 /// Explains a pending or failed delivery. `name` is the link to its subscription.

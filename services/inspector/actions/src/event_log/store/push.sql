@@ -5,7 +5,8 @@
 -- Without a delivery, an event is open until the subscription reaches it, and cancelled if it was
 -- in a cancelled backlog. Filters are not applied, because they need the body.
 --
--- A replaced delivery counts neither as cancelled nor as delivered.
+-- A replaced delivery counts neither as cancelled nor as delivered. A cancelled replay counts as
+-- delivered if the subscription has received the event before.
 select event.source, event.sequence, event.delivered, event.failed, event.open, event.cancelled,
     event.cancelled_by_script, event.replaced, event.replaced_by,
     event.undelivered[1][1] as subscription,
@@ -21,7 +22,8 @@ from (
         count(*) filter (where result.state = 'failed') as failed,
         count(*) filter (where result.state in ('pending', 'processing')) as open,
         count(*) filter (where result.state = 'cancelled') as cancelled,
-        count(*) filter (where delivery.cancelled_by_script) as cancelled_by_script,
+        count(*) filter (where result.state = 'cancelled' and delivery.cancelled_by_script)
+            as cancelled_by_script,
         count(*) filter (where result.state = 'replaced') as replaced,
         min(delivery.replaced_by) filter (where result.state = 'replaced') as replaced_by,
         -- An array for each subscription that lacks the event. `undelivered[1]` is the most urgent:
@@ -65,7 +67,11 @@ from (
     ) requested
     left join lateral (
         select id, state, attempts, unsent_reason, replaced_by,
-            script_cancelled_at = completed_at as cancelled_by_script
+            script_cancelled_at = completed_at as cancelled_by_script,
+            case when state = 'cancelled' and replayed then (
+                select bool_or(outcome = 'succeeded') from hooks_relay.attempts
+                where delivery_id = deliveries.id)
+            end as was_delivered
         from hooks_relay.deliveries
         where subscription_id = subscription.id
             and source = requested.source and sequence = requested.sequence
@@ -76,6 +82,7 @@ from (
             case
                 when delivery.state = 'cancelled' and delivery.replaced_by is not null
                     then 'replaced'
+                when delivery.was_delivered then 'delivered'
                 when delivery.id is not null then delivery.state
                 when cursor_row.cursor < requested.sequence then 'pending'
                 when requested.is_skipped then 'cancelled'

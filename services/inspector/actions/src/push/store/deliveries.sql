@@ -8,6 +8,13 @@ select delivery.id, delivery.subscription_id, subscription.name as subscription_
     delivery.completed_at,
     attempt.status as last_status,
     coalesce(delivery.script_cancelled_at = delivery.completed_at, false) as cancelled_by_script,
+    case
+        when delivery.state = 'cancelled' and delivery.replayed and delivery.replaced_by is null
+            then (
+                select count(*) > 0 from hooks_relay.attempts earlier
+                where earlier.delivery_id = delivery.id and earlier.outcome = 'succeeded')
+        else false
+    end as delivered_before_cancel,
     subscription.latest_only is not null as is_latest_only,
     case when delivery.state = 'cancelled' then delivery.replaced_by end as replaced_by,
     delivery.state = 'pending'

@@ -149,6 +149,7 @@ hooks_core::statements! {
     pub(crate) CHECK_BATCH = include_str!("check_batch.sql");
     pub(crate) LOCK_BATCH = include_str!("lock_batch.sql");
     pub(crate) BUSY_SUBSCRIPTIONS = include_str!("busy_subscriptions.sql");
+    pub(crate) REPLAY_RESULTS = include_str!("replay_results.sql");
     pub(crate) LAGGING_RECIPIENTS = include_str!("lagging_recipients.sql");
 
     /// When an event was received, if it still exists.
