@@ -1,6 +1,7 @@
 //! What the pages say about replays. No worker runs, so the tests write the results.
 
-use crate::test_app::{As, Browser, Stored, TestApp, page_text};
+use crate::event_pages::page_text;
+use crate::test_app::{As, Browser, Stored, TestApp};
 use serde_json::json;
 
 const PAGE: &str = "/events/replay-all?source=alpha";
