@@ -34,6 +34,7 @@ pub use keys::store::{
 };
 pub use mask::credentials::{credentials, is_sensitive_header, is_sensitive_parameter};
 pub use mask::locations::{CredentialFields, Locations};
+pub use mask::source_credential::SourceCredential;
 pub use message::{Message, SigningChanges};
 pub use presets::{
     ExtraKey, OrderingSetup, Preset, SecretOrigin, SecretSetup, Setup, preset, presets,

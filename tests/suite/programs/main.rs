@@ -17,3 +17,4 @@ mod restore;
 mod support;
 mod synced_files;
 mod tls;
+mod token_handler;

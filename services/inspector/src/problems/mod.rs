@@ -297,6 +297,7 @@ impl Examiner<'_> {
             let rules = subscription::Rules {
                 facts,
                 key_values,
+                source: state.source(&facts.source),
                 has_worker: self.relay.has_worker(),
                 keyring: state.keyring.as_ref(),
             };

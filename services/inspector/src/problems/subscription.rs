@@ -4,13 +4,15 @@
 use super::draft::{Draft, with_cause};
 use super::store::{LastTry, SubscriptionFacts};
 use crate::ui::phrases::{self, capped, counted, failure_cause, state_cause};
-use hooks_core::config::SYSTEM_SOURCE;
+use hooks_core::config::{SYSTEM_SOURCE, Source};
 use hooks_core::secrets::sealed::Keyring;
 use hooks_http1::certificate_expiry;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject, SubjectKind};
 use hooks_inspector_api::push::{MIN_UNMATCHED, window};
+use hooks_push_api::settings::SubscriptionSettings;
 use hooks_push_api::{
-    LatestOnly, SignatureRenewal, SubscriptionState, WindowReason, encrypted_settings,
+    LatestOnly, RemovedCredential, SignatureRenewal, SubscriptionState, WindowReason,
+    encrypted_settings,
 };
 use time::{Duration, OffsetDateTime};
 use tokio_postgres::types::Json;
@@ -31,6 +33,8 @@ pub struct Rules<'a> {
     pub facts: &'a SubscriptionFacts,
     /// The values of some of its blocked keys.
     pub key_values: Vec<String>,
+    /// The settings of its source, unless that is built in, deleted or invalid.
+    pub source: Option<&'a Source>,
     pub has_worker: bool,
     pub keyring: Option<&'a Keyring>,
 }
@@ -240,7 +244,10 @@ impl Rules<'_> {
         let cause = failure_cause(facts.last_status, facts.last_error.as_deref());
         let backlog = phrases::pending(&facts.lag);
         let message = format!("Failing for {}{cause}. {backlog}.", self.age(since));
-        let advice = self.failure_advice(facts.last_status);
+        let advice = match self.credential_advice(facts.last_status) {
+            Some(advice) => format!("{advice} If it checks a signature instead, check its secret."),
+            None => self.failure_advice(facts.last_status).to_owned(),
+        };
 
         let draft = Draft::new(ProblemKind::Failing, severity, message)
             .since(since)
@@ -270,6 +277,40 @@ impl Rules<'_> {
             None if has_script => "Check the script, the URL, and that the receiver runs.",
             None => "Check the URL, and that the receiver runs.",
         }
+    }
+
+    /// Names the credential that the subscription removes, if that can explain this status.
+    fn credential_advice(&self, status: Option<i32>) -> Option<String> {
+        if !RemovedCredential::may_cause(status) {
+            return None;
+        }
+
+        let facts = self.facts;
+        let mut settings = SubscriptionSettings {
+            url: facts.url.clone(),
+            signing: facts.signing.clone(),
+            forward_credentials: facts.forward_credentials,
+            preserve_path: facts.preserve_path,
+            ..SubscriptionSettings::default()
+        };
+        if let Some(sealed) = facts.sealed_headers.as_deref() {
+            let opened = encrypted_settings::open(self.keyring?, &facts.id, Some(sealed)).ok()?;
+            settings.headers = opened.headers;
+            settings.basic_auth = opened.basic_auth;
+            settings.oauth2 = opened.oauth2;
+        }
+
+        let removed = RemovedCredential::find(&settings, &self.source?.verifier)?;
+        Some(removed.advice(&facts.id, facts.declared) + ".")
+    }
+
+    /// Appends [`Self::credential_advice`] for the last try of a delivery.
+    fn with_credential_advice(&self, mut draft: Draft, example: Option<&Json<LastTry>>) -> Draft {
+        let status = example.and_then(|Json(last)| last.status);
+        if let Some(advice) = self.credential_advice(status) {
+            draft.next_step.advice += &format!(" {advice}");
+        }
+        draft
     }
 
     /// Reports keys whose events wait behind a failing delivery.
@@ -313,13 +354,14 @@ impl Rules<'_> {
         if facts.is_latest_only {
             let advice = "Look at the receiver's log. Newer events replace a failing delivery, \
                           unless it is a replay.";
-            return Some(with_example(draft.advice(advice), example));
+            let draft = with_example(draft.advice(advice), example);
+            return Some(self.with_credential_advice(draft, example));
         }
 
         let draft = draft
             .delivery(facts.blockers.first())
             .advice("Later events wait until the failing delivery succeeds or is cancelled.");
-        Some(draft)
+        Some(self.with_credential_advice(draft, facts.open_example.as_ref()))
     }
 
     /// Reports the delivery that has been failing longest, even if others succeed.
@@ -347,7 +389,7 @@ impl Rules<'_> {
             .since(since)
             .summary(format!("{event} has been failing for {}.", self.age(since)))
             .advice("It is retried automatically. Look at the receiver's log, or cancel it.");
-        Some(with_example(draft, example))
+        Some(self.with_credential_advice(with_example(draft, example), example))
     }
 
     /// Reports a receiver that gets few requests. One that is merely at its capacity is fine.
@@ -434,7 +476,7 @@ impl Rules<'_> {
         if facts.is_latest_only {
             draft.next_step.advice += &format!(" {}", LatestOnly::BULK_RETRY_NOTE);
         }
-        Some(draft)
+        Some(self.with_credential_advice(draft, example))
     }
 
     fn certificates(&self) -> Vec<Draft> {

@@ -2,6 +2,7 @@
 //! crate `hooks-actions`.
 
 pub mod api;
+mod credential;
 mod error;
 mod explain;
 pub mod filter;

@@ -64,7 +64,8 @@ pub struct SubscriptionSettings {
     pub on_failure: OnFailure,
     /// Send the stored method instead of `POST`.
     pub preserve_method: bool,
-    /// Send the provider's `Authorization` and `Cookie` headers, too.
+    /// Send the source's credential, such as `X-Gitlab-Token`, and the headers `Authorization` and
+    /// `Cookie`, too. The receiver can then forge this source's events.
     pub forward_credentials: bool,
     /// Send the headers that proxies in front of the relay have added, too, such as
     /// `X-Forwarded-For`.

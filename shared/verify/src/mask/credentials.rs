@@ -134,7 +134,7 @@ fn table_credentials(table: &Table) -> Vec<Selector> {
 }
 
 /// The places where a table's events have a credential.
-fn event_credentials(table: &Table) -> Vec<String> {
+pub(super) fn event_credentials(table: &Table) -> Vec<String> {
     let map = &table.map;
     let has_body_hash = map.get("body_hash").is_some_and(|hash| !hash.is_null());
 

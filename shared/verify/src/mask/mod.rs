@@ -8,6 +8,7 @@ pub(crate) mod locations;
 mod readers;
 mod scripts;
 mod secrets;
+pub(crate) mod source_credential;
 mod target;
 mod weak_signatures;
 

@@ -3,7 +3,8 @@
 use super::presets::preset_settings;
 use crate::presets::Level;
 use crate::{
-    OrderingSetup, Preset, SecretOrigin, Setup, Verifier, VerifierSettings, can_sign, presets,
+    OrderingSetup, Preset, SecretOrigin, Setup, SourceCredential, Verifier, VerifierSettings,
+    can_sign, presets,
 };
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -283,6 +284,26 @@ fn ordering_section(preset: &Preset, ordering: &OrderingSetup) -> [String; 3] {
     ]
 }
 
+fn credential_section(preset: &Preset, credential: &SourceCredential) -> [String; 3] {
+    let text = format!(
+        "A push subscription removes the provider's credential, {credential}. If your handler \
+         checks it, [forward it](../guides/deliver.md#if-your-handler-checks-the-providers-token). \
+         **{}.**",
+        SourceCredential::RISK
+    );
+    let command = format!(
+        "hooksctl push add {} https://app.example.com/webhooks {}",
+        source_name(preset),
+        credential.options()
+    );
+
+    [
+        "## Keep your handler".to_owned(),
+        paragraph(&text),
+        example("sh", &command),
+    ]
+}
+
 fn page(preset: &Preset, setup: &Setup) -> String {
     let title = preset.title;
     let mut steps = vec![source_step(preset, setup)];
@@ -307,6 +328,9 @@ fn page(preset: &Preset, setup: &Setup) -> String {
     }
 
     blocks.extend(file_section(preset, setup));
+    if let Some(credential) = SourceCredential::of(preset.verifier) {
+        blocks.extend(credential_section(preset, &credential));
+    }
     if let Some(ordering) = &setup.ordering {
         blocks.extend(ordering_section(preset, ordering));
     }

@@ -434,6 +434,9 @@ async fn create(
     let id = subscription.id;
     let name = &new.settings.name;
     warn_about(name, &warnings);
+    for text in &subscription.notes {
+        note(&printable(&format!("note: {name}: {text}.")));
+    }
 
     let is_generated = new.secret.is_none();
     if global.json {

@@ -101,6 +101,9 @@ pub struct SubscriptionOptions {
     )]
     preserve_path: Option<bool>,
     /// Send the provider's credentials, too
+    ///
+    /// For a receiver that checks a token, such as X-Gitlab-Token. It can then forge this source's
+    /// events.
     #[arg(
         long,
         num_args = 0..=1,

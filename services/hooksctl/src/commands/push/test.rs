@@ -45,7 +45,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     let test_id = inspector.start_test(&id).await?;
     let result = unless_interrupted(wait(&inspector, &id, &test_id)).await?;
 
-    let TestResult { test, note } = &result;
+    let TestResult { test, note, .. } = &result;
     // The receiver may only miss the provider's signature, which the note explains.
     let may_need_signature = matches!(test.status, Some(400 | 401 | 403)) && note.is_some();
     let mark = if test.outcome == Some(Outcome::Succeeded) {
@@ -70,7 +70,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
 }
 
 fn print_result(subscription: &str, result: &TestResult, mark: Mark) -> Result<()> {
-    let TestResult { test, note } = result;
+    let TestResult { test, note, advice } = result;
     let sign = mark.painted(Paint::stdout(), is_unicode());
     let name = printable(subscription);
     let took = took(test.duration_ms.unwrap_or(0));
@@ -86,8 +86,8 @@ fn print_result(subscription: &str, result: &TestResult, mark: Mark) -> Result<(
     if let Some(note) = test.body_note() {
         prose(note)?;
     }
-    if let Some(note) = note {
-        prose(&printable(note))?;
+    for text in note.iter().chain(advice) {
+        prose(&printable(text))?;
     }
 
     if mark == Mark::Bad

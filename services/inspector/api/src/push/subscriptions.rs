@@ -57,7 +57,7 @@ pub struct Subscription {
     pub updated_at: Timestamp,
     /// During a secret rotation: until when the previous secret is valid.
     pub previous_secret_until: Option<Timestamp>,
-    /// Notes on how requests are signed. Empty in lists.
+    /// Notes on how requests are signed and authenticated. Empty in lists.
     pub notes: Vec<String>,
     /// State of the push subscription.
     pub state: SubscriptionState,
@@ -276,6 +276,8 @@ pub struct TestResult {
     pub test: SubscriptionTest,
     /// Set if the request lacked a signature that the source's real events have.
     pub note: Option<String>,
+    /// Set if the receiver may have rejected the request because it lacks the source's credential.
+    pub advice: Option<String>,
 }
 
 impl SubscriptionTest {

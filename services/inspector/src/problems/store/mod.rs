@@ -6,7 +6,7 @@ use hooks_core::query;
 use hooks_inspector_api::overview::Rejections;
 use hooks_inspector_api::problems::ProblemQuery;
 use hooks_inspector_api::push::MIN_UNMATCHED;
-use hooks_push_api::{Lag, SignatureRenewal, SubscriptionState, WindowReason};
+use hooks_push_api::{Lag, SignatureRenewal, SigningScheme, SubscriptionState, WindowReason};
 use serde::Deserialize;
 use std::collections::HashMap;
 use time::OffsetDateTime;
@@ -56,6 +56,15 @@ pub struct SubscriptionFacts {
     pub is_latest_only: bool,
     /// The encrypted settings, if they contain certificates.
     pub sealed_certificates: Option<Vec<u8>>,
+    /// It may contain a credential, so no message shows it.
+    pub url: String,
+    pub signing: SigningScheme,
+    pub forward_credentials: bool,
+    pub preserve_path: bool,
+    /// Whether hooks.yaml defines it.
+    pub declared: bool,
+    /// The encrypted settings, if they add headers.
+    pub sealed_headers: Option<Vec<u8>>,
     pub source_paused: bool,
     /// Whether it renews signatures, but ingest has not handed over the secret.
     pub lacks_renewal_secret: bool,

@@ -22,6 +22,10 @@ subscriptions as (
         'transform' = any(subscription.encrypted_names) as has_script,
         case when 'tls' = any(subscription.encrypted_names)
             then subscription.encrypted_settings end as sealed_certificates,
+        subscription.url, subscription.signing, subscription.forward_credentials,
+        subscription.preserve_path, subscription.declared,
+        case when subscription.encrypted_names && '{headers,basic_auth,oauth2}'
+            then subscription.encrypted_settings end as sealed_headers,
         subscription.source in (select name from hooks_relay.sources where paused) as source_paused,
         -- Ingest needs a moment to hand the secret over.
         subscription.updated_at <= now() - interval '10 seconds' and renewal.has_secrets is false

@@ -8,7 +8,7 @@ use crate::http::{Json, NoContent, Query, RequestContext, paging, period_start};
 use crate::push::cause::Cause;
 use crate::push::deliveries::{self, BulkFilter};
 use crate::push::store::deliveries::{CancelScope, DeliveryFilter, count_failed, count_pending};
-use crate::push::{rights, store};
+use crate::push::{credential, rights, store};
 use hooks_core::Timestamp;
 use hooks_core::api::Page;
 use hooks_core::db::Connection;
@@ -18,6 +18,7 @@ use hooks_inspector_api::push::{
     Attempt, BulkCancel, BulkCancelResult, BulkRetry, BulkRetryResult, Delivery, DeliveryDetail,
     DeliveryQuery, Subscription,
 };
+use hooks_push_api::SubscriptionState;
 use hooks_verify::mask::Secrets;
 
 /// The last delivery of the previous page: its sequence in lists of one subscription, else its id.
@@ -154,8 +155,8 @@ pub async fn details(
 
 /// Completes a delivery with the parts that depend on the caller and the configuration.
 ///
-/// Only administrators see the path of the URL. If the receiver may have rejected an old signature,
-/// the status message gets advice on that.
+/// Only administrators see the path of the URL. If the receiver may have rejected an old signature
+/// or missed a credential, the status message gets advice on that.
 async fn prepare_for_display(
     context: &RequestContext,
     db: &Connection,
@@ -174,10 +175,23 @@ async fn prepare_for_display(
         }
     }
 
+    let last = detail.attempt_history.iter().rfind(|attempt| !attempt.late);
     if let Some(age) = detail.stale_signature_seconds {
-        let last = detail.attempt_history.iter().rfind(|attempt| !attempt.late);
         let advice = old_signature(age, last.and_then(|attempt| attempt.signature));
         detail.status_message = format!("{} {advice}", detail.status_message);
+    }
+
+    let delivery = &detail.delivery;
+    let is_undelivered = matches!(
+        delivery.state,
+        DeliveryState::Pending | DeliveryState::Failed
+    );
+    if is_undelivered && delivery.subscription_state != SubscriptionState::Deleted {
+        let (id, source) = (&delivery.subscription_id, &delivery.source);
+        let status = last.and_then(|attempt| attempt.status);
+        if let Some(advice) = credential::rejection_advice(context, db, id, source, status).await? {
+            detail.status_message = format!("{} {advice}", detail.status_message);
+        }
     }
 
     Ok(detail)

@@ -5,7 +5,8 @@ use crate::http::{
     Created, Json, Members, NoContent, OptionalJson, Query, RequestContext, WithHeader,
 };
 use crate::push::{
-    encrypted, ordering, script_preview, secrets, settings_context, subscriptions, test_requests,
+    credential, encrypted, ordering, script_preview, secrets, settings_context, subscriptions,
+    test_requests,
 };
 use crate::ui::phrases;
 use hooks_core::api::{Page, body, name};
@@ -19,16 +20,17 @@ use hooks_inspector_api::push::{
 };
 use hooks_push_api::alerts::AlertFormat;
 use hooks_push_api::settings::{NewSubscription, SubscriptionSettings, sign_by_default};
-use hooks_push_api::{KeyPreview, SignatureRenewal};
+use hooks_push_api::{KeyPreview, RemovedCredential, SignatureRenewal};
 use serde_json::{Map, Value};
 use std::time::Duration;
 
-/// Notes on how the subscription's requests are signed.
+/// Notes on how the subscription's requests are signed and authenticated.
 pub fn notes(context: &RequestContext, subscription: &Subscription) -> Vec<String> {
     let mut notes = Vec::new();
     notes.extend(unreadable_settings_note(context, subscription));
     notes.extend(secrets::rotation(subscription));
     notes.extend(late_events_note(context, subscription));
+    notes.extend(credential::note(context, subscription));
     notes
 }
 
@@ -554,7 +556,32 @@ pub async fn find_test(
     let test = test.ok_or(Error::NotFound("test"))?;
 
     let note = test_note(context, subscription, &test).map(str::to_owned);
-    Ok(TestResult { test, note })
+    let (id, source) = (&subscription.id, &subscription.source);
+    let advice = credential::rejection_advice(context, &db, id, source, test.status).await?;
+    let advice = test_advice(context, subscription, &test, advice);
+    Ok(TestResult { test, note, advice })
+}
+
+/// Explains a rejected test of a source with a credential. `for_events` is the advice for its real
+/// events, if the subscription removes their credential.
+fn test_advice(
+    context: &RequestContext,
+    subscription: &Subscription,
+    test: &SubscriptionTest,
+    for_events: Option<String>,
+) -> Option<String> {
+    let is_relevant = for_events.is_some() || subscription.settings.forward_credentials;
+    if !is_relevant || !RemovedCredential::may_cause(test.status) {
+        return None;
+    }
+
+    let source = &subscription.source;
+    let credential = credential::of_source(context, source)?;
+    let limit = format!("A test never has {credential}, so try an event of {source} instead.");
+    match for_events {
+        Some(advice) => Some(format!("{advice} {limit}")),
+        None => Some(limit),
+    }
 }
 
 /// Says why the response to a test may be misleading.

@@ -5,7 +5,7 @@ use crate::push::rights::may_change;
 use crate::ui::fields::button;
 use crate::ui::layout::finding;
 use crate::ui::links::{DELIVERY_LIST, EVENT_FILTERS, event_path};
-use crate::ui::words::{Tone, sign, time_ago, took};
+use crate::ui::words::{Tone, prose, sign, time_ago, took};
 use hooks_core::event::delivery::{DeliveryState, FailureReason};
 use hooks_inspector_api::events::PushState;
 use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, LastOutcome, Subscription};
@@ -207,7 +207,7 @@ fn undelivered_words(detail: &DeliveryDetail, name: &Markup) -> Markup {
         @else { strong { "Pending for " (name) "." } }
 
         @if let Some(sentence) = last_try(detail) { " " (sentence) }
-        " " (detail.status_message)
+        " " (prose(&detail.status_message))
         @if let Some(id) = &detail.queue.blocked_by {
             " " a href=(format!("/deliveries/{id}")) { "See the delivery that blocks it" } "."
         }

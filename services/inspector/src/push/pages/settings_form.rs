@@ -3,19 +3,23 @@
 use super::{alerts, destination, retry_schedule, script_preview};
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext};
+use crate::push::credential;
 use crate::push::ordering::overtaking_warning;
 use crate::ui::fields::{Field, SIGNATURE_HINT, SIGNING, filter_field, filter_text, read_filter};
 use crate::ui::fields::{MAX_NAME_LENGTH, MAX_URL_LENGTH};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{csrf, sentence};
+use crate::ui::phrases::counted;
 use crate::ui::words::grouped;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::encrypted::EncryptedSetting;
 use hooks_push_api::settings::SubscriptionSettings;
 use hooks_push_api::{LatestOnly, SubscriptionState};
+use hooks_verify::SourceCredential;
 use maud::{Markup, html};
 use serde_json::{Map, Value};
+use std::collections::BTreeMap;
 
 /// Bytes of each response that "Record responses" stores, unless another number is set already.
 const DEFAULT_RECORDED_BYTES: i32 = 1_024;
@@ -105,7 +109,7 @@ pub fn show(
             (group("On failure", form.failure_fields(context)))
         }
         (group("Security", html! { div.groups {
-            div.stack { (form.security_fields()) }
+            div.stack { (form.security_fields(context, &subscription.source)) }
             div.sections { (sections.credentials()) }
         } }))
         div.card { (sections.transformation()) }
@@ -324,8 +328,9 @@ impl<'a> SettingsForm<'a> {
         }
     }
 
-    fn security_fields(&self) -> Markup {
+    fn security_fields(&self, context: &RequestContext, source: &str) -> Markup {
         let settings = &self.settings;
+        let sources = [source.to_owned()];
 
         // A provider's scheme is a choice only if the subscription uses it already.
         let signing = settings.signing.as_str();
@@ -346,11 +351,12 @@ impl<'a> SettingsForm<'a> {
                  the provider's SDK rejects them as too old.",
                 settings.resign,
             ))
-            (self.switch(
-                "forward_credentials",
-                "Forward credentials",
-                "Also sends the Authorization and Cookie headers of the provider.",
+            input type="hidden" name="forward_credentials" value="false";
+            (forward_credentials_field(
+                context,
+                &sources,
                 settings.forward_credentials,
+                self.errors,
             ))
             (self.switch(
                 "keep_proxy_headers",
@@ -364,6 +370,40 @@ impl<'a> SettingsForm<'a> {
 
 fn group(title: &str, fields: Markup) -> Markup {
     html! { section.card { h2 { (title) } div.stack { (fields) } } }
+}
+
+/// Renders the checkbox for `forward_credentials`. Its hint names the credentials of `sources`.
+pub fn forward_credentials_field(
+    context: &RequestContext,
+    sources: &[String],
+    checked: bool,
+    errors: &FormErrors,
+) -> Markup {
+    let mut by_credential: BTreeMap<SourceCredential, Vec<&str>> = BTreeMap::new();
+    for source in sources {
+        if let Some(credential) = credential::of_source(context, source) {
+            by_credential.entry(credential).or_default().push(source);
+        }
+    }
+
+    let mut hint = "Also sends the provider's `Authorization` and `Cookie` headers.".to_owned();
+    for (credential, names) in &by_credential {
+        let whose = match names.as_slice() {
+            [only] => (*only).to_owned(),
+            _ => counted(i64::try_from(names.len()).unwrap_or(i64::MAX), "source"),
+        };
+        hint += &format!(" For {whose}, it sends {credential}, which is otherwise removed.");
+        if credential.headers.is_empty() {
+            hint += " That also needs “Keep path and query”.";
+        }
+    }
+    if !by_credential.is_empty() {
+        hint += &format!(" {}.", SourceCredential::RISK);
+    }
+
+    Field::new("forward_credentials", "Forward credentials")
+        .hint(&hint)
+        .checkbox(checked, errors)
 }
 
 fn retry_field(context: &RequestContext, text: &str, errors: &FormErrors) -> Markup {

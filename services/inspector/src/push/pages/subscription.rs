@@ -278,7 +278,7 @@ fn facts(context: &RequestContext, subscription: &Subscription, notes: &[String]
             dt { "Failing since" } dd { (date_and_age(at)) }
         }
         @if !notes.is_empty() {
-            dt { "Signature" } dd { @for note in notes { div { (sentence(note)) } } }
+            dt { "Verification" } dd { @for note in notes { div { (sentence(note)) } } }
         }
         dt { "Last event" }
         dd {

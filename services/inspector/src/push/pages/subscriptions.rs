@@ -2,7 +2,8 @@
 
 use super::outcome::{full_text, preview};
 use super::settings_form::{
-    latest_only_field, ordering_key_field, read_latest_only, read_ordering_key,
+    forward_credentials_field, latest_only_field, ordering_key_field, read_latest_only,
+    read_ordering_key,
 };
 use super::status_list::{PAGE_ROWS, StatusList};
 use super::{alerts, destination, filter_preview};
@@ -22,7 +23,7 @@ use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{csrf, detail, finding, page_with, saved_warnings, sentence};
 use crate::ui::links::SUBSCRIPTIONS;
 use crate::ui::phrases::status_text;
-use crate::ui::words::{Tone, took};
+use crate::ui::words::{Tone, prose, took};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_inspector_api::problems::ProblemQuery;
@@ -79,8 +80,8 @@ fn create_page(context: &RequestContext, values: &Pairs, error: Option<&Error>) 
 fn create_form(context: &RequestContext, values: &Pairs, error: Option<&Error>) -> Markup {
     let errors = &FormErrors::new(error);
     let value = |name: &str| values.get(name).unwrap_or_default();
-    let names = context.state.source_names();
-    let names: Vec<(&str, &str)> = names
+    let sources = context.state.source_names();
+    let names: Vec<(&str, &str)> = sources
         .iter()
         .map(|name| (name.as_str(), name.as_str()))
         .collect();
@@ -92,6 +93,7 @@ fn create_form(context: &RequestContext, values: &Pairs, error: Option<&Error>) 
         errors,
     };
     let url = destination::without_user(value("url"));
+    let forwards_credentials = values.flag("forward_credentials");
 
     let form = html! {
         @if error.is_some() { (destination::lost_secrets_note(values)) }
@@ -124,6 +126,7 @@ fn create_form(context: &RequestContext, values: &Pairs, error: Option<&Error>) 
                 .value(value("signing"))
                 .select(&[&[("", "Default of the source")], &SIGNING[..]].concat(), errors))
             (destination::preserve_path(values.flag("preserve_path"), errors))
+            (forward_credentials_field(context, &sources, forwards_credentials, errors))
             div.sections { (sections.credentials()) (sections.transformation()) }
             @for (source, _) in &names {
                 @if let Some(note) = not_renewable(context, source) {
@@ -165,10 +168,9 @@ async fn try_create(
     form: &Pairs,
 ) -> Result<(Subscription, Secret), Error> {
     let mut fields = destination::changes(form, &Pairs::default())?;
-    fields.insert(
-        "preserve_path".to_owned(),
-        form.flag("preserve_path").into(),
-    );
+    for name in ["preserve_path", "forward_credentials"] {
+        fields.insert(name.to_owned(), form.flag(name).into());
+    }
 
     for name in ["source", "url", "name", "start", "signing", "format"] {
         if let Some(value) = form.get(name).filter(|value| !value.is_empty()) {
@@ -280,12 +282,14 @@ fn test_message(test: &SubscriptionTest) -> Markup {
 
 pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
-    let TestResult { test, note } = find_test(&context, &subscription).await?;
+    let TestResult { test, note, advice } = find_test(&context, &subscription).await?;
 
     let tone = test_tone(&test);
     let refresh_seconds = if tone == Tone::Busy { 1 } else { 15 };
-    let words =
-        html! { strong { (test_message(&test)) } @if let Some(note) = &note { " " (note) } };
+    let words = html! {
+        strong { (test_message(&test)) }
+        @for text in note.iter().chain(&advice) { " " (prose(text)) }
+    };
     let test_path = format!("/push/{}/test", subscription.id);
     let repeat_button = button(&context, &test_path, "Send another test", "", None);
 

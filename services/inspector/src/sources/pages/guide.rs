@@ -4,7 +4,7 @@ use crate::http::RequestContext;
 use crate::ui::fields::{Field, copyable};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::words::prose;
-use hooks_verify::{Preset, Setup, Verifier, VerifierSettings, presets};
+use hooks_verify::{Preset, Setup, SourceCredential, Verifier, VerifierSettings, presets};
 use maud::{Markup, html};
 
 /// The providers that are listed first, in this order.
@@ -61,6 +61,15 @@ pub fn notes(preset: Preset, setup: &Setup) -> Markup {
         h2 { "About webhooks from " (preset.title) }
         ul {
             @for note in setup.retries.iter().chain(&setup.notes) { li { (prose(note)) } }
+            @if let Some(credential) = SourceCredential::of(preset.verifier) {
+                li {
+                    "Subscriptions remove the provider's credential, "
+                    (prose(&credential.to_string()))
+                    ". If your handler checks it, select “Forward credentials” in the \
+                     subscription's form. "
+                    (SourceCredential::RISK) "."
+                }
+            }
             li { a href=(setup.docs) rel="noreferrer" { "Documentation of " (preset.title) } }
         }
     } }

@@ -1,0 +1,87 @@
+//! The credential that a provider sends with every event, for messages that must name it.
+
+use super::credentials::event_credentials;
+use crate::config::plan;
+use crate::config::scheme_type::is_published;
+use crate::request::selector::Selector;
+use serde_json::Value;
+use std::fmt;
+
+/// Where a source's events have a reusable credential outside the body. Push removes it by default.
+///
+/// It is displayed as prose with backticks, such as "the header `X-Gitlab-Token`".
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SourceCredential {
+    /// The names of the headers, spelled as in the verifier.
+    pub headers: Vec<String>,
+    /// The names of the query parameters.
+    pub parameters: Vec<String>,
+}
+
+impl SourceCredential {
+    /// The warning that belongs to every suggestion to forward a credential. It has no full stop.
+    pub const RISK: &str = "The receiver can then forge this source's events";
+
+    /// Finds the credential of a `verifier` setting. `None` if its events have none, or have it only
+    /// in the body. The token of a handshake does not count, because no receiver gets handshakes.
+    pub fn of(verifier: &Value) -> Option<Self> {
+        if is_published(verifier) {
+            return None;
+        }
+
+        let mut credential = Self::default();
+        for place in plan::tables(verifier).iter().flat_map(event_credentials) {
+            let (names, name) = match Selector::parse(&place) {
+                Ok(Selector::Header(name)) => (&mut credential.headers, name),
+                Ok(Selector::Query(name)) => (&mut credential.parameters, name),
+                _ => continue,
+            };
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+
+        if credential.is_empty() {
+            return None;
+        }
+        Some(credential)
+    }
+
+    /// Whether it names no place.
+    pub fn is_empty(&self) -> bool {
+        self.headers.is_empty() && self.parameters.is_empty()
+    }
+
+    /// The settings with which a subscription forwards it. Only `preserve_path` sends a query.
+    pub fn settings(&self) -> &'static [&'static str] {
+        if self.headers.is_empty() {
+            &["forward_credentials", "preserve_path"]
+        } else {
+            &["forward_credentials"]
+        }
+    }
+
+    /// [`Self::settings`] as options of `hooksctl push`.
+    pub fn options(&self) -> String {
+        let option = |setting: &&str| format!("--{}", setting.replace('_', "-"));
+        let options: Vec<String> = self.settings().iter().map(option).collect();
+        options.join(" ")
+    }
+}
+
+impl fmt::Display for SourceCredential {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kinds = [
+            ("header", &self.headers),
+            ("query parameter", &self.parameters),
+        ];
+
+        let mut places = Vec::new();
+        for (kind, names) in kinds {
+            if !names.is_empty() {
+                places.push(format!("the {kind} `{}`", names.join("` or `")));
+            }
+        }
+        f.write_str(&places.join(" or "))
+    }
+}
