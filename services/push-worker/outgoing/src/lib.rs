@@ -3,6 +3,7 @@
 mod draft;
 mod overrides;
 mod plan;
+pub mod probe;
 pub mod script;
 mod signing;
 mod sub_path;

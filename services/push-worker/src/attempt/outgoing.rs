@@ -2,17 +2,16 @@
 
 use crate::attempt::credentials::{Credentials, Token};
 use crate::attempt::sender::OutgoingRequest;
-use bytes::Bytes;
 use hooks_core::event::Event;
 use hooks_core::{ExposeSecret as _, FieldError, Secret};
 use hooks_http1::Request;
-use hooks_outgoing::{Draft, RequestPlan, SendReason, Signing, USER_AGENT};
+use hooks_outgoing::{Draft, RequestPlan, SendReason, Signing, probe};
 use hooks_push_api::settings::SubscriptionSettings;
 use hooks_push_api::{Outcome, SigningScheme};
 use hooks_verify::Locations;
 use hooks_verify::mask::Secrets;
 use time::OffsetDateTime;
-use url::{Position, Url};
+use url::Url;
 
 /// The maximum length of the URL that is stored with an attempt.
 const MAX_STORED_URL_CHARS: usize = 2000;
@@ -137,19 +136,10 @@ impl RequestTemplate {
         Ok(self.outgoing(url, request))
     }
 
-    /// Builds a probe. It has no event, signature or credentials in headers, so that no handler can
-    /// mistake it for a delivery.
+    /// Builds a probe, which contains no event.
     pub fn probe(&self) -> OutgoingRequest {
         let url = self.plan.url.clone();
-        let target = url[Position::BeforePath..Position::AfterQuery].to_owned();
-        let mut request = Request {
-            method: "OPTIONS".to_owned(),
-            target,
-            headers: Vec::new(),
-            body: Bytes::new(),
-        };
-        request.add("User-Agent", USER_AGENT);
-
+        let request = probe::request(&url);
         self.outgoing(url, request)
     }
 

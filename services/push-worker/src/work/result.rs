@@ -88,7 +88,7 @@ impl AttemptResult {
     pub fn is_receiver_down(&self) -> bool {
         match self.outcome {
             Outcome::Timeout | Outcome::NetworkError => true,
-            Outcome::HttpError => matches!(self.status, Some(502..=504)),
+            Outcome::HttpError => self.status.is_some_and(hooks_outgoing::probe::means_down),
             _ => false,
         }
     }
