@@ -7,9 +7,10 @@ use crate::config::plan::{self, Table};
 use crate::config::scheme_type::{SchemeType, SignatureType};
 use crate::config::settings::VerifierSettings;
 use crate::message::{Message, SigningChanges};
+use crate::request::{Request, RequestView};
 use crate::schemes::{self, Scheme};
 use crate::{Secret, SignError};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Signs requests for one scheme.
 ///
@@ -31,7 +32,11 @@ use serde_json::Value;
 /// # Ok::<(), hooks_verify::SignError>(())
 /// ```
 #[derive(Debug)]
-pub struct Signer(Scheme);
+pub struct Signer {
+    scheme: Scheme,
+    /// Makes the second signature that GitHub sends. See [`sha1_table`].
+    sha1_scheme: Option<Scheme>,
+}
 
 impl Signer {
     /// Creates a signer. `verifier` is a preset's name or a table, as in the configuration.
@@ -87,9 +92,20 @@ impl Signer {
             Scheme::compile(fields, settings)
         };
 
+        let sha1_scheme = match (&scheme, sha1_table(&table)) {
+            // The table has the same errors as the first, so they are not reported again.
+            (Some(_), Some(table)) => {
+                Scheme::compile(table.fields(&ValidationReport::default()), settings)
+            }
+            _ => None,
+        };
+
         let (errors, _) = report.into_parts();
         match scheme {
-            Some(scheme) if errors.is_empty() => Ok(Self(scheme)),
+            Some(scheme) if errors.is_empty() => Ok(Self {
+                scheme,
+                sha1_scheme,
+            }),
             _ => Err(errors),
         }
     }
@@ -99,8 +115,40 @@ impl Signer {
     /// # Errors
     /// When the scheme cannot sign a body of this format.
     pub fn sign(&self, message: &Message<'_>) -> Result<SigningChanges, SignError> {
-        self.0.sign(message)
+        let mut changes = self.scheme.sign(message)?;
+        if let Some(sha1_scheme) = &self.sha1_scheme {
+            sha1_scheme.check.sign(message, &mut changes)?;
+        }
+        Ok(changes)
     }
+
+    /// Reads the type of a request's event, without verifying the request.
+    pub fn event_type(&self, request: &Request<'_>) -> Option<String> {
+        self.scheme.event_type(&RequestView::new(*request))
+    }
+}
+
+/// For GitHub's scheme, the table of the older header `X-Hub-Signature`.
+///
+/// GitHub and Meta send both headers, and some handlers, such as Buildbot, check only this one. It
+/// is only for signing: no verifier accepts it in place of SHA-256.
+fn sha1_table(table: &Table) -> Option<Table> {
+    let has = |key: &str, value: Value| table.map.get(key) == Some(&value);
+    let is_github = has("type", json!("hmac"))
+        && has("signature", json!(["header:X-Hub-Signature-256"]))
+        && has("format", json!("sha256={sig}"))
+        && has("signed", json!("{body}"));
+    if !is_github {
+        return None;
+    }
+
+    let mut table = table.clone();
+    table.map.extend([
+        ("algorithm".to_owned(), json!("sha1")),
+        ("signature".to_owned(), json!(["header:X-Hub-Signature"])),
+        ("format".to_owned(), json!("sha1={sig}")),
+    ]);
+    Some(table)
 }
 
 /// The table to sign with. Of several alternatives, prefers one without `only_if`, which applies to
