@@ -7,6 +7,7 @@ mod accounts;
 mod bytes;
 mod captured_secrets;
 mod database;
+mod debounce_example;
 mod deliveries;
 mod destinations;
 mod dev;
