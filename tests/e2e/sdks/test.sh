@@ -7,3 +7,4 @@ MORE_SOURCES='  stripe: {verifier: stripe, secret: whsec_first_of_stripe}
 timeout 240 node outage.mjs "$bin/hooksctl" "$folder"
 timeout 240 node customers.mjs "$bin/hooksctl" "$folder"
 timeout 240 node without-relay.mjs "$bin/hooksctl" "$folder"
+timeout 240 node samples.mjs "$bin/hooksctl" "$folder"

@@ -55,7 +55,8 @@ pub struct SendOptions {
     /// Skip an event after this many failed attempts
     ///
     /// By default, an event is skipped after three attempts within 10 seconds; 0 retries forever.
-    /// This only applies to 5xx responses and closed connections.
+    /// `send` and `replay --file` make one attempt by default. This only applies to 5xx responses
+    /// and closed connections.
     #[arg(long, value_name = "N", requires = "to")]
     max_attempts: Option<u32>,
     /// Time limit for a response
@@ -134,7 +135,11 @@ impl SendOptions {
         Ok(Sender {
             forwarder: self.assemble(target, script, signing)?,
             report: AttemptPrinter::without_source(Screen::plain(global.json)),
-            rule: self.rule(),
+            // A retry would let a handler that fails once pass a test.
+            rule: match self.max_attempts {
+                Some(_) => self.rule(),
+                None => RetryRule::ONCE,
+            },
         })
     }
 

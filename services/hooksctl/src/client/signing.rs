@@ -151,6 +151,17 @@ pub fn invalid_source(
     invalid_file(path, errors)
 }
 
+/// Reads the type of a request where the signer's scheme has it, as ingest does.
+pub fn event_type(signer: &Signer, request: &Request) -> Option<String> {
+    signer.event_type(&hooks_verify::Request {
+        method: &request.method,
+        target: &request.target,
+        headers: &request.headers,
+        body: &request.body,
+        remote_addr: None,
+    })
+}
+
 impl Signing {
     /// Returns the signer for targets other than ingest, which expect their own URL to be signed.
     pub fn for_other_targets(self) -> hooks_outgoing::Signing {
@@ -159,6 +170,11 @@ impl Signing {
 
     pub fn preset(&self) -> Option<&'static str> {
         self.preset
+    }
+
+    /// The type that ingest finds in a signed request.
+    pub fn event_type(&self, request: &Request) -> Option<String> {
+        event_type(&self.signer, request)
     }
 
     /// The query of the URL that the provider was given. All of its requests contain it.

@@ -2,6 +2,7 @@
 
 use super::{AttemptResult, redact};
 use crate::client::receiver::{Client, Target, TargetError, TargetResponse};
+use crate::client::signing;
 use crate::client::stream::Message;
 use crate::error::CommandError;
 use crate::output::printable;
@@ -9,7 +10,7 @@ use anyhow::Result;
 use bytes::Bytes;
 use hooks_http1::{Request, forwarded_headers};
 use hooks_outgoing::script::{Outcome, Runner};
-use hooks_outgoing::{Draft, FinishError, RequestPlan, Script, SendReason};
+use hooks_outgoing::{Draft, FinishError, RequestPlan, Script, SendReason, Signing, probe};
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
@@ -110,6 +111,39 @@ impl Forwarder {
     /// True if a connection to the target can be opened.
     pub async fn reach(&mut self) -> bool {
         self.client.reach().await.is_ok()
+    }
+
+    /// Sends a probe, which contains no event. True if its result shows that the target is down.
+    pub async fn is_down(&mut self) -> bool {
+        let request = probe::request(&self.plan.url);
+        match self.client.send(&request).await {
+            Ok(response) => probe::means_down(response.head.status),
+            Err(TargetError::Closed(_)) => true,
+            Err(error) => error.is_unsent(),
+        }
+    }
+
+    /// The type that a handler finds in an event once it is signed, before any script changes it.
+    pub fn signed_type(&self, message: &Message, body: &Bytes) -> Option<String> {
+        let signing = self.plan.signing.as_ref()?;
+        let mut request = Request {
+            method: message.method.clone(),
+            target: self.target().path(),
+            headers: message.headers.clone(),
+            body: body.clone(),
+        };
+
+        // Some schemes put the type into a header when they sign.
+        let id = &message.delivery_id;
+        let event_type = message.event_type.as_deref();
+        let now = OffsetDateTime::now_utc();
+        signing
+            .sign(&mut request, &self.plan.url, id, event_type, now)
+            .ok()?;
+
+        let (Signing::StandardWebhooks(signer) | Signing::Preset(signer) | Signing::Source(signer)) =
+            signing;
+        signing::event_type(signer, &request)
     }
 
     pub fn target(&self) -> &Target {

@@ -6,6 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hooks_core::net::redirect;
 use hooks_http1::Request;
+use hooks_inspector_api::response_text::readable;
 use hooks_verify::mask::Secrets;
 
 /// The shortest value to mask. Masking shorter ones would damage ordinary words.
@@ -22,13 +23,24 @@ pub fn response(response: &mut TargetResponse, request: &Request, event: &Messag
     let secrets = secrets(values.into_iter());
 
     let excerpt = String::from_utf8_lossy(&response.excerpt);
-    response.excerpt = secrets.mask(&excerpt).into_bytes();
+    response.excerpt = mask_body(&secrets, &excerpt).into_bytes();
 
     for (name, value) in &mut response.head.headers {
         if name.eq_ignore_ascii_case("location") {
             *value = redirect::target(&secrets.mask(value));
         }
     }
+}
+
+/// Masks a body. If an HTML page hides a secret behind entities, returns only its masked text.
+fn mask_body(secrets: &Secrets, body: &str) -> String {
+    let masked_body = secrets.mask(body);
+    let text = readable(&masked_body);
+    let masked_text = secrets.mask(&text);
+    if masked_text != text {
+        return masked_text.replace('\n', " ");
+    }
+    masked_body
 }
 
 /// Returns the values in a request's headers and query that may be credentials.
@@ -94,6 +106,15 @@ fn secrets(values: impl Iterator<Item = String>) -> Secrets {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn secret_with_entities_is_masked_in_a_page() {
+        let secrets = secrets(["salt&pepper".to_owned()].into_iter());
+
+        let masked = mask_body(&secrets, "<h1>Error</h1><p>got salt&amp;pepper</p>");
+
+        assert_eq!(masked, "Error got ***");
+    }
 
     #[test]
     fn whole_encoded_and_cut_secrets_are_masked() {

@@ -235,6 +235,7 @@ impl LineFormatter {
             (Some(500..), _, NextStep::Skip) if attempt.number > 1 => {
                 format!("gave up after {} attempts", attempt.number)
             }
+            (Some(status), _, NextStep::Wait) => format!("{status}: the target is down; waiting"),
             (Some(status), ..) => format!(
                 "{status}{took:>9}   {}",
                 self.paint.paint(Colour::Faint, &reason)

@@ -2,8 +2,10 @@
 
 use crate::client::receiver::{TargetError, TargetResponse};
 use crate::output::printable;
+use hooks_inspector_api::response_text::readable;
+use hooks_outgoing::probe;
 
-/// How many characters of a response's first line explain a failure.
+/// How many characters of a response explain a failure.
 const MAX_REASON_CHARS: usize = 120;
 
 /// The result of one attempt.
@@ -21,6 +23,16 @@ pub enum AttemptResult {
 }
 
 impl AttemptResult {
+    /// Whether a proxy may have caused this failure because the application behind it is down.
+    /// Docker's proxy, for example, accepts and closes connections until the application listens.
+    pub fn may_be_outage(&self) -> bool {
+        match self {
+            AttemptResult::Rejected(response) => probe::means_down(response.head.status),
+            AttemptResult::NoResponse(TargetError::Closed(_)) => true,
+            _ => false,
+        }
+    }
+
     /// Why the attempt failed, and what to do.
     pub fn explanation(&self) -> Option<String> {
         let reason = self.reason()?;
@@ -63,14 +75,21 @@ fn is_redirect(response: &TargetResponse) -> bool {
     (300..400).contains(&response.head.status)
 }
 
-/// Describes a response by the target of its redirect, or else by the first line of its body.
+/// Describes a response by the target of its redirect, the text of its HTML page, or else the
+/// first line of its body.
 fn explain(response: &TargetResponse) -> String {
     if is_redirect(response) {
         let location = response.head.header("location").unwrap_or("nowhere");
         return format!("redirects to {}", printable(location));
     }
 
-    let text = String::from_utf8_lossy(&response.excerpt);
+    let body = String::from_utf8_lossy(&response.excerpt);
+    let mut text = readable(&body).into_owned();
+    if text != body {
+        // The first line of a page is its title, which is often only "Error".
+        text = text.replace('\n', " ");
+    }
+
     let line = text
         .lines()
         .map(str::trim)

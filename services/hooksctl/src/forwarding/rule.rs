@@ -23,7 +23,7 @@ pub enum NextStep {
     Done,
     /// The script has cancelled the event: continue with the next one.
     Cancelled,
-    /// Nothing is listening: send the event as soon as something is.
+    /// The target is down: send the event as soon as it is up.
     Wait,
     /// Try again this long after the last attempt began.
     Retry(Duration),
@@ -53,7 +53,7 @@ pub struct RetryRule {
 }
 
 impl RetryRule {
-    /// A replayed event is sent only once.
+    /// No retries.
     pub const ONCE: Self = Self {
         max_attempts: Some(1),
     };

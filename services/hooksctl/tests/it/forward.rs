@@ -4,6 +4,7 @@ use hooks_testkit::process::{Launch, Service, Signal};
 use hooks_testkit::receiver::{Certificate, Receiver, Script};
 use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, port, sign, until};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::support::{
     SECRET, TOKEN, age_everything, as_listener, assert_says, cursor_is, store_demo, stream_relay,
@@ -23,10 +24,12 @@ async fn interrupt(forward: Service) -> String {
     forward.logs()
 }
 
+/// The bodies of all requests except probes.
 fn bodies(receiver: &Receiver) -> Vec<String> {
     receiver
         .requests()
         .iter()
+        .filter(|request| request.method() != "OPTIONS")
         .map(|request| String::from_utf8_lossy(&request.body).into_owned())
         .collect()
 }
@@ -361,6 +364,83 @@ async fn event_that_crashes_the_application_does_not_hold_back_the_next() {
     .await;
 
     assert_eq!(bodies(&receiver), ["poison", "poison", "poison", "fine"]);
+}
+
+#[tokio::test]
+async fn events_wait_for_an_application_that_starts_behind_a_proxy() {
+    let relay = stream_relay("").await;
+    for n in 1..=5 {
+        store_demo(&relay, &format!("id-{n}"), n.to_string().as_bytes()).await;
+    }
+
+    // Docker's proxy, and one that speaks HTTP.
+    for (while_down, options, attempts, message) in [
+        (
+            Script::close(),
+            &[][..],
+            3,
+            "will send as soon as it responds",
+        ),
+        (
+            Script::status(502),
+            &["--max-attempts", "1"],
+            1,
+            "502: the target is down; waiting",
+        ),
+    ] {
+        let receiver = Receiver::start().await;
+        receiver.respond("/hook", while_down);
+
+        let forward = forward(&relay, &receiver, options);
+        forward.wait_log(message, TIMEOUT).await;
+        let requests = receiver.wait_for(attempts + 2, TIMEOUT).await;
+        for probe in &requests[attempts..] {
+            assert_eq!(probe.method(), "OPTIONS");
+            assert_eq!(probe.header("webhook-signature"), None);
+        }
+
+        // An application need not know the method of a probe.
+        receiver.respond_with("/hook", |request| {
+            Script::status(if request.method() == "POST" { 200 } else { 405 })
+        });
+        forward.wait_log("  demo/5  ", TIMEOUT).await;
+
+        assert_eq!(bodies(&receiver)[attempts..], ["1", "2", "3", "4", "5"]);
+        let logs = interrupt(forward).await;
+        assert!(logs.contains("5 delivered."), "{logs}");
+    }
+}
+
+#[tokio::test]
+async fn event_that_crashes_an_application_behind_a_proxy_is_still_skipped() {
+    let relay = stream_relay("").await;
+    let receiver = Receiver::start().await;
+    // After a crash, the application is down until one probe has failed.
+    let is_down = AtomicBool::new(false);
+    receiver.respond_with("/hook", move |request| {
+        if request.body == b"poison" {
+            is_down.store(true, Ordering::SeqCst);
+        }
+        if !is_down.load(Ordering::SeqCst) {
+            return Script::status(200);
+        }
+        if request.method() == "OPTIONS" {
+            is_down.store(false, Ordering::SeqCst);
+        }
+        Script::close()
+    });
+    store_demo(&relay, "one", b"poison").await;
+    store_demo(&relay, "two", b"fine").await;
+
+    let forward = forward(&relay, &receiver, &["--max-attempts", "1"]);
+    until(TIMEOUT, "the cursor to pass both", async || {
+        cursor_is(&relay, 2)
+    })
+    .await;
+
+    assert_eq!(bodies(&receiver), ["poison", "poison", "fine", "fine"]);
+    let logs = interrupt(forward).await;
+    assert!(logs.contains("1 delivered, 1 given up."), "{logs}");
 }
 
 #[tokio::test]

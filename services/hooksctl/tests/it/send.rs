@@ -334,3 +334,36 @@ async fn errors_of_another_source_do_not_prevent_sending() {
         &["sources.other.secret", "HOOKS_TEST_NOT_SET_HERE"],
     );
 }
+
+#[tokio::test]
+async fn printed_type_of_an_own_body_is_the_stored_one() {
+    let relay = stream_relay(OTHERS).await;
+    let body = r#"{"id":"evt_1","type":"invoice.paid"}"#;
+
+    let send = ["send", "stripe", "-d", body, "--type", "payout.paid"];
+    let output = as_listener(&relay).run(&send).await;
+
+    assert_says(&output, 0, &["--type has no effect"]);
+    assert!(output.stdout.contains("invoice.paid, "), "{output:?}");
+    relay
+        .db
+        .wait_for("select event_type from events", "invoice.paid")
+        .await;
+}
+
+#[tokio::test]
+async fn ingest_rejects_the_sha1_signature_of_a_sample_alone() {
+    let relay = stream_relay(OTHERS).await;
+    let send = "send github --sign-with github:github-secret-of-the-tests --to";
+    let to = relay.receiver.url("/hook");
+    let args: Vec<&str> = send.split(' ').chain([to.as_str()]).collect();
+    as_listener(&relay).run(&args).await.expect_success();
+    let request = relay.receiver.requests().remove(0);
+
+    for (name, status) in [("X-Hub-Signature", 401), ("X-Hub-Signature-256", 200)] {
+        let signature = request.header(name).expect(name);
+        let headers = vec![(name.into(), signature.into())];
+        let response = relay.post_signed("github", &headers, &request.body).await;
+        assert_eq!(response.status, status, "{name}");
+    }
+}

@@ -161,3 +161,122 @@ async fn each_failure_has_an_exit_code_and_a_reason() {
         assert_says(&ctl(&receiver, command, &file).await, code, &[reason]);
     }
 }
+
+#[tokio::test]
+async fn handler_that_fails_once_fails_the_command_with_its_message() {
+    let page = "<!DOCTYPE html>\n<html>\n<head>\n<title>Error</title>\n</head>\n<body>\n\
+                <pre>TypeError: order is undefined<br> &nbsp;at handle</pre>\n</body>\n</html>";
+
+    for command in ["replay --file -", "send stripe --sign-with stripe:env:KEY"] {
+        let receiver = Receiver::start().await;
+        let fail_once = || [Script::status(500).body(page), Script::status(200)];
+
+        receiver.respond_in_turn("/hook", fail_once());
+        let output = ctl(&receiver, command, &plain(1)).await;
+        assert_says(&output, 1, &[]);
+        assert!(
+            output.stdout.contains("TypeError: order is undefined"),
+            "{output:?}"
+        );
+        assert!(!output.stdout.contains('<'), "{output:?}");
+        assert_eq!(receiver.requests().len(), 1);
+
+        receiver.respond_in_turn("/hook", fail_once());
+        let retrying = format!("{command} --max-attempts 2");
+        ctl(&receiver, &retrying, &plain(1)).await.expect_success();
+    }
+}
+
+#[tokio::test]
+async fn type_without_a_sample_gets_a_warning_that_lists_those_with_one() {
+    let receiver = Receiver::start().await;
+    let send = async |event_type: &str| {
+        receiver.clear();
+        let command = format!("send stripe --secret-file - --type {event_type}");
+        let output = ctl(&receiver, &command, KEY).await.expect_success();
+        (output.stderr, receiver.requests()[0].json())
+    };
+
+    let (warning, _) = send("payout.paid").await;
+    let expected = "no sample of payout.paid, so the body is that of charge.succeeded";
+    assert!(warning.contains(expected), "{warning}");
+
+    let (_, types) = warning.split_once("with a sample: ").expect("a list");
+    let mut objects = Vec::new();
+    for event_type in types.trim().split(", ") {
+        let (stderr, event) = send(event_type).await;
+        assert_eq!(stderr, "");
+        assert_eq!(event["type"], event_type);
+        objects.push(event["data"]["object"]["object"].clone());
+    }
+    assert_eq!(
+        objects,
+        [
+            "charge",
+            "checkout.session",
+            "subscription",
+            "invoice",
+            "payment_intent"
+        ]
+    );
+}
+
+#[tokio::test]
+async fn printed_type_of_an_own_body_is_the_one_that_is_sent() {
+    let receiver = Receiver::start().await;
+
+    for (options, printed, warns) in [
+        (
+            r#"stripe -d {"type":"invoice.paid"}"#,
+            "invoice.paid",
+            false,
+        ),
+        (
+            r#"stripe -d {"type":"invoice.paid"} --type payout.paid"#,
+            "invoice.paid",
+            true,
+        ),
+        ("stripe -d {} --type payout.paid", "(no type)", true),
+        ("github -d {}", "push", false),
+        ("github -d {} --type ping", "ping", false),
+    ] {
+        let command = format!("send {options} --secret-file -");
+        let output = ctl(&receiver, &command, KEY).await.expect_success();
+
+        assert!(output.stdout.contains(printed), "{output:?}");
+        assert_eq!(
+            output.stderr.contains("--type has no effect"),
+            warns,
+            "{output:?}"
+        );
+    }
+}
+
+/// The secret and the body are those of GitHub's documentation.
+#[tokio::test]
+async fn github_gets_both_signatures_in_place_of_old_ones() {
+    let receiver = Receiver::start().await;
+    let to = receiver.url("/hook");
+    let old = json!({"body": "Hello, World!", "headers": [["X-Hub-Signature", "sha1=00"]]});
+    let secret = [("KEY", "It's a Secret to Everybody")];
+
+    for (command, input) in [
+        (
+            &["send", "github", "-d", "-"][..],
+            "Hello, World!".to_owned(),
+        ),
+        (&["replay", "--file", "-"], line(1, &old)),
+    ] {
+        receiver.clear();
+        let args = [command, &["--to", &to, "--sign-with", "github:env:KEY"]].concat();
+        run("hooksctl", &args, &secret, input.as_bytes())
+            .await
+            .expect_success();
+
+        let head = &receiver.requests()[0].head;
+        let sha1 = "sha1=01dc10d0c83e72ed246219cdd91669667fe2ca59";
+        let sha256 = "sha256=757107ea0eb2509fc211221cce984b8a37570b6d7586c22c46f4379c8b043e17";
+        assert_eq!(head.header_all("x-hub-signature"), [sha1.as_bytes()]);
+        assert_eq!(head.header_all("x-hub-signature-256"), [sha256.as_bytes()]);
+    }
+}

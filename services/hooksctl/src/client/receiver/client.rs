@@ -12,8 +12,8 @@ use tokio::time::{Instant, timeout_at};
 
 /// How much of a body to read. If the target sends more, only the connection is lost.
 const MAX_BODY_BYTES: usize = 256 << 10;
-/// How much of the body to keep.
-const MAX_EXCERPT_BYTES: usize = 512;
+/// How much of the body to keep. Push records as much, which reaches the message of most error pages.
+const MAX_EXCERPT_BYTES: usize = 1024;
 
 /// A target's response.
 #[derive(Debug)]

@@ -21,10 +21,10 @@ use hooks_push_api::settings::StartPosition;
 /// its original body and headers, and gets X-Hooks-Source, X-Hooks-Sequence and
 /// X-Hooks-Delivery-Id.
 ///
-/// If nothing is listening, forward waits and sends as soon as something is. A 5xx is tried three
-/// times within 10 seconds. After any other response, or none in time, it continues with the next
-/// event. When it catches up, events older than the source's skew window are left out. For every
-/// event that was not delivered, it prints the command that sends it again.
+/// While your application is down, forward waits, also behind a proxy such as Docker's. A 5xx is
+/// tried three times within 10 seconds. After any other response, or none in time, it continues
+/// with the next event. When it catches up, events older than the source's skew window are left
+/// out. For every event that was not delivered, it prints the command that sends it again.
 ///
 /// Talks to: the subscribe service.
 #[derive(Debug, clap::Args)]

@@ -45,6 +45,9 @@ pub struct Progress {
     /// Whether the user was already told that the cursor cannot be saved.
     cursor_error_shown: bool,
     erasures: ErasureCheck,
+    /// The last event whose retries began again, because a probe found the target down. This
+    /// outlasts a restart of the stream.
+    retried_after_outage: Option<i64>,
 }
 
 impl Progress {
@@ -404,11 +407,11 @@ impl Run {
         } else {
             self.rule
         };
-        let started = Instant::now();
+        let mut started = Instant::now();
         let mut number = 1;
+        let mut is_retry = false;
 
         loop {
-            let is_retry = number > 1;
             let erasures = &mut self.progress.erasures;
             if erasures.is_erased(&self.endpoint, message, is_retry).await {
                 return Ok(EventOutcome::Erased);
@@ -419,11 +422,18 @@ impl Run {
                 .forwarder
                 .attempt(message, body, is_replay, number)
                 .await?;
-            let next = match rule.next(&attempt, started.elapsed()) {
+            let mut next = match rule.next(&attempt, started.elapsed()) {
                 next @ (NextStep::Done | NextStep::Cancelled) => next,
                 _ if self.exit_on_error => NextStep::Stop,
                 next => next,
             };
+
+            let probe_failed = next == NextStep::Skip && self.is_outage(message, &attempt).await;
+            if probe_failed {
+                self.progress.retried_after_outage = Some(message.sequence);
+                self.unreachable_since = None;
+                next = NextStep::Wait;
+            }
 
             let is_known_outage = next == NextStep::Wait && self.unreachable_since.is_some();
             if !is_known_outage {
@@ -455,9 +465,16 @@ impl Run {
                     ));
                     tokio::time::sleep_until(attempt_started + pause).await;
                     number = number.saturating_add(1);
+                    is_retry = true;
                 }
                 NextStep::Wait => {
-                    let outage = self.wait_for_target(queue).await;
+                    let outage = self.wait_for_target(queue, probe_failed).await;
+                    if probe_failed {
+                        started = Instant::now();
+                        number = 1;
+                        is_retry = true;
+                    }
+
                     if outage > LONG_OUTAGE && !self.forwarder.signs() {
                         self.unreachable_since = None;
                         self.needs_restart = true;
@@ -470,8 +487,22 @@ impl Run {
         }
     }
 
-    /// Waits until the target accepts connections, and returns how long it was unreachable.
-    async fn wait_for_target(&mut self, queue: &Queue) -> Duration {
+    /// Probes the target before an event is skipped. True if the event should wait for it instead.
+    ///
+    /// An event gets this chance only once, because it may be what crashes the application. A
+    /// replayed one has no retries.
+    async fn is_outage(&mut self, message: &Message, attempt: &Attempt) -> bool {
+        let is_replay = !message.moves_cursor;
+        let has_had_chance = self.progress.retried_after_outage == Some(message.sequence);
+        if is_replay || has_had_chance || !attempt.outcome.may_be_outage() {
+            return false;
+        }
+        self.forwarder.is_down().await
+    }
+
+    /// Waits until the target accepts connections or, after a failed probe, until one passes.
+    /// Returns how long the target was down.
+    async fn wait_for_target(&mut self, queue: &Queue, probe_failed: bool) -> Duration {
         let unreachable_since = *self
             .unreachable_since
             .get_or_insert_with(SleepAwareInstant::now);
@@ -483,7 +514,12 @@ impl Run {
 
         loop {
             tokio::time::sleep(TARGET_POLL_INTERVAL).await;
-            if self.forwarder.reach().await {
+            let is_up = if probe_failed {
+                !self.forwarder.is_down().await
+            } else {
+                self.forwarder.reach().await
+            };
+            if is_up {
                 return unreachable_since.elapsed();
             }
         }

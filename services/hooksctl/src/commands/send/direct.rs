@@ -32,7 +32,14 @@ pub async fn run(global: &Global, args: &Args, to: &str) -> Result<()> {
     };
 
     for number in 1..=args.count {
-        let (message, body) = test_event(preset.name, number.try_into()?, &template, overrides);
+        let (mut message, body) = test_event(preset.name, number.try_into()?, &template, overrides);
+        if data.is_some() {
+            message.event_type = sender.forwarder.signed_type(&message, &body);
+        }
+        if number == 1 {
+            args.warn_of_other_type(message.event_type.as_deref());
+        }
+
         let is_replay = false;
         let (_, outcome) = sender.send(&message, &body, is_replay).await?;
         match outcome {

@@ -65,7 +65,8 @@ pub struct Args {
     data: Option<String>,
     /// Event type, if the provider names one
     ///
-    /// The other fields of the sample stay the same. Use --data to send other fields.
+    /// Stripe and GitHub have samples of five common types each. For a type without a sample, the
+    /// command warns that the body is that of another type. The body of --data is never changed.
     #[arg(long = "type", value_name = "TYPE")]
     event_type: Option<String>,
     /// Provider's id [default: a new one]
@@ -94,7 +95,7 @@ pub struct Args {
 }
 
 impl Args {
-    /// Reads the body of `--data`. Without one, says so if the provider has no sample.
+    /// Reads the body of `--data`. Without one, says so if the provider or the type has no sample.
     fn read_body(&self, preset: Option<&str>) -> Result<Option<Vec<u8>>> {
         if let Some(data) = &self.data {
             return read_data("--data", data).map(Some);
@@ -106,7 +107,35 @@ impl Args {
                  own with --data @FILE"
             ));
         }
+        if preset.is_some_and(sample::exists) {
+            self.warn_of_missing_type(&Template::for_preset(preset));
+        }
         Ok(None)
+    }
+
+    fn warn_of_missing_type(&self, template: &Template) {
+        let types = template.types();
+        if let Some(wanted) = self.event_type.as_deref()
+            && !types.contains(&wanted)
+        {
+            note(&format!(
+                "warning: there is no sample of {}, so the body is that of {}. Send your own with \
+                 --data @FILE, or choose a --type with a sample: {}",
+                printable(wanted),
+                template.default_type(),
+                types.join(", ")
+            ));
+        }
+    }
+
+    /// Warns if the request with the body of `--data` does not have the type of `--type`.
+    fn warn_of_other_type(&self, sent_type: Option<&str>) {
+        if self.event_type.is_some() && self.event_type.as_deref() != sent_type {
+            note(
+                "warning: --type has no effect: this provider has no header for the type, and the \
+                 body of --data is sent unchanged",
+            );
+        }
     }
 
     /// Reads the secret of `--secret-file`.
@@ -150,7 +179,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     // header.
     let needs_type_header = data.is_some() || !signing.preset().is_some_and(sample::exists);
 
-    for _ in 0..args.count {
+    for number in 1..=args.count {
         let now = OffsetDateTime::now_utc();
         let sample = template.sample(overrides, now);
         let bytes = sample.body.len() as u64;
@@ -171,14 +200,18 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
 
         // With the user's own body, the sample's type does not apply: the provider's scheme
         // decides.
-        let known_type = match data {
-            Some(_) => args.event_type.as_deref(),
-            None => Some(sample.event_type.as_str()),
+        let sent_type = match data {
+            Some(_) => signing.event_type(&request),
+            None => Some(sample.event_type),
         };
+        if number == 1 {
+            args.warn_of_other_type(sent_type.as_deref());
+        }
+
         let event = TestEvent {
             source: &args.source,
             id: &sample.id,
-            event_type: known_type,
+            event_type: sent_type.as_deref(),
             bytes,
             secret_is_from_file,
         };

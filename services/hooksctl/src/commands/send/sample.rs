@@ -7,10 +7,13 @@
 //! |---|---|
 //! | `{{id}}`, `{{type}}` | the delivery id and the event type |
 //! | `{{time}}`, `{{unix}}`, `{{unix_ms}}` | the current time |
+//! | `{{unix_in_30_days}}` | the end of a billing period |
 //! | `{{uuid}}`, `{{number}}` | other ids |
 //! | `{{short}}`, `{{hex}}`, `{{sha}}` | other ids of 16, 32 and 40 hex digits |
 //!
-//! A text that is only `{{#unix}}`, `{{#unix_ms}}` or `{{#number}}` becomes a JSON number.
+//! A text that is only a numeric placeholder with `#`, such as `{{#unix}}`, becomes a JSON number.
+//! `tests/e2e/sdks/samples.mjs` checks the samples of Stripe and GitHub against their published
+//! types.
 
 use hooks_core::event::ids;
 use serde::Deserialize;
@@ -63,6 +66,9 @@ pub struct Template {
     #[serde(default)]
     encoding: Encoding,
     body: Value,
+    /// For a provider with several samples: the fields that each type adds to `body`.
+    #[serde(default)]
+    types: BTreeMap<String, Map<String, Value>>,
 }
 
 #[derive(Debug, Clone, Copy, Default, Deserialize)]
@@ -147,7 +153,7 @@ impl Template {
         };
         let body = match overrides.body {
             Some(body) => body.to_vec(),
-            None => encoding.encode(&values.fill_json(&self.body)),
+            None => encoding.encode(&values.fill_json(&self.body_of(&event_type))),
         };
 
         let mut headers = BTreeMap::from([
@@ -170,6 +176,30 @@ impl Template {
             headers,
             body,
         }
+    }
+
+    /// The type that is sent by default. Its body also stands in for types that have no sample.
+    pub fn default_type(&self) -> &str {
+        &self.event_type
+    }
+
+    /// The types that have a sample.
+    pub fn types(&self) -> Vec<&str> {
+        if self.types.is_empty() {
+            return vec![&self.event_type];
+        }
+        self.types.keys().map(String::as_str).collect()
+    }
+
+    fn body_of(&self, event_type: &str) -> Value {
+        let default_fields = self.types.get(&self.event_type);
+        let fields = self.types.get(event_type).or(default_fields);
+
+        let mut body = self.body.clone();
+        if let (Value::Object(body), Some(fields)) = (&mut body, fields) {
+            body.extend(fields.clone());
+        }
+        body
     }
 
     fn fresh_id(&self, now: OffsetDateTime) -> String {
@@ -217,6 +247,7 @@ impl Placeholders {
 
         let whole_second = now.replace_nanosecond(0).unwrap_or(now);
         let unix_ms = now.unix_timestamp_nanos() / 1_000_000;
+        let in_30_days = now + time::Duration::days(30);
 
         Self(BTreeMap::from([
             ("id", id.to_owned()),
@@ -224,6 +255,7 @@ impl Placeholders {
             ("time", whole_second.format(&Rfc3339).unwrap_or_default()),
             ("unix", now.unix_timestamp().to_string()),
             ("unix_ms", unix_ms.to_string()),
+            ("unix_in_30_days", in_30_days.unix_timestamp().to_string()),
             ("uuid", uuid.to_string()),
             ("number", number.to_string()),
             ("short", hex::encode(&digest[..8])),

@@ -129,7 +129,7 @@ async fn send(context: &Context, event: &EventArgument) -> Result<Value> {
     let response = forwarder.send(&request, &message).await;
     let response = response.map_err(|error| not_delivered(AttemptResult::NoResponse(error)))?;
 
-    let mut untrusted = json!({"response": String::from_utf8_lossy(&response.excerpt)});
+    let mut untrusted = json!({"response": short(&String::from_utf8_lossy(&response.excerpt))});
     if let Some(location) = response.head.header("location") {
         untrusted["location"] = short(location).into();
     }
