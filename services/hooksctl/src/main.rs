@@ -17,6 +17,7 @@ mod ranges;
 mod whole_config;
 
 use args::help;
+use clap::error::{ContextKind, ContextValue};
 use clap::{Parser, Subcommand};
 use error::Exit;
 use std::process::ExitCode;
@@ -126,6 +127,12 @@ async fn run_parent() -> ExitCode {
             output::note(error.to_string().trim_end());
             return Exit::Usage.into();
         }
+        Err(error) if asks_for_subscriptions(&error) => {
+            let message = "error: the command for subscriptions is `hooksctl push`";
+            let list = output::hooksctl!("push list");
+            output::note(&output::with_commands(message, &[("list them", &list)]));
+            return Exit::Usage.into();
+        }
         Err(error) => error.exit(),
     };
 
@@ -138,6 +145,15 @@ async fn run_parent() -> ExitCode {
             Exit::from(&error).into()
         }
     }
+}
+
+/// Whether the unknown command is the word that the web pages use for `push`. clap suggests only
+/// commands that are spelled alike.
+fn asks_for_subscriptions(error: &clap::Error) -> bool {
+    let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else {
+        return false;
+    };
+    matches!(word.as_str(), "subscription" | "subscriptions")
 }
 
 async fn run(mut cli: Cli) -> anyhow::Result<()> {

@@ -153,6 +153,13 @@ impl Verifier {
         &self.ack
     }
 
+    /// Whether the verifier responds to any handshake.
+    pub fn has_handshakes(&self) -> bool {
+        self.summary()
+            .iter()
+            .any(|alternative| !alternative.handshakes.is_empty())
+    }
+
     /// The status for a rejected request.
     pub fn reject_status(&self, reason: Reason) -> u16 {
         responses::rejection_status(reason, self.reject_status)

@@ -31,7 +31,7 @@ pub enum IngestError {
     #[error("this source has no secret yet, send it again later")]
     NeedsSecret,
     #[error("method not allowed")]
-    MethodNotAllowed { allow: String },
+    MethodNotAllowed { allow: String, purpose: Purpose },
     #[error("request body too large: this source takes at most {limit} bytes")]
     TooLarge { limit: u64 },
     #[error("the request body could not be read")]
@@ -64,6 +64,17 @@ pub enum IngestError {
     NotStorable,
     #[error("not known to be stored, send it again")]
     Unavailable,
+}
+
+/// What a request with a method that the source does not accept is probably for. It changes only
+/// the advice for operators, never the response.
+#[derive(Debug, Clone, Copy)]
+pub enum Purpose {
+    /// A browser asks whether a web page may send a request (CORS).
+    Preflight,
+    /// A sender may be testing its URL with this method.
+    UrlTest(&'static str),
+    Unknown,
 }
 
 impl IngestError {
@@ -119,10 +130,7 @@ impl IngestError {
                  page or with `hooksctl sources set-secret --from-provider {source}`, then repeat \
                  the handshake at the provider."
             ),
-            IngestError::MethodNotAllowed { allow } => format!(
-                "The source accepts only {allow}. If its provider uses this method, add it to \
-                 `methods`."
-            ),
+            IngestError::MethodNotAllowed { allow, purpose } => method_advice(allow, *purpose),
             IngestError::TooLarge { limit } if is_limit_lowered => {
                 format!("The body has more than {limit} bytes. {MAX_BODY_SIZE_ADVICE}")
             }
@@ -188,7 +196,7 @@ impl IngestError {
         response.content_type("text/plain; charset=utf-8");
 
         match self {
-            IngestError::MethodNotAllowed { allow } => {
+            IngestError::MethodNotAllowed { allow, .. } => {
                 response.insert_header((ALLOW, allow.as_str()));
             }
             IngestError::NoToken => {
@@ -224,6 +232,23 @@ impl IngestError {
         }
 
         response.body(format!("{self}\n"))
+    }
+}
+
+fn method_advice(allow: &str, purpose: Purpose) -> String {
+    let general = format!(
+        "The source accepts only {allow}. If its provider uses this method, add it to `methods`."
+    );
+
+    match purpose {
+        Purpose::Preflight => "This is a browser's preflight request. Ingest has no CORS, because \
+            a web page cannot keep a secret. Send the webhook from a server."
+            .into(),
+        Purpose::UrlTest(method) => format!(
+            "{general} If it only tests the URL this way, set `challenge: [{{when: {{method: \
+             {method}}}, signed: false, respond: {{status: 200}}}}]` in the verifier."
+        ),
+        Purpose::Unknown => general,
     }
 }
 

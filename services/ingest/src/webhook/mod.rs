@@ -4,7 +4,7 @@ mod holding;
 pub mod verify;
 
 use crate::http::body::{self, BodyError};
-use crate::http::error::IngestError;
+use crate::http::error::{IngestError, Purpose};
 use crate::intake::request::{IncomingRequest, content_length};
 use crate::intake::state::Ingest;
 use crate::lane::{Origin, StoreOutcome, Webhook};
@@ -292,9 +292,27 @@ impl Ingest {
 fn check_method(source: &ReadySource, incoming: &IncomingRequest) -> Result<(), IngestError> {
     if !source.methods.contains(&incoming.method) {
         let allow = source.methods.join(", ");
-        return Err(IngestError::MethodNotAllowed { allow });
+        let purpose = guess_purpose(source, incoming);
+        return Err(IngestError::MethodNotAllowed { allow, purpose });
     }
     Ok(())
+}
+
+fn guess_purpose(source: &ReadySource, incoming: &IncomingRequest) -> Purpose {
+    let asks_for_cors = incoming
+        .headers
+        .iter()
+        .any(|(name, _)| name.eq_ignore_ascii_case(b"access-control-request-method"));
+
+    match incoming.method.as_str() {
+        "OPTIONS" if asks_for_cors => Purpose::Preflight,
+        // A `challenge` of the source would replace the handshakes of its preset.
+        _ if source.verifier.has_handshakes() => Purpose::Unknown,
+        "GET" => Purpose::UrlTest("GET"),
+        "HEAD" => Purpose::UrlTest("HEAD"),
+        "OPTIONS" => Purpose::UrlTest("OPTIONS"),
+        _ => Purpose::Unknown,
+    }
 }
 
 /// Rejects an event that is in a loop of relays.

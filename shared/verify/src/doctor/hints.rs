@@ -108,9 +108,7 @@ pub(super) fn missing(case: &Case<'_>) -> Vec<String> {
 
     // Other schemes have the signature in the body. The SNS header identifies the sender, but is
     // not a signature.
-    let is_sns = tables
-        .iter()
-        .any(|table| table.scheme_type() == Some(SchemeType::Sns));
+    let is_sns = has_sns(&tables);
     let in_headers = !expected_headers.is_empty() && !is_sns;
     if in_headers
         && expected_headers
@@ -156,7 +154,39 @@ pub(super) fn missing(case: &Case<'_>) -> Vec<String> {
                 .into(),
         );
     }
+
+    // A `challenge` of the source would replace the handshakes of its preset.
+    let has_handshakes = is_sns
+        || tables
+            .iter()
+            .any(|table| table.map.contains_key("challenge"));
+    if other_presets.is_empty() && !has_handshakes {
+        reasons.push(UNSIGNED_TEST.into());
+    }
     reasons
+}
+
+const UNSIGNED_TEST: &str = "If the sender tests its URL without a signature, describe that test \
+    in the verifier, such as `challenge: [{when: {json: {/type: ping}}, signed: false, respond: \
+    {status: 200}}]`. No event may meet `when`, because such requests are not stored.";
+
+pub(super) const RAW_SNS_MESSAGE: &str = "Amazon SNS sent this message raw, without its \
+    signature. Turn off raw message delivery in the settings of the SNS subscription.";
+
+/// Whether the source expects the signature of SNS, and SNS says that it has left it out.
+pub(super) fn is_raw_sns_message(case: &Case<'_>) -> bool {
+    let view = RequestView::new(case.request.as_request());
+    let is_raw = view
+        .header_lines("x-amz-sns-rawdelivery")
+        .any(|value| value.eq_ignore_ascii_case(b"true"));
+
+    is_raw && has_sns(&plan::tables(&case.settings.verifier))
+}
+
+fn has_sns(tables: &[Table]) -> bool {
+    tables
+        .iter()
+        .any(|table| table.scheme_type() == Some(SchemeType::Sns))
 }
 
 fn is_present(selector: &Selector, view: &RequestView<'_>) -> bool {

@@ -167,8 +167,8 @@ fn describe_valid_request(verifier: &Verifier) -> String {
 
 /// Explains settings that do not compile.
 ///
-/// The cause may be a secret that was copied with its quotes or a line break, so those changes are
-/// tried first.
+/// The cause may be a secret that was copied with its quotes or a line break, or that the sender
+/// does not decode, so those changes are tried first.
 fn explain_invalid_settings(case: &Case<'_>, errors: &[SettingsError]) -> Diagnosis {
     let mut reasons: Vec<String> = secret::hypotheses(case)
         .into_iter()
@@ -176,6 +176,11 @@ fn explain_invalid_settings(case: &Case<'_>, errors: &[SettingsError]) -> Diagno
         .map(|hypothesis| hypothesis.meaning)
         .collect();
     reasons.dedup();
+
+    let mut decodings = scheme::key_decodings(case).into_iter();
+    if let Some(cause) = decodings.find(|hypothesis| hypothesis.proves(case)) {
+        reasons.push(cause.meaning);
+    }
 
     reasons.extend(
         errors
@@ -191,6 +196,7 @@ fn explain(case: &Case<'_>, rejection: &Rejection) -> Diagnosis {
     let reasons = match rejection.reason {
         Reason::Stale | Reason::Future => hints::clock(case, rejection),
         Reason::ConfigError | Reason::IpDenied => vec![detail],
+        _ if hints::is_raw_sns_message(case) => vec![hints::RAW_SNS_MESSAGE.into(), detail],
         Reason::MissingHeader => [vec![detail], hints::missing(case)].concat(),
         // A handshake is rejected for its token or origin, not for its signature, so other secrets
         // cannot help.

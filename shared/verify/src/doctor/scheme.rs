@@ -4,6 +4,7 @@ use super::{Case, Hypothesis, with_keys};
 use crate::config::plan;
 use crate::config::scheme_type::{SchemeType, SignatureType};
 use crate::config::settings::VerifierSettings;
+use crate::keys::spec::key_setting;
 use crate::presets;
 use serde_json::{Value, json};
 
@@ -74,17 +75,24 @@ const OPTIONAL_KEYS: [(&str, &str); 2] = [
     ),
 ];
 
-/// Tries the source's scheme with one key changed.
-pub(super) fn hypotheses(case: &Case<'_>) -> Vec<Hypothesis> {
+/// Tries other ways to turn the secret into a key.
+pub(super) fn key_decodings(case: &Case<'_>) -> Vec<Hypothesis> {
     let mut hypotheses = Vec::new();
-
     for (prefixes, encoding, how) in KEY_DECODINGS {
         let keys = json!({"key": {"strip_prefix": prefixes, "encoding": encoding}});
         let meaning = format!(
-            "The scheme decodes the secret in the wrong way: the signature matches if {how}."
+            "The scheme decodes the secret in the wrong way: the signature matches if {how}. \
+             Set `{}` in the verifier.",
+            key_setting(prefixes, encoding)
         );
         hypotheses.extend(hypothesis(case, keys, meaning));
     }
+    hypotheses
+}
+
+/// Tries the source's scheme with one key changed.
+pub(super) fn hypotheses(case: &Case<'_>) -> Vec<Hypothesis> {
+    let mut hypotheses = key_decodings(case);
 
     for (key, value, fact) in OTHER_VALUES {
         let what = if key == "algorithm" { "digest" } else { key };

@@ -14,6 +14,8 @@ pub(crate) struct KeySpec {
     pub(crate) encoding: KeyEncoding,
     /// The hash function whose digest of the decoded secret is the key, if any.
     hash: Option<Hash>,
+    /// Whether any text can be the key, as for an HMAC. A public key cannot be a text.
+    may_be_text: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,6 +42,7 @@ impl KeySpec {
         strip_prefix: Vec::new(),
         encoding: KeyEncoding::Text,
         hash: None,
+        may_be_text: false,
     };
 
     pub(crate) fn hex() -> Self {
@@ -60,6 +63,7 @@ impl KeySpec {
                 .one_of("encoding", &KeyEncoding::NAMES)
                 .unwrap_or(KeyEncoding::Text),
             hash: table.one_of("hash", &Hash::NAMES),
+            may_be_text: fields.text("type") == Some("hmac"),
         };
         table.finish();
         spec
@@ -100,15 +104,29 @@ impl KeySpec {
     }
 
     fn decoding_error(&self, encoding: Encoding) -> String {
-        match self.strip_prefix.as_slice() {
+        let problem = match self.strip_prefix.as_slice() {
             [] => format!("is not {}", config_name(&Encoding::NAMES, encoding)),
             prefixes => format!(
                 "is not {} after its prefix ({})",
                 config_name(&Encoding::NAMES, encoding),
                 prefixes.join(" or ")
             ),
+        };
+        if !self.may_be_text {
+            return problem;
         }
+
+        format!(
+            "{problem}; if the sender uses the secret as text, set `{}` in the verifier",
+            key_setting(&[], "utf8")
+        )
     }
+}
+
+/// A scheme's `key` in YAML, for advice. It always has both members, because one that is left out
+/// keeps the preset's value.
+pub(crate) fn key_setting(prefixes: &[&str], encoding: &str) -> String {
+    format!("key: {{strip_prefix: {prefixes:?}, encoding: {encoding}}}")
 }
 
 #[cfg(test)]
@@ -119,7 +137,7 @@ mod tests {
         KeySpec {
             strip_prefix: prefixes.iter().map(|p| (*p).to_owned()).collect(),
             encoding,
-            hash: None,
+            ..KeySpec::TEXT
         }
     }
 

@@ -13,7 +13,7 @@ use hooks_core::Secret;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::sources::RejectedRequestDetail;
 use hooks_verify::doctor::{self, Case};
-use hooks_verify::{Locations, RecordedRequest};
+use hooks_verify::{Locations, RecordedRequest, Verifier};
 use serde_json::json;
 use std::path::Path;
 
@@ -29,7 +29,7 @@ pub async fn explain(
     let detail = match inspector.rejected_request(source, id).await? {
         RejectedLookup::Found(detail) => detail,
         RejectedLookup::Missing(error) => {
-            return Err(explain_missing(&inspector, source, id, error).await);
+            return Err(explain_missing(inspector, source, id, config, error).await);
         }
     };
 
@@ -55,9 +55,10 @@ pub async fn explain(
 
 /// Explains whether the source or the request is missing.
 async fn explain_missing(
-    inspector: &Inspector,
+    inspector: Inspector,
     source: &str,
     id: Option<i64>,
+    config: &Path,
     error: anyhow::Error,
 ) -> anyhow::Error {
     let Ok(sources) = inspector.sources().await else {
@@ -82,11 +83,36 @@ async fn explain_missing(
     }
 
     let text = format!("{source} has rejected no request in the last day");
-    CommandError::not_found(with_commands(
-        &text,
-        &[("see what arrived", &hooksctl!("events list {source}"))],
-    ))
-    .into()
+    let list = hooksctl!("events list {source}");
+    let mut message = with_commands(&text, &[("see what arrived", &list)]);
+
+    if let Ok(Some(definition)) = Definition::find_or_ask(config, source, Some(inspector)).await
+        && let Some(advice) = ack_advice(source, &definition)
+    {
+        message += &format!("\n{advice}");
+    }
+    CommandError::not_found(message).into()
+}
+
+/// Says how to respond with 200, if the source responds to stored events with 202. Some senders
+/// report that as a failure.
+fn ack_advice(source: &str, definition: &Definition) -> Option<String> {
+    let verifier = Verifier::compile(&definition.settings()).ok()?.verifier;
+    if verifier.ack().status != 202 {
+        return None;
+    }
+
+    let fact = "The source responds with 202. If its sender takes that for a failure";
+    let advice = match &definition.origin {
+        Origin::File(_) => {
+            format!("{fact}:\n  set `ack: {{status: 200}}` for the source in hooks.yaml")
+        }
+        Origin::Database | Origin::Inspector => {
+            let update = hooksctl!("sources update {source} --set 'ack={{status: 200}}'");
+            with_commands(&format!("{fact}:"), &[("respond with 200", &update)])
+        }
+    };
+    Some(advice)
 }
 
 /// Verifies the request with the current settings, as if it arrived at the same time. Returns
