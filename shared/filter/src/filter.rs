@@ -6,6 +6,7 @@ use crate::condition::Condition;
 use crate::document::{Document, Value};
 use crate::error::FilterErrors;
 use crate::json::{Json, Node};
+use crate::json_string::{self, JsonString};
 use crate::short::Search;
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -86,6 +87,12 @@ impl Filter {
             exclusion.unreadable = document.unreadable();
         }
         Some(exclusion)
+    }
+
+    /// The first field of the event's body that the filter treats as an object, but that is a
+    /// string with JSON.
+    pub fn json_string(&self, document: &Document) -> Option<JsonString> {
+        json_string::find(&self.condition, document.root(), &[])
     }
 
     pub(crate) fn condition(&self) -> &Condition {

@@ -509,7 +509,9 @@ No events of demo match `body.order.id=43`. Search for
   a whole value:           hooksctl events list demo ada@example.com
   one with spaces or =:    hooksctl events list demo '\"Ada Lovelace\"'
   a field of the body:     hooksctl events list demo body.customer.id=42
-  a header:                hooksctl events list demo headers.x-region=eu",
+  a header:                hooksctl events list demo headers.x-region=eu
+  a part of a field:       hooksctl events list demo 'body.Message*=Permanent'
+  a text anywhere:         hooksctl events list demo --containing TEXT",
     )
     .await;
 
@@ -565,7 +567,9 @@ error: `demo` is not a delivery: write its event, such as demo/2, or its id
         3,
         "
 error: demo has rejected no request in the last day
-  see what arrived:    hooksctl events list demo",
+  see what arrived:    hooksctl events list demo
+The source responds with 202. If its sender takes that for a failure:
+  set `ack: {status: 200}` for the source in hooks.yaml",
     )
     .await;
 }

@@ -88,12 +88,17 @@ fn group_for<'a>(groups: &'a mut Vec<ExcludedBy>, exclusion: &Exclusion) -> &'a 
 fn count_event(preview: &mut FilterPreview, filter: &Filter, event: &Event) {
     preview.checked += 1;
 
-    let examples = match filter.explain(&Document::event(&filter_input(event))) {
+    let document = Document::event(&filter_input(event));
+    let examples = match filter.explain(&document) {
         None => {
             preview.matching += 1;
             &mut preview.examples
         }
         Some(exclusion) => {
+            if preview.hint.is_none() {
+                preview.hint = filter.json_string(&document).map(|found| found.to_string());
+            }
+
             let group = group_for(&mut preview.excluded, &exclusion);
             group.events += 1;
             &mut group.examples
@@ -171,6 +176,15 @@ pub async fn preview(
 
     preview.excluded.sort_by_key(|excluded| -excluded.events);
     Ok(preview)
+}
+
+/// Advice on a likely mistake in the filter of a new subscription.
+///
+/// Ignores errors: the subscription already exists, and its secret must still be shown.
+pub async fn hint(context: &RequestContext, subscription: &Subscription) -> Option<String> {
+    let filter = Filter::try_from(subscription.settings.r#where.as_ref()?).ok()?;
+    let result = preview(context, &subscription.source, filter, DEFAULT_EVENTS).await;
+    result.ok()?.hint
 }
 
 /// Finds up to `limit` events that match a filter, among the newest [`DEFAULT_EVENTS`]. Newest

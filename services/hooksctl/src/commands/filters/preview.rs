@@ -2,7 +2,7 @@
 
 use crate::args::Global;
 use crate::output::fields::json_line;
-use crate::output::{counted, cut_line, line, printable};
+use crate::output::{counted, cut_line, line, note, printable};
 use anyhow::Result;
 use hooks_filter::Filter;
 use hooks_inspector_api::push::{ExampleEvent, FilterPreviewQuery};
@@ -69,6 +69,10 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
             "{} excluded{by} {condition}{newest}",
             excluded.events
         ))?;
+    }
+
+    if let Some(hint) = &preview.hint {
+        note(&printable(hint));
     }
     Ok(())
 }

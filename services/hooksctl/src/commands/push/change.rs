@@ -211,6 +211,9 @@ async fn report_matches(inspector: &Inspector, source: &str, filter: &str) {
 
     let matching = preview.matching;
     let mut text = format!("The filter matches {matching} of the {checked} most recent events.");
+    if let Some(hint) = &preview.hint {
+        text += &format!("\n{}", printable(hint));
+    }
     if matching == 0 {
         let filter = quoted(&printable(filter));
         let try_filter = hooksctl!("filters try {source} --where {filter}");

@@ -33,6 +33,9 @@ pub struct FilterPreview {
     pub examples: Vec<ExampleEvent>,
     /// The conditions that excluded the others, the most frequent first.
     pub excluded: Vec<ExcludedBy>,
+    /// Advice on a likely mistake in the filter, such as a path into a string that holds JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hint: Option<String>,
 }
 
 /// An event that a filter matched or excluded.

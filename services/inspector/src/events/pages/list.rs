@@ -182,6 +182,11 @@ fn search_advice(context: &RequestContext, page: &EventPage) -> Markup {
 
     html! {
         @if page.rows.is_empty() && let Some(hint) = search.hint() { p.note { (prose(hint)) } }
+        @else if page.rows.is_empty() && !search.is_empty() { p.hint {
+            "To find a part of a field, use " code { "body.FIELD*=TEXT" } ". This also finds JSON \
+             inside a string, such as the " code { "Message" } " of Amazon SNS. To find a text \
+             anywhere, an administrator runs " code { "hooksctl events list --containing TEXT" } "."
+        } }
         @else if !search.values().is_empty() { p.hint {
             "Search and export find whole values only. For all of a person's data, an \
              administrator runs "

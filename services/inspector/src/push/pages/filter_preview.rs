@@ -3,7 +3,7 @@
 use crate::ui::layout::finding;
 use crate::ui::links::event_path;
 use crate::ui::phrases::counted;
-use crate::ui::words::{Tone, grouped, time_ago};
+use crate::ui::words::{Tone, grouped, prose, time_ago};
 use hooks_inspector_api::push::{ExampleEvent, ExcludedBy, FilterPreview};
 use hooks_push_api::KeyPreview;
 use maud::{Markup, html};
@@ -16,10 +16,18 @@ pub fn show(source: &str, preview: &FilterPreview) -> Markup {
         (examples(source, &preview.examples))
     };
 
-    html! { ul.findings {
-        (finding(tone(preview.matching), matches, html! {}))
-        @for exclusion in &preview.excluded { (exclusion_line(source, exclusion)) }
-    } }
+    html! {
+        ul.findings {
+            (finding(tone(preview.matching), matches, html! {}))
+            @for exclusion in &preview.excluded { (exclusion_line(source, exclusion)) }
+        }
+        (hint(preview.hint.as_deref()))
+    }
+}
+
+/// Renders the advice on a likely mistake in a filter.
+pub fn hint(text: Option<&str>) -> Markup {
+    html! { @if let Some(text) = text { p.note { (prose(text)) } } }
 }
 
 fn exclusion_line(source: &str, exclusion: &ExcludedBy) -> Markup {

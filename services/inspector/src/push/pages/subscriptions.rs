@@ -14,6 +14,7 @@ use crate::push::api::subscriptions::{
     create_subscription, ensure_visible, find, find_test, not_renewable, notes,
     parse_new_subscription, parse_reason, rotate as rotate_secret, try_new,
 };
+use crate::push::filter;
 use crate::push::{subscriptions, test_requests};
 use crate::ui::fields::{
     Field, SIGNATURE_HINT, SIGNING, button, copyable, filter_field, read_filter,
@@ -151,8 +152,12 @@ pub async fn create(context: RequestContext) -> Result<Response, Error> {
     match try_create(&context, &form).await {
         Ok((created, secret)) => {
             let (keys, warnings) = try_new(&context, &created).await;
-            let findings =
-                html! { (saved_warnings(&warnings)) (filter_preview::keys(keys.as_ref())) };
+            let hint = filter::hint(&context, &created).await;
+            let findings = html! {
+                (saved_warnings(&warnings))
+                (filter_preview::hint(hint.as_deref()))
+                (filter_preview::keys(keys.as_ref()))
+            };
             Ok(secret_page(&context, &created, &secret, &findings))
         }
         Err(error) if error.status() < 500 => Ok(Response {

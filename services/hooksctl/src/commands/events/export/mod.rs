@@ -263,6 +263,8 @@ impl Export {
         }
         if !selection.search.values().is_empty() {
             note("A search finds whole values only. For all of a person's data, use --containing.");
+        } else if self.events == 0 && selection.text.is_some() {
+            note("To find a text anywhere, even in JSON inside a string, use --containing.");
         }
     }
 

@@ -11,9 +11,10 @@ use crate::args::when::{Bounds, Period};
 use crate::client::Endpoint;
 use crate::error::CommandError;
 use crate::output::fields::List;
-use crate::output::{hooksctl, note, printable, with_commands};
+use crate::output::{Hint, hooksctl, note, printable, quoted, with_commands};
 use anyhow::Result;
 use hooks_core::Timestamp;
+use hooks_inspector_api::Role;
 use hooks_inspector_api::events::{EventQuery, PushFilter};
 use inspector::IndexMatches;
 use rows::{COLUMNS, ListedEvent, PAGE_COLUMNS, Remainder, cells, page_cells};
@@ -301,6 +302,8 @@ fn empty_message(args: &ListArgs, selection: &Selection) -> String {
                 ("one with spaces or =", &list("'\"Ada Lovelace\"'")),
                 ("a field of the body", &list("body.customer.id=42")),
                 ("a header", &list("headers.x-region=eu")),
+                ("a part of a field", &list("'body.Message*=Permanent'")),
+                ("a text anywhere", &list_containing(selection)),
             ],
         );
     }
@@ -312,4 +315,18 @@ fn empty_message(args: &ListArgs, selection: &Selection) -> String {
         &format!("{no_events} yet. Send one:"),
         &[("", &hooksctl!("send {}", source.unwrap_or("SOURCE")))],
     )
+}
+
+/// The command that finds the search's first value anywhere, even in JSON inside a string.
+fn list_containing(selection: &Selection) -> Hint {
+    let text = match selection.search.values().first() {
+        Some(value) => quoted(&printable(value)),
+        None => "TEXT".to_owned(),
+    };
+
+    let command = match &selection.source {
+        Some(source) => hooksctl!("events list {source} --containing {text}"),
+        None => hooksctl!("events list --containing {text}"),
+    };
+    command.needs(Role::Admin)
 }

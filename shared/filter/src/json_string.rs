@@ -1,0 +1,138 @@
+//! Finds a filter's path that leads into a string with JSON, such as the `Message` of Amazon SNS.
+//! Filters do not parse such a string, so the path matches nothing.
+
+use crate::condition::{Condition, Literal, Member, Test};
+use crate::document::Value;
+use crate::scalar::Scalar;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+use std::fmt;
+
+/// A field of the body that is a string with JSON, but that a filter treats as an object. It
+/// displays advice, which quotes only the filter and nothing of the event.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct JsonString {
+    /// The field in the short form, such as `body.Message`.
+    field: String,
+    /// A value that the filter expects inside it, in the short form.
+    value: Option<String>,
+}
+
+impl fmt::Display for JsonString {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let field = &self.field;
+        let value = self.value.as_deref().unwrap_or("TEXT");
+        write!(
+            f,
+            "`{field}` is a string that holds JSON, and a path cannot lead into it. To match a \
+             text anywhere in that string, use `{field}*={value}`."
+        )
+    }
+}
+
+/// Follows the condition's paths through the value, which is at `path` in the event. The filter's
+/// limit of 16 levels bounds the recursion.
+pub(crate) fn find(condition: &Condition, value: Value<'_>, path: &[&str]) -> Option<JsonString> {
+    match condition {
+        Condition::Object(members, others) => value.with_elements().find_map(|element| {
+            find_in_members(members, element, path)
+                .or_else(|| others.iter().find_map(|other| find(other, element, path)))
+        }),
+        Condition::Array(parts) | Condition::All(parts) | Condition::Any(parts) => {
+            parts.iter().find_map(|part| find(part, value, path))
+        }
+        Condition::Not(inner) => {
+            // `*=` with an excluded value would select the opposite.
+            let found = find(inner, value, path)?;
+            Some(JsonString {
+                value: None,
+                ..found
+            })
+        }
+        Condition::Value(_) | Condition::Exists(_) => None,
+    }
+}
+
+fn find_in_members(members: &[Member], value: Value<'_>, path: &[&str]) -> Option<JsonString> {
+    let is_in_body = path.first() == Some(&"body");
+    if is_in_body && !members.is_empty() && holds_json(value) {
+        let names: Vec<Cow<'_, str>> = path.iter().map(|name| quoted(name, "_-")).collect();
+        return Some(JsonString {
+            field: names.join("."),
+            value: expected_in_members(members),
+        });
+    }
+
+    members.iter().find_map(|member| {
+        let inner = value.member(&member.name)?;
+        let inner_path = [path, &[member.name.as_str()]].concat();
+        find(&member.condition, inner, &inner_path)
+    })
+}
+
+/// Whether the value is a string whose text is a JSON object or list.
+fn holds_json(value: Value<'_>) -> bool {
+    let Value::Json(node) = value else {
+        return false;
+    };
+    let Some(text) = node.text() else {
+        return false;
+    };
+
+    text.trim_start().starts_with(['{', '[']) && serde_json::from_str::<&RawValue>(&text).is_ok()
+}
+
+fn expected_in_members(members: &[Member]) -> Option<String> {
+    members
+        .iter()
+        .find_map(|member| expected(&member.condition))
+}
+
+/// The first text that the condition looks for, as a value of the short form.
+fn expected(condition: &Condition) -> Option<String> {
+    match condition {
+        Condition::Value(tests) => tests.iter().find_map(expected_by_test),
+        Condition::Object(members, _) => expected_in_members(members),
+        Condition::Array(parts) | Condition::All(parts) | Condition::Any(parts) => {
+            parts.iter().find_map(expected)
+        }
+        Condition::Exists(_) | Condition::Not(_) => None,
+    }
+}
+
+fn expected_by_test(test: &Test) -> Option<String> {
+    let text = match test {
+        Test::Equals(Literal::Scalar(scalar)) => as_text(scalar)?,
+        Test::OneOf(scalars) => scalars.iter().find_map(as_text)?,
+        Test::Contains(text) => text,
+        Test::StartsWith(texts) | Test::EndsWith(texts) => texts.first()?,
+        Test::Equals(_) | Test::Order(..) | Test::StringOrArray => return None,
+    };
+
+    // JSON escapes these characters, so the string would not contain the text as it is. A backtick
+    // would end the code in the advice.
+    let is_special = |c: char| c.is_control() || "\"\\`".contains(c);
+    if text.is_empty() || text.contains(is_special) {
+        return None;
+    }
+    Some(quoted(text, "_-.@").into_owned())
+}
+
+fn as_text<'a>(scalar: &'a Scalar<'_>) -> Option<&'a str> {
+    match scalar {
+        Scalar::String(bytes) => std::str::from_utf8(bytes).ok(),
+        _ => None,
+    }
+}
+
+/// Adds double quotes, unless the text has only letters, digits and these `plain` characters.
+fn quoted<'a>(text: &'a str, plain: &str) -> Cow<'a, str> {
+    if text
+        .chars()
+        .all(|c| c.is_alphanumeric() || plain.contains(c))
+    {
+        text.into()
+    } else {
+        format!("\"{text}\"").into()
+    }
+}
