@@ -42,6 +42,7 @@ mod receiver_outage;
 mod reference;
 mod rejections;
 mod reload;
+mod remedies;
 mod reported_status;
 mod reposts;
 mod restore;
