@@ -5,6 +5,8 @@
   const AGE_UPDATE_MS = 5000;
   const COPY_FEEDBACK_MS = 2500;
   const SEARCH_CONTINUE_MS = 200;
+  // Every time zone differs from UTC by a multiple of this.
+  const QUARTER_HOUR_MS = 15 * 60 * 1000;
   // In seconds.
   const MINUTE = 60;
   const HOUR = 60 * MINUTE;
@@ -48,6 +50,28 @@
     };
   }
 
+  // Moves the ticks of a plot to the times that are round in the reader's time zone.
+  function placeTicks(axis) {
+    const from = Date.parse(axis.dataset.from);
+    const to = Date.parse(axis.dataset.to);
+    const distance = axis.dataset.tickMinutes * MINUTE;
+    const template = axis.firstElementChild;
+    axis.replaceChildren();
+
+    const first = Math.ceil(from / QUARTER_HOUR_MS) * QUARTER_HOUR_MS;
+    for (let time = first; time < to; time += QUARTER_HOUR_MS) {
+      const at = new Date(time);
+      const sinceMidnight = at.getHours() * HOUR + at.getMinutes() * MINUTE;
+      if (sinceMidnight % distance !== 0) continue;
+
+      const { date, minute } = local(time);
+      const tick = template.cloneNode(true);
+      tick.setAttribute("x", `${((time - from) / (to - from)) * 100}%`);
+      tick.querySelector("text").textContent = distance === DAY ? date.slice(5) : minute;
+      axis.append(tick);
+    }
+  }
+
   // Runs for the page, and again for every part that is replaced.
   function prepare(root) {
     for (const control of root.querySelectorAll("[data-copy], [data-script]")) {
@@ -57,6 +81,7 @@
 
     // The Tab key stops once at a plot; the arrow keys go through its slots.
     for (const slot of root.querySelectorAll(".slots a:not(:last-of-type)")) slot.tabIndex = -1;
+    for (const axis of root.querySelectorAll("[data-tick-minutes]")) placeTicks(axis);
 
     // UTC stays in the title.
     for (const time of root.querySelectorAll("time[data-local]")) {

@@ -123,6 +123,11 @@ export async function rejectedRequests(scenario) {
     await ada.getByRole("link", { name: "Rejected" }).click();
     return (await ada.locator("tbody td.lead a").count()) > 0;
   });
+  await ada
+    .getByRole("link", { name: /^\d+ requests?$/ })
+    .first()
+    .click();
+  await see(ada, "Show all causes");
   await ada.locator("tbody td.lead a").first().click();
   await see(ada, "What to do");
   scenario.rejected = new URL(ada.url()).pathname;

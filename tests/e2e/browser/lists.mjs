@@ -21,6 +21,8 @@ const past = `
 export default async function ({ relay, admin, accounting, step, picture }) {
   const on = await newPage({
     viewport: { width: 1440, height: 900 },
+    // No round hour in UTC is round here.
+    timezoneId: "Asia/Kathmandu",
     storageState: await admin.context().storageState(),
   });
   const hand = new Mouse(on);
@@ -51,12 +53,15 @@ export default async function ({ relay, admin, accounting, step, picture }) {
   relay.sql(past);
   await go(on, "/sources/storefront");
   await hand.sees(on.locator("#subscriptions").getByText("Has failures 7 failed"));
+  await hand.sees(on.locator("#subscriptions").getByRole("link", { name: "Delivered" }));
   await picture(on, "source-subscriptions");
   step(
     "a provider is found by search; its source offers a subscription, and lists it with a badge and one number",
   );
 
   await go(on, "/?span=day");
+  const ticks = await on.locator("figure.plot").first().locator(".x text").allTextContents();
+  assert.deepEqual([...new Set(ticks)].sort(), ["00:00", "06:00", "12:00", "18:00"]);
   const slots = on.locator("figure.plot").first().getByRole("link");
   const shown = () =>
     slots

@@ -68,6 +68,7 @@ async function paths() {
     delivery,
     `/deliveries?subscription=${scenario.subscription.split("/").pop()}`,
     "/rejected",
+    "/rejected?source=orders&cause=bad_signature",
     "/sources",
     "/sources?new",
     "/sources/orders",

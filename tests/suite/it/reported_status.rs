@@ -118,7 +118,7 @@ async fn all_rejected_requests_are_counted_and_only_the_providers_are_a_problem(
     );
     assert_has(
         &page(&relay, "/sources").await,
-        &["150 (1 kept)", "1 (0 kept)", rejecting],
+        &["150 with details for 1", "1 without details", rejecting],
     );
     assert_has(
         &page(&relay, "/sources/repo").await,
@@ -126,7 +126,7 @@ async fn all_rejected_requests_are_counted_and_only_the_providers_are_a_problem(
     );
 
     let findings = [
-        "150 requests rejected in the last hour (1 kept).",
+        "150 requests rejected in the last hour, with details for 1.",
         "door: Rejecting: too large. 1 request rejected",
     ];
     assert_has(&output(&relay, "doctor").await, &findings);
@@ -158,7 +158,7 @@ async fn all_rejected_requests_are_counted_and_only_the_providers_are_a_problem(
         &output(&relay, "doctor").await,
         &["3 requests rejected", "door: Rejecting: too large"],
     );
-    assert_has(&page(&relay, "/sources").await, &["3 (0 kept)"]);
+    assert_has(&page(&relay, "/sources").await, &["3 without details"]);
 
     store(&relay, 1).await;
     assert_has(&output(&relay, "sources list").await, &["door rejecting"]);

@@ -16,9 +16,17 @@ use hooks_push_api::{BlockedKey, ErrorKind, Lag, SubscriptionState};
 use reqwest::StatusCode;
 use std::fmt;
 
-/// How many events wait: `1204`, or `at most 1204`.
+/// How many events wait, for a table: `1204`, `1 before filtering` or `up to 49000`.
+pub fn pending_count(lag: &Lag) -> String {
+    match lag.note() {
+        Some(note) => format!("{} {note}", lag.events),
+        None => format!("{}{}", lag.qualifier(), lag.events),
+    }
+}
+
+/// How many events wait, for a sentence: `1204 pending`.
 pub fn pending(lag: &Lag) -> String {
-    format!("{}{}", lag.qualifier(), lag.events)
+    lag.as_pending(&lag.events.to_string())
 }
 
 /// How many deliveries have failed: `53`, or `>1000`.
@@ -393,6 +401,24 @@ mod tests {
                 .sentence("http://host.docker.internal:3000")
                 .contains("must listen on 0.0.0.0")
         );
+    }
+
+    #[test]
+    fn backlog_says_why_it_may_be_smaller() {
+        for (events, is_upper_bound, in_table, in_sentence) in [
+            (3, false, "3", "3 pending"),
+            (1, true, "1 before filtering", "1 pending before filtering"),
+            (10_001, true, "up to 10001", "up to 10001 pending"),
+        ] {
+            let lag = Lag {
+                events,
+                is_upper_bound,
+                ..Lag::default()
+            };
+
+            assert_eq!(pending_count(&lag), in_table);
+            assert_eq!(pending(&lag), in_sentence);
+        }
     }
 
     #[test]

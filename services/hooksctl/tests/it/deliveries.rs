@@ -198,7 +198,7 @@ async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
         .expect_success();
     let explanation = show_delivery(&relay, &pending[0]).await;
     for part in [
-        "The subscription is paused with the token",
+        "The subscription is paused by the API token",
         "too loud",
         "hooksctl push resume a",
     ] {

@@ -113,7 +113,7 @@ async fn pause_and_update(relay: &Relay) {
         .expect_success()
         .stdout;
     assert!(
-        shown.contains("Paused with the token") && shown.contains("moving house"),
+        shown.contains("Paused by the API token") && shown.contains("moving house"),
         "{shown}"
     );
 
@@ -787,7 +787,7 @@ async fn apply_replaces_only_its_own_subscriptions_and_loses_none() {
         .expect_success()
         .stdout;
     assert!(
-        shown.contains("hooks.system") && shown.contains("with the token “test”"),
+        shown.contains("hooks.system") && shown.contains("by the API token “test”"),
         "{shown}"
     );
 }

@@ -34,16 +34,20 @@ pub fn capped(count: i64, noun: &str) -> String {
     }
 }
 
-/// The number of pending deliveries: `1,204`, or `at most 1,204`.
+/// The number of pending deliveries: `1,204`, or `up to 49,000`. Show [`Lag::note`] with it.
 pub fn pending_count(lag: &Lag) -> String {
     format!("{}{}", lag.qualifier(), grouped(lag.events))
 }
 
-/// The start of a sentence: `3 deliveries are pending`.
+/// The start of a sentence: `3 deliveries are pending`, or `1 event is pending before filtering`.
 pub fn pending(lag: &Lag) -> String {
-    let at_most = if lag.is_upper_bound { "At most " } else { "" };
     let are = if lag.events == 1 { "is" } else { "are" };
-    format!("{at_most}{} {are} pending", counted(lag.events, "delivery"))
+    if let Some(note) = lag.note() {
+        return format!("{} {are} pending {note}", counted(lag.events, "event"));
+    }
+
+    let up_to = if lag.is_upper_bound { "Up to " } else { "" };
+    format!("{up_to}{} {are} pending", counted(lag.events, "delivery"))
 }
 
 /// The backlog as a sentence: `3 deliveries are pending, the longest for 6 h.`

@@ -8,10 +8,10 @@ use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-/// Who acted: `by ada@example.com`, or `with the token “deploy”` for a token without an owner.
+/// Who acted: `by ada@example.com`, or `by the API token “deploy”` for a token without an owner.
 pub fn by(actor: &str) -> String {
     match actor.strip_prefix("token ") {
-        Some(name) => format!("with the token “{name}”"),
+        Some(name) => format!("by the API token “{name}”"),
         None => format!("by {actor}"),
     }
 }

@@ -85,13 +85,23 @@ pub struct Rejections {
 }
 
 impl Rejections {
-    /// What must follow the number of requests: ` (10 kept)`, or nothing if all are stored.
-    pub fn qualifier(&self) -> String {
-        if self.kept < self.requests {
-            format!(" ({} kept)", self.kept)
+    /// Says that only some of the requests can be inspected: `with details for 10`, or `without
+    /// details`. None if all are stored.
+    pub fn note(&self) -> Option<String> {
+        if self.kept >= self.requests {
+            None
+        } else if self.kept == 0 {
+            Some("without details".to_owned())
         } else {
-            String::new()
+            Some(format!("with details for {}", self.kept))
         }
+    }
+
+    /// [`Self::note`] as the end of a sentence: after a comma, or empty.
+    pub fn qualifier(&self) -> String {
+        self.note()
+            .map(|note| format!(", {note}"))
+            .unwrap_or_default()
     }
 }
 

@@ -9,7 +9,7 @@ use maud::{Markup, PreEscaped, html};
 use std::fmt::Write as _;
 use std::ops::Range;
 use time::macros::format_description;
-use time::{Duration, OffsetDateTime, UtcOffset};
+use time::{Duration, OffsetDateTime, Time, UtcOffset};
 
 /// The size of the picture, in the units of its `viewBox`.
 const WIDTH: f64 = 600.0;
@@ -86,7 +86,8 @@ pub struct Span {
     pub to: OffsetDateTime,
     /// The time between two values of a line, in whole minutes.
     pub step: Duration,
-    chosen: Duration,
+    /// The whole chosen period. All plots of a page share it.
+    pub axis: Axis,
 }
 
 impl Span {
@@ -101,19 +102,7 @@ impl Span {
             from: to - length,
             to,
             step,
-            chosen,
-        }
-    }
-
-    /// The whole chosen period up to the end of this minute, in slots of two minutes, an hour or
-    /// six hours.
-    pub fn axis(self) -> Axis {
-        let to = OffsetDateTime::UNIX_EPOCH + Duration::minutes(self.to.unix_timestamp() / 60 + 1);
-
-        Axis {
-            from: to - self.chosen,
-            to,
-            slots: slot_count(self.chosen),
+            axis: Axis::aligned(chosen, to),
         }
     }
 }
@@ -136,13 +125,14 @@ pub struct Axis {
 }
 
 impl Axis {
-    /// The last `period`, in slots that begin at round times, as the totals of attempts do.
+    /// The `period` before `now`, in slots of two minutes, an hour or six hours. They begin at
+    /// round times, as the totals of attempts do.
     ///
     /// The newest slot has not ended, so it takes one more to cover the whole period.
-    pub fn aligned(period: Duration) -> Self {
+    pub fn aligned(period: Duration, now: OffsetDateTime) -> Self {
         let slots = slot_count(period);
         let length = period / slots;
-        let now = OffsetDateTime::now_utc().unix_timestamp();
+        let now = now.unix_timestamp();
         let newest =
             OffsetDateTime::UNIX_EPOCH + Duration::seconds(now - now % length.whole_seconds());
 
@@ -186,6 +176,50 @@ impl Axis {
         html! { time datetime=(Timestamp(at)) data-local=(kind) { (text) } }
     }
 
+    /// The time between two ticks.
+    fn tick_distance(self) -> Duration {
+        match (self.to - self.from).whole_days() {
+            0 => Duration::minutes(15),
+            1 => Duration::hours(6),
+            _ => Duration::DAY,
+        }
+    }
+
+    /// The times of this axis that are round in UTC.
+    fn tick_times(self) -> impl Iterator<Item = OffsetDateTime> {
+        let distance = self.tick_distance();
+        let midnight = self.from.replace_time(Time::MIDNIGHT);
+
+        (0_i32..)
+            .map(move |n| midnight + distance * n)
+            .skip_while(move |at| *at < self.from)
+            .take_while(move |at| *at < self.to)
+    }
+
+    /// Renders the ticks with their labels. The page's script moves them to the times that are
+    /// round in the reader's time zone.
+    fn ticks(self) -> Markup {
+        let distance = self.tick_distance();
+        let format = if distance == Duration::DAY {
+            format_description!("[month]-[day]")
+        } else {
+            format_description!("[hour]:[minute]")
+        };
+
+        html! {
+            svg data-from=(Timestamp(self.from)) data-to=(Timestamp(self.to))
+                data-tick-minutes=(distance.whole_minutes())
+            {
+                @for at in self.tick_times() {
+                    svg x=(format!("{:.1}%", self.x(at) / WIDTH * 100.0)) {
+                        path.axis d="M0 0v4" {}
+                        text y="17" { (at.format(format).unwrap_or_default()) }
+                    }
+                }
+            }
+        }
+    }
+
     /// Renders a slot, which shows its values on hover and focus.
     fn slot(self, period: &Range<OffsetDateTime>, link: &str, values: &str) -> Markup {
         html! { a href=(link) { span {
@@ -215,7 +249,7 @@ pub fn lines(
     span: Span,
     list: &str,
 ) -> Markup {
-    let axis = span.axis();
+    let axis = span.axis;
     let visible_period = span.from.max(axis.from)..axis.to;
     let first = within(points, &visible_period);
     let second = within(second_points, &visible_period);
@@ -536,7 +570,6 @@ fn frame(figure: Figure<'_>) -> Markup {
         shapes,
         slots,
     } = figure;
-    let label_distance = (axis.to - axis.from) / 3_i32;
     let grid = format!(
         "<path class=\"grid\" d=\"M0 0H{WIDTH}M0 {}H{WIDTH}\"/>\
          <path class=\"axis\" d=\"M0 {HEIGHT}H{WIDTH}\"/>",
@@ -554,9 +587,7 @@ fn frame(figure: Figure<'_>) -> Markup {
             (PreEscaped(grid)) (shapes)
         }
         div.slots { @for slot in slots { (slot) } }
-        div.x aria-hidden="true" {
-            @for index in 0..4_i32 { (axis.time(axis.from + label_distance * index)) }
-        }
+        div.x aria-hidden="true" { (axis.ticks()) }
     } }
 }
 
@@ -577,13 +608,38 @@ mod tests {
     }
 
     #[test]
+    fn ticks_are_at_round_times() {
+        // 1970-01-11, 16:41 UTC.
+        let now = OffsetDateTime::UNIX_EPOCH + Duration::days(10) + Duration::minutes(1_001);
+        let ticks = |period| Axis::aligned(period, now).ticks().into_string();
+        let labels = |period| {
+            let svg = ticks(period);
+            let parts = svg.split("<text y=\"17\">").skip(1);
+            parts.map(|part| &part[..5]).collect::<Vec<_>>().join(" ")
+        };
+
+        assert_eq!(labels(Duration::HOUR), "15:45 16:00 16:15 16:30");
+        assert_eq!(labels(Duration::DAY), "18:00 00:00 06:00 12:00");
+        assert_eq!(
+            labels(Duration::WEEK),
+            "01-05 01-06 01-07 01-08 01-09 01-10 01-11"
+        );
+        // 18:00 is two of 25 hours after the beginning.
+        assert!(ticks(Duration::DAY).contains("<svg x=\"8.0%\">"));
+    }
+
+    #[test]
     fn a_line_breaks_where_no_samples_were_taken() {
         let to = OffsetDateTime::UNIX_EPOCH + Duration::days(1);
         let span = Span {
             from: to - Duration::HOUR,
             to: to - Duration::SECOND,
             step: Duration::MINUTE,
-            chosen: Duration::HOUR,
+            axis: Axis {
+                from: to - Duration::HOUR,
+                to,
+                slots: 30,
+            },
         };
         let points = [(0, 1.0), (1, 2.0), (30, 0.0), (59, 1.5)].map(|(minute, value)| Point {
             at: Timestamp(span.from + Duration::minutes(minute)),

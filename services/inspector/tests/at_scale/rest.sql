@@ -80,12 +80,13 @@ from tracked_problems join basic_alerts using (kind);
 -- The test starts an evaluation. One at another time would count for some request.
 update alert_evaluation set next_at = 'infinity';
 
--- The totals of the relay, of each source, and of 20,000 subscriptions.
+-- The totals of the relay, of each source and its subscriptions, and of 20,000 other subscriptions.
 insert into attempt_totals
 select source, subscription_id, minutes, at, 900000, 7, 0, 9000, at, at, 1, 'dlv_1'
 from (
     select '', '', 31
     union all select source, '', 31 from fixture.sources
+    union all select source, id, 31 from fixture.subscriptions
     union all select 'alpha', 'sub_counted' || n, 0 from generate_series(1, 20000) n
 ) as subject (source, subscription_id, periods),
     unnest(array[2, 60, 360]) minutes, make_interval(mins => minutes) length,

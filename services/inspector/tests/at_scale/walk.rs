@@ -146,7 +146,8 @@ fn queries_for(route: &Route, path: &str) -> Option<Vec<&'static str>> {
         "/" | "/overview" => queries(&["", "span=day", "span=week"]),
         "/problems" => queries(&["", "source=alpha", "subscription=sub_down"]),
         "/help" => queries(&[""]),
-        "/listeners" | "/rejected" => queries(&["", "source=alpha"]),
+        "/listeners" => queries(&["", "source=alpha"]),
+        "/rejected" => queries(&["", "source=alpha", "source=alpha&cause=bad_signature"]),
         "/push-subscriptions" => queries(&["", "source=alpha"]),
         "/tokens" => queries(&[
             "",

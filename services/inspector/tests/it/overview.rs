@@ -453,18 +453,108 @@ async fn totals_cover_the_whole_period_and_only_the_callers_sources() {
     }
 }
 
+/// The beginning and the end of each plot of a page.
+fn axes(page: &str) -> Vec<(OffsetDateTime, OffsetDateTime)> {
+    let time = |text: &str| OffsetDateTime::parse(text, &Rfc3339).expect("a time");
+
+    let mut axes = Vec::new();
+    for rest in page.split("<svg data-from=\"").skip(1) {
+        let parts: Vec<_> = rest.splitn(4, '"').collect();
+        axes.push((time(parts[0]), time(parts[2])));
+    }
+    axes
+}
+
 /// The time that the first plot of a page covers, in minutes.
 fn plotted_minutes(page: &str) -> i64 {
-    let labels = page.split("class=\"x\"").nth(1).expect("a plot");
-    let times = labels
-        .split("datetime=\"")
-        .skip(1)
-        .take(4)
-        .filter_map(|rest| rest.split('"').next());
-    let times: Vec<_> = times
-        .map(|text| OffsetDateTime::parse(text, &Rfc3339).expect("a time"))
-        .collect();
-    ((times[3] - times[0]).as_seconds_f64() / 60.0).round() as i64
+    let (from, to) = axes(page)[0];
+    (to - from).whole_minutes()
+}
+
+#[tokio::test]
+async fn plots_of_a_page_share_one_axis() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    app.store("alpha", "10 minutes", &[EVENT]).await;
+    subscribe_all(&app, "values ('alpha')", 1, "active").await;
+    add_totals(&app, "alpha", 3, 1, "10 minutes").await;
+    let history = "insert into samples (series, subject, at, value)
+         select series, subject, date_trunc('minute', now()) - n * interval '1 minute', 7
+         from generate_series(6, 20) n,
+             (values ('total', 'sequence'), ('total', 'pending'), ('pending', 'sub_alpha1'))
+                 as kinds (series, subject)";
+    app.db.execute(history, &[]).await;
+
+    for path in ["/", "/push/sub_alpha1"] {
+        for span in ["hour", "day", "week"] {
+            let path = format!("{path}?span={span}");
+            let axes = axes(&app.get(As::Browser(&ada), &path).await.text());
+
+            // Two plots come from the totals, and at least one from the samples.
+            assert!(axes.len() >= 3, "{path}: {axes:?}");
+            assert!(axes.iter().all(|axis| *axis == axes[0]), "{path}: {axes:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn list_of_subscriptions_shows_recent_traffic_and_the_last_delivery() {
+    let app = TestApp::open().await;
+    let member = app.user("member", "mem@example.com", &["alpha"]).await;
+    app.store("alpha", "10 minutes", &[EVENT]).await;
+    subscribe_all(&app, "values ('alpha'), ('beta')", 2, "active").await;
+    add_totals(&app, "alpha", 0, 500, "26 hours").await;
+    add_totals(&app, "alpha", 1_000, 100, "23 hours").await;
+    add_totals(&app, "alpha", 800, 100, "1 minute").await;
+    add_totals(&app, "beta", 7, 0, "1 minute").await;
+
+    // The last one is a replay from a source that the member may not see.
+    let deliveries = "insert into deliveries (id, subscription_id, source, sequence, received_at,
+            state, completed_at)
+         select id, 'sub_alpha1', source, sequence, now(), state, now() - age::interval
+         from (values ('dlv_old', 'alpha', 1, 'cancelled', '9 hours'),
+             ('dlv_new', 'alpha', 2, 'delivered', '3 hours 30 minutes'),
+             ('dlv_other', 'beta', 3, 'cancelled', '1 minute')
+         ) as given (id, source, sequence, state, age)";
+    app.db.execute(deliveries, &[]).await;
+
+    for path in ["/push", "/sources/alpha"] {
+        let page = app.get(As::Browser(&member), path).await;
+        let busy = "2,000 90% succeeded ✓ Delivered 3 h ago";
+        assert_order(&page_text(&page), &["alpha-1", busy, "alpha-2", "0 none"]);
+        assert!(
+            page.text().contains("href=\"/deliveries/dlv_new\""),
+            "{path}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn backlog_that_a_filter_may_shrink_says_so() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    app.store("alpha", "1 minute", &[EVENT; 2]).await;
+    subscribe_all(&app, "values ('alpha')", 1, "paused").await;
+    let filter = "update subscription_cursors
+        set filter_id = gen_random_uuid(), state_by = 'token deploy'";
+    app.db.execute(filter, &[]).await;
+    let page = async |path: &str| page_text(&app.get(As::Browser(&ada), path).await);
+
+    assert_order(&page("/push").await, &["1 pending before filtering"]);
+    assert_order(&page("/").await, &["1 Pending before filtering"]);
+    assert_order(
+        &page("/push/sub_alpha1").await,
+        &[
+            "Paused by the API token “deploy”",
+            "1 event is pending before filtering",
+            "1 Pending before filtering",
+        ],
+    );
+
+    // A backlog above 10,000 has this bound with or without a filter.
+    let arrive = "update source_heads set last_sequence = 20001 where source = 'alpha'";
+    app.db.execute(arrive, &[]).await;
+    assert_order(&page("/push").await, &["up to 20,000 pending"]);
 }
 
 #[tokio::test]
@@ -487,10 +577,11 @@ async fn plots_cover_the_chosen_period() {
     app.db.execute(history, &[&20]).await;
 
     let page = async |caller: &Browser, path: &str| app.get(As::Browser(caller), path).await.text();
+    // An axis also has the slot that has not ended.
     for (path, minutes) in [
-        ("/", 60),
-        ("/?span=week", 10_080),
-        ("/sources/alpha", 1_440),
+        ("/", 60 + 2),
+        ("/?span=week", 10_080 + 360),
+        ("/sources/alpha", 1_440 + 60),
     ] {
         assert_eq!(plotted_minutes(&page(&ada, path).await), minutes, "{path}");
     }
@@ -499,12 +590,9 @@ async fn plots_cover_the_chosen_period() {
     assert!(week.contains("3 events in the last week"), "{week}");
 
     app.db.execute(history, &[&11_000]).await;
-    for (span, expected) in [("hour", 60), ("day", 1_440), ("week", 10_080)] {
+    for (span, expected) in [("hour", 62), ("day", 1_500), ("week", 10_440)] {
         let minutes = plotted_minutes(&page(&member, &format!("/?span={span}")).await);
-        assert!(
-            (expected - 1..=expected).contains(&minutes),
-            "{span}: {minutes}"
-        );
+        assert_eq!(minutes, expected, "{span}");
     }
     assert!(
         page(&ada, "/?span=week")

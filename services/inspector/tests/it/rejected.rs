@@ -1,5 +1,6 @@
 //! Tests the API for rejected requests.
 
+use crate::event_pages::{assert_order, page_text};
 use crate::test_app::{As, TestApp};
 use hooks_core::event::encode_headers;
 use serde_json::json;
@@ -111,8 +112,45 @@ async fn source_without_recorded_rejections_says_why() {
     assert_eq!(newest.status, 200, "{}", newest.text());
 }
 
+/// The first link of a page whose path begins like this.
+fn link(page: &str, beginning: &str) -> String {
+    let rest = page
+        .split("href=\"")
+        .find(|part| part.starts_with(beginning));
+    let path = rest.and_then(|rest| rest.split('"').next());
+    path.expect(beginning).replace("&amp;", "&")
+}
+
+/// To how many rejected requests of a source a page links.
+fn linked_requests(page: &str, source: &str) -> usize {
+    page.matches(&format!("href=\"/sources/{source}/rejected/"))
+        .count()
+}
+
 #[tokio::test]
-async fn page_lists_rejected_requests_of_all_sources() {
+async fn cause_appears_on_only_one_page() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    record_rejection(&app, "alpha", "stale").await;
+    record_rejection(&app, "beta", "stale").await;
+    for n in 0..99 {
+        record_rejection(&app, &format!("other{n}"), "stale").await;
+    }
+    record_rejection(&app, "alpha", "stale").await;
+
+    let first = app.get(As::Browser(&ada), "/rejected").await.text();
+    let older = link(&first, "/rejected?cursor=");
+    let second = app.get(As::Browser(&ada), &older).await.text();
+
+    assert!(first.contains(">2 requests<"), "{first}");
+    for (page, expected) in [(first, [1, 0]), (second, [0, 1])] {
+        let rows = ["alpha", "beta"].map(|source| linked_requests(&page, source));
+        assert_eq!(rows, expected, "{page}");
+    }
+}
+
+#[tokio::test]
+async fn page_groups_rejected_requests_by_cause() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
@@ -121,27 +159,31 @@ async fn page_lists_rejected_requests_of_all_sources() {
     assert!(empty.contains("No rejected requests."), "{empty}");
 
     record_rejection(&app, "beta", "stale").await;
-    for _ in 0..100 {
+    record_rejection(&app, "alpha", "stale").await;
+    for _ in 0..99 {
         record_rejection(&app, "alpha", "bad_signature").await;
     }
-    let first = app.get(As::Browser(&ada), "/rejected").await.text();
-    assert_eq!(
-        first.matches("href=\"/sources/alpha/rejected/").count(),
-        100,
-        "{first}"
+    let causes = app.get(As::Browser(&ada), "/rejected").await;
+    assert_order(
+        &page_text(&causes),
+        &[
+            "Bad signature Why. alpha 401 99 requests",
+            "Stale Why. alpha 401 1 request",
+            "Stale Why. beta 401 1 request",
+        ],
     );
-    assert!(!first.contains("/sources/beta/rejected/"), "{first}");
+    assert_eq!(linked_requests(&causes.text(), "alpha"), 2);
+    assert!(causes.text().contains("/sources/alpha/rejected/101\""));
 
-    let older = first
-        .split("href=\"")
-        .find(|part| part.starts_with("/rejected?cursor="))
-        .expect("a next page");
-    let older = older.split('"').next().expect("a path");
-    let second = app.get(As::Browser(&ada), older).await.text();
-    assert!(
-        second.contains("/sources/beta/rejected/") && !second.contains("/sources/alpha/rejected/"),
-        "{second}"
+    let source = app.get(As::Browser(&ada), "/sources/alpha").await.text();
+    assert_eq!(
+        source.matches("/rejected?source=alpha&amp;cause=").count(),
+        2
     );
+
+    let one_cause = link(&causes.text(), "/rejected?source=alpha&amp;cause=");
+    let requests = app.get(As::Browser(&ada), &one_cause).await.text();
+    assert_eq!(linked_requests(&requests, "alpha"), 99, "{requests}");
 
     let shown = app
         .get(As::Browser(&ada), "/rejected?source=beta")

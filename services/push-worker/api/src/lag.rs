@@ -5,6 +5,9 @@ use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+/// How many open deliveries of a subscription `lag.sql` counts (ADR 31).
+const MAX_COUNTED_OPEN: i64 = 10_000;
+
 /// How many events a subscription still has to get, and the age of the oldest.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, ToSchema, FromRow)]
 pub struct Lag {
@@ -28,9 +31,33 @@ impl Lag {
         self.events > 0 && self.oldest_seconds.is_none()
     }
 
-    /// Returns what must precede the number of events: `at most `, or nothing.
+    /// Whether a filter has yet to be applied to some of the events, and all were counted.
+    fn is_unfiltered(&self) -> bool {
+        self.is_upper_bound && self.events <= MAX_COUNTED_OPEN
+    }
+
+    /// Returns what must precede the number of events: `up to ` for a backlog that is too long to
+    /// count, or nothing.
     pub fn qualifier(&self) -> &'static str {
-        if self.is_upper_bound { "at most " } else { "" }
+        if self.is_upper_bound && !self.is_unfiltered() {
+            "up to "
+        } else {
+            ""
+        }
+    }
+
+    /// Returns what must follow the number of events if a filter may yet exclude some.
+    pub fn note(&self) -> Option<&'static str> {
+        self.is_unfiltered().then_some("before filtering")
+    }
+
+    /// Returns `3 pending`, `1 pending before filtering` or `up to 49,000 pending`. `number` is
+    /// `events` in the caller's format.
+    pub fn as_pending(&self, number: &str) -> String {
+        match self.note() {
+            Some(note) => format!("{number} pending {note}"),
+            None => format!("{}{number} pending", self.qualifier()),
+        }
     }
 }
 

@@ -146,7 +146,7 @@ fn healthy_deliveries(subscriptions: &[Subscription]) -> Finding {
         "none failed, none delayed".to_owned()
     } else {
         format!(
-            "none failed; {} pending, the longest for {}",
+            "none failed; {}, the longest for {}",
             pending(&lag),
             duration(longest)
         )

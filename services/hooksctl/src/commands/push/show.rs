@@ -2,7 +2,7 @@
 
 use crate::args::Global;
 use crate::client::Inspector;
-use crate::output::delivery::{describe_blocked_key, failed, filter_text, pending};
+use crate::output::delivery::{describe_blocked_key, failed, filter_text, pending, pending_count};
 use crate::output::fields::{List, facts, json_line, time};
 use crate::output::problems::{self, Health, WithProblems};
 use crate::output::{
@@ -126,7 +126,7 @@ fn cells(row: &WithProblems<'_, Subscription>) -> Vec<String> {
         printable(&subscription.source),
         printable(filter_text(settings).as_deref().unwrap_or("all events")),
         status(row),
-        pending(&subscription.lag),
+        pending_count(&subscription.lag),
         failed(subscription),
         url,
         options(subscription),
@@ -306,7 +306,7 @@ fn activity_rows(
         subscription.cursor
     );
     let deliveries = format!(
-        "{} pending, {} failed",
+        "{}, {} failed",
         pending(&subscription.lag),
         failed(subscription)
     );

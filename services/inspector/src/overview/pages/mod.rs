@@ -64,7 +64,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let (received, partly_counted) = count_received(&db, &heads, since).await?;
     drop(db);
 
-    let attempts = AttemptChart::of_caller(&context, period).await?;
+    let attempts = AttemptChart::of_caller(&context, period, span.axis).await?;
     let routes = routes::show(&context, &sources, &problems, &received, period).await?;
     let has_subscriptions = sources.iter().any(|source| source.push_subscriptions > 0);
 
@@ -170,21 +170,23 @@ impl RelayStatus {
             .map(|recent| recent.requests)
             .sum();
 
+        let lag = self.lag();
+
         html! { div.tiles {
             (Tile {
                 name: "Events received",
                 value: &events,
                 path: &format!("/events?last={hours}h"),
                 class: "",
-                period: Some(self.period),
+                note: Some(&past(self.period)),
             })
             (self.attempts.success_tile())
             (Tile {
                 name: "Pending",
-                value: &pending_count(&self.lag()),
+                value: &pending_count(&lag),
                 path: "/deliveries?state=pending",
                 class: "",
-                period: None,
+                note: lag.note(),
             })
             (self.failed_tile())
             @if context.caller.is_admin() {
@@ -194,7 +196,7 @@ impl RelayStatus {
                     path: "/rejected",
                     // Most are strays. The list of problems has those that matter.
                     class: "",
-                    period: Some(self.period.min(REJECTIONS_KEPT)),
+                    note: Some(&past(self.period.min(REJECTIONS_KEPT))),
                 })
             }
         } }
@@ -221,7 +223,7 @@ impl RelayStatus {
             value: &count(failed, exact_up_to),
             path: "/deliveries?state=failed",
             class: if failed > 0 { "bad" } else { "" },
-            period: None,
+            note: None,
         };
         tile.render()
     }
@@ -267,6 +269,10 @@ impl RelayStatus {
     }
 }
 
+fn past(period: Period) -> String {
+    format!("past {period}")
+}
+
 /// A large number that links to the list of what it counts.
 struct Tile<'a> {
     name: &'a str,
@@ -274,8 +280,8 @@ struct Tile<'a> {
     path: &'a str,
     /// The CSS class that colours the number.
     class: &'a str,
-    /// The period that the number covers, unless it is a current one.
-    period: Option<Period>,
+    /// What the number covers, such as a period.
+    note: Option<&'a str>,
 }
 
 impl Render for Tile<'_> {
@@ -283,7 +289,7 @@ impl Render for Tile<'_> {
         html! { a class=(format!("tile {}", self.class)) href=(self.path) {
             b { (self.value) }
             span { (self.name) }
-            @if let Some(period) = self.period { small { "past " (period.as_str()) } }
+            @if let Some(note) = self.note { small { (note) } }
         } }
     }
 }

@@ -5,7 +5,6 @@ use crate::http::error::Error;
 use crate::http::{RequestContext, encode};
 use crate::push::api::deliveries::cursor_at;
 use crate::push::store::totals::{self, Subject, Total};
-use crate::ui::period;
 use crate::ui::phrases::counted;
 use crate::ui::plot::{self, Attempts, Axis, Bar};
 use crate::ui::words::percent;
@@ -24,13 +23,17 @@ pub struct AttemptChart {
 
 impl AttemptChart {
     /// Reads the attempts of all sources that the caller may see. Takes its own connection.
-    pub async fn of_caller(context: &RequestContext, period: Period) -> Result<Self, Error> {
+    pub async fn of_caller(
+        context: &RequestContext,
+        period: Period,
+        axis: Axis,
+    ) -> Result<Self, Error> {
         let visible = context.caller.visible_sources();
         let subject = match &visible {
             VisibleSources::All => Subject::Relay,
             VisibleSources::Only(sources) => Subject::Sources(sources),
         };
-        Self::read(context, subject, period, "/deliveries").await
+        Self::read(context, subject, period, axis, "/deliveries").await
     }
 
     /// Reads the attempts of a subscription. Takes its own connection.
@@ -38,18 +41,26 @@ impl AttemptChart {
         context: &RequestContext,
         subscription: &Subscription,
         period: Period,
+        axis: Axis,
     ) -> Result<Self, Error> {
         let list = format!("/push/{}/deliveries", subscription.id);
-        Self::read(context, Subject::Subscription(subscription), period, &list).await
+        Self::read(
+            context,
+            Subject::Subscription(subscription),
+            period,
+            axis,
+            &list,
+        )
+        .await
     }
 
     async fn read(
         context: &RequestContext,
         subject: Subject<'_>,
         period: Period,
+        axis: Axis,
         list: &str,
     ) -> Result<Self, Error> {
-        let axis = Axis::aligned(period::length(period));
         let db = context.connection().await?;
         let totals = totals::read(&db, subject, axis.from..axis.to, axis.slot_length()).await?;
 

@@ -136,6 +136,7 @@ impl StatusPanel {
             div.tiles {
                 a.tile href=(self.deliveries(DeliveryState::Pending)) {
                     b { (pending_count(&subscription.lag)) } span { "Pending" }
+                    @if let Some(note) = subscription.lag.note() { small { (note) } }
                 }
                 a class=(if subscription.failed > 0 { "tile bad" } else { "tile" })
                     href=(self.deliveries(DeliveryState::Failed))

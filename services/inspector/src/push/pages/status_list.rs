@@ -1,20 +1,22 @@
 //! One page of subscriptions with their badges, problems first.
 
+use super::outcome;
 use crate::http::error::Error;
 use crate::http::{RequestContext, encode};
 use crate::problems::{Problems, view};
 use crate::push::api::subscriptions::url_for_caller;
-use crate::push::store::status::{self, ListedSubscription};
+use crate::push::store::status::{self, ListedSubscription, Traffic};
 use crate::ui::fields::filter_text;
-use crate::ui::phrases::pending_count;
-use crate::ui::words::{Tone, count, grouped};
-use hooks_core::event::delivery::SubscriptionId;
+use crate::ui::plot::Axis;
+use crate::ui::words::{self, Tone, count, grouped, percent, time_ago};
+use hooks_core::event::delivery::{DeliveryState, SubscriptionId};
 use hooks_inspector_api::problems::Problem;
 use hooks_inspector_api::push::MAX_COUNTED;
 use hooks_push_api::Lag;
 use maud::{Markup, html};
 use std::collections::HashSet;
 use std::ops::Range;
+use time::{Duration, OffsetDateTime};
 
 /// Rows per page of a table.
 pub const PAGE_ROWS: i64 = 50;
@@ -63,6 +65,36 @@ fn new_link(source: Option<&str>) -> Markup {
     html! { a.button.first href=(format!("/push?new{source}")) { "New subscription" } }
 }
 
+fn recent_attempts(traffic: &Traffic) -> Markup {
+    html! {
+        (grouped(traffic.attempts))
+        @if traffic.attempts > 0 {
+            " " small { (percent(traffic.succeeded, traffic.attempts)) " succeeded" }
+        }
+    }
+}
+
+fn last_delivery(traffic: &Traffic) -> Markup {
+    let (Some(id), Some(state), Some(at)) = (
+        &traffic.last_delivery_id,
+        traffic.last_state,
+        traffic.last_at,
+    ) else {
+        return html! { span.faint { "none" } };
+    };
+
+    let name = match state {
+        DeliveryState::Delivered => "Delivered",
+        DeliveryState::Failed => "Failed",
+        DeliveryState::Cancelled => "Cancelled",
+        DeliveryState::Pending | DeliveryState::Processing => "Pending",
+    };
+    html! {
+        a href=(format!("/deliveries/{id}")) { (words::status(outcome::tone(state), name)) }
+        " " small { (time_ago(at)) }
+    }
+}
+
 impl StatusList {
     /// Reads the rows at these positions. `problems` must cover `source`, or else all sources.
     pub async fn load(
@@ -102,11 +134,24 @@ impl StatusList {
     }
 
     /// One row per subscription. `source` is set if the list has only those of one source.
-    pub fn table(&self, context: &RequestContext, source: Option<&str>) -> Markup {
-        html! {
+    ///
+    /// Takes its own connection to read their traffic.
+    pub async fn table(
+        &self,
+        context: &RequestContext,
+        source: Option<&str>,
+    ) -> Result<Markup, Error> {
+        // The page of a subscription counts the same periods.
+        let day = Axis::aligned(Duration::DAY, OffsetDateTime::now_utc());
+        let listed: Vec<_> = self.rows.iter().map(|row| &row.subscription).collect();
+        let db = context.connection().await?;
+        let traffic = status::traffic(&db, &listed, day.from, day.slot_length()).await?;
+
+        Ok(html! {
             div.card.scroll { table.rows {
                 thead { tr {
                     th { "Subscription" } th { "Source" } th { "Status" }
+                    th.num { "Attempts (24 h)" } th { "Last delivery" }
                 } }
                 tbody {
                     @for row in &self.rows { tr {
@@ -122,8 +167,13 @@ impl StatusList {
                             }
                         }
                         td { (row.badge()) }
+                        @let id = &row.subscription.id;
+                        @if let Some(own) = traffic.iter().find(|one| one.subscription_id == *id) {
+                            td.num.line data-l="attempts (24 h)" { (recent_attempts(own)) }
+                            td.line data-l="last delivery" { (last_delivery(own)) }
+                        }
                     } }
-                    @if self.rows.is_empty() { tr { td.none colspan="3" {
+                    @if self.rows.is_empty() { tr { td.none colspan="5" {
                         "No subscriptions yet. A subscription sends a source's events to a URL, \
                          with retries. "
                         @if context.caller.is_admin() { (new_link(source)) }
@@ -132,7 +182,7 @@ impl StatusList {
                 }
             } }
             (self.page_links(source))
-        }
+        })
     }
 
     /// The links to the neighbouring pages, if there are any.
@@ -190,7 +240,9 @@ impl StatusRow {
             @if self.failed > 0 {
                 a href={ (list) "&state=failed" } { (count(self.failed, MAX_COUNTED)) " failed" }
             } @else if self.lag.events > 0 {
-                a href={ (list) "&state=pending" } { (pending_count(&self.lag)) " pending" }
+                a href={ (list) "&state=pending" } {
+                    (self.lag.as_pending(&grouped(self.lag.events)))
+                }
             }
         } }
     }

@@ -105,7 +105,7 @@ async fn overview(context: &RequestContext, subscription: &Subscription) -> Resu
     let status = StatusPanel::load(context, subscription).await?;
     let notes = notes(context, subscription);
     let list = format!("/push/{id}/deliveries");
-    let attempts = AttemptChart::of_subscription(context, subscription, period).await?;
+    let attempts = AttemptChart::of_subscription(context, subscription, period, span.axis).await?;
     let failures = failures::section(context, subscription).await?;
 
     Ok(html! {

@@ -62,13 +62,14 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
         return Err(Error::NotFound("page"));
     }
 
+    let table = statuses.table(&context, source.as_deref()).await?;
     let new = statuses.add_button(&context, source.as_deref());
     let content = html! {
         (view::attention_list(&context, problems.of_relay()))
         @if let Some(source) = &source {
             p { "Subscriptions of " strong { (source) } ". " a href="/push" { "Show all" } }
         }
-        (statuses.table(&context, source.as_deref()))
+        (table)
     };
     Ok(page_with(&context, SUBSCRIPTIONS.0, new, content))
 }

@@ -11,7 +11,7 @@ use hooks_inspector_api::sources::{RejectedRequest, RejectedRequestDetail};
 
 pub async fn list(context: RequestContext) -> Result<Json<Page<RejectedRequest>>, Error> {
     let db = context.connection().await?;
-    let rejected = store::rejected::list(&db, Some(context.param("source")), None).await?;
+    let rejected = store::rejected::list(&db, Some(context.param("source")), None, None).await?;
     Ok(Json(rejected.into()))
 }
 

@@ -4,11 +4,12 @@
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode, paging};
 use crate::sources::store;
-use crate::sources::store::rejected::{MAX_STORED, RequestContent};
+use crate::sources::store::rejected::{Cause, MAX_STORED, RequestContent};
 use crate::ui::body;
 use crate::ui::fields::{copyable, paging as paging_links};
 use crate::ui::layout::{detail, finding, page, sentence};
 use crate::ui::list_controls::{choose, states};
+use crate::ui::phrases::counted;
 use crate::ui::words::{Tone, date_and_age, prose, sentence_case, size, time_ago};
 use hooks_core::config::Source;
 use hooks_core::event::header;
@@ -16,15 +17,33 @@ use hooks_inspector_api::sources::RejectedRequest;
 use hooks_verify::mask::MASK;
 use maud::{Markup, html};
 
-/// The rejected requests of all sources, or of one.
+/// The rejected requests of all sources or of one, grouped by cause. `?cause=` lists those of one
+/// cause.
 pub async fn list(context: RequestContext) -> Result<Response, Error> {
     let source = context.query.text("source")?;
+    let source = source.as_deref();
+    let verdict = context.query.text("cause")?;
     let before: Option<i64> = paging::cursor(&context)?;
-    let rejections =
-        store::rejected::list(&*context.connection().await?, source.as_deref(), before).await?;
-    let is_full_page = rejections.len() as i64 == MAX_STORED;
-    let next = match rejections.last() {
-        Some(last) if is_full_page => Some(paging::link(&context, &last.id)),
+
+    let db = context.connection().await?;
+    let (table, ids): (Markup, Vec<i64>) = if let Some(verdict) = &verdict {
+        let requests = store::rejected::list(&db, source, Some(verdict), before).await?;
+        let ids = requests.iter().map(|request| request.id).collect();
+        (request_table(source, verdict, &requests), ids)
+    } else {
+        let causes = store::rejected::causes(&db, source, before).await?;
+        let ids = causes.iter().map(|cause| cause.newest.id).collect();
+        (
+            cause_table(&context, source, &causes, SourceColumn::Shown),
+            ids,
+        )
+    };
+    drop(db);
+
+    let is_full_page = ids.len() as i64 == MAX_STORED;
+    // One source has no more than a page.
+    let next = match ids.last() {
+        Some(last) if is_full_page && source.is_none() => Some(paging::link(&context, last)),
         _ => None,
     };
 
@@ -35,10 +54,10 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
     let content = html! {
         div.filters.always {
             (states(&context))
-            (choose(&context, "/rejected", &["source"], "source", "Source", &sources))
+            (choose(&context, "/rejected", &["source", "cause"], "source", "Source", &sources))
         }
-        (table(&context, source.as_deref(), &rejections, SourceColumn::Shown))
-        @if !rejections.is_empty() {
+        (table)
+        @if !ids.is_empty() {
             p.hint {
                 "These are samples: one per second and cause, and the newest 100 of each source."
             }
@@ -55,11 +74,11 @@ pub enum SourceColumn {
     Hidden,
 }
 
-/// A table of the rejected requests of one source, or of all.
-pub fn table(
+/// A table of the causes of one source, or of all. Each row explains its newest request.
+pub fn cause_table(
     context: &RequestContext,
     source: Option<&str>,
-    rejected: &[RejectedRequest],
+    causes: &[Cause],
     source_column: SourceColumn,
 ) -> Markup {
     let with_source = source_column == SourceColumn::Shown;
@@ -68,17 +87,20 @@ pub fn table(
         thead { tr {
             th { "Cause" }
             @if with_source { th { "Source" } }
-            th.num { "Response" } th.num { "Size" } th { "Received" }
+            th.num { "Response" } th.num { "Samples" } th { "Newest" }
         } }
         tbody {
-            @for rejection in rejected { tr {
-                td.lead.wrap { a href=(rejection_path(rejection)) { (cause(rejection)) } }
-                @if with_source { td { (rejection.source) } }
-                td.num data-l="response" { (rejection.status) }
-                td.num { (size(rejection.body_bytes.unsigned_abs())) }
-                td { (time_ago(rejection.at)) }
+            @for Cause { newest, samples } in causes { tr {
+                td.lead.wrap {
+                    a href=(rejection_path(newest)) { (verdict_name(&newest.verdict)) }
+                    small { (explanation(newest)) }
+                }
+                @if with_source { td { (newest.source) } }
+                td.num data-l="response" { (newest.status) }
+                td.num { a.more href=(cause_path(newest)) { (counted(*samples, "request")) } }
+                td { (time_ago(newest.at)) }
             } }
-            @if rejected.is_empty() { tr { td.none colspan="5" {
+            @if causes.is_empty() { tr { td.none colspan="5" {
                 @match source {
                     Some(source) if !context.state.keeps_rejected(source) => {
                         "This source does not record rejected requests ("
@@ -92,6 +114,53 @@ pub fn table(
     } } }
 }
 
+/// A table of the requests with one verdict, below its name.
+fn request_table(source: Option<&str>, verdict: &str, requests: &[RejectedRequest]) -> Markup {
+    let all_causes = match source {
+        Some(source) => format!("/rejected?source={}", encode(source)),
+        None => "/rejected".to_owned(),
+    };
+
+    html! {
+        p {
+            "Cause: " strong { (verdict_name(verdict)) } ". "
+            a href=(all_causes) { "Show all causes" }
+        }
+        div.card.scroll { table.rows {
+            thead { tr {
+                th { "Explanation" } th { "Source" }
+                th.num { "Response" } th.num { "Size" } th { "Received" }
+            } }
+            tbody {
+                @for request in requests { tr {
+                    td.lead.wrap { a href=(rejection_path(request)) { (explanation(request)) } }
+                    td { (request.source) }
+                    td.num data-l="response" { (request.status) }
+                    td.num { (size(request.body_bytes.unsigned_abs())) }
+                    td { (time_ago(request.at)) }
+                } }
+                @if requests.is_empty() { tr {
+                    td.none colspan="5" { "No rejected requests have this cause." }
+                } }
+            }
+        } }
+    }
+}
+
+/// A verdict in words, such as `Bad signature`.
+fn verdict_name(verdict: &str) -> String {
+    sentence_case(&verdict.replace('_', " "))
+}
+
+/// The path of the list of the requests that have the source and the verdict of this one.
+fn cause_path(rejection: &RejectedRequest) -> String {
+    format!(
+        "/rejected?source={}&cause={}",
+        encode(&rejection.source),
+        encode(&rejection.verdict)
+    )
+}
+
 fn rejection_path(rejection: &RejectedRequest) -> String {
     format!(
         "/sources/{}/rejected/{}",
@@ -101,7 +170,7 @@ fn rejection_path(rejection: &RejectedRequest) -> String {
 }
 
 /// Why a request was rejected. Of several explanations, the first is the most helpful one.
-fn cause(rejection: &RejectedRequest) -> Markup {
+fn explanation(rejection: &RejectedRequest) -> Markup {
     html! {
         @match rejection.reasons.first() {
             Some(first) => (sentence(first)),
@@ -125,9 +194,8 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let row = store::rejected::show(&*context.connection().await?, &source, Some(id)).await?;
     let (rejection, request) = row.ok_or(Error::NotFound("rejected request"))?;
 
-    let verdict = sentence_case(&rejection.verdict.replace('_', " "));
     let headline = html! {
-        strong { (verdict) "." }
+        strong { (verdict_name(&rejection.verdict)) "." }
         " Responded with " (rejection.status) ", " (time_ago(rejection.at)) "."
     };
     let content = html! {

@@ -120,7 +120,8 @@ fn last_event(source: &Source) -> Markup {
 fn rejected_count(rejected: &[Rejections], source: &str) -> Markup {
     html! { @match rejected.iter().find(|recent| recent.source == source) {
         Some(recent) => a href=(format!("/rejected?source={}", encode(source))) {
-            (status(Tone::Warning, grouped(recent.requests))) (recent.qualifier())
+            (status(Tone::Warning, grouped(recent.requests)))
+            @if let Some(note) = recent.note() { " " small { (note) } }
         },
         None => "0",
     } }
@@ -145,7 +146,7 @@ pub async fn show(
     let captured = store::sources::captured_secret(&db, &name).await?;
     let handshake_until = store::sources::first_handshake_until(&db, &name).await?;
     let rejected = if context.caller.is_admin() {
-        Some(store::rejected::list(&db, Some(&name), None).await?)
+        Some(store::rejected::causes(&db, Some(&name), None).await?)
     } else {
         None
     };
@@ -181,7 +182,7 @@ pub async fn show(
                 (counted(recent.requests, "request")) " rejected in the last 24 hours"
                 (recent.qualifier()) "."
             } }
-            (rejected::table(&context, Some(&name), rejected, SourceColumn::Hidden))
+            (rejected::cause_table(&context, Some(&name), rejected, SourceColumn::Hidden))
         }
         (handshake(&context, &detail, captured.as_ref()))
         h2 { "Listeners" }

@@ -13,10 +13,12 @@ hooks_core::statements! {
         "select id, source, at, verdict, status, certain, reasons, method, body_bytes
          from hooks_relay.rejected_requests
          where ($source::text is null or source = $source)
+             and ($verdict::text is null or verdict = $verdict)
              and ($before::bigint is null or id < $before)
          order by id desc
          limit 100";
 
+    CAUSES = include_str!("rejected_causes.sql");
 
     /// One rejected request of a source. If `$id` is null, the newest one.
     SHOW =
@@ -45,9 +47,35 @@ pub const MAX_STORED: i64 = 100;
 pub async fn list(
     db: &Connection,
     source: Option<&str>,
+    verdict: Option<&str>,
     before: Option<i64>,
 ) -> Result<Vec<RejectedRequest>, StoreError> {
-    Ok(db.list(query!(LIST { source, before })).await?)
+    Ok(db
+        .list(query!(LIST {
+            source,
+            verdict,
+            before
+        }))
+        .await?)
+}
+
+/// The stored requests of a source that have the same verdict.
+#[derive(Debug, FromRow)]
+pub struct Cause {
+    #[from_row(flatten)]
+    pub newest: RejectedRequest,
+    /// How many there are.
+    pub samples: i64,
+}
+
+/// Lists the causes of one source or of all, the most recent first. `before` is the id of the
+/// newest request in the last row of the previous page.
+pub async fn causes(
+    db: &Connection,
+    source: Option<&str>,
+    before: Option<i64>,
+) -> Result<Vec<Cause>, StoreError> {
+    Ok(db.list(query!(CAUSES { source, before })).await?)
 }
 
 /// The request with this id, or the newest one.
