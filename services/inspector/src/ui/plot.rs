@@ -658,7 +658,7 @@ mod tests {
             "{svg}"
         );
         assert!(
-            svg.contains("aria-label=\"Rate: max 2\"") && svg.contains("23:20"),
+            svg.contains("aria-label=\"Rate: max 2\"") && svg.contains("23:15"),
             "{svg}"
         );
     }

@@ -484,6 +484,8 @@ async fn plots_of_a_page_share_one_axis() {
              (values ('total', 'sequence'), ('total', 'pending'), ('pending', 'sub_alpha1'))
                  as kinds (series, subject)";
     app.db.execute(history, &[]).await;
+    let age = "update push_subscriptions set created_at = now() - interval '1 hour'";
+    app.db.execute(age, &[]).await;
 
     for path in ["/", "/push/sub_alpha1"] {
         for span in ["hour", "day", "week"] {
