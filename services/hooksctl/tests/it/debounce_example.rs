@@ -28,7 +28,11 @@ async fn label_does_not_replace_the_event_that_starts_a_review() {
             "https://bot.example.com/review",
             &relay.receiver.url("/review"),
         );
-    let args: Vec<&str> = command.split_whitespace().collect();
+    let (before, rest) = command.split_once('\'').expect("a quoted filter");
+    let (filter, after) = rest.split_once('\'').expect("its end");
+    let mut args: Vec<&str> = before.split_whitespace().collect();
+    args.push(filter);
+    args.extend(after.split_whitespace());
     as_admin(&relay).run(&args).await.expect_success();
 
     let requests = relay.receiver.wait_for(1, TIMEOUT).await;

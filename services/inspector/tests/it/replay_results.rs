@@ -69,11 +69,15 @@ async fn page_counts_results_and_stops_when_a_batch_mostly_fails() {
         .await;
     attempt(&app, 200).await;
     let page = submit(&app, &ada, &page).await;
-    assert_page(&page, "500 delivered, 2 still queued.", true);
+    assert_page(
+        &page,
+        "500 delivered (500 after a retry), 2 still queued.",
+        true,
+    );
 
     attempt(&app, 200).await;
     let page = submit(&app, &ada, &page).await;
-    assert_page(&page, "502 delivered.", false);
+    assert_page(&page, "502 delivered (500 after a retry).", false);
 }
 
 #[tokio::test]
@@ -102,7 +106,7 @@ async fn event_page_names_replays_and_stays_delivered_when_one_is_cancelled() {
     ] {
         assert!(page.contains(part), "{part}: {page}");
     }
-    assert_eq!(page.matches("shop responded with 200").count(), 2, "{page}");
+    assert_eq!(page.matches("shop 200 OK").count(), 2, "{page}");
     assert_eq!(page.matches("Replay: ").count(), 1, "{page}");
     assert!(!page.contains("Not sent"), "{page}");
 }
@@ -110,11 +114,13 @@ async fn event_page_names_replays_and_stays_delivered_when_one_is_cancelled() {
 #[tokio::test]
 async fn results_are_limited_to_a_batch_and_to_the_callers_sources() {
     let (app, ada, id) = start(1).await;
+    let operator = app.user("operator", "own@example.com", &["alpha"]).await;
     let stranger = app.user("operator", "other@example.com", &["beta"]).await;
 
     for (user, source, count, status) in [
         (&ada, "alpha", 500, 200),
         (&ada, "alpha", 501, 400),
+        (&operator, "alpha", 1, 200),
         (&stranger, "alpha", 1, 404),
         (&stranger, "beta", 1, 404),
     ] {

@@ -217,9 +217,10 @@ fn each_cause_is_reported_once() {
 #[test]
 fn scheme_of_another_provider_is_found() {
     let mut request = signed_request(&json!("bitbucket"), SECRET, BODY, URL);
-    request
-        .headers
-        .extend(signed_request(&github(), "another-secret-entirely", BODY, URL).headers);
+    let mut others = signed_request(&github(), "another-secret-entirely", BODY, URL).headers;
+    // Bitbucket uses the name of GitHub's older header.
+    others.retain(|(name, _)| name != b"X-Hub-Signature");
+    request.headers.extend(others);
 
     let diagnosis = diagnose(&settings(github(), SECRET), &request);
 
