@@ -387,6 +387,36 @@ async fn single_replay_fails_if_its_first_attempt_does() {
 }
 
 #[tokio::test]
+async fn repeating_a_failed_replay_fails_until_its_events_arrive() {
+    let mut relay = start(TestDb::create().await, 2, &["--retry", "1h"]).await;
+    relay.receiver.respond("/ledger", Script::status(500));
+    relay.start(&[Program::PushWorker]).await;
+
+    let command = "replay shop/1..2 --subscription ledger --yes";
+    assert_eq!(run(&relay, command).await.code(), 1);
+    let failing = "select count(failing_since) from subscription_cursors";
+    relay.db.wait_for(failing, "1").await;
+
+    let repeated = run(&relay, command).await;
+    assert_eq!(repeated.code(), 1, "{repeated:?}");
+    assert!(repeated.stderr.contains("is failing"), "{repeated:?}");
+
+    relay.receiver.respond("/ledger", Script::status(200));
+    follow_advice(&relay, &repeated.stderr, "deliveries retry", &["--yes"]).await;
+    relay.db.wait_for(DELIVERED, "2").await;
+}
+
+#[tokio::test]
+async fn search_without_results_leads_to_other_ways_to_search() {
+    let relay = start(TestDb::create().await, 1, &[]).await;
+
+    let output = run(&relay, "replay shop --search nobody --subscription ledger").await;
+
+    let advice = follow_advice(&relay, &output.stderr, "events list", &[]).await;
+    assert!(advice.contains("--containing nobody"), "{advice}");
+}
+
+#[tokio::test]
 async fn interrupted_replay_counts_its_open_request_and_continues_without_duplicates() {
     let mut relay = start(TestDb::create().await, BATCH + 2, &[]).await;
     let lock = relay.db.client().await;

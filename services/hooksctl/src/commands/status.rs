@@ -52,8 +52,10 @@ async fn print(inspector: &Inspector, problems: &[Problem]) -> Result<()> {
         line("")?;
     }
 
-    if !problems.iter().any(Problem::needs_attention) {
+    if problems.is_empty() {
         line("Nothing needs attention.")?;
+    } else if !problems.iter().any(Problem::needs_attention) {
+        line("Nothing needs attention. A failure is only a notice for its first five minutes.")?;
     }
     Ok(())
 }

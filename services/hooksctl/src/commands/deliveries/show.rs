@@ -84,7 +84,7 @@ fn print_overview(global: &Global, deliveries: &[Delivery]) -> Result<()> {
 
 /// Whether the event has neither arrived nor been replaced.
 fn needs_explanation(delivery: &Delivery) -> bool {
-    delivery.state != DeliveryState::Delivered && delivery.replaced_by.is_none()
+    !delivery.is_delivered() && delivery.replaced_by.is_none()
 }
 
 /// Repeats the user's arguments that name the delivery, for a suggested command.

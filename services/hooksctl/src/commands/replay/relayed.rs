@@ -10,7 +10,8 @@ use crate::interrupt::{GracefulStop, unless_interrupted};
 use crate::output::delivery::{is_stopped, resume, waiting};
 use crate::output::fields::warn_about;
 use crate::output::{
-    Screen, counted, done, hooksctl, line, note, printable, role, stdout_is_terminal, with_commands,
+    Screen, counted, done, hooksctl, line, note, printable, quoted, role, stdout_is_terminal,
+    with_commands,
 };
 use crate::ranges::Ranges;
 use anyhow::Result;
@@ -52,13 +53,12 @@ pub async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()>
     if plan.events.is_empty() {
         if let Some(left_alone) = plan.totals.left_alone() {
             note(&format!("Nothing to replay. {left_alone}"));
-            return report_inactive_subscriptions(&inspector, args).await;
+            report_inactive_subscriptions(&inspector, args).await?;
+            return fail_if_failing(&inspector, source, &request.push).await;
         }
 
         let error = match plan.totals.filtered_out {
-            0 if args.has_search() => {
-                CommandError::not_found(format!("no events of {source} match this search"))
-            }
+            0 if args.has_search() => nothing_found(source, args.search.as_deref()),
             0 => CommandError::not_found(scope.empty_message(source, filter)),
             count => all_filtered_out(count.into()),
         };
@@ -197,6 +197,41 @@ async fn report_inactive_subscriptions(inspector: &Inspector, args: &Args) -> Re
         }
     }
     Ok(())
+}
+
+/// Fails if pending events wait for a receiver that is failing. Otherwise repeating a failed replay
+/// would look like a success.
+async fn fail_if_failing(inspector: &Inspector, source: &str, push: &PushTargets) -> Result<()> {
+    for subscription in inspector.subscriptions(Some(source)).await? {
+        let is_recipient = match push {
+            PushTargets::Only(ids) => ids.contains(&subscription.id),
+            _ => true,
+        };
+        if !is_recipient || subscription.failing_since.is_none() {
+            continue;
+        }
+
+        let name = printable(&subscription.settings.name);
+        let retry = hooksctl!("deliveries retry --subscription {}", quoted(&name));
+        let message = format!("the events have not arrived, because {name} is failing");
+        let text = with_commands(&message, &[("after the repair", &retry)]);
+        return Err(CommandError::failed(text).into());
+    }
+    Ok(())
+}
+
+/// The error for `--search` or `--state` without results. `events list` explains a search.
+fn nothing_found(source: &str, search: Option<&str>) -> CommandError {
+    let message = format!("no events of {source} match this search");
+    let Some(search) = search else {
+        return CommandError::not_found(message);
+    };
+
+    let list = hooksctl!("events list {source} {}", quoted(&printable(search)));
+    CommandError::not_found(with_commands(
+        &message,
+        &[("see other ways to search", &list)],
+    ))
 }
 
 fn too_many() -> CommandError {
