@@ -31,7 +31,9 @@ await once(server, "listening");
 async function sample(preset, type) {
   const to = `127.0.0.1:${server.address().port}`;
   const args = ["send", preset, "--type", type, "--to", to, "--sign-with", `${preset}:env:SECRET`];
-  await promisify(execFile)(program, args, { env: { HOME: folder, SECRET: "whsec_of_the_handler" } });
+  await promisify(execFile)(program, args, {
+    env: { HOME: folder, SECRET: "whsec_of_the_handler" },
+  });
   return received.pop();
 }
 

@@ -78,12 +78,29 @@ fn every_sample_of_a_provider_has_a_summary() {
             serde_json::from_slice(&std::fs::read(&path).expect("a file")).expect("JSON");
 
         let fields = hooks_verify::preset(name).and_then(|preset| preset.summary);
-        let facts = fields
-            .map(|fields| fields.read(&sample["body"]).facts)
-            .unwrap_or_default();
+        for body in bodies_of(&sample) {
+            let facts = fields
+                .map(|fields| fields.read(&body).facts)
+                .unwrap_or_default();
 
-        assert_eq!(facts.is_empty(), name == "generic", "{name}");
+            assert_eq!(facts.is_empty(), name == "generic", "{name}: {body}");
+        }
     }
+}
+
+/// The body of a sample, or one for each of its types, which add members to it.
+fn bodies_of(sample: &Value) -> Vec<Value> {
+    let Some(types) = sample["types"].as_object() else {
+        return vec![sample["body"].clone()];
+    };
+
+    let mut bodies = Vec::new();
+    for members in types.values() {
+        let mut body = sample["body"].as_object().expect("a body").clone();
+        body.extend(members.as_object().expect("members").clone());
+        bodies.push(Value::Object(body));
+    }
+    bodies
 }
 
 #[tokio::test]
