@@ -217,5 +217,10 @@ pub fn sends_secret(verifier: &Value) -> bool {
 
 /// Whether a request can have signatures from several secrets in this scheme.
 pub fn carries_several(verifier: &Value) -> bool {
-    signing_table(verifier).is_ok_and(|table| table.map.contains_key("split"))
+    let Ok(table) = signing_table(verifier) else {
+        return false;
+    };
+
+    let is_single = table.map.get("single_signature") == Some(&Value::Bool(true));
+    table.map.contains_key("split") && !is_single
 }

@@ -334,6 +334,9 @@ pub struct SchemeSummary {
     /// Whether the id is a one-time token, so that a second request with it is a duplicate while
     /// its signature is valid.
     pub has_one_time_token: bool,
+    /// Whether requests are accepted for longer than `stale_after`. Duplicates are then detected at
+    /// least while a signature is valid.
+    pub accepts_late_retries: bool,
     /// Whether a person waits for the response.
     pub is_interactive: bool,
     /// The kinds of handshake that get a response.

@@ -226,6 +226,17 @@ pub(crate) struct TimeRule {
     pub(crate) stale_after: Option<Duration>,
 }
 
+impl TimeRule {
+    /// Whether requests are accepted for a limited time after they have become stale
+    /// (shared/docs/adr/0035-late-retries.md).
+    pub(crate) fn accepts_late_retries(&self) -> bool {
+        match (self.stale_after, self.limits.max_age) {
+            (Some(stale_after), Some(max_age)) => stale_after < max_age,
+            _ => false,
+        }
+    }
+}
+
 /// Where a request has its signed time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TimeFrom {

@@ -64,6 +64,7 @@ pub(crate) struct Scheme {
     id_with_event_type: bool,
     duplicate_policy: DuplicatePolicy,
     has_one_time_token: bool,
+    accepts_late_retries: bool,
     /// Where the body has its signed time. Set only for [`DuplicatePolicy::SignedBody`].
     time_in_body: Option<Selector>,
     unique_bodies: bool,
@@ -132,6 +133,7 @@ impl Scheme {
         let duplicate_policy = fields.one_of("duplicates", &DuplicatePolicy::NAMES);
         let scheme = check.map(|check| Self {
             has_one_time_token: has_one_time_token(check.as_ref(), duplicate_policy),
+            accepts_late_retries: time.accepts_late_retries(),
             time_in_body: match duplicate_policy {
                 Some(DuplicatePolicy::SignedBody) => time_in_body(&context, check.as_ref()),
                 _ => None,
@@ -229,7 +231,10 @@ impl Scheme {
         }
 
         let mut verified = self.read(view, timestamp);
-        if let Some(guard) = self.replay_guard(view) {
+        let guard = self
+            .replay_guard(view)
+            .or_else(|| self.late_retry_guard(&verified));
+        if let Some(guard) = guard {
             verified.dedupe = Some(guard.dedupe);
             verified.min_dedupe_window = Some((guard.validity + VALIDITY_MARGIN).unsigned_abs());
         }
@@ -242,12 +247,7 @@ impl Scheme {
     /// another id.
     fn replay_guard(&self, view: &RequestView<'_>) -> Option<ReplayGuard> {
         if let Some(time) = &self.time_in_body {
-            // The window starts at the stored event. A retry may be signed anew while that event's
-            // signature is valid, so the window spans two validities.
-            let validity = match self.limits.validity() {
-                Some(validity) => MAX_VALIDITY.min(validity + validity),
-                None => MAX_VALIDITY,
-            };
+            let validity = self.validity_with_retries();
             let dedupe = Dedupe::Ids(vec![digest_without(time, view)]);
             return Some(ReplayGuard { dedupe, validity });
         }
@@ -267,6 +267,30 @@ impl Scheme {
             dedupe,
             validity: validity.unwrap_or(MAX_VALIDITY),
         })
+    }
+
+    /// Keeps an event's usual identity for as long as its late retries are accepted.
+    ///
+    /// Otherwise a reader could send a request again once `dedupe_window` has ended.
+    fn late_retry_guard(&self, verified: &VerifiedEvent) -> Option<ReplayGuard> {
+        if !self.accepts_late_retries {
+            return None;
+        }
+
+        Some(ReplayGuard {
+            dedupe: verified.dedupe.clone()?,
+            validity: self.validity_with_retries(),
+        })
+    }
+
+    /// For how long after an event is stored one of its requests can pass the time limits.
+    ///
+    /// A retry may be signed anew while the first signature is valid, so this is two validities.
+    fn validity_with_retries(&self) -> Duration {
+        match self.limits.validity() {
+            Some(validity) => MAX_VALIDITY.min(validity + validity),
+            None => MAX_VALIDITY,
+        }
     }
 
     /// Checks the signature, then the time limits. Returns the signed time, if there is one.
@@ -414,15 +438,16 @@ impl Scheme {
         view: &RequestView<'_>,
         timestamp: Option<OffsetDateTime>,
     ) -> Option<Dedupe> {
+        // The body comes first, because it also identifies a retry that has a new time.
+        if self.unique_bodies {
+            return Some(Dedupe::Body);
+        }
+
         if timestamp.is_some()
             && !self.check.is_reusable()
             && let Some(digest) = self.check.content(view)
         {
             return Some(Dedupe::SignedContent(digest));
-        }
-
-        if self.unique_bodies {
-            return Some(Dedupe::Body);
         }
         None
     }
@@ -458,6 +483,7 @@ impl Scheme {
             duplicate_policy: self.duplicate_policy,
             unique_bodies: self.unique_bodies,
             has_one_time_token: self.has_one_time_token,
+            accepts_late_retries: self.accepts_late_retries,
             is_interactive: self.is_interactive,
             handshakes: self
                 .challenges

@@ -82,7 +82,8 @@ pub(crate) fn compile(context: &CompileContext<'_>, kind: SignatureType) -> Opti
     }))
 }
 
-/// Reads the format of the signature header from `split`, `encoding` and `format`.
+/// Reads the format of the signature header from `split`, `encoding`, `format` and
+/// `single_signature`.
 fn read_format(fields: &Fields<'_>) -> Option<Format> {
     let split = fields.typed(
         "split",
@@ -96,8 +97,10 @@ fn read_format(fields: &Fields<'_>) -> Option<Format> {
         .one_of("encoding", &Encoding::NAMES)
         .unwrap_or(Encoding::Hex);
     let format = fields.text("format").unwrap_or("{sig}");
+    let is_single = fields.flag("single_signature", false);
 
     Format::parse(format, split, encoding)
+        .map(|format| format.with_single_signature(is_single))
         .map_err(|message| fields.error("format", message))
         .ok()
 }

@@ -13,6 +13,10 @@ const MAX_CANDIDATES: usize = 20;
 pub(crate) struct Format {
     /// The character between entries. A space stands for any white space.
     split: Option<char>,
+    /// Whether a space follows `split` in a header that the relay writes. WorkOS's SDKs need it.
+    is_spaced: bool,
+    /// Whether the relay writes only one signature, because the provider's SDK reads no more.
+    is_single: bool,
     /// What an entry with the timestamp begins with, such as `t=`.
     time: Option<String>,
     /// The fixed texts around a signature, which may be empty.
@@ -47,6 +51,8 @@ impl Format {
 
         Ok(Self {
             split,
+            is_spaced: false,
+            is_single: false,
             time: None,
             before: before.to_owned(),
             after: after.to_owned(),
@@ -72,11 +78,18 @@ impl Format {
 
         Ok(Self {
             split,
+            is_spaced: text.contains(&format!("{separator} ")),
+            is_single: false,
             time: Some(format!("{time}=")),
             before: format!("{signature}="),
             after: String::new(),
             encoding,
         })
+    }
+
+    /// Limits the headers that the relay writes to one signature. Requests may still have several.
+    pub(crate) fn with_single_signature(self, is_single: bool) -> Self {
+        Self { is_single, ..self }
     }
 
     pub(crate) fn has_time(&self) -> bool {
@@ -88,9 +101,9 @@ impl Format {
         self.split.is_some()
     }
 
-    /// Builds the header's value. Without `split`, it has only the first signature.
+    /// Builds the header's value. It has only the first signature, unless several fit.
     pub(crate) fn write(&self, time: &str, signatures: &[Vec<u8>]) -> String {
-        let count = if self.has_several() {
+        let count = if self.has_several() && !self.is_single {
             signatures.len()
         } else {
             1
@@ -105,7 +118,10 @@ impl Format {
             entries.push(format!("{}{encoded}{}", self.before, self.after));
         }
 
-        let separator = self.split.map(String::from).unwrap_or_default();
+        let mut separator = self.split.map(String::from).unwrap_or_default();
+        if self.is_spaced {
+            separator.push(' ');
+        }
         entries.join(&separator)
     }
 

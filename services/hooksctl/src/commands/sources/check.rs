@@ -407,6 +407,7 @@ fn describe_duplicates(method: &SchemeSummary, source: &Source) -> String {
     }
 
     let window = match source.dedupe_window {
+        _ if method.accepts_late_retries => "at least while its signature is valid".to_owned(),
         DedupeWindow::Off => {
             return "only the same Idempotency-Key and body within 1 day (dedupe_window: off)"
                 .to_owned();
@@ -416,10 +417,10 @@ fn describe_duplicates(method: &SchemeSummary, source: &Source) -> String {
 
     if !method.id.is_empty() {
         describe_duplicates_by_id(method, &window)
-    } else if method.time_protected && !method.is_reusable {
-        format!("no id: the same signed content, its timestamp included, {window}")
     } else if method.unique_bodies {
         format!("no id: the same body {window} (unique_bodies)")
+    } else if method.time_protected && !method.is_reusable {
+        format!("no id: the same signed content, its timestamp included, {window}")
     } else {
         format!("no id: only the same Idempotency-Key and body {window}")
     }

@@ -842,6 +842,10 @@ sections:
         default: "{sig}"
         about: "Signature types: the text around the signature, such as `t={timestamp},v1={sig}`."
       split: {values: [" ", ",", ";"], otherwise: one entry, about: "Signature types: the separator between entries."}
+      single_signature:
+        type: literal_boolean
+        default: false
+        about: "Signature types: the relay signs with only one secret, although `split` is set. For SDKs that read only one signature."
       require: {type: requirements, about: "Signature types: values that the request must contain besides the signature."}
       claims: {type: mapping, about: "`jws`: claims that must have these values."}
       body_hash: {type: body_hash, about: "`jws`: the claim with the digest of the body."}
@@ -867,7 +871,7 @@ sections:
       unique_bodies:
         type: literal_boolean
         default: false
-        about: Treats equal bodies as duplicates if there is no id and no signed time. Every body must contain a unique value.
+        about: Treats equal bodies as duplicates if there is no id. Every body must contain a unique value.
       interactive:
         type: literal_boolean
         default: false
@@ -912,7 +916,9 @@ sections:
         type: seconds
         otherwise: "`max_age`"
         read_by: [ingest, subscribe]
-        about: Catch-up skips events that are older than this or than `max_age`.
+        about: >-
+          Catch-up skips events that are older than this or than `max_age`. If it is less than `max_age`, ingest detects duplicates at
+          least while a signature is valid, whatever `dedupe_window` is.
       sdk_max_age:
         type: seconds
         otherwise: "`max_age`, if you set it"
