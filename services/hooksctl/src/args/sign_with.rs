@@ -169,8 +169,8 @@ mod tests {
     /// Returns a secret for the preset, as a source has it.
     fn source_secret(preset: &str) -> String {
         match preset {
-            "adyen" | "adyen_platform" | "contentful" => "0123456789abcdef".repeat(4),
-            "postmark" | "generic_basic" => "hook:a-long-enough-password".to_owned(),
+            "adyen" | "adyen_platform" | "airtable" | "contentful" => "0123456789abcdef".repeat(4),
+            "chargebee" | "postmark" | "generic_basic" => "hook:a-long-enough-password".to_owned(),
             "braintree" => "private-key".to_owned(),
             _ => SECRET.to_owned(),
         }

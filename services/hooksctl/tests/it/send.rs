@@ -25,8 +25,8 @@ fn source_entry(preset: &str) -> String {
         _ => preset,
     };
     let secret = match preset {
-        "adyen" | "adyen_platform" | "contentful" => &"0123456789abcdef".repeat(4),
-        "postmark" | "generic_basic" => "hook:a-long-enough-password",
+        "adyen" | "adyen_platform" | "airtable" | "contentful" => &"0123456789abcdef".repeat(4),
+        "chargebee" | "postmark" | "generic_basic" => "hook:a-long-enough-password",
         "braintree" => "a-private-key-of-some-length",
         _ => SECRET,
     };
@@ -54,6 +54,7 @@ fn sample_types() -> BTreeMap<String, String> {
         ("forgejo", "gitea"),
         ("gitlab_signing_token", "gitlab"),
         ("hubspot_legacy", "hubspot"),
+        ("polar_legacy", "polar"),
     ] {
         types.insert(preset.to_owned(), types[file].clone());
     }
@@ -304,6 +305,20 @@ async fn errors_name_the_cause() {
         .run(&["send", "demo", "--config", "/nowhere.yaml"])
         .await;
     assert_says(&output, 2, &["/nowhere.yaml"]);
+}
+
+#[tokio::test]
+async fn wrong_secret_is_explained_whatever_status_the_source_rejects_with() {
+    let relay = stream_relay_from(&config_with(&["clickup"])).await;
+    let yaml = "sources: {clickup: {verifier: clickup, secret: another-secret-of-the-tests}}";
+    let other = relay.config.add_file("other.yaml", yaml);
+    let other = other.display().to_string();
+
+    let output = as_listener(&relay)
+        .run(&["send", "clickup", "--config", &other])
+        .await;
+
+    assert_says(&output, 4, &["bad_signature", "sources explain clickup"]);
 }
 
 #[tokio::test]

@@ -245,10 +245,11 @@ async fn snippet_of_every_provider_page_compiles_to_its_preset() {
         let top = snippet(&page, "# hooks.yaml").unwrap_or_default();
         let config = ConfigFile::write(&format!("{top}sources:\n{source}"));
         std::fs::create_dir(config.path().with_file_name(".hooks")).expect("create a folder");
-        let secret = if name == "sendgrid" {
-            SENDGRID_KEY
-        } else {
-            "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
+        let secret = match name {
+            "airtable" => "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
+            "chargebee" => "hook:a-long-enough-password",
+            "sendgrid" => SENDGRID_KEY,
+            _ => "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
         };
         config.add_file(
             &format!(".hooks/{}-secret", name.replace('_', "-")),

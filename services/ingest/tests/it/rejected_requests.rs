@@ -162,6 +162,11 @@ const CARRIERS: &[Carrier] = &[
         &[("Authorization", "Basic dXNlcjowZmZlcmVkLWJ5LXNvbWVvbmU=")],
     ),
     carrier(
+        "chargebee",
+        "chargebee",
+        &[("Authorization", "Basic dXNlcjowZmZlcmVkLWJ5LXNvbWVvbmU=")],
+    ),
+    carrier(
         "generic_basic",
         "generic_basic",
         &[("authorization", "basic dXNlcjowZmZlcmVkLWJ5LXNvbWVvbmU=")],

@@ -211,7 +211,7 @@ fn presets_with_present_headers(
     expected_headers: &[Selector],
     view: &RequestView<'_>,
 ) -> Vec<&'static str> {
-    presets()
+    let mut names: Vec<&str> = presets()
         .filter(|preset| preset.alias_of.is_none())
         .filter(|preset| {
             plan::tables(preset.verifier)
@@ -220,8 +220,12 @@ fn presets_with_present_headers(
                 .any(|header| !expected_headers.contains(&header) && is_present(&header, view))
         })
         .map(|preset| preset.name)
-        .take(MAX_SUGGESTIONS)
-        .collect()
+        .collect();
+
+    // Many presets use the header of this standard, and they must not crowd it out.
+    names.sort_by_key(|name| *name != "standard_webhooks");
+    names.truncate(MAX_SUGGESTIONS);
+    names
 }
 
 /// The headers that a scheme reads its signature from, without `Authorization`, which many schemes

@@ -3,6 +3,7 @@
 mod combine;
 mod doctor;
 mod handshakes;
+mod late_retries;
 mod locations;
 mod mutation;
 mod partial;

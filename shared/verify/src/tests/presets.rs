@@ -4,7 +4,9 @@
 
 use crate::Secret;
 use crate::request::recorded::OwnedRequest;
-use crate::{Dedupe, Verifier, VerifierSettings, preset, presets, stale_after};
+use crate::{
+    Dedupe, Reason, Verifier, VerifierSettings, carries_several, preset, presets, stale_after,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -22,6 +24,11 @@ struct Expected {
 struct Expectation {
     /// Status, content type and body. No body if the provider ignores it.
     ack: (u16, Option<String>, Option<String>),
+    /// The status for a wrong signature, if it is not 401.
+    reject: Option<u16>,
+    /// The provider's SDK reads only one signature from the header.
+    #[serde(default)]
+    single_signature: bool,
     /// The duplicate policy of all alternatives. The default is `same_body`.
     duplicates: Option<String>,
     /// For each alternative, the maximum age and the maximum time in the future, in seconds.
@@ -191,7 +198,7 @@ pub(super) fn complaints(name: &str, value: &Value) -> Vec<String> {
     complaints
 }
 
-/// The differences in the response and in the limit on the body's size.
+/// The differences in the responses, in the signature header and in the limit on the body's size.
 fn http_complaints(value: &Value, verifier: &Verifier, expected: &Expectation) -> Vec<String> {
     let mut complaints = Vec::new();
 
@@ -210,6 +217,15 @@ fn http_complaints(value: &Value, verifier: &Verifier, expected: &Expectation) -
     let actual = (status, ack.content_type.clone(), body);
     if actual != expected.ack {
         complaints.push(format!("ack {actual:?}, not {:?}", expected.ack));
+    }
+
+    let reject_status = verifier.reject_status(Reason::BadSignature);
+    if reject_status != expected.reject.unwrap_or(401) {
+        complaints.push(format!("rejects with {reject_status}"));
+    }
+
+    if expected.single_signature && carries_several(value) {
+        complaints.push("signs with several secrets".to_owned());
     }
 
     if verifier.body_size_limit() != expected.body_size_limit {

@@ -249,10 +249,12 @@ fn verdict(
     Some(verifier.verify(&parts.as_request(), now))
 }
 
-/// A different printable character. Never the same letter in another case.
+/// A different printable character. Never the same letter in another case, and never the same
+/// digit in the other alphabet of base64.
 fn other_character(byte: u8, salt: u8) -> u8 {
     let choices: Vec<u8> = (b'!'..=b'~')
         .filter(|c| !c.eq_ignore_ascii_case(&byte))
+        .filter(|c| !matches!((byte, *c), (b'-', b'+') | (b'_', b'/')))
         .collect();
     choices[usize::from(salt) % choices.len()]
 }
@@ -362,6 +364,8 @@ proptest! {
         let Some(header) = signature_header(name, &parts) else { return Ok(()) };
         let value = &mut parts.headers[header].1;
         let index = at.index(value.len());
+        // The space after WorkOS's comma is not part of the time or the signature.
+        prop_assume!(value[index] != b' ');
         value[index] = other_character(value[index], salt);
 
         let actual = verdict(name, secret_for(name), &parts, now);

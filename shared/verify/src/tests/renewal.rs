@@ -9,7 +9,8 @@ use time::macros::datetime;
 use time::{Duration, OffsetDateTime};
 
 const THEN: OffsetDateTime = datetime!(2023-11-14 22:13:20 UTC);
-const LATER: OffsetDateTime = datetime!(2023-11-16 08:00:00 UTC);
+/// After the longest time for which a preset accepts a signature.
+const LATER: OffsetDateTime = datetime!(2023-11-20 08:00:00 UTC);
 
 fn verifier(settings: &VerifierSettings) -> Verifier {
     Verifier::compile(settings).expect("valid").verifier
@@ -95,13 +96,25 @@ fn every_renewable_preset_changes_only_time_and_signature() {
 
     for expected in [
         "box",
+        "buildkite",
         "contentful",
+        "elevenlabs",
         "hubspot",
+        "mux",
         "paddle",
+        "polar",
+        "polar_legacy",
+        "replicate",
+        "revenuecat",
+        "sanity",
         "slack",
         "standard_webhooks",
         "stripe",
         "svix",
+        "tailscale",
+        "twitch",
+        "webflow",
+        "workos",
         "zoom",
     ] {
         assert!(names.contains(&expected), "{expected} is not in {names:?}");
@@ -158,6 +171,25 @@ fn secret_that_signed_is_used_until_it_is_removed() {
     // Stripe signs with both secrets while it rotates them.
     let new = renewed(&both, scheme, &signed("stripe", &["live", "test"])).expect("renewed");
     assert!(passes("test", &new) && passes("live", &new));
+}
+
+#[test]
+fn renewed_header_keeps_the_space_of_its_format() {
+    for (preset, expected) in [
+        ("workos", "t=1700467200000, v1="),
+        ("mux", "t=1700467200,v1="),
+    ] {
+        let settings = settings_with(preset.into(), &["live"]);
+        let request = signed(preset, &["live"]);
+        let scheme = scheme_passed(&settings, &request, THEN)
+            .flatten()
+            .expect(preset);
+
+        let new = renewed(&settings, scheme, &request).expect(preset);
+
+        let header = String::from_utf8_lossy(&new.headers[0].1);
+        assert!(header.starts_with(expected), "{preset}: {header}");
+    }
 }
 
 #[test]
@@ -255,6 +287,7 @@ fn rotated_secrets_renew_with_newer_ones_and_never_with_older_ones() {
         ("standard_webhooks", [true, true, false]),
         ("slack", [true, false, false]),
         ("box", [true, false, false]),
+        ("workos", [true, false, false]),
         ("contentful", [true, false, false]),
     ] {
         let settings = VerifierSettings {

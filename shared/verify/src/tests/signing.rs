@@ -19,8 +19,10 @@ pub(super) fn secret_for(preset: &str) -> Secret {
         "adyen" | "adyen_platform" => {
             "44782DEF547AAA06C910C43932B1EB0C71FC68D9D0C057550C48EC2ACF6BA056"
         }
-        "contentful" => "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef",
-        "postmark" | "generic_basic" => "hook:a-long-enough-password",
+        "airtable" | "contentful" => {
+            "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+        }
+        "chargebee" | "postmark" | "generic_basic" => "hook:a-long-enough-password",
         _ => "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
     })
 }

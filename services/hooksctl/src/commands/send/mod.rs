@@ -18,6 +18,7 @@ use anyhow::Result;
 use hooks_core::Secret;
 use hooks_http1::Request;
 use hooks_inspector_api::Role;
+use hooks_verify::Reason;
 use sample::{Overrides, Template};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -354,6 +355,9 @@ fn rejection(
     let reason = printable(text.lines().next().unwrap_or_default());
     let status = response.head.status;
 
+    // A source can reject with another status, as ClickUp's preset does.
+    let has_bad_signature = reason == Reason::BadSignature.as_str();
+
     match status {
         404 => CommandError::not_found(with_commands(
             &format!(
@@ -362,7 +366,7 @@ fn rejection(
             ),
             &[("list its sources", &hooksctl!("sources list"))],
         )),
-        401 => {
+        _ if status == 401 || has_bad_signature => {
             let cause = if event.secret_is_from_file {
                 "it runs with another secret or verifier than this hooks.yaml. Restart it or \
                  send it SIGHUP"

@@ -35,9 +35,11 @@ macro_rules! files {
 
 /// The name of each preset that has a sample, and the contents of its file.
 const FILES: &[(&str, &str)] = files! {
-    adyen alertmanager bitbucket clerk gitea github gitlab hubspot intercom lemon_squeezy linear
-    mailgun meta microsoft_graph notion openai paddle pagerduty postmark razorpay render resend
-    sentry shopify slack square stripe twilio typeform vercel zoom
+    adyen airtable alertmanager bitbucket buildkite cal_com chargebee clerk clickup elevenlabs
+    gitea github gitlab gocardless hubspot intercom jira lemon_squeezy line linear mailgun meta
+    microsoft_graph mollie mux notion openai paddle pagerduty polar postmark quickbooks razorpay
+    render replicate resend revenuecat sanity sentry shopify slack square stripe tailscale
+    terraform_cloud trello twilio twitch typeform vercel webflow woocommerce workos zoom
 };
 
 const GENERIC: &str = include_str!("../../../samples/generic.json");
@@ -117,6 +119,7 @@ fn file(preset: &str) -> Option<&'static str> {
         "forgejo" => "gitea",
         "gitlab_signing_token" => "gitlab",
         "hubspot_legacy" => "hubspot",
+        "polar_legacy" => "polar",
         other => other,
     };
 

@@ -226,3 +226,13 @@ fn scheme_of_another_provider_is_found() {
 
     assert_found(&diagnosis, "bad_signature", "verifier: bitbucket");
 }
+
+#[test]
+fn standard_is_named_before_the_presets_that_share_its_header() {
+    let request = signed_request(&json!("standard_webhooks"), WHSEC, BODY, URL);
+
+    let diagnosis = diagnose(&settings(json!("github"), SECRET), &request);
+
+    let hint = &diagnosis.reasons[1];
+    assert!(hint.contains("headers of standard_webhooks, "), "{hint}");
+}

@@ -1,0 +1,87 @@
+//! Presets that accept a signature for longer than a handler does still store each event once
+//! (shared/docs/adr/0035-late-retries.md).
+
+use super::signing::{body, secret_for, settings_for, signable, to_request};
+use crate::{
+    Dedupe, Message, Signer, Verdict, VerifiedEvent, Verifier, VerifierSettings, stale_after,
+};
+use std::time::Duration;
+use time::OffsetDateTime;
+use time::macros::datetime;
+
+const THEN: OffsetDateTime = datetime!(2023-11-14 22:13:20 UTC);
+
+/// Signs the same event at `now`, and verifies it at once.
+fn verified(preset: &str, settings: &VerifierSettings, now: OffsetDateTime) -> VerifiedEvent {
+    let body = body("a");
+    let message = Message {
+        method: "POST",
+        url: "https://relay.example/ingest/test?x=1",
+        body: &body,
+        id: "msg_1",
+        event_type: None,
+        now,
+    };
+    let signer = Signer::new(&settings.verifier, &secret_for(preset)).unwrap();
+    let request = to_request(signer.sign(&message).unwrap(), &body);
+
+    let verifier = Verifier::compile(settings).unwrap().verifier;
+    match verifier.verify(&request.as_request(), now) {
+        Verdict::Ok(verified) => verified,
+        other => panic!("{preset}: {other:?}"),
+    }
+}
+
+#[test]
+fn duplicates_are_detected_while_a_late_retry_is_accepted() {
+    let mut names = Vec::new();
+    for preset in signable() {
+        let settings = settings_for(preset);
+        let verifier = Verifier::compile(&settings).unwrap().verifier;
+        let Some(seconds) = verifier.summary()[0].max_age else {
+            continue;
+        };
+        let max_age = Duration::from_secs(seconds.unsigned_abs());
+        if stale_after(&settings).unwrap() == Some(max_age) {
+            continue;
+        }
+
+        let event = verified(preset, &settings, THEN);
+
+        assert!(event.dedupe.is_some(), "{preset}");
+        assert!(event.min_dedupe_window > Some(2 * max_age), "{preset}");
+        names.push(preset);
+    }
+
+    assert_eq!(
+        names.join(" "),
+        "buildkite elevenlabs linear mux revenuecat tailscale twitch webflow workos"
+    );
+}
+
+#[test]
+fn source_decides_about_duplicates_if_no_late_retry_is_accepted() {
+    let narrow = VerifierSettings {
+        skew_window: Some(Duration::from_secs(300)),
+        ..settings_for("mux")
+    };
+
+    for (preset, settings) in [("mux", narrow), ("stripe", settings_for("stripe"))] {
+        let event = verified(preset, &settings, THEN);
+        assert_eq!(event.min_dedupe_window, None, "{preset}");
+    }
+}
+
+#[test]
+fn unique_body_identifies_a_retry_with_a_new_time() {
+    let later = THEN + time::Duration::hours(1);
+
+    for preset in ["elevenlabs", "tailscale"] {
+        let settings = settings_for(preset);
+        let first = verified(preset, &settings, THEN);
+        let retry = verified(preset, &settings, later);
+
+        assert_eq!(first.dedupe, Some(Dedupe::Body), "{preset}");
+        assert_eq!(retry.dedupe, first.dedupe, "{preset}");
+    }
+}
