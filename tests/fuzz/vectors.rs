@@ -89,7 +89,7 @@ fn change(parts: &mut OwnedRequest, entries: &[TestVector], random: &mut Random)
 /// Verifies a request and checks the rules that apply to every verdict.
 pub fn verify_and_check(verifier: &Verifier, parts: &OwnedRequest, now: OffsetDateTime) -> Verdict {
     let request = parts.as_request();
-    let _ = verifier.required_key(&request);
+    let _ = verifier.required_keys(&request);
 
     let verdict = verifier.verify(&request, now);
     let repetition = verifier.verify(&request, now);

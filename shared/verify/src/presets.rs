@@ -160,6 +160,8 @@ pub struct Setup {
     /// Keys that the source needs in addition to `verifier` and the secret.
     #[serde(default)]
     pub keys: Vec<ExtraKey>,
+    /// How to make the provider send a test event, if `hooksctl send` cannot sign one.
+    pub test_event: Option<String>,
     /// Whether and for how long the provider retries a failed request.
     pub retries: Option<String>,
     /// The ordering key that suits most receivers.

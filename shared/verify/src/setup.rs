@@ -89,7 +89,12 @@ impl Setup {
         if self.secret.is_some() {
             return None;
         }
-        self.keys.iter().find(|key| key.level == Level::Verifier)
+
+        // One secret cannot stand for several keys.
+        match self.keys.as_slice() {
+            [key] if key.level == Level::Verifier => Some(key),
+            _ => None,
+        }
     }
 
     /// Explains why this is probably not the secret. Quotes only the well-known prefix.

@@ -173,8 +173,10 @@ pub struct Rejection {
     pub detail: String,
     /// The kind of handshake, if the rejected request is one.
     pub handshake: Option<&'static str>,
-    /// `exp` or `nbf`, if the request's token was rejected for that claim.
+    /// `exp`, `nbf` or `iat`, if the request's token was rejected for that claim.
     pub lifetime_claim: Option<&'static str>,
+    /// What to do, in full sentences, if the check knows the cause. The doctor then tries nothing.
+    pub advice: Option<&'static str>,
 }
 
 impl Rejection {
@@ -184,6 +186,7 @@ impl Rejection {
             detail: detail.into(),
             handshake: None,
             lifetime_claim: None,
+            advice: None,
         }
     }
 
@@ -197,6 +200,13 @@ impl Rejection {
     pub(super) fn with_lifetime_claim(self, name: &'static str) -> Self {
         Self {
             lifetime_claim: Some(name),
+            ..self
+        }
+    }
+
+    pub(super) fn with_advice(self, advice: &'static str) -> Self {
+        Self {
+            advice: Some(advice),
             ..self
         }
     }

@@ -98,14 +98,15 @@ impl Verifier {
         self.schemes.verify(&RequestView::new(*request), now)
     }
 
-    /// The key that must be fetched (see [`super::KeyStore::fill`]) before this request can be
-    /// verified.
-    pub fn required_key(&self, request: &Request<'_>) -> Option<KeyRequest> {
+    /// The keys that must be fetched (see [`super::KeyStore::fill`]) before this request can be
+    /// verified: at most one for each scheme.
+    pub fn required_keys(&self, request: &Request<'_>) -> Vec<KeyRequest> {
         let view = RequestView::new(*request);
         self.schemes
             .leaves()
             .into_iter()
-            .find_map(|scheme| scheme.check.required_key(&view))
+            .filter_map(|scheme| scheme.check.required_key(&view))
+            .collect()
     }
 
     /// Whether a scheme reads the event's type from the body.

@@ -1,11 +1,11 @@
 //! Requests to providers, to fetch keys and confirm subscriptions. The verifier has already checked
-//! the host.
+//! the host, or has it from `hooks.yaml`.
 
 use hooks_core::service::StartError;
 use hooks_verify::{Fetch, FetchError, FetchFuture, FetchRequest};
 use std::time::Duration;
 
-/// The limit for a response, which is larger than any certificate or key.
+/// The limit for a response, which is larger than any certificate, key or key set.
 const MAX_RESPONSE_BYTES: usize = 64 * 1024;
 /// The time limit for a whole request.
 const TIMEOUT: Duration = Duration::from_secs(5);

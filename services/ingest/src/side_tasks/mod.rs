@@ -79,28 +79,33 @@ impl SideTasks {
         Ok(side_tasks)
     }
 
-    /// Fetches the key that a request refers to, unless it is cached.
-    pub async fn fetch_key(
+    /// Fetches the keys that a request refers to, unless they are cached. Waits only for those that
+    /// verification cannot do without.
+    pub async fn fetch_keys(
         &self,
         source: &ReadySource,
         request: &Request<'_>,
         now: OffsetDateTime,
     ) {
         let keys = self.sources.keys();
-        let Some(required_key) = source.verifier.required_key(request) else {
-            return;
-        };
-        if keys.is_fresh(&required_key, now) {
-            return;
-        }
+        for required_key in source.verifier.required_keys(request) {
+            if keys.is_fresh(&required_key, now) {
+                continue;
+            }
+            let must_wait = !keys.is_usable(&required_key, now);
 
-        // Other requests may be waiting for the same key, so a separate task fetches it. That task
-        // goes on if this request is dropped.
-        let keys = keys.clone();
-        let fetch = self.fetch.clone();
-        let sender = request.remote_addr;
-        let fetching = async move { keys.fill(&required_key, sender, fetch.as_ref(), now).await };
-        let _ = tokio::spawn(fetching).await;
+            // Other requests may be waiting for the same key, so a separate task fetches it. That
+            // task goes on if this request is dropped.
+            let keys = keys.clone();
+            let fetch = self.fetch.clone();
+            let sender = request.remote_addr;
+            let fetching = tokio::spawn(async move {
+                keys.fill(&required_key, sender, fetch.as_ref(), now).await;
+            });
+            if must_wait {
+                let _ = fetching.await;
+            }
+        }
     }
 
     /// Stores the secret that a handshake carries, if any, and records the handshake. Must succeed

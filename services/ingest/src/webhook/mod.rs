@@ -168,7 +168,7 @@ impl Ingest {
             let incoming = IncomingRequest::new(request.http, body, sender);
 
             self.side_tasks
-                .fetch_key(source, &incoming.request(), self.clock.now())
+                .fetch_keys(source, &incoming.request(), self.clock.now())
                 .await;
             let permits = self.acquire_permits(source, incoming.body.len()).await;
             Ok((incoming, permits))

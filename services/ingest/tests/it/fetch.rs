@@ -88,7 +88,7 @@ fn at(host: &str, path: &str) -> String {
 }
 
 /// An RSA key, because ring cannot generate one. Used only in these tests.
-const SIGNING_KEY: &[u8] = include_bytes!("signing_key.der");
+const SIGNING_KEY: &[u8] = include_bytes!("../../../../tests/vectors/signing_key.der");
 
 fn signing_certificate() -> String {
     let key = KeyPair::try_from(SIGNING_KEY).expect("a key");
@@ -298,7 +298,8 @@ async fn certificate_is_fetched_once_a_day_and_survives_an_outage() {
     );
 
     let key_request = verifier
-        .required_key(&sent.as_request())
+        .required_keys(&sent.as_request())
+        .pop()
         .expect("a certificate");
     assert!(
         matches!(&key_request, KeyRequest::Certificate { url } if *url == at(AMAZON, PEM)),
@@ -336,7 +337,8 @@ async fn failed_fetch_is_retried_after_a_minute() {
         let sent = notification();
         let fetch = trusting(&server);
         let key_request = verifier
-            .required_key(&sent.as_request())
+            .required_keys(&sent.as_request())
+            .pop()
             .expect("a certificate");
         let now = OffsetDateTime::now_utc();
 
@@ -374,7 +376,7 @@ async fn failed_fetch_is_retried_after_a_minute() {
 /// certificate.
 fn named_by_attacker(verifier: &Verifier, url: &str) -> Option<KeyRequest> {
     let sent = message("Notification", &[("SigningCertURL", url)], &[]);
-    verifier.required_key(&sent.as_request())
+    verifier.required_keys(&sent.as_request()).pop()
 }
 
 #[test]
@@ -394,7 +396,7 @@ fn certificate_is_not_fetched_from_a_bucket_or_for_another_topic() {
         &[("TopicArn", "arn:aws:sns:eu-west-1:1:other")],
         &[],
     );
-    assert!(verifier.required_key(&other.as_request()).is_none());
+    assert!(verifier.required_keys(&other.as_request()).is_empty());
 }
 
 /// Responds to every request with the same certificate, without a network.
@@ -415,7 +417,8 @@ async fn attackers_cannot_evict_a_certificate_or_prevent_its_refresh() {
     let sent = notification();
     let now = OffsetDateTime::now_utc();
     let genuine = verifier
-        .required_key(&sent.as_request())
+        .required_keys(&sent.as_request())
+        .pop()
         .expect("a certificate");
     keys.fill(&genuine, None, &fetch, now).await;
     assert_eq!(verifier.verify(&sent.as_request(), now).as_str(), "ok");
@@ -478,7 +481,8 @@ async fn stalled_fetches_of_an_attacker_are_few_and_do_not_delay_a_genuine_one()
     assert_eq!(hanging_fetch.0.load(std::sync::atomic::Ordering::SeqCst), 8);
 
     let genuine = verifier
-        .required_key(&sent.as_request())
+        .required_keys(&sent.as_request())
+        .pop()
         .expect("a certificate");
     let fetch = ConstantFetch(signing_certificate());
 
@@ -554,7 +558,10 @@ async fn plaid_key_is_requested_with_its_id_and_the_account_credentials() {
         "config_error"
     );
 
-    let key_request = verifier.required_key(&sent.as_request()).expect("a key");
+    let key_request = verifier
+        .required_keys(&sent.as_request())
+        .pop()
+        .expect("a key");
     keys.fill(&key_request, None, &trusting(&server), now).await;
     assert_eq!(verifier.verify(&sent.as_request(), now).as_str(), "ok");
 

@@ -10,6 +10,7 @@ mod duplicates;
 mod fetch;
 mod handshakes;
 mod holding;
+mod key_sets;
 mod lanes;
 mod limits;
 mod managed;

@@ -214,6 +214,11 @@ const CARRIERS: &[Carrier] = &[
         "{type: jws, algorithm: HS256, signature: 'header:X-Token'}",
         &[("X-Token", "e30.0ffered-by-someone.e30")],
     ),
+    carrier(
+        "google_pubsub",
+        "{preset: google_pubsub, audience: a, service_account: b}",
+        &[("Authorization", "Bearer e30.0ffered-by-someone.e30")],
+    ),
     // Secrets in handshakes that are no longer accepted.
     Carrier {
         body: br#"{"verification_token":"0ffered-by-someone","x":1}"#,

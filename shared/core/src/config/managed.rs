@@ -101,7 +101,8 @@ fn reject_keys(settings: &Map<String, Value>, verifier: &Value, errors: &Errors)
     }
 
     visit("verifier", verifier, &mut |path, key, _| {
-        if FILE_KEYS_OF_VERIFIER.contains(&key) {
+        // As `api_url`, `key_set_url` chooses where ingest sends requests.
+        if FILE_KEYS_OF_VERIFIER.contains(&key) || key == "key_set_url" {
             errors.add(path, USE_THE_FILE);
         }
     });
@@ -173,6 +174,27 @@ mod tests {
         assert_eq!(source.ack, Some(ack));
         assert_eq!(source.retention, Retention::Forever);
         assert_eq!(source.verifier["header"], "${HOME}");
+    }
+
+    #[test]
+    fn url_of_a_key_set_needs_the_file_wherever_it_is() {
+        let url = "https://10.0.0.1/keys";
+        let preset = json!({"preset": "google_pubsub", "key_set_url": url});
+        let custom = json!({"type": "jws", "algorithm": "RS256", "key_set_url": url});
+        let combined = json!({"combine": "any", "of": ["github", [custom]]});
+
+        for (verifier, field) in [
+            (json!(["github", preset]), "verifier[1].key_set_url"),
+            (preset, "verifier.key_set_url"),
+            (custom, "verifier.key_set_url"),
+            (combined, "verifier.of[1][0].key_set_url"),
+        ] {
+            let errors = read("a", &verifier, &json!({})).expect_err(field);
+            assert!(
+                matches!(&errors[..], [e] if e.field == field && e.message == USE_THE_FILE),
+                "{errors:?}"
+            );
+        }
     }
 
     #[test]

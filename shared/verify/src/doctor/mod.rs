@@ -192,6 +192,9 @@ fn explain_invalid_settings(case: &Case<'_>, errors: &[SettingsError]) -> Diagno
 
 fn explain(case: &Case<'_>, rejection: &Rejection) -> Diagnosis {
     let detail = sentence(&rejection.detail);
+    if let Some(advice) = rejection.advice {
+        return Diagnosis::proved(rejection.reason.as_str(), vec![detail, advice.into()]);
+    }
 
     let reasons = match rejection.reason {
         Reason::Stale | Reason::Future => hints::clock(case, rejection),

@@ -4,6 +4,7 @@ pub(crate) mod algorithm;
 pub(crate) mod certificate;
 pub(crate) mod encoding;
 pub(crate) mod jwk;
+pub(crate) mod key_set;
 pub(crate) mod mac;
 pub(crate) mod spec;
 pub(crate) mod store;

@@ -1,14 +1,18 @@
 //! Caches keys that providers publish.
 //!
 //! [`crate::Verifier::verify`] never waits for I/O. Before calling it, a service calls
-//! [`crate::Verifier::required_key`] and passes the result to [`KeyStore::fill`], which fetches the
-//! key. Without the key the verdict is `config_error`, and the provider retries.
+//! [`crate::Verifier::required_keys`] and passes each result to [`KeyStore::fill`], which fetches
+//! the key. Without the key the verdict is `config_error`, and the provider retries.
 //!
 //! Anyone can send a request that names a key. So "proved" keys, which have verified a request, are
 //! stored apart from unproved ones, and each sender may cause only a few fetches of unproved keys.
+//!
+//! Key sets need neither rule, because only the configuration names them. Each is replaced whole,
+//! and fetched at most once a minute (ADR 55).
 
 use super::certificate::Certificate;
 use super::jwk::Jwk;
+use super::key_set::KeySet;
 use crate::{ExposeSecret as _, Secret};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -27,6 +31,13 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const REFRESH_AFTER: time::Duration = time::Duration::hours(24);
 /// The wait after a failed fetch. Requests name the URL to fetch, and anyone can send requests.
 const RETRY_AFTER: time::Duration = time::Duration::minutes(1);
+/// The time after which a key set is fetched again, so that a withdrawn key stops working.
+const REFRESH_SET_AFTER: time::Duration = time::Duration::hours(1);
+/// The shortest time between two fetches of a key set. Anyone can send an unknown key id.
+const MIN_SET_FETCH_INTERVAL: time::Duration = time::Duration::minutes(1);
+/// For how long a key set is used while it cannot be fetched again. A longer time would bridge
+/// longer outages, but also keep a withdrawn key valid for longer.
+const MAX_SET_AGE: time::Duration = time::Duration::hours(24);
 /// The most proved keys, and the most unproved ones. Providers use far fewer.
 const MAX_KEYS: usize = 100;
 /// How many fetches of unproved keys one sender may cause per minute. A provider needs one for each
@@ -38,7 +49,7 @@ const MAX_SENDERS: usize = 64;
 const IPV6_PREFIX_BITS: u32 = 48;
 
 /// A key that must be fetched before a request can be verified. Its host is known to belong to the
-/// provider.
+/// provider, or the configuration names it.
 #[derive(Debug, Clone)]
 pub enum KeyRequest {
     /// A certificate in PEM format.
@@ -52,6 +63,13 @@ pub enum KeyRequest {
         kid: String,
         /// The account that may fetch it.
         account: PlaidAccount,
+    },
+    /// One key of a key set, which is fetched whole.
+    KeySet {
+        /// Where the configuration says the set is. No request can change it.
+        url: String,
+        /// The `kid` in the token's header.
+        kid: String,
     },
 }
 
@@ -92,6 +110,7 @@ pub trait Fetch: fmt::Debug + Send + Sync {
 enum Key {
     Certificate(Arc<Certificate>),
     Jwk(Arc<Jwk>),
+    Set(Arc<KeySet>),
     /// The fetch has failed. Remembering that prevents an immediate retry.
     Failed,
 }
@@ -107,6 +126,17 @@ struct CacheEntry {
     fresh_until: OffsetDateTime,
 }
 
+/// A key set, and what is known about its fetches.
+#[derive(Debug, Default)]
+struct SetEntry {
+    /// The result of the last successful fetch, and when that began.
+    fetched: Option<(Arc<KeySet>, OffsetDateTime)>,
+    /// When the last fetch began, whatever its result.
+    attempted_at: Option<OffsetDateTime>,
+    /// Locked during a fetch.
+    fetching: Arc<tokio::sync::Mutex<()>>,
+}
+
 /// Keys by their names.
 type Keys = HashMap<String, CacheEntry>;
 
@@ -120,6 +150,8 @@ struct State {
     /// The fetches of unproved keys that each sender has caused since `counted_since`.
     fetches: HashMap<Option<IpAddr>, u32>,
     counted_since: Option<OffsetDateTime>,
+    /// The key sets by their URLs.
+    sets: HashMap<String, SetEntry>,
 }
 
 impl KeyRequest {
@@ -127,7 +159,7 @@ impl KeyRequest {
     /// account's failed fetch does not affect another.
     fn name(&self) -> String {
         match self {
-            Self::Certificate { url } => url.clone(),
+            Self::Certificate { url } | Self::KeySet { url, .. } => url.clone(),
             Self::PlaidKey { kid, account } => {
                 format!("{} {} {kid}", account.host, account.client_id)
             }
@@ -136,7 +168,7 @@ impl KeyRequest {
 
     fn request(&self) -> FetchRequest {
         match self {
-            Self::Certificate { url } => FetchRequest {
+            Self::Certificate { url } | Self::KeySet { url, .. } => FetchRequest {
                 url: url.clone(),
                 json: None,
             },
@@ -167,12 +199,32 @@ impl KeyRequest {
                     .ok_or("is not a P-256 key")?;
                 Ok(Key::Jwk(Arc::new(key)))
             }
+            Self::KeySet { .. } => {
+                let response: Value =
+                    serde_json::from_slice(response).map_err(|_| "is not JSON")?;
+                let keys = KeySet::parse(&response).ok_or("is not a JWK Set with RS256 keys")?;
+                Ok(Key::Set(Arc::new(keys)))
+            }
+        }
+    }
+
+    /// Fetches and reads the key. A failure is logged.
+    async fn download(&self, fetch: &dyn Fetch) -> Key {
+        let response = tokio::time::timeout(TIMEOUT, fetch.fetch(self.request())).await;
+        let response = response.unwrap_or_else(|_| Err("took too long".into()));
+
+        match response.and_then(|response| self.read(&response)) {
+            Ok(key) => key,
+            Err(error) => {
+                log::warn!(error:% = error; "a provider's key could not be fetched");
+                Key::Failed
+            }
         }
     }
 }
 
 impl KeyStore {
-    /// An empty store. It holds at most 200 keys, and fetches each again after 24 hours.
+    /// An empty store. It holds at most 200 single keys, and fetches each again after 24 hours.
     pub fn new() -> Self {
         Self::default()
     }
@@ -190,6 +242,9 @@ impl KeyStore {
         if self.is_fresh(key_request, now) {
             return;
         }
+        if let KeyRequest::KeySet { .. } = key_request {
+            return self.fill_set(key_request, fetch, now).await;
+        }
 
         let Some(lock) = self.0.lock().fetch_lock(key_request.name(), sender, now) else {
             return;
@@ -203,26 +258,57 @@ impl KeyStore {
             return;
         }
 
-        let response = tokio::time::timeout(TIMEOUT, fetch.fetch(key_request.request())).await;
-        let response = response.unwrap_or_else(|_| Err("took too long".into()));
-        match response.and_then(|response| key_request.read(&response)) {
-            Ok(key) => self
-                .0
-                .lock()
-                .put(key_request.name(), key, now + REFRESH_AFTER),
-            Err(error) => {
-                log::warn!(error:% = error; "a provider's key could not be fetched");
-                self.0
-                    .lock()
-                    .put(key_request.name(), Key::Failed, now + RETRY_AFTER);
+        let key = key_request.download(fetch).await;
+        let fresh_for = match key {
+            Key::Failed => RETRY_AFTER,
+            _ => REFRESH_AFTER,
+        };
+        self.0.lock().put(key_request.name(), key, now + fresh_for);
+    }
+
+    /// Replaces a key set, unless a fetch of it began within the last minute. A failed fetch
+    /// changes no key.
+    async fn fill_set(&self, key_request: &KeyRequest, fetch: &dyn Fetch, now: OffsetDateTime) {
+        let url = key_request.name();
+        let lock = self.0.lock().set_entry(&url).fetching.clone();
+
+        // A running fetch may bring a missing key, so only a request without its key waits for it.
+        let fetching = if self.is_usable(key_request, now) {
+            lock.try_lock().ok()
+        } else {
+            tokio::time::timeout(TIMEOUT, lock.lock()).await.ok()
+        };
+        let Some(_fetching) = fetching else {
+            return;
+        };
+
+        if !self.0.lock().set_entry(&url).begin_fetch(now) {
+            return;
+        }
+        if let Key::Set(keys) = key_request.download(fetch).await {
+            self.0.lock().set_entry(&url).fetched = Some((keys, now));
+        }
+    }
+
+    /// Whether the request can be verified without waiting for [`Self::fill`]. That also holds for
+    /// a known key of a set that is due for a refresh.
+    pub fn is_usable(&self, key_request: &KeyRequest, now: OffsetDateTime) -> bool {
+        match key_request {
+            KeyRequest::KeySet { url, kid } => self.key_set(url, kid, now).is_some(),
+            KeyRequest::Certificate { .. } | KeyRequest::PlaidKey { .. } => {
+                self.is_fresh(key_request, now)
             }
         }
     }
 
     /// Whether [`Self::fill`] has nothing to do.
     pub fn is_fresh(&self, key_request: &KeyRequest, now: OffsetDateTime) -> bool {
-        self.0
-            .lock()
+        let state = self.0.lock();
+        if let KeyRequest::KeySet { url, kid } = key_request {
+            return state.set_with(url, kid, REFRESH_SET_AFTER, now).is_some();
+        }
+
+        state
             .get(&key_request.name())
             .is_some_and(|entry| now < entry.fresh_until)
     }
@@ -245,19 +331,60 @@ impl KeyStore {
     pub(crate) fn certificate(&self, url: &str) -> Option<Arc<Certificate>> {
         match &self.0.lock().get(url)?.key {
             Key::Certificate(certificate) => Some(certificate.clone()),
-            Key::Jwk(_) | Key::Failed => None,
+            Key::Jwk(_) | Key::Set(_) | Key::Failed => None,
         }
     }
 
     pub(crate) fn jwk(&self, key_request: &KeyRequest) -> Option<Arc<Jwk>> {
         match &self.0.lock().get(&key_request.name())?.key {
             Key::Jwk(key) => Some(key.clone()),
-            Key::Certificate(_) | Key::Failed => None,
+            Key::Certificate(_) | Key::Set(_) | Key::Failed => None,
         }
+    }
+
+    /// The set at this URL, if it has the key and is not too old to be trusted.
+    pub(crate) fn key_set(&self, url: &str, kid: &str, now: OffsetDateTime) -> Option<Arc<KeySet>> {
+        self.0.lock().set_with(url, kid, MAX_SET_AGE, now)
+    }
+}
+
+impl SetEntry {
+    /// Records the start of a fetch. Returns false if it is too early for one.
+    fn begin_fetch(&mut self, now: OffsetDateTime) -> bool {
+        if let Some(attempted_at) = self.attempted_at
+            && (now - attempted_at).abs() < MIN_SET_FETCH_INTERVAL
+        {
+            return false;
+        }
+
+        self.attempted_at = Some(now);
+        true
     }
 }
 
 impl State {
+    fn set_entry(&mut self, url: &str) -> &mut SetEntry {
+        self.sets.entry(url.to_owned()).or_default()
+    }
+
+    /// The set at this URL, if it has the key and is younger than `max_age`.
+    fn set_with(
+        &self,
+        url: &str,
+        kid: &str,
+        max_age: time::Duration,
+        now: OffsetDateTime,
+    ) -> Option<Arc<KeySet>> {
+        let (keys, fetched_at) = self.sets.get(url)?.fetched.as_ref()?;
+
+        // A clock that was set back must not extend the set's life.
+        let age = (now - *fetched_at).abs();
+        if age >= max_age || !keys.has_id(kid) {
+            return None;
+        }
+        Some(keys.clone())
+    }
+
     fn get(&self, name: &str) -> Option<&CacheEntry> {
         self.proved.get(name).or_else(|| self.unproved.get(name))
     }

@@ -1,8 +1,8 @@
 //! The credential that a provider sends with every event, for messages that must name it.
 
 use super::credentials::event_credentials;
-use crate::config::plan;
-use crate::config::scheme_type::is_published;
+use crate::config::plan::{self, Table};
+use crate::config::scheme_type::{SchemeType, is_published};
 use crate::request::selector::Selector;
 use serde_json::Value;
 use std::fmt;
@@ -16,11 +16,19 @@ pub struct SourceCredential {
     pub headers: Vec<String>,
     /// The names of the query parameters.
     pub parameters: Vec<String>,
+    /// Whether it is a token that expires. Messages then give [`Self::INSTEAD`], and do not suggest
+    /// forwarding it.
+    pub expires: bool,
 }
 
 impl SourceCredential {
     /// The warning that belongs to every suggestion to forward a credential. It has no full stop.
     pub const RISK: &str = "The receiver can then forge this source's events";
+
+    /// What to do about a credential that expires. It has no full stop.
+    pub const INSTEAD: &str = "The token expires and cannot be renewed, so a handler that checks \
+        it would reject late deliveries. Let the handler check the subscription's own signature \
+        instead";
 
     /// Finds the credential of a `verifier` setting. `None` if its events have none, or have it only
     /// in the body. The token of a handshake does not count, because no receiver gets handshakes.
@@ -29,8 +37,12 @@ impl SourceCredential {
             return None;
         }
 
-        let mut credential = Self::default();
-        for place in plan::tables(verifier).iter().flat_map(event_credentials) {
+        let tables = plan::tables(verifier);
+        let mut credential = Self {
+            expires: tables.iter().any(has_expiring_credential),
+            ..Self::default()
+        };
+        for place in tables.iter().flat_map(event_credentials) {
             let (names, name) = match Selector::parse(&place) {
                 Ok(Selector::Header(name)) => (&mut credential.headers, name),
                 Ok(Selector::Query(name)) => (&mut credential.parameters, name),
@@ -67,6 +79,14 @@ impl SourceCredential {
         let options: Vec<String> = self.settings().iter().map(option).collect();
         options.join(" ")
     }
+}
+
+/// Whether a table's credential is a token from a key set, which always has a time limit.
+fn has_expiring_credential(table: &Table) -> bool {
+    let algorithm = table.map.get("algorithm").and_then(Value::as_str);
+    table.scheme_type() == Some(SchemeType::Jws)
+        && algorithm == Some("RS256")
+        && !event_credentials(table).is_empty()
 }
 
 impl fmt::Display for SourceCredential {

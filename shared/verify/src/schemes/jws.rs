@@ -1,13 +1,20 @@
-//! Type `jws`: a header with a compact JSON Web Signature (RFC 7515) that contains a digest of the
-//! body.
+//! Type `jws`: a header with a compact JSON Web Signature (RFC 7515), which may contain a digest of
+//! the body.
+//!
+//! Of a token's header, only `alg`, `kid` and `crit` are read. So `jku`, `jwk`, `x5u` and `x5c`
+//! cannot bring a key.
 
 use super::check::{Check, CompileContext, Coverage, SignsUrl, TimeFrom};
+use super::parties::Parties;
 use super::renewable::NotRenewable;
 use super::time_rule;
 use super::timestamp::{TimeUnit, describe_duration};
+use super::token::{after_prefix, www_authenticate};
+use crate::config::fields::Fields;
 use crate::handshake::OpenTexts;
 use crate::keys::encoding::Encoding;
 use crate::keys::jwk::Jwk;
+use crate::keys::key_set::KeySet;
 use crate::keys::mac::{Hash, MacKey};
 use crate::keys::spec::{KeyEncoding, KeySpec};
 use crate::keys::store::{KeyRequest, KeyStore, PlaidAccount};
@@ -25,11 +32,27 @@ use time::{Duration, OffsetDateTime};
 
 /// The longest key id that is fetched. Plaid's ids are UUIDs, which have 36 characters.
 const MAX_KEY_ID_BYTES: usize = 100;
+/// The longest token. It is parsed before it is verified, and a JSON tree can take many times the
+/// size of its text (ADR 30). Google's tokens have about 1 KiB.
+const MAX_TOKEN_BYTES: usize = 64 * 1024;
+
+// The doctor's usual advice is about secrets, which a key set does not have.
+const ENABLE_TOKENS: &str = "Turn on authentication at the provider. In Pub/Sub, that is Enable \
+    authentication in the push subscription. If it is on, check whether a proxy removes the \
+    header.";
+const NOT_FROM_PROVIDER: &str = "The provider's published keys did not sign this token with \
+    RS256. It comes from another sender, or was changed in transit.";
+const KEY_IS_MISSING: &str = "Ingest fetches the key set at most once a minute, and the provider \
+    retries. If this lasts, look for `could not be fetched` in ingest's log; without that, the \
+    key id is invented. To explain a request in a file, put the keys into `key_set`.";
 
 #[derive(Debug)]
 struct Jws {
     signature: Vec<Selector>,
+    /// Text before the token, such as `Bearer `.
+    prefix: Option<String>,
     keys: JwsKeys,
+    parties: Parties,
     /// The claims that a token must have, with their values.
     claims: Vec<(String, Value)>,
     body_hash: Option<BodyHash>,
@@ -49,6 +72,17 @@ enum JwsKeys {
         account: Option<PlaidAccount>,
         store: Option<Arc<KeyStore>>,
     },
+    Rs256(RsaKeys),
+}
+
+/// Where the keys for RS256 come from.
+#[derive(Debug)]
+enum RsaKeys {
+    Configured(Arc<KeySet>),
+    Published {
+        url: String,
+        store: Option<Arc<KeyStore>>,
+    },
 }
 
 /// The claim that contains the digest of the body, and how that digest is computed.
@@ -66,7 +100,19 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
         fields.error("signature", "must name at least one selector for the token");
     }
 
-    let keys = read_keys(context)?;
+    let prefix = fields.text("prefix").map(str::to_owned);
+    if prefix.is_some() && signature.iter().any(|place| place.header().is_none()) {
+        fields.error("prefix", "needs headers in `signature`");
+    }
+
+    let keys = read_keys(context);
+    let key_set_url = match &keys {
+        Some(JwsKeys::Rs256(RsaKeys::Published { url, .. })) => Some(url.as_str()),
+        _ => None,
+    };
+    let parties = Parties::read(fields, key_set_url);
+    let keys = keys?;
+
     let body_hash = body_hash(context);
     let claims = fields.entries("claims", "must map claims to values", |name, value| {
         Ok((name.to_owned(), value.clone()))
@@ -74,7 +120,9 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
 
     Some(Box::new(Jws {
         signature,
+        prefix,
         keys,
+        parties,
         claims,
         body_hash,
         time: time_claim(context),
@@ -86,10 +134,15 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
 /// Reads `algorithm` and the keys for it.
 fn read_keys(context: &CompileContext<'_>) -> Option<JwsKeys> {
     let fields = context.fields;
+    let algorithm = fields.text("algorithm");
+    if algorithm == Some("RS256") {
+        return rsa_keys(context).map(JwsKeys::Rs256);
+    }
+
     let spec = KeySpec::read(fields);
     let account = plaid_account(context);
 
-    match fields.text("algorithm") {
+    match algorithm {
         Some("HS256") => {
             let keys = context.keys(&spec, |key| Ok(MacKey::new(Hash::Sha256, &key)));
             Some(JwsKeys::Hs256(keys))
@@ -117,11 +170,43 @@ fn read_keys(context: &CompileContext<'_>) -> Option<JwsKeys> {
         _ => {
             fields.error(
                 "algorithm",
-                "must be HS256 or ES256; it is never taken from the request",
+                "must be HS256, ES256 or RS256; it is never taken from the request",
             );
             None
         }
     }
+}
+
+/// Reads `key_set`, or else `key_set_url`.
+fn rsa_keys(context: &CompileContext<'_>) -> Option<RsaKeys> {
+    let fields = context.fields;
+    let url = key_set_url(fields);
+    let requirement = "must be a JWK Set, `{keys: […]}`, with an RSA key that has a `kid`";
+    let configured = fields.typed("key_set", requirement, KeySet::parse);
+
+    if !fields.has("key_set_url") && !fields.has("key_set") {
+        let message = "is required for RS256, unless `key_set` has the keys";
+        fields.error("key_set_url", message);
+    }
+
+    if let Some(keys) = configured {
+        return Some(RsaKeys::Configured(Arc::new(keys)));
+    }
+    Some(RsaKeys::Published {
+        url: url?,
+        store: context.settings.keys.clone(),
+    })
+}
+
+fn key_set_url(fields: &Fields<'_>) -> Option<String> {
+    let requirement = "must be an https URL without a user or password";
+    fields.typed("key_set_url", requirement, |value| {
+        let url = url::Url::parse(value.as_str()?).ok()?;
+        if url.scheme() != "https" || !url.username().is_empty() || url.password().is_some() {
+            return None;
+        }
+        Some(url.into())
+    })
 }
 
 /// Reads `key_api`: the Plaid account for fetching the keys that requests name.
@@ -227,38 +312,93 @@ fn decode_object(part: &[u8]) -> Option<Map<String, Value>> {
 }
 
 impl Token {
+    /// Whether the token names this algorithm, and needs no extension.
+    ///
+    /// `crit` lists extensions that the recipient must support (RFC 7515 section 4.1.11). None are
+    /// supported here.
+    fn uses(&self, algorithm: &str) -> bool {
+        let named = self.header.get("alg").and_then(Value::as_str);
+        named == Some(algorithm) && !self.header.contains_key("crit")
+    }
+
     /// The id of the key that the token claims to be signed with.
     fn kid(&self) -> Option<&str> {
         self.header.get("kid").and_then(Value::as_str)
     }
 }
 
+impl JwsKeys {
+    /// The only algorithm that tokens may name.
+    fn algorithm(&self) -> &'static str {
+        match self {
+            Self::Hs256(_) => "HS256",
+            Self::Es256 { .. } => "ES256",
+            Self::Rs256(_) => "RS256",
+        }
+    }
+}
+
+impl RsaKeys {
+    /// Whether the key that the token names has signed it.
+    fn verify(&self, token: &Token, now: OffsetDateTime) -> Result<bool, Rejection> {
+        let Some(kid) = token.kid() else {
+            return Ok(false);
+        };
+
+        let keys = match self {
+            Self::Configured(keys) => Some(keys.clone()),
+            Self::Published { url, store } => store
+                .as_ref()
+                .and_then(|store| store.key_set(url, kid, now)),
+        };
+        let Some(keys) = keys else {
+            let detail = "the token's key is not among the keys fetched from the provider";
+            return Err(Rejection::new(Reason::ConfigError, detail).with_advice(KEY_IS_MISSING));
+        };
+        Ok(keys.verifies(kid, &token.signing_input, &token.signature))
+    }
+}
+
 impl Jws {
     fn token(&self, view: &RequestView<'_>) -> Result<Token, Rejection> {
         let value = selector::required(&self.signature, view)?;
-        parse(&value).ok_or_else(|| {
+        if value.len() > MAX_TOKEN_BYTES {
+            return Err(Rejection::malformed(format!(
+                "{} is longer than {MAX_TOKEN_BYTES} bytes",
+                self.credential_name()
+            )));
+        }
+
+        let text = match &self.prefix {
+            Some(prefix) => after_prefix(prefix, &value),
+            None => Some(&*value),
+        };
+        text.and_then(parse).ok_or_else(|| {
             Rejection::bad_signature(format!("{} is not a signed token", self.credential_name()))
         })
     }
 
+    /// Adds advice to a rejection for a missing or forged token, if the scheme has a key set.
+    fn advise(&self, rejection: Rejection) -> Rejection {
+        match (&self.keys, rejection.reason) {
+            (JwsKeys::Rs256(_), Reason::MissingHeader) => rejection.with_advice(ENABLE_TOKENS),
+            (JwsKeys::Rs256(_), Reason::BadSignature) => rejection.with_advice(NOT_FROM_PROVIDER),
+            _ => rejection,
+        }
+    }
+
     /// Whether the token names the configured algorithm, and one of the keys has signed it.
     fn has_valid_signature(&self, token: &Token, now: OffsetDateTime) -> Result<bool, Rejection> {
-        let algorithm = token.header.get("alg").and_then(Value::as_str);
-
-        // `crit` lists extensions that the recipient must support (RFC 7515 section 4.1.11). None
-        // are supported here.
-        if token.header.contains_key("crit") {
+        if !token.uses(self.keys.algorithm()) {
             return Ok(false);
         }
 
         match &self.keys {
-            JwsKeys::Hs256(keys) => Ok(algorithm == Some("HS256") && hmac_matches(keys, token)),
+            JwsKeys::Hs256(keys) => Ok(hmac_matches(keys, token)),
+            JwsKeys::Rs256(keys) => keys.verify(token, now),
             JwsKeys::Es256 {
                 configured_keys, ..
             } => {
-                if algorithm != Some("ES256") {
-                    return Ok(false);
-                }
                 let Ok(signature) = p256::ecdsa::Signature::from_slice(&token.signature) else {
                     return Ok(false);
                 };
@@ -273,8 +413,8 @@ impl Jws {
         }
     }
 
-    /// The key to fetch for a token: the one it names, unless that one is configured.
-    fn key_request(&self, token: &Token) -> Option<KeyRequest> {
+    /// The key to fetch from Plaid: the one that the token names, unless that one is configured.
+    fn plaid_key_request(&self, token: &Token) -> Option<KeyRequest> {
         let JwsKeys::Es256 {
             configured_keys,
             account: Some(account),
@@ -305,13 +445,13 @@ impl Jws {
     fn key_store(&self) -> Option<&KeyStore> {
         match &self.keys {
             JwsKeys::Es256 { store, .. } => store.as_deref(),
-            JwsKeys::Hs256(_) => None,
+            JwsKeys::Hs256(_) | JwsKeys::Rs256(_) => None,
         }
     }
 
     /// The key that was fetched for a token. `None` if the token needs none.
     fn fetched_key(&self, token: &Token) -> Result<Option<Arc<Jwk>>, Rejection> {
-        let Some(key_request) = self.key_request(token) else {
+        let Some(key_request) = self.plaid_key_request(token) else {
             return Ok(None);
         };
 
@@ -354,6 +494,14 @@ impl Jws {
     fn check_lifetime(&self, token: &Token, now: OffsetDateTime) -> Result<(), Rejection> {
         let now = now - OffsetDateTime::UNIX_EPOCH;
 
+        if self.needs_lifetime() {
+            for name in ["iat", "exp"] {
+                if self.lifetime_claim(token, name)?.is_none() {
+                    return Err(Rejection::malformed(format!("claim {name} is missing")));
+                }
+            }
+        }
+
         if let Some(expires_at) = self.lifetime_claim(token, "exp")? {
             let late = now.saturating_sub(expires_at);
             if late > self.leeway {
@@ -365,20 +513,42 @@ impl Jws {
             }
         }
 
-        if let Some(not_before) = self.lifetime_claim(token, "nbf")? {
-            let early = not_before.saturating_sub(now);
-            if early > self.leeway {
-                let detail = format!(
-                    "received {} before its token is valid",
-                    describe_duration(early)
-                );
-                return Err(Rejection::new(Reason::Future, detail).with_lifetime_claim("nbf"));
-            }
+        self.check_start(token, "nbf", now)?;
+        if self.needs_lifetime() {
+            self.check_start(token, "iat", now)?;
         }
         Ok(())
     }
 
-    /// Reads `exp` or `nbf` as a duration since 1970. They are in seconds, possibly with a
+    /// Rejects a token if this claim is too far ahead of `now`, a duration since 1970.
+    fn check_start(
+        &self,
+        token: &Token,
+        claim: &'static str,
+        now: Duration,
+    ) -> Result<(), Rejection> {
+        let Some(start) = self.lifetime_claim(token, claim)? else {
+            return Ok(());
+        };
+
+        let early = start.saturating_sub(now);
+        if early > self.leeway {
+            let detail = format!(
+                "received {} before its token is valid",
+                describe_duration(early)
+            );
+            return Err(Rejection::new(Reason::Future, detail).with_lifetime_claim(claim));
+        }
+        Ok(())
+    }
+
+    /// Whether tokens must have `iat` and `exp`, as those of OpenID Connect do. Nothing else limits
+    /// the life of a token from a key set, unless the scheme has a `timestamp`.
+    fn needs_lifetime(&self) -> bool {
+        matches!(self.keys, JwsKeys::Rs256(_)) && self.time.is_none()
+    }
+
+    /// Reads `exp`, `nbf` or `iat` as a duration since 1970. They are in seconds, possibly with a
     /// fraction, unless `timestamp` names the claim and another unit.
     fn lifetime_claim(&self, token: &Token, name: &str) -> Result<Option<Duration>, Rejection> {
         if self.time.as_deref() == Some(name) {
@@ -412,7 +582,18 @@ impl Check for Jws {
     }
 
     fn required_key(&self, view: &RequestView<'_>) -> Option<KeyRequest> {
-        self.key_request(&self.token(view).ok()?)
+        let token = self.token(view).ok()?;
+        if !token.uses(self.keys.algorithm()) {
+            return None;
+        }
+
+        if let JwsKeys::Rs256(RsaKeys::Published { url, .. }) = &self.keys {
+            return Some(KeyRequest::KeySet {
+                url: url.clone(),
+                kid: token.kid()?.to_owned(),
+            });
+        }
+        self.plaid_key_request(&token)
     }
 
     fn authenticate(
@@ -420,15 +601,17 @@ impl Check for Jws {
         view: &RequestView<'_>,
         now: OffsetDateTime,
     ) -> Result<Option<Duration>, Rejection> {
-        let token = self.token(view)?;
+        let token = self
+            .token(view)
+            .map_err(|rejection| self.advise(rejection))?;
         let time = self.time_in(&token)?;
 
         if !self.has_valid_signature(&token, now)? {
-            return Err(Rejection::bad_signature(
-                "the token's signature does not match",
-            ));
+            let rejection = Rejection::bad_signature("the token's signature does not match");
+            return Err(self.advise(rejection));
         }
 
+        self.parties.check(&token.claims)?;
         for (name, expected) in &self.claims {
             if token.claims.get(name) != Some(expected) {
                 return Err(Rejection::bad_signature(format!(
@@ -443,7 +626,7 @@ impl Check for Jws {
             ));
         }
 
-        if let Some(key_request) = self.key_request(&token)
+        if let Some(key_request) = self.plaid_key_request(&token)
             && let Some(store) = self.key_store()
         {
             store.mark_proved(&key_request, now);
@@ -466,6 +649,7 @@ impl Check for Jws {
         };
 
         let mut claims: Map<String, Value> = self.claims.iter().cloned().collect();
+        self.parties.add_to(&mut claims);
         if let Some(rule) = &self.body_hash {
             let digest = rule.encoding.encode(&rule.hash.digest(message.body));
             claims.insert(rule.claim.clone(), digest.into());
@@ -484,7 +668,16 @@ impl Check for Jws {
         let header = part(&json!({"alg": "HS256", "typ": "JWT"}));
         let input = format!("{header}.{}", part(&Value::Object(claims)));
         let signature = Encoding::Base64Url.encode(&signing_key(keys)?.digest(input.as_bytes()));
-        changes.put_all(&self.signature, &format!("{input}.{signature}"), message)
+        let prefix = self.prefix.as_deref().unwrap_or_default();
+        changes.put_all(
+            &self.signature,
+            &format!("{prefix}{input}.{signature}"),
+            message,
+        )
+    }
+
+    fn www_authenticate(&self) -> Option<&'static str> {
+        www_authenticate(self.prefix.as_ref()?)
     }
 
     fn content(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
@@ -498,15 +691,12 @@ impl Check for Jws {
     fn renewable(&self) -> Result<SignsUrl, NotRenewable> {
         match self.keys {
             JwsKeys::Hs256(_) => Err(NotRenewable::Format),
-            JwsKeys::Es256 { .. } => Err(NotRenewable::PrivateKey),
+            JwsKeys::Es256 { .. } | JwsKeys::Rs256(_) => Err(NotRenewable::PrivateKey),
         }
     }
 
     fn coverage(&self) -> Coverage {
-        let algorithm = match self.keys {
-            JwsKeys::Hs256(_) => "HS256",
-            JwsKeys::Es256 { .. } => "ES256",
-        };
+        let algorithm = self.keys.algorithm();
 
         Coverage {
             what: format!("{algorithm} token in {}", self.credential_name()),

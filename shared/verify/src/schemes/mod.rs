@@ -5,6 +5,7 @@ mod basic;
 pub(crate) mod check;
 mod event_type;
 mod jws;
+mod parties;
 pub(crate) mod renewable;
 mod signature;
 mod signature_header;

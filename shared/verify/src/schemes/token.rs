@@ -35,6 +35,23 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
     }))
 }
 
+/// The token after a prefix such as `Bearer `, in any case. `None` if the value lacks the prefix.
+pub(super) fn after_prefix<'v>(prefix: &str, value: &'v [u8]) -> Option<&'v [u8]> {
+    let (start, token) = value.split_at_checked(prefix.len())?;
+    if !start.eq_ignore_ascii_case(prefix.as_bytes()) {
+        return None;
+    }
+    Some(token.trim_ascii())
+}
+
+/// The value of `WWW-Authenticate` for tokens with this prefix, if HTTP defines one.
+pub(super) fn www_authenticate(prefix: &str) -> Option<&'static str> {
+    if !prefix.trim().eq_ignore_ascii_case("bearer") {
+        return None;
+    }
+    Some(r#"Bearer realm="hooks""#)
+}
+
 /// The result of comparing a request's tokens with the secrets.
 #[derive(PartialEq, Eq)]
 enum TokenStatus {
@@ -95,15 +112,10 @@ impl Token {
 
     /// The token in a value. `None` if the value lacks the required prefix.
     fn strip_prefix<'v>(&self, from: &Selector, value: &'v [u8]) -> Option<&'v [u8]> {
-        let Some(prefix) = self.prefix_at(from) else {
-            return Some(value);
-        };
-
-        let (start, token) = value.split_at_checked(prefix.len())?;
-        if !start.eq_ignore_ascii_case(prefix.as_bytes()) {
-            return None;
+        match self.prefix_at(from) {
+            Some(prefix) => after_prefix(prefix, value),
+            None => Some(value),
         }
-        Some(token.trim_ascii())
     }
 
     /// The text before a token in this place. Only a header has one.
@@ -149,11 +161,7 @@ impl Check for Token {
     }
 
     fn www_authenticate(&self) -> Option<&'static str> {
-        let is_bearer = self.prefix.as_ref()?.trim().eq_ignore_ascii_case("bearer");
-        if !is_bearer {
-            return None;
-        }
-        Some(r#"Bearer realm="hooks""#)
+        www_authenticate(self.prefix.as_ref()?)
     }
 
     fn coverage(&self) -> Coverage {

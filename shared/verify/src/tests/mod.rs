@@ -4,6 +4,7 @@ mod combine;
 mod doctor;
 mod handshakes;
 mod late_retries;
+mod key_sets;
 mod locations;
 mod mutation;
 mod partial;

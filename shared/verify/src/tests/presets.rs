@@ -36,6 +36,8 @@ struct Expectation {
     /// From what age in seconds catch-up skips an event, if that is less than the maximum age.
     stale_after: Option<i64>,
     body_size_limit: Option<u64>,
+    /// Where the provider publishes its keys. Recorded requests bring their own.
+    key_set_url: Option<String>,
     /// From what age in seconds a signature is renewed, if the provider's SDK allows less time than
     /// the preset.
     renew_after: Option<f64>,
@@ -139,12 +141,21 @@ pub(super) fn settings(verifier: Value) -> VerifierSettings {
 pub(super) fn preset_settings(name: &str) -> VerifierSettings {
     let preset = preset(name).unwrap();
     let mut settings = settings(json!({"preset": name}));
+    if preset.verifier["algorithm"] == "RS256" {
+        add_parties(&mut settings.verifier);
+    }
     match preset.verifier["type"].as_str() {
         Some("braintree") => settings.verifier["public_key"] = json!("pub"),
         Some("basic") => settings.secrets = vec![Secret::from("user:password-long-enough")],
         _ => {}
     }
     settings
+}
+
+/// Adds the keys that a scheme needs for Google's tokens.
+fn add_parties(verifier: &mut Value) {
+    verifier["audience"] = json!("https://relay.example/ingest/test");
+    verifier["service_account"] = json!("push@project.iam.gserviceaccount.com");
 }
 
 /// For every scheme, one of these fits: 64 hex digits, base64 with a prefix, a public key or a JWK.
@@ -165,6 +176,9 @@ fn compile_verifier(value: &Value) -> Result<Verifier, String> {
     let mut value = value.clone();
     if value["type"] == "braintree" {
         value["public_key"] = json!("pub");
+    }
+    if value["algorithm"] == "RS256" {
+        add_parties(&mut value);
     }
 
     let mut settings = settings(value);
@@ -192,6 +206,9 @@ pub(super) fn complaints(name: &str, value: &Value) -> Vec<String> {
         .collect();
 
     let expected = &EXPECTED.presets[name];
+    if value["key_set_url"].as_str() != expected.key_set_url.as_deref() {
+        complaints.push(format!("key_set_url {}", value["key_set_url"]));
+    }
     complaints.extend(http_complaints(value, &verifier, expected));
     complaints.extend(summary_complaints(&verifier, expected));
     complaints.extend(time_complaints(value, &verifier, expected));

@@ -297,7 +297,7 @@ proptest! {
         for (name, verifier) in VERIFIERS.iter() {
             let verdict = verifier.verify(&parts.as_request(), now);
             prop_assert!(!matches!(verdict, Verdict::Ok(_)), "{name}: {verdict:?}");
-            let _ = verifier.required_key(&parts.as_request());
+            let _ = verifier.required_keys(&parts.as_request());
         }
     }
 

@@ -256,7 +256,11 @@ fn test_step(preset: &Preset, setup: &Setup) -> Section {
         "If ingest rejects a request, `hooksctl sources explain {name}` \
          [shows why](../reference/verifiers.md#why-a-request-is-rejected)."
     );
-    ("Test it", vec![example("sh", &commands), paragraph(&help)])
+    let test_event = paragraph(setup.test_event.as_deref().unwrap_or_default());
+    (
+        "Test it",
+        vec![test_event, example("sh", &commands), paragraph(&help)],
+    )
 }
 
 fn ordering_section(preset: &Preset, ordering: &OrderingSetup) -> [String; 3] {
@@ -285,6 +289,18 @@ fn ordering_section(preset: &Preset, ordering: &OrderingSetup) -> [String; 3] {
 }
 
 fn credential_section(preset: &Preset, credential: &SourceCredential) -> [String; 3] {
+    if credential.expires {
+        let text = format!(
+            "A push subscription removes the provider's credential, {credential}. **{}.**",
+            SourceCredential::INSTEAD
+        );
+        return [
+            "## Change your handler".to_owned(),
+            paragraph(&text),
+            paragraph("[Write a receiver](../guides/write-a-receiver.md) shows how."),
+        ];
+    }
+
     let text = format!(
         "A push subscription removes the provider's credential, {credential}. If your handler \
          checks it, [forward it](../guides/deliver.md#if-your-handler-checks-the-providers-token). \

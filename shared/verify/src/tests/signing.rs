@@ -99,11 +99,12 @@ pub(super) fn signable() -> Vec<&'static str> {
 }
 
 /// Presets that use a private key or no signature.
-const NOT_SIGNABLE: [&str; 10] = [
+const NOT_SIGNABLE: [&str; 11] = [
     "aws_sns",
     "discord",
     "discord_interaction",
     "generic_ip_allowlist",
+    "google_pubsub",
     "ip",
     "paypal",
     "plaid",

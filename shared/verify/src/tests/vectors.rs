@@ -2,6 +2,7 @@
 //! ones.
 
 use crate::ExposeSecret as _;
+use crate::config::plan::override_keys;
 use crate::request::recorded::RecordedRequest;
 use crate::{ChallengeResponse, CompiledVerifier, SettingsError, Verdict, Verifier};
 use serde::Deserialize;
@@ -85,7 +86,17 @@ impl Vector {
     /// As [`Self::complaint`], with another scheme in place of the preset.
     pub(super) fn complaint_under(&self, verifier: &Value) -> Option<String> {
         let mut recorded = self.recorded.clone();
-        recorded.config = Some(verifier.clone());
+        let mut verifier = verifier.clone();
+
+        // The keys that the record sets next to its preset still apply.
+        if let Some(Value::Object(own_keys)) = &recorded.config
+            && own_keys.contains_key("preset")
+            && let Value::Object(table) = &mut verifier
+        {
+            override_keys(table, own_keys);
+        }
+
+        recorded.config = Some(verifier);
         self.complaint_about(Verifier::compile(&recorded.settings()))
     }
 

@@ -46,6 +46,7 @@ valid:
   - sources: {a: {verifier: meta, secret: s, verify_token: "${TOKEN}"}}
   - sources: {a: {verifier: {preset: paypal, webhook_id: 1AB23456CD}}}
   - sources: {a: {verifier: {preset: sns, topic_arns: ["arn:aws:sns:us-east-1:123456789012:orders"]}}}
+  - sources: {a: {verifier: {preset: google_pubsub, audience: mail, service_account: [a@example.com, b@example.com]}}}
   - push:
       subscriptions:
         a: {source: demo, url: "${SHOP_URL}", where: type=push, start: 0, rate: "${RATE:-0.5}", retry: {schedule: ["${WAIT:-1s}"]}}

@@ -813,6 +813,22 @@ sections:
         about: >-
           `sns`: the topics that may send. The source's secrets may hold them instead. One is required, because SNS signs
           for every AWS account.
+      audience: {type: strings, about: "`jws`: the accepted values of the claim `aud`. Required for Google's tokens."}
+      service_account:
+        type: strings
+        about: >-
+          `jws`: the accepted values of the claim `email`, which must be verified. Required for Google's tokens, because
+          Google signs any audience for any customer.
+      issuer: {type: strings, about: "`jws`: the accepted values of the claim `iss`."}
+      key_set_url:
+        type: url
+        about: >-
+          `jws` with `RS256`: the HTTPS address of the provider's [key set](verifiers.md#tokens-and-key-sets). A managed
+          source cannot set it.
+      key_set:
+        type: mapping
+        otherwise: fetched from `key_set_url`
+        about: "`jws` with `RS256`: the keys themselves, as a JWK Set."
       certificate:
         type: string
         otherwise: fetched from the provider
@@ -822,7 +838,7 @@ sections:
       key_api: {type: key_api, about: "`jws`: the Plaid account from which keys are fetched."}
       allow: {type: strings, about: "`ip`: the addresses or ranges that may send. Required."}
       from: {type: locations, about: "`token`: where the token is. Required."}
-      prefix: {type: string, about: "`token`: the word before the token in a header, such as `Bearer`."}
+      prefix: {type: string, about: "`token`, `jws`: the word before the token in a header, such as `Bearer`."}
       signature:
         type: locations
         about: "Signature types, `jws`: where the signature is. Required. The first location that is present counts."
@@ -833,9 +849,9 @@ sections:
           Signature types: the [template](verifiers.md#templates) of the signed text, such as `{timestamp}.{body}`.
           Required. If you list several, one must match.
       algorithm:
-        values: [sha1, sha256, sha384, sha512, HS256, ES256]
+        values: [sha1, sha256, sha384, sha512, HS256, ES256, RS256]
         default: sha256
-        about: The hash of `hmac` and `hash`. `jws` requires `HS256` or `ES256`. A request never chooses the algorithm.
+        about: The hash of `hmac` and `hash`. `jws` requires `HS256`, `ES256` or `RS256`. A request never chooses the algorithm.
       encoding: {values: [hex, base64, base64url], default: hex, about: "Signature types: the encoding of the signature."}
       format:
         type: string
