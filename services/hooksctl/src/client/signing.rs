@@ -53,7 +53,8 @@ pub fn compile(definition: &Definition) -> Result<Signing> {
     if !can_sign(&settings.verifier) {
         let problem = format!(
             "hooksctl cannot sign for `{name}`: its verifier has no shared secret. Let the \
-             provider send the event"
+             provider send the event{}",
+            test_event_advice(compiled.verifier.preset())
         );
         let tail = hooksctl!("tail {name}");
         return Err(
@@ -80,6 +81,16 @@ pub fn compile(definition: &Definition) -> Result<Signing> {
         preset: compiled.verifier.preset(),
         address,
     })
+}
+
+/// How to make the provider of a preset send an event, to append to a sentence without a full stop.
+/// Empty if that is not known.
+pub fn test_event_advice(preset: Option<&str>) -> String {
+    let setup = preset.and_then(|name| hooks_verify::preset(name)?.setup);
+    match setup.and_then(|setup| setup.test_event.as_deref()) {
+        Some(text) => format!(". {text}"),
+        None => String::new(),
+    }
 }
 
 /// Finds the errors in a configuration that only the verifiers and the push settings know.

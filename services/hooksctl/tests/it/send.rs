@@ -136,7 +136,8 @@ async fn samples_have_the_headers_and_encoding_of_their_provider() {
 #[tokio::test]
 async fn missing_sample_and_missing_key_are_explained() {
     let paypal = "  paypal: {verifier: {preset: paypal, webhook_id: WH1}}\n";
-    let relay = stream_relay_from(&(config_with(&["dropbox"]) + paypal)).await;
+    let mail = "  mail: {verifier: {preset: google_pubsub, audience: a, service_account: b}}\n";
+    let relay = stream_relay_from(&(config_with(&["dropbox"]) + paypal + mail)).await;
 
     let output = as_listener(&relay).run(&["send", "dropbox"]).await;
     assert_says(&output, 0, &["no sample for Dropbox", "--data"]);
@@ -153,6 +154,13 @@ async fn missing_sample_and_missing_key_are_explained() {
         2,
         &["cannot sign for `paypal`", "hooksctl tail paypal"],
     );
+
+    let output = as_listener(&relay).run(&["send", "mail"]).await;
+    assert_says(
+        &output,
+        2,
+        &["cannot sign for `mail`", "gcloud pubsub topics publish"],
+    );
 }
 
 /// Every preset with a shared secret. For the others, only the provider can sign.
@@ -161,7 +169,7 @@ async fn sample_of_every_preset_with_a_shared_secret_is_accepted() {
     let presets: Vec<&str> = presets()
         .filter(|preset| match preset.verifier["type"].as_str() {
             Some("ed25519" | "ecdsa_p256_sha256" | "sns" | "paypal" | "ip") => false,
-            Some("jws") => preset.verifier["algorithm"] != "ES256",
+            Some("jws") => preset.verifier["algorithm"] == "HS256",
             _ => true,
         })
         .map(|preset| preset.name)

@@ -297,6 +297,11 @@ fn invalid_changes() -> Vec<(Value, &'static str, &'static str)> {
             "verifier.of[0].key_api",
             "use hooks.yaml",
         ),
+        (
+            nested("key_set_url"),
+            "verifier.of[0].key_set_url",
+            "use hooks.yaml",
+        ),
         (json!({"secret": ""}), "secret", "empty"),
         (json!({"secret": format!("{SECRET}\0")}), "secret", "U+0000"),
         (json!({"secret": SECRET.repeat(400)}), "secret", "8 KiB"),

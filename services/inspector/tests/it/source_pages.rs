@@ -260,6 +260,10 @@ async fn every_provider_in_the_form_can_be_added() {
             ("verifier", preset),
             ("verify_token", "a-random-string"),
             ("webhook_id", "WH-1"),
+            ("audience", "mail"),
+            ("service_account", "push@p.iam.gserviceaccount.com"),
+            // No form has this field.
+            ("key_set_url", "https://10.0.0.1/keys"),
             ("allow", "192.0.2.0/24, 2001:db8::/32"),
             (
                 "topic_arns",
@@ -283,6 +287,15 @@ async fn every_provider_in_the_form_can_be_added() {
     );
     let topics = &ada.source("sns").await["settings"]["verifier"]["topic_arns"];
     assert_eq!(topics.as_array().map(Vec::len), Some(2), "{topics}");
+
+    let google = ada.source("google-pubsub").await;
+    let verifier = json!({
+        "preset": "google_pubsub",
+        "audience": "mail",
+        "service_account": "push@p.iam.gserviceaccount.com",
+    });
+    assert_eq!(google["settings"]["verifier"], verifier);
+    assert_eq!(google["status"], "active");
 }
 
 #[tokio::test]

@@ -45,13 +45,20 @@ impl RemovedCredential {
         matches!(status, Some(400 | 401 | 403))
     }
 
-    /// Names the credential, the way to forward it, and the risk. The last sentence has no full
-    /// stop.
+    /// Names the credential, the way to forward it, and the risk. For one that expires, it says
+    /// what to check instead. The last sentence has no full stop.
     ///
     /// The command has the id, because a name may need quotes. A subscription that `is_declared`
     /// gets no command, because the next `push apply` would undo it.
     pub fn advice(&self, id: &SubscriptionId, is_declared: bool) -> String {
         let credential = &self.0;
+        if credential.expires {
+            return format!(
+                "The subscription removes the provider's credential, {credential}. {}",
+                SourceCredential::INSTEAD
+            );
+        }
+
         let remedy = if is_declared {
             let settings = credential.settings().join(": true` and `");
             format!("set `{settings}: true` in hooks.yaml and apply it")
@@ -108,6 +115,14 @@ mod tests {
         for preset in ["github", "meta"] {
             assert_eq!(advice(&json!(preset), &json!({})), None, "{preset}");
         }
+    }
+
+    #[test]
+    fn forwarding_is_not_suggested_for_a_token_that_expires() {
+        let text = advice(&json!("google_pubsub"), &json!({})).expect("advice");
+
+        assert!(text.contains("the header `Authorization`"), "{text}");
+        assert!(text.contains("own signature") && !text.contains("forward"));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use super::Args;
 use super::sample::{Overrides, Template};
 use crate::args::Global;
+use crate::client::signing::test_event_advice;
 use crate::client::stream::{Message, MessageBody, SleepAwareInstant};
 use crate::error::{CommandError, Exit};
 use crate::forwarding::SendOutcome;
@@ -58,7 +59,9 @@ fn signing(args: &Args, preset: &str) -> Result<Signing> {
     }
 
     if !can_sign(&preset.into()) {
-        let problem = format!("`{preset}` has no shared secret: let the provider send the event");
+        let advice = test_event_advice(Some(preset));
+        let problem =
+            format!("`{preset}` has no shared secret: let the provider send the event{advice}");
         return Err(CommandError::usage(problem).into());
     }
     let Some(file) = &args.secret_file else {

@@ -396,6 +396,9 @@ pub fn forward_credentials_field(
         if credential.headers.is_empty() {
             hint += " That also needs “Keep path and query”.";
         }
+        if credential.expires {
+            hint += " That token expires, so late deliveries fail a check of it.";
+        }
     }
     if !by_credential.is_empty() {
         hint += &format!(" {}.", SourceCredential::RISK);

@@ -61,13 +61,18 @@ pub fn notes(preset: Preset, setup: &Setup) -> Markup {
         h2 { "About webhooks from " (preset.title) }
         ul {
             @for note in setup.retries.iter().chain(&setup.notes) { li { (prose(note)) } }
+            @if let Some(text) = &setup.test_event { li { "To test the source: " (prose(text)) } }
             @if let Some(credential) = SourceCredential::of(preset.verifier) {
                 li {
                     "Subscriptions remove the provider's credential, "
                     (prose(&credential.to_string()))
-                    ". If your handler checks it, select “Forward credentials” in the \
-                     subscription's form. "
-                    (SourceCredential::RISK) "."
+                    @if credential.expires {
+                        ". " (SourceCredential::INSTEAD) "."
+                    } @else {
+                        ". If your handler checks it, select “Forward credentials” in the \
+                         subscription's form. "
+                        (SourceCredential::RISK) "."
+                    }
                 }
             }
             li { a href=(setup.docs) rel="noreferrer" { "Documentation of " (preset.title) } }

@@ -3,6 +3,7 @@
 
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode, paging};
+use crate::sources::managed::{SecretUse, secret_use};
 use crate::sources::store;
 use crate::sources::store::rejected::{Cause, MAX_STORED, RequestContent};
 use crate::ui::body;
@@ -246,8 +247,18 @@ fn advice(source: Option<&Source>, verdict: &str) -> String {
         .filter(|names| !names.is_empty())
         .unwrap_or_else(|| "hooks.yaml".to_owned());
 
+    let has_no_secret = source.is_some_and(|source| {
+        !hooks_verify::can_sign(&source.verifier) && secret_use(&source.verifier) == SecretUse::None
+    });
+
     match verdict {
         "needs_secret" => "Set the source's secret, if it still has none.".to_owned(),
+        "bad_signature" | "missing_header" if has_no_secret => {
+            format!("Check that `verifier` in {settings} matches what you entered at {provider}.")
+        }
+        "config_error" if has_no_secret => {
+            "Check that ingest can reach the provider over HTTPS, to fetch its keys.".to_owned()
+        }
         "bad_signature" if is_managed => {
             format!(
                 "Check that {provider} and this source have the same secret. If in doubt, set it \
