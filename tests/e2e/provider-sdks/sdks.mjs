@@ -1,0 +1,109 @@
+// How a handler verifies a request with each provider's SDK, with default settings.
+import assert from "node:assert/strict";
+import { ElevenLabsClient } from "@elevenlabs/elevenlabs-js";
+import { validateSignature as validateLineSignature } from "@line/bot-sdk";
+import Mux from "@mux/mux-node";
+// Polar's SDK asks for Node.js 22, but its verifier also runs on 20. Earlier versions accept only the older secrets.
+import { webhooks as polar } from "@polar-sh/sdk/2026-10";
+import { assertValidRequest as assertValidSanityRequest } from "@sanity/webhook";
+import { WorkOS } from "@workos-inc/node";
+import { basicAuthValidator } from "chargebee";
+import { parse as parseGoCardless } from "gocardless-nodejs/webhooks";
+import { SignatureValidator as MollieValidator } from "mollie-api-typescript";
+import { validateWebhook as validateReplicateWebhook } from "replicate";
+import { WebflowClient } from "webflow-api";
+
+/** The clients need an API key, although verification does not use it. */
+const API_KEY = "unused";
+
+const base64 = (text) => Buffer.from(text).toString("base64");
+
+/**
+ * The SDK of each preset.
+ *
+ * - `secret`: a secret in the provider's format.
+ * - `verify({ headers, body }, secret)`: throws unless the SDK accepts the request.
+ * - `timedSignature`: the header with the signature, if that covers a time.
+ * - `isCredential`: whether the provider sends the secret itself, which fits any body.
+ */
+export const sdks = {
+  chargebee: {
+    secret: "hooks:password-of-chargebee",
+    isCredential: true,
+    // The SDK reads the header, and leaves the comparison to the handler.
+    verify: ({ headers }, secret) =>
+      basicAuthValidator((user, password) => `${user}:${password}` === secret)(headers),
+  },
+  elevenlabs: {
+    secret: "wsec_secret-of-elevenlabs",
+    timedSignature: "elevenlabs-signature",
+    verify({ headers, body }, secret) {
+      const { webhooks } = new ElevenLabsClient({ apiKey: API_KEY });
+      return webhooks.constructEvent(body, headers["elevenlabs-signature"], secret);
+    },
+  },
+  gocardless: {
+    secret: "secret-of-gocardless",
+    verify: ({ headers, body }, secret) =>
+      parseGoCardless(body, secret, headers["webhook-signature"]),
+  },
+  line: {
+    // It looks like hex, but the key is its text.
+    secret: "0123456789abcdef0123456789abcdef",
+    verify: ({ headers, body }, secret) =>
+      assert(validateLineSignature(body, secret, headers["x-line-signature"])),
+  },
+  mollie: {
+    secret: "secret-of-mollie",
+    verify: async ({ headers, body }, secret) =>
+      assert(await MollieValidator.validate(body, secret, headers["x-mollie-signature"])),
+  },
+  mux: {
+    secret: "secret-of-mux-for-tests",
+    timedSignature: "mux-signature",
+    verify: ({ headers, body }, secret) => new Mux().webhooks.unwrap(body, headers, secret),
+  },
+  polar: {
+    secret: `whsec_${base64("the-secret-of-polar-for-tests")}`,
+    timedSignature: "webhook-signature",
+    verify: ({ headers, body }, secret) => polar.validateEvent(body, headers, secret),
+  },
+  polar_legacy: {
+    // The SDK tries both kinds of key. This secret is not base64, so only its text can fit.
+    secret: "whsec_older-secret-of-polar",
+    timedSignature: "webhook-signature",
+    verify: ({ headers, body }, secret) => polar.validateEvent(body, headers, secret),
+  },
+  replicate: {
+    secret: `whsec_${base64("the-secret-of-replicate-for-tests")}`,
+    timedSignature: "webhook-signature",
+    verify: async ({ headers, body }, secret) =>
+      assert(await validateReplicateWebhook({ headers, body }, secret)),
+  },
+  sanity: {
+    secret: "secret-of-sanity",
+    timedSignature: "sanity-webhook-signature",
+    verify: ({ headers, body }, secret) => assertValidSanityRequest({ headers, body }, secret),
+  },
+  webflow: {
+    secret: "secret-of-webflow",
+    timedSignature: "x-webflow-signature",
+    async verify({ headers, body }, secret) {
+      const { webhooks } = new WebflowClient({ accessToken: API_KEY });
+      assert(await webhooks.verifySignature({ headers, body, secret }));
+    },
+  },
+  workos: {
+    secret: "secret-of-workos",
+    timedSignature: "workos-signature",
+    verify({ headers, body }, secret) {
+      const { webhooks } = new WorkOS(API_KEY);
+      // This version serializes the payload again, so it accepts only compact JSON.
+      return webhooks.constructEvent({
+        payload: JSON.parse(body),
+        sigHeader: headers["workos-signature"],
+        secret,
+      });
+    },
+  },
+};
