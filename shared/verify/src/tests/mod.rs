@@ -2,6 +2,7 @@
 
 mod combine;
 mod doctor;
+mod evidence;
 mod handshakes;
 mod late_retries;
 mod key_sets;

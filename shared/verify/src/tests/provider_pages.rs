@@ -1,5 +1,6 @@
 //! Generates and checks the pages in `shared/docs/providers/`.
 
+use super::evidence::{self, Evidence};
 use super::presets::preset_settings;
 use crate::presets::Level;
 use crate::{
@@ -372,14 +373,43 @@ fn page(preset: &Preset, setup: &Setup) -> String {
     blocks.join("\n\n") + "\n"
 }
 
+/// Explains the column "checked against".
+fn evidence_section() -> String {
+    let kinds = [
+        "**The real program**: a test runs the provider's software, and ingest accepts its \
+         webhooks.",
+        "**Its SDK**: in a test, both the provider's library and ingest accept our requests.",
+        "**A published example**: the preset accepts a signed request from the provider's \
+         documentation or from the tests of its SDK.",
+        "**Only its documentation**: the preset follows the provider's documentation or source \
+         code, or others' descriptions of them. We made the events in its tests ourselves.",
+    ];
+
+    let blocks = [
+        "## How the presets were checked".to_owned(),
+        "The column \"checked against\" names the strongest evidence for each preset.".to_owned(),
+        list(kinds.map(str::to_owned)),
+        paragraph(
+            "This evidence is about verification, not about ids, types or retries. No test \
+             receives webhooks from a hosted service, so trigger a real event before you rely on \
+             a source.",
+        ),
+    ];
+    blocks.join("\n\n")
+}
+
 fn index() -> String {
-    let mut table =
-        String::from("| provider | `verifier` | secret | also needs |\n|---|---|---|---|");
-    let mut others = Vec::new();
+    let evidence = evidence::all();
+    let mut table = String::from(
+        "| provider | `verifier` | secret | also needs | checked against |\n|---|---|---|---|---|",
+    );
+    let mut others = String::from("| provider | `verifier` | checked against |\n|---|---|---|");
     for preset in by_title() {
         let Preset { name, title, .. } = preset;
+        // Another test names the presets without an entry.
+        let checked = evidence.get(name).map(Evidence::label).unwrap_or_default();
         let Some(setup) = preset.setup else {
-            others.push(format!("{title}: `{name}`"));
+            others.push_str(&format!("\n| {title} | `{name}` | {checked} |"));
             continue;
         };
 
@@ -400,13 +430,13 @@ fn index() -> String {
 
         let keys = keys.join(", ");
         table.push_str(&format!(
-            "\n| [{title}]({name}.md) | `{name}` | {secret} | {keys} |"
+            "\n| [{title}]({name}.md) | `{name}` | {secret} | {keys} | {checked} |"
         ));
     }
 
     let blocks = [
         "# Providers".to_owned(),
-        GENERATED.to_owned(),
+        GENERATED.replace(". -->", " and tests/vectors/preset_evidence.json. -->"),
         "Each page shows how to add the source, where to enter its URL, and where to find the \
          secret."
             .into(),
@@ -417,7 +447,8 @@ fn index() -> String {
              provider](../guides/connect-a-provider.md) with the preset's name as `verifier`. \
              For any other sender, [describe its scheme](../reference/verifiers.md).",
         ),
-        list(others),
+        others,
+        evidence_section(),
     ];
     blocks.join("\n\n") + "\n"
 }
