@@ -8,7 +8,7 @@ use tokio_postgres::{Client, Error, Row};
 
 use crate::pg::{self, Cluster, ROLE_PASSWORD, ROLES, TEMPLATE, TEMPLATE_DAY};
 use crate::sql::NumberedSql;
-use crate::{TIMEOUT, midnight, until};
+use crate::{TIMEOUT, midnight, until_done};
 
 /// How long to try to drop a test's database.
 const DROP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -199,7 +199,7 @@ impl TestDb {
         let as_text = format!("select ({sql})::text");
         let what = format!("{sql} to return {expected}");
 
-        until(TIMEOUT, &what, async || {
+        until_done(TIMEOUT, &what, async || {
             let actual: Option<String> = self.query_one(&as_text, &[]).await.get(0);
             if actual.as_deref() == Some(expected) {
                 Ok(())

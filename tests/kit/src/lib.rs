@@ -33,7 +33,7 @@ pub mod sse;
 pub mod tokens;
 mod until;
 
-pub use until::{Observation, TIMEOUT, until};
+pub use until::{Observation, TIMEOUT, until, until_done};
 
 /// The size of a large case: the number in the environment variable `name`, or `default`.
 /// `tests/README.md` lists these variables.

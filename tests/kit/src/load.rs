@@ -11,7 +11,7 @@ use tokio::task::JoinHandle;
 use crate::db::TestDb;
 use crate::http::{RawConnection, RawResponse, request};
 use crate::sign::{Headers, borrowed};
-use crate::{TIMEOUT, until};
+use crate::{TIMEOUT, until, until_done};
 
 /// A source, and the function that signs an event for it from an id and a body.
 pub type Feed = (&'static str, fn(&str, &[u8]) -> Headers);
@@ -78,7 +78,7 @@ impl Load {
         let goal = self.accepted() + more;
         let what = format!("{more} more events to be accepted");
 
-        until(TIMEOUT, &what, async || {
+        until_done(TIMEOUT, &what, async || {
             let count = self.accepted();
             if count >= goal {
                 Ok(())

@@ -10,6 +10,8 @@ pub const TIMEOUT: Duration = Duration::from_secs(60);
 const FIRST_PAUSE: Duration = Duration::from_millis(1);
 /// The longest pause between probes. It delays no test noticeably, and takes little CPU time.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
+/// How many times its `patience` [`until_done`] waits in all. This ends work that never finishes.
+const MAX_PATIENCES: u32 = 10;
 
 /// The result of one probe: the expected value, or a description of what it saw instead.
 pub trait Observation {
@@ -53,28 +55,60 @@ impl Observation for bool {
 pub async fn until<S: Observation, F>(
     deadline: Duration,
     what: &str,
+    probe: impl FnMut() -> F,
+) -> S::Value
+where
+    F: Future<Output = S>,
+{
+    wait(deadline, deadline, what, probe).await
+}
+
+/// Like [`until`], for work in many steps, which a busy machine can slow down by any factor. It
+/// panics if the probe's result has not changed for `patience`, so let the probe count the steps.
+pub async fn until_done<S: Observation, F>(
+    patience: Duration,
+    what: &str,
+    probe: impl FnMut() -> F,
+) -> S::Value
+where
+    F: Future<Output = S>,
+{
+    wait(patience, patience * MAX_PATIENCES, what, probe).await
+}
+
+/// Waits for `patience` after the last change of the probe's result, but at most for `limit`.
+async fn wait<S: Observation, F>(
+    patience: Duration,
+    limit: Duration,
+    what: &str,
     mut probe: impl FnMut() -> F,
 ) -> S::Value
 where
     F: Future<Output = S>,
 {
-    let end = Instant::now() + deadline;
+    let start = Instant::now();
+    let mut deadline = patience;
     let mut pause = FIRST_PAUSE;
     let mut last = String::from("no probe finished");
 
     loop {
-        let time_left = end.saturating_duration_since(Instant::now());
+        let time_left = deadline.saturating_sub(start.elapsed());
         let Ok(observation) = tokio::time::timeout(time_left, probe()).await else {
             panic!("waited {deadline:?} for {what}; the last probe hung; seen before: {last}")
         };
-        match observation.into_result() {
+        let description = match observation.into_result() {
             Ok(value) => return value,
-            Err(description) => last = description,
-        }
+            Err(description) => description,
+        };
 
-        if Instant::now() + pause >= end {
+        if description != last {
+            deadline = limit.min(start.elapsed() + patience);
+            last = description;
+        }
+        if start.elapsed() + pause >= deadline {
             panic!("waited {deadline:?} for {what}; last seen: {last}");
         }
+
         tokio::time::sleep(pause).await;
         pause = (pause * 3 / 2).min(MAX_PAUSE);
     }
@@ -106,6 +140,35 @@ mod tests {
     async fn timeout_message_contains_the_last_result() {
         until(Duration::from_millis(20), "a miracle", async || {
             Err::<(), _>("still 7")
+        })
+        .await;
+    }
+
+    #[tokio::test]
+    async fn until_done_outlasts_its_patience_while_the_work_advances() {
+        let patience = Duration::from_secs(1);
+        let start = Instant::now();
+
+        until_done(patience, "slow work", async || {
+            let elapsed = start.elapsed();
+            if elapsed > 2 * patience {
+                Ok(())
+            } else {
+                Err(elapsed)
+            }
+        })
+        .await;
+    }
+
+    /// The pauses before the twentieth probe add up to five times the patience.
+    #[tokio::test]
+    #[should_panic(expected = "last seen: false")]
+    async fn until_done_fails_when_the_work_stops() {
+        let probes = std::cell::Cell::new(0);
+
+        until_done(Duration::from_millis(100), "stuck work", async || {
+            probes.set(probes.get() + 1);
+            probes.get() == 20
         })
         .await;
     }

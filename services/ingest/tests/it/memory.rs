@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use hooks_core::config::DEFAULT_BODY_LIMIT;
 use hooks_testkit::http::{RawConnection, exchange, request};
 use hooks_testkit::relay::{Program, Relay};
-use hooks_testkit::{TIMEOUT, until};
+use hooks_testkit::{TIMEOUT, until_done};
 use hooks_verify::{Verifier, presets};
 use serde_json::{Map, Value, json};
 
@@ -201,7 +201,7 @@ async fn explaining_a_hostile_request_takes_little_memory() {
         .await;
     assert_eq!(response.status, 401);
 
-    until(TIMEOUT, "all requests to be explained", async || {
+    until_done(TIMEOUT, "all requests to be explained", async || {
         let explained: i64 = relay
             .db
             .query_one("select count(*) from rejected_requests", &[])

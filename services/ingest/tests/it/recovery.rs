@@ -10,7 +10,7 @@ use hooks_testkit::db::TestDb;
 use hooks_testkit::process::{Output, Signal, run};
 use hooks_testkit::receiver::Script;
 use hooks_testkit::relay::{Program, Relay};
-use hooks_testkit::{TIMEOUT, until};
+use hooks_testkit::{TIMEOUT, until, until_done};
 use serde_json::json;
 use time::{Duration, OffsetDateTime};
 
@@ -82,7 +82,7 @@ async fn assert_recovers(relay: &Relay, args: &[&str], expected: &str) {
 }
 
 async fn wait_for_events(relay: &Relay, count: i64) {
-    until(TIMEOUT, &format!("{count} events"), async || {
+    until_done(TIMEOUT, &format!("{count} events"), async || {
         let found = event_count(relay, "hub").await;
         if found == count { Ok(()) } else { Err(found) }
     })
@@ -125,7 +125,7 @@ async fn thousand_events_of_an_outage_arrive_once() {
         .await;
 
     // Ingest asks at once, but sends only a thousand requests per run, some of them for the list.
-    until(TIMEOUT, "the end of the first run", async || {
+    until_done(TIMEOUT, "the end of the first run", async || {
         let requested = provider.requested().len();
         if requested > 980 {
             Ok(())

@@ -52,18 +52,12 @@ async fn delivered(rig: &Rig, subscription: &str) -> BTreeSet<i64> {
 
 /// Waits until all events have been decided and delivered.
 async fn settle(rig: &Rig) {
-    let open = "select count(*) from subscription_cursors c join source_heads h using (source)
-        where cursor < last_sequence
-            or exists (select from deliveries where state in ('pending', 'processing'))";
-    until(
-        TIMEOUT,
-        "all events to be passed and delivered",
-        async || match rig.db.query_one(open, &[]).await.get::<_, i64>(0) {
-            0 => Ok(()),
-            behind => Err(format!("{behind} subscriptions have more")),
-        },
-    )
-    .await;
+    let remaining = "select
+        (select coalesce(sum(last_sequence - cursor), 0)
+            from subscription_cursors join source_heads using (source)
+            where cursor < last_sequence)
+        + (select count(*) from deliveries where state in ('pending', 'processing'))";
+    rig.db.wait_for(remaining, "0").await;
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use hooks_testkit::process::{Service, Signal};
 use hooks_testkit::proxy::{At, Cut, Proxy};
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::relay::Program;
-use hooks_testkit::{TIMEOUT, until};
+use hooks_testkit::{TIMEOUT, until, until_done};
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -242,7 +242,7 @@ async fn backlog_takes_limited_memory_and_connections_at_any_size() {
     let worker = Program::PushWorker.launch(&file).start_ready(TIMEOUT).await;
     let before = worker.rss_kib();
     let most_connections = Cell::new(0);
-    until(TIMEOUT * 2, "3,000 delivered", async || {
+    until_done(TIMEOUT, "3,000 delivered", async || {
         let row = rig
             .db
             .query_one(

@@ -17,7 +17,7 @@ pub use script::Script;
 pub use state::Request;
 pub use tls::Certificate;
 
-use crate::until;
+use crate::until_done;
 use state::{Responder, State};
 
 /// A webhook receiver. Paths without a script return 200 with an empty body. It runs on the runtime
@@ -136,10 +136,10 @@ impl Receiver {
         self.state.requests().clear();
     }
 
-    /// Waits for at least `n` requests and returns all requests.
-    pub async fn wait_for(&self, n: usize, deadline: Duration) -> Vec<Request> {
+    /// Waits for at least `n` requests and returns all requests. Each may take `patience`.
+    pub async fn wait_for(&self, n: usize, patience: Duration) -> Vec<Request> {
         let what = format!("{n} requests at the receiver");
-        until(deadline, &what, async || {
+        until_done(patience, &what, async || {
             let requests = self.requests();
             let observation = format!("{} requests: {}", requests.len(), first_lines(&requests));
             if requests.len() >= n {
