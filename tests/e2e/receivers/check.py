@@ -132,6 +132,8 @@ def check(name: str) -> None:
 guide = (RECEIVERS / "../guides/write-a-receiver.md").read_text()
 code = (RECEIVERS / "fastapi/receiver.py").read_text()
 assert f"```python\n{code}```" in guide, "the code in write-a-receiver.md differs from fastapi/receiver.py"
-assert sorted(COMMANDS) == sorted(path.name for path in RECEIVERS.iterdir() if path.is_dir()), "a receiver has no test"
+# The test `queue` runs the receiver for NATS.
+tested = {*COMMANDS, "nats"}
+assert tested == {path.name for path in RECEIVERS.iterdir() if path.is_dir()}, "a receiver has no test"
 for receiver_name in COMMANDS:
     check(receiver_name)
