@@ -25,7 +25,22 @@ fn migrations() -> std::io::Result<String> {
     }
 
     migrations.sort();
+    reject_crlf(&migrations);
     Ok(format!("&{migrations:?}"))
+}
+
+/// Fails the build if a migration has CRLF. Its checksum would differ from that in every other
+/// build, which would then reject the database.
+fn reject_crlf(migrations: &[(String, String)]) {
+    let Some((name, _)) = migrations.iter().find(|(_, text)| text.contains("\r\n")) else {
+        return;
+    };
+
+    println!(
+        "cargo::error=migrations/{name}.sql has Windows line endings (CRLF), but needs LF. \
+         Commit your changes, because this discards them. Then check out all files again, in the \
+         repository's root: `git rm -r --cached --quiet .; git reset --hard`"
+    );
 }
 
 /// Adds `HOOKS_COMMIT` to `hooksctl --version`. Only releases set it, so that a commit rebuilds

@@ -26,6 +26,7 @@ mod kit_sse;
 mod lag;
 mod large_bodies;
 mod leaks;
+mod line_endings;
 mod links;
 mod maintenance;
 mod managed_delivery;
