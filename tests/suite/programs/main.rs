@@ -18,3 +18,4 @@ mod support;
 mod synced_files;
 mod tls;
 mod token_handler;
+mod windows_drive;

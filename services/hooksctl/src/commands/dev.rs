@@ -1,12 +1,12 @@
 //! `hooksctl dev`: runs the whole relay on this machine, with its own database.
 
 use crate::dev::postgres::{self, Consent};
-use crate::dev::{Console, DEFAULT_BASE_PORT, Dev};
+use crate::dev::{Console, DEFAULT_BASE_PORT, Dev, create_private_folder};
 use crate::error::{CommandError, Exit};
 use crate::interrupt::Interrupts;
 use crate::output::DevLauncher;
 use anyhow::{Context, Result};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// Run the relay on this machine
 ///
@@ -75,20 +75,18 @@ pub async fn run(args: Args) -> Result<()> {
         return print_postgresql_folder(args.download()).await;
     }
 
+    let config = absolute(args.config.clone())?;
     if args.build {
         DevLauncher::Cargo.use_in_hints();
+        // The build takes minutes, so find out first whether `dev` can run here.
+        create_private_folder(config.parent().unwrap_or(Path::new("/")))?;
         build()?;
     } else {
         DevLauncher::Hooksctl.use_in_hints();
     }
 
     let mut interrupts = Interrupts::watch()?;
-    let mut dev = Dev::prepare(
-        absolute(args.config.clone())?,
-        args.ports,
-        args.download(),
-        args.verbose,
-    )?;
+    let mut dev = Dev::prepare(config, args.ports, args.download(), args.verbose)?;
     let result = tokio::select! {
         result = dev.work() => result,
         () = interrupts.next() => Ok(()),

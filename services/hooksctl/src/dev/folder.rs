@@ -3,12 +3,15 @@
 use crate::discovery::{LOCK, NAME, ensure_private_and_no_link};
 use crate::durable::{self, Access};
 use crate::error::CommandError;
-use crate::output::{hooksctl, with_commands};
+use crate::output::{Hint, hooksctl, with_commands};
 use anyhow::{Context, Result};
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{Read, Seek, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+
+/// Where to keep the data if the project's file system cannot, as a shell spells it.
+const IN_HOME_FOLDER: &str = "~/hooks-dev";
 
 /// The locked folder. The lock ends with the process, however the process ends.
 #[derive(Debug)]
@@ -20,19 +23,7 @@ pub struct Folder {
 impl Folder {
     /// Creates `.hooks` in `parent` if it is missing, and locks it.
     pub fn open(parent: &Path) -> Result<Self> {
-        let path = parent.join(NAME);
-        durable::create_folder(&path, Access::Private)
-            .with_context(|| format!("{} cannot be made", path.display()))?;
-
-        // An untrusted folder could set the tokens, make PostgreSQL run commands, or link to files
-        // that `dev` overwrites.
-        ensure_private_and_no_link(&path).map_err(|reason| {
-            let place = path.display();
-            CommandError::rejected(format!(
-                "{place} is not used: {reason}. If it came with a repository, delete it"
-            ))
-        })?;
-
+        let path = create_private_folder(parent)?;
         let lock = lock(&path)?;
         let folder = Self { path, _lock: lock };
         folder.write(".gitignore", "*\n")?;
@@ -75,6 +66,58 @@ impl Folder {
     pub fn remove(&self, name: &str) {
         let _ = std::fs::remove_file(self.path.join(name));
     }
+}
+
+/// Creates `.hooks` in `parent` if it is missing, and returns its path. Fails unless it is private.
+pub fn create_private_folder(parent: &Path) -> Result<PathBuf> {
+    let path = parent.join(NAME);
+    durable::create_folder(&path, Access::Private)
+        .with_context(|| format!("{} cannot be made", path.display()))?;
+
+    // An untrusted folder could set the tokens, make PostgreSQL run commands, or link to files
+    // that `dev` overwrites.
+    let Err(reason) = ensure_private_and_no_link(&path) else {
+        return Ok(path);
+    };
+
+    if ignores_permissions(parent) {
+        // This removes only an empty folder.
+        let _ = std::fs::remove_dir(&path);
+        return Err(no_permissions(&path).into());
+    }
+
+    let place = path.display();
+    let message = format!("{place} is not used: {reason}. If it came with a repository, delete it");
+    Err(CommandError::rejected(message).into())
+}
+
+/// Whether even a new folder in `parent` is not private. Then neither `chmod` nor deleting `.hooks`
+/// helps.
+fn ignores_permissions(parent: &Path) -> bool {
+    let probe = parent.join(format!("{NAME}-{:016x}.tmp", rand::random::<u64>()));
+    if durable::create_folder(&probe, Access::Private).is_err() {
+        return false;
+    }
+
+    let is_private = ensure_private_and_no_link(&probe).is_ok();
+    let _ = std::fs::remove_dir(&probe);
+    !is_private
+}
+
+fn no_permissions(path: &Path) -> CommandError {
+    let message = format!(
+        "{} cannot be private: its file system keeps no permissions, like a Windows drive in WSL. \
+         If you have a hooks.yaml, copy it to {IN_HOME_FOLDER} first",
+        path.display()
+    );
+    let start = Hint::dev(&format!("--config {IN_HOME_FOLDER}/hooks.yaml"));
+    let enter = Hint::verbatim(format!("cd {IN_HOME_FOLDER}"));
+
+    let commands = [
+        ("use your home folder", &start),
+        ("run other commands there", &enter),
+    ];
+    CommandError::rejected(with_commands(&message, &commands))
 }
 
 /// Locks the folder until the returned file is closed.
