@@ -62,6 +62,19 @@ jobs:
       - uses: actions/checkout@v4
       - run: .ci/run advisories
 
+  # The README's test command, every night. It has never run, so a release does not depend on it. Once it has passed,
+  # begin its condition with `inputs.full ||`, and update shared/docs/guides/install.md and the README.
+  macos:
+    if: github.event.schedule == '17 2 * * *'
+    runs-on: macos-15
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup update stable --no-self-update && rustup default stable
+      - uses: Swatinem/rust-cache@v2
+      - run: brew install postgresql@17
+      - run: cargo test --locked --workspace --no-fail-fast
+
   fuzz:
     if: github.event.schedule == '17 5 * * 1'
     runs-on: ubuntu-24.04

@@ -172,6 +172,8 @@ mod tests {
             Some(identity.clone())
         );
         assert!(identity.is_still_running("/here/.hooks") && is_alive(pid));
+        // Only Linux shows the environment of a process.
+        #[cfg(target_os = "linux")]
         assert!(!identity.is_still_running("/elsewhere/.hooks"));
 
         let other_start = Identity {

@@ -3,10 +3,14 @@
 //! The programs run with their real time limits. On an overloaded machine they would rightly give
 //! up on a statement or a sender, and the test would fail although nothing is wrong.
 
-use std::sync::{Condvar, Mutex, PoisonError};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use std::sync::{Condvar, Mutex, Once, PoisonError};
 
 /// Tests mostly wait, so a core carries several. With 16, commits took more than five seconds.
 const TESTS_PER_CORE: usize = 4;
+
+/// macOS has no hard limit of open files, but may reject a soft limit above this, its `OPEN_MAX`.
+const MACOS_OPEN_MAX: u64 = 10_240;
 
 static RUNNING: Mutex<usize> = Mutex::new(0);
 static HAS_ENDED: Condvar = Condvar::new();
@@ -18,10 +22,27 @@ thread_local! {
 
 /// Blocks until the machine has room for the calling test. Later calls return at once.
 pub(crate) fn enter() {
+    static RAISE: Once = Once::new();
+    RAISE.call_once(raise_descriptors);
+
     // A test's thread is named after its path. Other threads belong to a test that already runs.
     let thread = std::thread::current();
     if thread.name().is_some_and(|name| name.contains("::")) {
         SLOT.with(|_| ());
+    }
+}
+
+/// Lets the tests open as many files and connections as the hard limit allows. They share one
+/// process, whose soft limit is 256 on macOS and often 1,024 on Linux.
+fn raise_descriptors() {
+    // None means unlimited.
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let wanted = maximum.unwrap_or(MACOS_OPEN_MAX);
+
+    if current.is_some_and(|current| current < wanted) {
+        let current = Some(wanted);
+        // If this fails, the tests that need more say "Too many open files".
+        let _ = setrlimit(Resource::Nofile, Rlimit { current, maximum });
     }
 }
 

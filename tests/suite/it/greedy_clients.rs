@@ -1,7 +1,6 @@
 //! What one token or user can cost the others in subscribe and the inspector, with the limits of
 //! the one container.
 
-use crate::support::raise_descriptors;
 use futures_util::future::join_all;
 use hooks_testkit::events::NewEvent;
 use hooks_testkit::http::{RawConnection, RawResponse, get, request};
@@ -24,7 +23,6 @@ const OTHER_REQUESTS: usize = 70;
 const GREEDY: &str = "hk_greedy";
 
 async fn start(settings: &str, programs: &[Program]) -> Relay {
-    raise_descriptors();
     let yaml = format!("{SOURCES}\n{settings}");
     let mut relay = Relay::builder(&yaml).with_admin().start(&[]).await;
     relay.db.add_token(GREEDY, "pat", &["shop"]).await;
@@ -251,7 +249,7 @@ async fn stalled_streams_take_bounded_memory_and_stop_no_other_client() {
         let message = other.expect("a stream").next_message(TIMEOUT).await;
         assert_eq!(message.sequence(), 2);
 
-        let growth_mib = (relay.subscribe().peak_kib() - before_kib) >> 10;
+        let growth_mib = relay.subscribe().peak_kib().saturating_sub(before_kib) >> 10;
         println!("{events} events: grew by {growth_mib} MiB");
         assert!(
             growth_mib < 128,

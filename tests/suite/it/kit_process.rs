@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use hooks_testkit::pg::BINDIR_VARIABLE;
-use hooks_testkit::process::{Launch, Signal, run};
+use hooks_testkit::process::{Launch, Signal, is_running, run};
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::{TIMEOUT, until};
 
@@ -111,28 +111,20 @@ async fn killing_the_test_process_removes_its_processes_and_clusters() {
         panic!("{line}")
     };
 
-    let process = format!("/proc/{pid}");
-    let postmaster =
+    let pid_file =
         std::fs::read_to_string(format!("{data}/postmaster.pid")).expect("a running server");
-    let postmaster = format!("/proc/{}", postmaster.lines().next().expect("a pid"));
-    assert!(Path::new(&process).exists() && Path::new(&postmaster).exists());
+    let postmaster = pid_file.lines().next().expect("a line");
+    let processes = [pid, postmaster].map(|pid| pid.parse::<u32>().expect("a pid"));
+    assert_eq!(processes.map(is_running), [true, true]);
 
     victim.signal(Signal::Kill);
     victim.wait_exit(TIMEOUT).await;
 
-    until(TIMEOUT, "everything it started to be gone", async || {
-        let left = [process.as_str(), &postmaster, data]
-            .into_iter()
-            .filter(|&path| is_left(path));
-        let left: Vec<_> = left.map(String::from).collect();
-        if left.is_empty() { Ok(()) } else { Err(left) }
+    for pid in processes {
+        until(TIMEOUT, "its process to end", async || !is_running(pid)).await;
+    }
+    until(TIMEOUT, "its data to be removed", async || {
+        !Path::new(data).exists()
     })
     .await;
-}
-
-/// A zombie counts as gone, because there may be no process that reaps it.
-fn is_left(path: &str) -> bool {
-    let zombie =
-        std::fs::read_to_string(format!("{path}/stat")).is_ok_and(|stat| stat.contains(") Z "));
-    Path::new(path).exists() && !zombie
 }

@@ -9,7 +9,6 @@ use hooks_testkit::pg::{Cluster, ClusterOptions};
 use hooks_testkit::relay::{Builder, Program, Relay};
 use hooks_testkit::sign::{self, Headers};
 use hooks_testkit::sse::Stream;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 pub const SECRET: &str = "s3cret-of-the-tests";
 /// A listener token for all [`SOURCES`].
@@ -112,17 +111,4 @@ pub async fn store_event(
     body: &[u8],
 ) -> i64 {
     post_with_key(relay, target, headers, body).await.sequence()
-}
-
-/// Lets the test open as many connections as the hard limit allows.
-pub fn raise_descriptors() {
-    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
-    setrlimit(
-        Resource::Nofile,
-        Rlimit {
-            current: maximum,
-            maximum,
-        },
-    )
-    .expect("more descriptors");
 }

@@ -1,9 +1,7 @@
 //! What a client without credentials can cost ingest, subscribe and the inspector by the way it
 //! uses connections.
 
-use crate::support::{
-    KEY, SECRET, raise_descriptors, shop_relay, signed, store_event, whole_relay,
-};
+use crate::support::{KEY, SECRET, shop_relay, signed, store_event, whole_relay};
 use futures_util::future::join_all;
 use hooks_testkit::http::{RawConnection, get, request};
 use hooks_testkit::process::Service;
@@ -149,7 +147,6 @@ fn unfinished_upload(sender: &str, padding: usize, body: &[u8]) -> Vec<u8> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sender_behind_a_proxy_displaces_only_its_own_requests_which_count_as_rejected() {
-    raise_descriptors();
     let yaml = format!(
         "trusted_proxies: [127.0.0.1]\nsources: {{hub: {{verifier: github, secret: {SECRET}}}}}"
     );
@@ -200,7 +197,6 @@ async fn sender_behind_a_proxy_displaces_only_its_own_requests_which_count_as_re
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stalled_heads_displace_each_other_but_no_listener_or_new_request() {
-    raise_descriptors();
     let relay = whole_relay(SOURCES).await;
     let mut listener = relay.listen(ADMIN, "shop").await;
     let stalled = [PARTIAL_HEAD, &[b'a'; 120_000]].concat();
@@ -225,7 +221,7 @@ async fn stalled_heads_displace_each_other_but_no_listener_or_new_request() {
         assert_eq!(relay.get(ADMIN, "/api/sources").await.status, 200);
         listener.next_message(TIMEOUT).await;
 
-        let growth_mib = (service.peak_kib() - before_kib) >> 10;
+        let growth_mib = service.peak_kib().saturating_sub(before_kib) >> 10;
         println!("from {} MiB, grew by {growth_mib} MiB", before_kib >> 10);
         assert!(growth_mib < budget_mib + 16, "grew by {growth_mib} MiB");
     }
@@ -262,6 +258,6 @@ async fn pipelined_requests_are_parsed_one_at_a_time() {
     })
     .await;
 
-    let growth_mib = (relay.subscribe().peak_kib() - before_kib) >> 10;
+    let growth_mib = relay.subscribe().peak_kib().saturating_sub(before_kib) >> 10;
     assert!(growth_mib < 32, "grew by {growth_mib} MiB");
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::support::assert_says;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::Cluster;
-use hooks_testkit::process::{Launch, Output, Service, Signal, binary};
+use hooks_testkit::process::{Launch, Output, Service, Signal, binary, is_running};
 use hooks_testkit::receiver::Receiver;
 use hooks_testkit::{TIMEOUT, until};
 use tempfile::TempDir;
@@ -102,11 +102,6 @@ fn service_pid(project: &Project, service: &str) -> Option<u32> {
         .ok()
 }
 
-fn is_alive(pid: u32) -> bool {
-    // A zombie still has a folder in /proc, but no program.
-    std::fs::read_link(format!("/proc/{pid}/exe")).is_ok()
-}
-
 /// Stops `dev` and returns all its output.
 pub async fn stop(dev: Service) -> String {
     dev.signal(Signal::Int);
@@ -179,7 +174,7 @@ async fn dev_starts_a_relay_in_an_empty_folder_and_stops_it() {
     assert_eq!(services.len(), 4);
 
     stop(dev).await;
-    assert!(services.iter().all(|pid| !is_alive(*pid)));
+    assert!(services.iter().all(|pid| !is_running(*pid)));
 
     // The data and the tokens stay.
     let dev = project.dev();
@@ -411,13 +406,17 @@ async fn next_dev_after_a_kill_adopts_the_database_and_stops_old_services() {
     dev.signal(Signal::Kill);
     dev.wait_exit(TIMEOUT).await;
     assert!(
-        orphans.iter().all(|pid| is_alive(*pid)),
+        orphans.iter().all(|pid| is_running(*pid)),
         "services outlive a killed dev"
     );
 
     let next = project.start(&["--verbose"]).await;
     next.wait_log("took over PostgreSQL", START).await;
-    assert!(orphans.iter().all(|pid| !is_alive(*pid)), "{}", next.logs());
+    assert!(
+        orphans.iter().all(|pid| !is_running(*pid)),
+        "{}",
+        next.logs()
+    );
 
     let list = project
         .run(&["events", "list", "demo", "--json"])

@@ -14,7 +14,6 @@ use hooks_testkit::receiver::Receiver;
 use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
-use std::process::Command;
 
 const ENDLESS: &str = "for (;;) {}";
 const WRAP: &str = "webhook.payload = {wrapped: webhook.payload};";
@@ -55,22 +54,6 @@ async fn unsent_reason(rig: &Rig, subscription: &SubscriptionId) -> String {
     .await;
     let sql = "select max(unsent_reason) from deliveries where subscription_id = $1";
     rig.db.query_one(sql, &[subscription]).await.get(0)
-}
-
-fn kill_children(worker: &Service) {
-    let processes = std::fs::read_dir("/proc").expect("the processes").flatten();
-    let parent = format!("\nPPid:\t{}\n", worker.pid());
-    for process in processes {
-        if std::fs::read_to_string(process.path().join("status"))
-            .is_ok_and(|text| text.contains(&parent))
-        {
-            let kill = format!("kill -9 {}", process.file_name().display());
-            Command::new("sh")
-                .args(["-c", &kill])
-                .output()
-                .expect("a shell");
-        }
-    }
 }
 
 #[tokio::test]
@@ -302,7 +285,7 @@ async fn loops_memory_exhaustion_and_killed_children_stop_no_other_subscription(
         TIMEOUT,
         "a child to be killed during a script",
         async || {
-            kill_children(&worker);
+            worker.kill_children();
             rig.db.query_one(crashed, &[]).await.get::<_, bool>(0)
         },
     )

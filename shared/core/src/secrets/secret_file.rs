@@ -69,6 +69,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn environment_of_the_process_is_no_secret_file() {
         assert_eq!(
             read("/proc/self/environ").expect_err("no text").kind(),

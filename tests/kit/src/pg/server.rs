@@ -12,6 +12,7 @@ use super::binaries::{self, Account};
 use super::directory::Storage;
 use super::watchdog::Watchdog;
 use super::{SUPERUSER, SUPERUSER_PASSWORD, connect, directory};
+use crate::process::signal_children;
 use crate::{TIMEOUT, port, until};
 
 /// The directory, the process, and the watchdog that cleans up both.
@@ -205,24 +206,16 @@ impl Server {
         until(TIMEOUT, "postgres to stop", async || self.exited()).await;
     }
 
-    /// Signals the postmaster and all its children at once.
+    /// Signals the postmaster and all its children. The signal must be STOP, CONT or KILL.
     pub fn signal_all(&self, signal: Signal) {
         let Some(pid) = self.pid() else { return };
-        let children = children(pid);
-        for pid in std::iter::once(pid).chain(children) {
-            // Ignore errors: a child may have exited since the list was read.
-            let _ = kill_process(pid, signal);
-        }
-    }
-}
 
-fn children(pid: Pid) -> Vec<Pid> {
-    let pid = pid.as_raw_nonzero();
-    let list =
-        std::fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
-    list.split_whitespace()
-        .filter_map(|word| Pid::from_raw(word.parse().ok()?))
-        .collect()
+        // A stopped postmaster starts no child that the list would miss, and reacts to none that
+        // ends.
+        let _ = kill_process(pid, Signal::STOP);
+        signal_children(pid, signal);
+        let _ = kill_process(pid, signal);
+    }
 }
 
 impl Drop for Server {

@@ -2,10 +2,10 @@
 
 mod binary;
 mod capture;
+mod facts;
 mod launch;
 mod reaper;
 mod terminal;
-mod usage;
 
 use parking_lot::{Mutex, MutexGuard};
 use std::fs::File;
@@ -20,6 +20,7 @@ use rustix::process::{Pid, kill_process};
 use tempfile::TempDir;
 
 pub use binary::{BIN_DIR_VARIABLE, Output, binary, run};
+pub use facts::is_running;
 pub use launch::Launch;
 
 use crate::http::{self, RawConnection};
@@ -184,6 +185,11 @@ impl Service {
             .unwrap_or_else(|error| panic!("signal {}: {error}", self.name));
     }
 
+    /// Kills the children of the process.
+    pub fn kill_children(&self) {
+        signal_children(self.rustix_pid(), Signal::Kill.into());
+    }
+
     /// Sends SIGHUP, and waits until the service has read its configuration again.
     pub async fn reload(&self) {
         let reloads = || self.logs().matches("configuration read again").count();
@@ -291,17 +297,28 @@ impl Service {
 
     /// The current resident memory in KiB.
     pub fn rss_kib(&self) -> u64 {
-        usage::memory_kib(self.pid, "VmRSS")
+        facts::resident_kib(self.pid)
     }
 
-    /// The most resident memory since the start, in KiB.
+    /// The most resident memory since the start, in KiB. Only Linux records it. Elsewhere, this is
+    /// the current resident memory.
     pub fn peak_kib(&self) -> u64 {
-        usage::memory_kib(self.pid, "VmHWM")
+        facts::peak_kib(self.pid)
     }
 
     /// The CPU time used so far (user and system) in seconds.
     pub fn cpu_seconds(&self) -> f64 {
-        usage::cpu_seconds(self.pid)
+        facts::cpu_seconds(self.pid)
+    }
+}
+
+/// Sends a signal to each child of a process.
+pub(crate) fn signal_children(parent: Pid, signal: rustix::process::Signal) {
+    let children = facts::children(parent.as_raw_nonzero().get().unsigned_abs());
+    for child in children {
+        let child = Pid::from_raw(child as i32).expect("a process id is never zero");
+        // Ignore errors: a child may have exited since the list was read.
+        let _ = kill_process(child, signal);
     }
 }
 

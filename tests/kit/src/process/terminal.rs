@@ -14,14 +14,6 @@ pub(super) fn attach(command: &mut Command, columns: u16) -> File {
     grantpt(&controller).expect("own the terminal");
     unlockpt(&controller).expect("unlock the terminal");
 
-    let size = Winsize {
-        ws_row: 24,
-        ws_col: columns,
-        ws_xpixel: 0,
-        ws_ypixel: 0,
-    };
-    tcsetwinsize(&controller, size).expect("set the size of the terminal");
-
     let name = ptsname(&controller, Vec::new()).expect("the name of the terminal");
     let program_end = open(
         name,
@@ -29,6 +21,16 @@ pub(super) fn attach(command: &mut Command, columns: u16) -> File {
         Mode::empty(),
     )
     .expect("open the terminal");
+
+    // macOS accepts a size only once the program's end is open.
+    let size = Winsize {
+        ws_row: 24,
+        ws_col: columns,
+        ws_xpixel: 0,
+        ws_ypixel: 0,
+    };
+    tcsetwinsize(&program_end, size).expect("set the size of the terminal");
+
     let stream = || program_end.try_clone().expect("share the terminal");
     command.stdin(stream()).stdout(stream()).stderr(stream());
 
