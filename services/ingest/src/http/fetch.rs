@@ -1,6 +1,7 @@
 //! Requests to providers, to fetch keys and confirm subscriptions. The verifier has already checked
 //! the host, or has it from `hooks.yaml`.
 
+use hooks_core::net::https;
 use hooks_core::service::StartError;
 use hooks_verify::{Fetch, FetchError, FetchFuture, FetchRequest};
 use std::time::Duration;
@@ -20,7 +21,7 @@ impl HttpFetch {
     /// # Errors
     /// The client cannot be created.
     pub fn new() -> Result<Self, StartError> {
-        Self::with_builder(reqwest::Client::builder, TIMEOUT)
+        Self::with_builder(https::client_builder, TIMEOUT)
     }
 
     /// Like `new`, but with a custom client and time limit. The limit covers the whole request.

@@ -18,6 +18,7 @@ use hooks_core::ExposeSecret as _;
 use hooks_core::config::{Provider, Recover, SYSTEM_SOURCE};
 use hooks_core::db::{Connection, ConnectionOptions, StoreError, Target, connect, notify_or_log};
 use hooks_core::event::ids;
+use hooks_core::net::https;
 use hooks_core::net::remote::is_loopback;
 use hooks_core::query;
 use hooks_core::service::StartError;
@@ -57,8 +58,8 @@ pub fn start(
     ingest: Ingest,
     stopping: CancellationToken,
 ) -> Result<(), StartError> {
-    let client = build_client(reqwest::Client::builder())?;
-    let local_client = build_client(reqwest::Client::builder().no_proxy())?;
+    let client = build_client(https::client_builder())?;
+    let local_client = build_client(https::client_builder().no_proxy())?;
     let recovery = Recovery {
         target,
         ingest,

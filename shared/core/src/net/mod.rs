@@ -2,6 +2,7 @@
 //! failures.
 
 pub mod hops;
+pub mod https;
 pub mod lenient;
 pub mod redirect;
 pub mod remote;

@@ -1,6 +1,7 @@
 //! The HTTP client for all requests to the provider.
 
 use super::failure::{Failure, unusable};
+use hooks_core::net::https;
 use hooks_core::net::remote::is_loopback;
 use openidconnect::HttpResponse;
 use reqwest::RequestBuilder;
@@ -23,7 +24,7 @@ impl ProviderClient {
         // Installs the TLS provider of the process. This fails only if one is already installed.
         let _ = rustls::crypto::ring::default_provider().install_default();
 
-        let mut builder = reqwest::Client::builder()
+        let mut builder = https::client_builder()
             .user_agent(concat!("hooks/", env!("CARGO_PKG_VERSION")))
             .redirect(reqwest::redirect::Policy::none())
             .timeout(REQUEST_TIMEOUT);

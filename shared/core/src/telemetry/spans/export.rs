@@ -1,6 +1,7 @@
 //! Sends spans to the collector in batches (OTLP over HTTP), from a separate thread.
 
 use crate::FieldError;
+use crate::net::https;
 use async_trait::async_trait;
 use bytes::Bytes;
 use http::{Request, Response};
@@ -141,7 +142,7 @@ impl RuntimeClient {
 }
 
 fn client_builder() -> reqwest::ClientBuilder {
-    reqwest::Client::builder()
+    https::client_builder()
         .redirect(reqwest::redirect::Policy::none())
         .timeout(TIMEOUT)
 }

@@ -1,0 +1,23 @@
+//! HTTP clients that trust the same certificate authorities on every system.
+
+use reqwest::{Certificate, ClientBuilder};
+
+/// The variables that name authorities to trust instead of the system's.
+const VARIABLES: [&str; 2] = ["SSL_CERT_FILE", "SSL_CERT_DIR"];
+
+/// Starts a client that honours `SSL_CERT_FILE` and `SSL_CERT_DIR`.
+///
+/// reqwest reads them only on Linux. Elsewhere, it lets the system check certificates.
+pub fn client_builder() -> ClientBuilder {
+    let builder = reqwest::Client::builder();
+    let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+    if cfg!(target_os = "linux") || !VARIABLES.into_iter().any(is_set) {
+        return builder;
+    }
+
+    let authorities = rustls_native_certs::load_native_certs().certs;
+    let certificates = authorities
+        .iter()
+        .filter_map(|authority| Certificate::from_der(authority).ok());
+    builder.tls_certs_only(certificates)
+}
