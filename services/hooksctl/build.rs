@@ -38,7 +38,7 @@ fn reject_crlf(migrations: &[(String, String)]) {
 
     println!(
         "cargo::error=migrations/{name}.sql has Windows line endings (CRLF), but needs LF. \
-         Commit your changes, because this discards them. Then check out all files again, in the \
+         Commit your changes, or you will lose them. Then check out all files again, in the \
          repository's root: `git rm -r --cached --quiet .; git reset --hard`"
     );
 }
