@@ -1,8 +1,8 @@
 //! What differs when hooksctl runs as `docker compose run --rm hooksctl`.
 
+use crate::platform::files::is_on_root_file_system;
 use hooks_core::Secret;
 use hooks_core::service::dev::{in_compose, is_development};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use url::Url;
 
@@ -44,12 +44,11 @@ pub fn published_url(service: &str, base: &Url) -> Option<Url> {
 /// Whether a file would be deleted with the container, because its folder is not on a mounted
 /// volume.
 pub fn is_lost_with_container(file: &Path) -> bool {
-    let device = |folder: &Path| folder.metadata().ok().map(|metadata| metadata.dev());
     let Ok(file) = std::path::absolute(file) else {
         return false;
     };
 
-    in_compose() && file.parent().and_then(device) == device(Path::new("/"))
+    in_compose() && file.parent().is_some_and(is_on_root_file_system)
 }
 
 /// Returns how the user calls Compose for this project, or `None` outside Compose.

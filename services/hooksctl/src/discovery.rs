@@ -4,7 +4,8 @@
 //! they are private, and its addresses only if they are on this machine.
 
 use crate::output::note;
-use crate::process::program_name;
+use crate::platform::HAS_DEV;
+use crate::platform::files::ensure_private;
 use anyhow::{Context as _, Result, ensure};
 use hooks_core::db::Target;
 use hooks_core::net::remote::is_loopback;
@@ -12,7 +13,6 @@ use hooks_core::service::production;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_inspector_api::dev::{Dev, SignInLinks};
 use std::collections::BTreeSet;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -33,8 +33,6 @@ pub const LOCK: &str = "lock";
 
 /// How often to check whether a starting `dev` has written its addresses.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The permission bits of a file's group and of all other users.
-const GROUP_AND_OTHERS: u32 = 0o077;
 
 static IS_IGNORED: AtomicBool = AtomicBool::new(false);
 
@@ -88,7 +86,7 @@ pub struct DevFolder(PathBuf);
 impl DevFolder {
     /// Finds the nearest folder, from the current one upwards.
     pub fn find() -> Option<Self> {
-        if IS_IGNORED.load(Ordering::Relaxed) {
+        if !HAS_DEV || IS_IGNORED.load(Ordering::Relaxed) {
             return None;
         }
 
@@ -123,13 +121,7 @@ impl DevFolder {
         };
 
         // The file outlives `dev`, so another program may have that process id by now.
-        let Some(its_program) = program_name(pid) else {
-            return false;
-        };
-        let Some(our_program) = program_name(own_pid()) else {
-            return false;
-        };
-        its_program == our_program
+        runs_this_program(pid)
     }
 
     fn pid_in_lock(&self) -> Option<i32> {
@@ -218,8 +210,20 @@ fn warn_once(warning: String) {
     }
 }
 
-fn own_pid() -> i32 {
-    std::process::id() as i32
+#[cfg(unix)]
+fn runs_this_program(pid: i32) -> bool {
+    use crate::process::program_name;
+
+    let Some(its_program) = program_name(pid) else {
+        return false;
+    };
+    program_name(std::process::id() as i32) == Some(its_program)
+}
+
+/// Only `dev` writes a process id, and Windows has no `dev`.
+#[cfg(windows)]
+fn runs_this_program(_pid: i32) -> bool {
+    false
 }
 
 /// Returns the value after `name` on its line. Lines that begin with `#` are comments.
@@ -234,22 +238,6 @@ pub fn lookup(text: &str, name: &str) -> Option<String> {
         "" => None,
         value => Some(value.to_owned()),
     }
-}
-
-/// Fails if others can read a file, or if it belongs to another user.
-pub fn ensure_private(path: &Path) -> Result<()> {
-    let meta = std::fs::metadata(path)?;
-    ensure!(
-        meta.uid() == rustix::process::geteuid().as_raw(),
-        "it belongs to another user"
-    );
-
-    let mode = if meta.is_dir() { "700" } else { "600" };
-    ensure!(
-        meta.mode() & GROUP_AND_OTHERS == 0,
-        "others may read it; if you created it, run `chmod {mode}` on it"
-    );
-    Ok(())
 }
 
 /// Checks `.hooks` or one of its files as [`ensure_private`] does. Also fails for a link, which

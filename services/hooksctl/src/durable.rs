@@ -2,35 +2,12 @@
 //!
 //! That takes two syncs: one of the file for its contents, and one of its folder for its name.
 
-use std::fs::{DirBuilder, File};
-use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+pub use crate::platform::Access;
+
+use crate::platform::files;
+use std::fs::File;
+use std::io::{self, Write as _};
 use std::path::Path;
-
-/// Who may read a new file or folder.
-#[derive(Debug, Clone, Copy)]
-pub enum Access {
-    /// Only the current user.
-    Private,
-    /// Whoever the umask allows.
-    Default,
-}
-
-impl Access {
-    fn file_mode(self) -> u32 {
-        match self {
-            Self::Private => 0o600,
-            Self::Default => 0o666,
-        }
-    }
-
-    fn folder_mode(self) -> u32 {
-        match self {
-            Self::Private => 0o700,
-            Self::Default => 0o777,
-        }
-    }
-}
 
 /// Creates or replaces a file atomically. Creates its folder if that is missing.
 pub fn write(path: &Path, text: &str, access: Access) -> io::Result<()> {
@@ -47,13 +24,9 @@ pub fn write(path: &Path, text: &str, access: Access) -> io::Result<()> {
 }
 
 fn write_new(path: &Path, text: &str, access: Access) -> io::Result<()> {
-    let mut file = File::options()
-        .write(true)
-        .create_new(true)
-        .mode(access.file_mode())
-        .open(path)?;
+    let mut file = files::create_new(path, access)?;
     file.write_all(text.as_bytes())?;
-    sync(&file)
+    files::sync(&file)
 }
 
 /// Creates a folder and its parents, where they are missing.
@@ -63,45 +36,25 @@ pub fn create_folder(path: &Path, access: Access) -> io::Result<()> {
         .take_while(|folder| !folder.exists())
         .collect();
 
-    DirBuilder::new()
-        .recursive(true)
-        .mode(access.folder_mode())
-        .create(path)?;
+    files::create_folders(path, access)?;
     missing_folders.into_iter().try_for_each(sync_name)
 }
 
 /// Renames a file or folder whose contents are synced already.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
-    std::fs::rename(from, to)?;
+    files::rename(from, to)?;
     sync_name(to)
 }
 
 /// Syncs a file that was written in place, because it is too large for [`write()`].
 pub fn finish(file: &File, path: &Path) -> io::Result<()> {
-    sync(file)?;
+    files::sync(file)?;
     sync_name(path)
 }
 
 /// Syncs the entry for `path` in its folder.
 fn sync_name(path: &Path) -> io::Result<()> {
-    match File::open(folder_of(path)) {
-        Ok(folder) => sync(&folder),
-        // A user may be allowed to write to a folder, but not to open it.
-        Err(error) if error.kind() == ErrorKind::PermissionDenied => Ok(()),
-        Err(error) => Err(error),
-    }
-}
-
-/// Syncs a file or folder if it supports that. Pipes and some shared folders of virtual machines
-/// do not.
-fn sync(file: &File) -> io::Result<()> {
-    let Err(error) = file.sync_all() else {
-        return Ok(());
-    };
-    match error.kind() {
-        ErrorKind::InvalidInput | ErrorKind::Unsupported => Ok(()),
-        _ => Err(error),
-    }
+    files::sync_folder(folder_of(path))
 }
 
 fn folder_of(path: &Path) -> &Path {

@@ -1,24 +1,16 @@
-//! Waits for Ctrl-C, SIGTERM and SIGHUP.
+//! Waits for Ctrl-C, and for the other signals that end a command.
 
 use crate::error::{CommandError, Exit};
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use crate::platform::process::Signals;
 
 /// Waits for signals that end the command.
 #[derive(Debug)]
-pub struct Interrupts {
-    sigint: Signal,
-    sigterm: Signal,
-    sighup: Signal,
-}
+pub struct Interrupts(Signals);
 
 impl Interrupts {
     /// Starts watching. From now on, these signals no longer end the process by themselves.
     pub fn watch() -> std::io::Result<Self> {
-        Ok(Self {
-            sigint: signal(SignalKind::interrupt())?,
-            sigterm: signal(SignalKind::terminate())?,
-            sighup: signal(SignalKind::hangup())?,
-        })
+        Signals::watch().map(Self)
     }
 
     /// Discards signals that have already arrived.
@@ -29,13 +21,9 @@ impl Interrupts {
         {}
     }
 
-    /// Waits for the next signal. SIGHUP means that the terminal was closed.
+    /// Waits for the next signal.
     pub async fn next(&mut self) {
-        tokio::select! {
-            _ = self.sigint.recv() => {}
-            _ = self.sigterm.recv() => {}
-            _ = self.sighup.recv() => {}
-        }
+        self.0.next().await;
     }
 }
 

@@ -1,10 +1,14 @@
 //! `hooksctl`: the relay's command line.
 
+// Windows has no `dev`, which alone uses some parts of the other modules.
+#![cfg_attr(windows, allow(dead_code))]
+
 mod args;
 mod client;
 mod commands;
 mod compose;
 mod database;
+#[cfg(unix)]
 mod dev;
 mod discovery;
 mod durable;
@@ -12,6 +16,8 @@ mod error;
 mod forwarding;
 mod interrupt;
 mod output;
+mod platform;
+#[cfg(unix)]
 mod process;
 mod ranges;
 mod whole_config;
@@ -109,9 +115,7 @@ impl Command {
 }
 
 fn main() -> ExitCode {
-    // The scripts of `--transform` run in child processes of this same program.
-    hooks_outgoing::script::run_if_child();
-    run_parent()
+    platform::process::run(run_parent)
 }
 
 #[tokio::main]

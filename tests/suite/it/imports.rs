@@ -34,7 +34,7 @@ const LAYERS: [(&str, &str); 6] = [
     (
         "hooksctl",
         "commands args forwarding dev client database whole_config discovery output compose \
-         durable process ranges interrupt error",
+         durable process ranges interrupt error platform",
     ),
 ];
 

@@ -281,7 +281,7 @@ fn explain_forbidden(service: ServiceKind, about: &str, message: &str) -> String
 fn with_token_commands(service: ServiceKind, text: &str) -> String {
     let login = Hint::login("https://…");
     let create = create_token(service);
-    let export = Hint::verbatim("export HOOKS_TOKEN=…");
+    let export = Hint::set_variable("HOOKS_TOKEN", "…");
 
     let mut commands = vec![("as an administrator", &create), ("and use it", &export)];
     if service != ServiceKind::Ingest {

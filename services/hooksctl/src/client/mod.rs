@@ -18,6 +18,7 @@ pub use pages::Pages;
 
 use crate::error::CommandError;
 use crate::output::{Hint, with_commands};
+use crate::platform::{HAS_DEV, tls};
 use anyhow::{Context, Result};
 use hooks_core::net::remote::{is_localhost, is_loopback};
 use hooks_core::{ExposeSecret as _, Secret};
@@ -228,7 +229,7 @@ impl Endpoint {
 }
 
 fn http_client(service: ServiceKind, base: &Url) -> Result<reqwest::Client> {
-    let mut builder = reqwest::Client::builder();
+    let mut builder = tls::relay_client().context("TLS cannot be set up")?;
     if let Some(name) = base.domain()
         && is_localhost(name)
     {
@@ -269,7 +270,7 @@ fn folder_address_message(endpoint: &Endpoint) -> String {
     );
 
     let origin = endpoint.base.origin().ascii_serialization();
-    let export = Hint::verbatim(format!("export {}={origin}", service.variable()));
+    let export = Hint::set_variable(service.variable(), &origin);
     with_commands(&text, &[("if it is your relay", &export)])
 }
 
@@ -285,7 +286,7 @@ fn missing_token_message(endpoint: &Endpoint) -> String {
         ServiceKind::Ingest | ServiceKind::Subscribe => Hint::login("https://…"),
     };
     let create = create_token(service);
-    let export = Hint::verbatim("export HOOKS_TOKEN=…");
+    let export = Hint::set_variable("HOOKS_TOKEN", "…");
 
     let (alternative, commands) = match service {
         ServiceKind::Inspector | ServiceKind::Subscribe => {
@@ -297,9 +298,13 @@ fn missing_token_message(endpoint: &Endpoint) -> String {
         ),
     };
     let name = service.name();
-    let text = format!(
-        "no token for the {name} service: run this in the folder of `hooksctl dev`, or \
-         {alternative}"
-    );
+    let text = if HAS_DEV {
+        format!(
+            "no token for the {name} service: run this in the folder of `hooksctl dev`, or \
+             {alternative}"
+        )
+    } else {
+        format!("no token for the {name} service: {alternative}")
+    };
     with_commands(&text, &commands)
 }

@@ -1,11 +1,11 @@
-//! The relays that `hooksctl login` has saved, in
-//! `${XDG_CONFIG_HOME:-~/.config}/hooks/profiles.json`. Only the current user can read the file.
+//! The relays that `hooksctl login` has saved, in `profiles.json` in [`folders::config`]. Only the
+//! current user can read the file.
 
 use super::ServiceKind;
-use crate::discovery;
 use crate::durable::{self, Access};
 use crate::error::CommandError;
 use crate::output::{hooksctl, printable, with_commands};
+use crate::platform::{files, folders};
 use anyhow::{Context, Result};
 use hooks_core::Secret;
 use serde::{Deserialize, Serialize};
@@ -60,14 +60,14 @@ pub struct Profiles {
 impl Profiles {
     /// Reads the saved profiles. Fails if others could have read or written the file.
     pub fn read() -> Result<Self> {
-        let Some(path) = path().filter(|path| path.exists()) else {
+        let Some(path) = path().ok().filter(|path| path.exists()) else {
             return Ok(Self::default());
         };
         Self::read_file(&path).with_context(|| format!("{} is not used", path.display()))
     }
 
     fn read_file(path: &Path) -> Result<Self> {
-        discovery::ensure_private(path)?;
+        files::ensure_private(path)?;
 
         // The parser's message is dropped, because it could quote a token.
         serde_json::from_slice(&std::fs::read(path)?)
@@ -77,8 +77,7 @@ impl Profiles {
 
     /// Writes the file, and returns its path.
     pub fn save(&self) -> Result<PathBuf> {
-        let path = path()
-            .context("neither XDG_CONFIG_HOME nor HOME is set: there is no place for profiles")?;
+        let path = path()?;
         durable::write(&path, &serde_json::to_string_pretty(self)?, Access::Private)
             .with_context(|| format!("{} cannot be written", path.display()))?;
         Ok(path)
@@ -113,16 +112,6 @@ impl Profiles {
     }
 }
 
-fn path() -> Option<PathBuf> {
-    let config = match folder_from_env("XDG_CONFIG_HOME") {
-        Some(folder) => folder,
-        None => folder_from_env("HOME")?.join(".config"),
-    };
-    Some(config.join("hooks").join("profiles.json"))
-}
-
-fn folder_from_env(variable: &str) -> Option<PathBuf> {
-    std::env::var_os(variable)
-        .filter(|value| !value.is_empty())
-        .map(PathBuf::from)
+fn path() -> Result<PathBuf> {
+    Ok(folders::config()?.join("profiles.json"))
 }

@@ -5,6 +5,7 @@ pub mod admin;
 pub mod audit;
 pub mod completions;
 pub mod deliveries;
+#[cfg_attr(windows, path = "no_dev.rs")]
 pub mod dev;
 pub mod doctor;
 pub mod events;

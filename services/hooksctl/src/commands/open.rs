@@ -6,6 +6,7 @@ use crate::discovery::DevFolder;
 use crate::error::CommandError;
 use crate::interrupt::Interrupts;
 use crate::output::{Hint, hooksctl, line, note, printable, with_commands};
+use crate::platform::HAS_DEV;
 use anyhow::{Context as _, Result};
 use hooks_core::ExposeSecret as _;
 use hooks_core::service::dev::in_compose;
@@ -53,6 +54,17 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
 }
 
 fn dev_link() -> Result<String> {
+    if !HAS_DEV {
+        let commands = [
+            ("sign in", &Hint::login("https://…")),
+            (
+                "for Docker Compose",
+                &Hint::verbatim("docker compose run --rm hooksctl open"),
+            ),
+        ];
+        return Err(CommandError::rejected(with_commands("no relay is saved", &commands)).into());
+    }
+
     let folder = DevFolder::find().ok_or_else(|| {
         let commands = [
             ("start one", &Hint::start_relay()),

@@ -2,7 +2,6 @@
 
 use crate::args::{Global, read_data};
 use crate::client::Endpoint;
-use crate::discovery::DevFolder;
 use crate::error::CommandError;
 use crate::output::fields::json_line;
 use crate::output::{line, note};
@@ -73,7 +72,10 @@ fn parse_headers(options: &[String]) -> Result<Map<String, Value>> {
 
 /// Returns a client of ingest. With Compose or `dev`, first provides a token that may publish to
 /// the source.
+#[cfg(unix)]
 async fn ingest_with_token(global: &Global, source: &str) -> Result<Endpoint> {
+    use crate::discovery::DevFolder;
+
     let mut ingest = global.ingest()?;
     let service = ingest.service.name();
 
@@ -91,4 +93,10 @@ async fn ingest_with_token(global: &Global, source: &str) -> Result<Endpoint> {
     }
 
     Ok(ingest)
+}
+
+/// Returns a client of ingest. hooksctl for Windows runs neither in Compose nor next to `dev`.
+#[cfg(windows)]
+async fn ingest_with_token(global: &Global, _source: &str) -> Result<Endpoint> {
+    global.ingest()
 }

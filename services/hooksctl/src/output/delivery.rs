@@ -4,6 +4,7 @@ use super::fields::{optional, time};
 use super::{
     Hint, Mark, Paint, counted, hooksctl, is_unicode, printable, quoted, shortened, with_commands,
 };
+use crate::platform::shell;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_core::service::dev::COMPOSE_HOST;
 use hooks_inspector_api::Role;
@@ -101,7 +102,7 @@ pub fn resume(subscription: &Subscription) -> Hint {
     let mut command = hooksctl!("push resume {name}");
     if settings.keeps_order() && *state == SubscriptionState::Disabled && *failed > 0 {
         let retry = hooksctl!("deliveries retry -s {name} --state failed");
-        command = Hint::verbatim(format!("{retry} && {command}"));
+        command = Hint::verbatim(shell::and_then(&retry.to_string(), &command.to_string()));
     }
 
     if subscription.paused_by_admin {

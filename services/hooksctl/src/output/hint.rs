@@ -6,6 +6,7 @@
 use super::profile::DEV;
 use super::{printable, profile, quoted, role};
 use crate::compose;
+use crate::platform::{HAS_DEV, shell};
 use hooks_inspector_api::Role;
 use std::fmt;
 use std::sync::OnceLock;
@@ -60,7 +61,7 @@ impl Hint {
         Self::with_program_name(profile::for_hints(), arguments)
     }
 
-    /// A line that is the same in every context, such as an `export`.
+    /// A line that is the same in every context.
     pub fn verbatim(line: impl Into<String>) -> Self {
         Self {
             line: line.into(),
@@ -68,11 +69,17 @@ impl Hint {
         }
     }
 
+    /// The command that sets an environment variable.
+    pub fn set_variable(name: &str, value: &str) -> Self {
+        Self::verbatim(shell::set_variable(name, value))
+    }
+
     /// The command that starts the local relay.
     pub fn start_relay() -> Self {
         match compose::command() {
             Some(compose) => Self::verbatim(format!("{compose} up")),
-            None => Self::dev(""),
+            None if HAS_DEV => Self::dev(""),
+            None => Self::verbatim("docker compose up"),
         }
     }
 

@@ -1,6 +1,7 @@
 //! Symbols for results, and what to write if the terminal may not show them.
 
 use super::{Colour, Paint};
+use crate::platform::terminal::supports_unicode;
 use std::borrow::Cow;
 
 /// The symbol before a result.
@@ -44,17 +45,8 @@ impl Mark {
 
 /// True if the terminal and the locale support more than ASCII.
 pub fn is_unicode() -> bool {
-    let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-    if variable("TERM").as_deref() == Some("dumb") {
-        return false;
-    }
-
-    let locale = ["LC_ALL", "LC_CTYPE", "LANG"]
-        .into_iter()
-        .find_map(variable)
-        .unwrap_or_default()
-        .to_ascii_lowercase();
-    locale.contains("utf-8") || locale.contains("utf8")
+    let is_dumb = std::env::var_os("TERM").is_some_and(|value| value == "dumb");
+    !is_dumb && supports_unicode()
 }
 
 /// Replaces our own symbols by ASCII if the terminal may not show them.

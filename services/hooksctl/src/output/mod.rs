@@ -17,6 +17,7 @@ mod table;
 mod text;
 pub mod words;
 
+pub use crate::platform::shell::quoted;
 pub use clock::{local_time, rfc3339, time_of_day, zoned_time};
 pub(crate) use hint::hooksctl;
 pub use hint::{DevLauncher, Hint};
@@ -28,9 +29,10 @@ pub use table::{
     Column, Columns, Table, cut, fold, hanging, indented_prose, shortened, stdout_width,
     terminal_width,
 };
-pub use text::{excerpt, printable, quoted};
+pub use text::{excerpt, printable};
 
 use crate::error::{CommandError, Exit};
+use crate::platform::terminal;
 use std::io::{IsTerminal, Write};
 
 /// The columns between the longest purpose and its command, including the colon.
@@ -86,6 +88,13 @@ pub fn raw(bytes: &[u8]) -> anyhow::Result<()> {
     out.flush().map_err(stdout_error)
 }
 
+/// Warns if the shell may change what [`raw`] prints. For output whose exact bytes matter.
+pub fn warn_of_redirection() {
+    if let Some(warning) = terminal::redirection_warning() {
+        note(&format!("warning: {warning}"));
+    }
+}
+
 /// Prints text that is not data. On a terminal, long lines break between words. A closed standard
 /// error must not stop the command.
 pub fn note(text: &str) {
@@ -130,6 +139,10 @@ fn stdout_error(error: std::io::Error) -> anyhow::Error {
     match error.kind() {
         // The reader has closed standard output. That is not a failure.
         std::io::ErrorKind::BrokenPipe => CommandError::silent(Exit::Success).into(),
+        // Only a console of Windows rejects bytes.
+        std::io::ErrorKind::InvalidData => {
+            anyhow::anyhow!("the output is not text; redirect it to a file")
+        }
         _ => anyhow::anyhow!("standard output cannot be written: {error}"),
     }
 }

@@ -1,6 +1,8 @@
 //! Colours, if the terminal supports them.
 
+use crate::platform::terminal::enable_colours;
 use anstyle::{AnsiColor, Style};
+use console::Term;
 use std::io::IsTerminal;
 
 /// What a text means, which decides its colour.
@@ -23,13 +25,17 @@ pub struct Paint {
 impl Paint {
     pub fn stdout() -> Self {
         Self {
-            is_enabled: std::io::stdout().is_terminal() && environment_allows_colours(),
+            is_enabled: std::io::stdout().is_terminal()
+                && environment_allows_colours()
+                && enable_colours(&Term::stdout()),
         }
     }
 
     pub fn stderr() -> Self {
         Self {
-            is_enabled: std::io::stderr().is_terminal() && environment_allows_colours(),
+            is_enabled: std::io::stderr().is_terminal()
+                && environment_allows_colours()
+                && enable_colours(&Term::stderr()),
         }
     }
 

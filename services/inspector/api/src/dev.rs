@@ -5,7 +5,6 @@ use hooks_core::service::dev::{self, COMPOSE_BIND};
 use hooks_core::{ExposeSecret as _, Secret};
 use std::fs::{DirBuilder, File};
 use std::io;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -69,10 +68,11 @@ impl SignInLinks {
     /// # Errors
     /// If the folder cannot be created or written.
     pub fn create(&self) -> io::Result<Secret> {
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&self.0)?;
+        let mut folders = DirBuilder::new();
+        // hooksctl for Windows has no `dev`, so it creates no links.
+        #[cfg(unix)]
+        std::os::unix::fs::DirBuilderExt::mode(&mut folders, 0o700);
+        folders.recursive(true).create(&self.0)?;
 
         for entry in std::fs::read_dir(&self.0)?.flatten() {
             if !is_valid(&entry.path()) {

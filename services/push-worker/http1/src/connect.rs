@@ -352,7 +352,7 @@ async fn open(addresses: &[SocketAddr]) -> Result<(TcpStream, SocketAddr), Conne
     loop {
         match untried.next() {
             Some(address) => {
-                attempts.push(async move { (TcpStream::connect(address).await, address) })
+                attempts.push(async move { (crate::tcp::connect(address).await, address) })
             }
             None if attempts.is_empty() => break,
             None => {}

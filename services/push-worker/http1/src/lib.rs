@@ -52,6 +52,7 @@ mod renegotiation;
 mod request;
 mod response;
 mod stream;
+mod tcp;
 
 pub use connect::{ConnectError, Connector, InvalidUrl, Proxy, Route, TlsClient};
 pub use dns_cache::DnsCache;

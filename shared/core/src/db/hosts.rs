@@ -30,6 +30,7 @@ impl fmt::Display for Server {
         match &self.host {
             Host::Tcp(name) if name.contains(':') => write!(f, "[{name}]:{}", self.port),
             Host::Tcp(name) => write!(f, "{name}:{}", self.port),
+            #[cfg(unix)]
             Host::Unix(path) => write!(f, "{}:{}", path.display(), self.port),
         }
     }

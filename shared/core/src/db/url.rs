@@ -176,6 +176,7 @@ impl Target {
         let mut config = tokio_postgres::Config::clone(&self.base);
         match &server.host {
             Host::Tcp(name) => config.host(name),
+            #[cfg(unix)]
             Host::Unix(path) => config.host_path(path),
         };
         config.port(server.port);
@@ -220,6 +221,7 @@ fn is_local(server: &Server) -> bool {
     }
 
     match &server.host {
+        #[cfg(unix)]
         Host::Unix(_) => true,
         Host::Tcp(name) => match name.parse::<IpAddr>() {
             Ok(address) => address.is_loopback(),

@@ -35,7 +35,6 @@ use parking_lot::{Mutex, RwLock};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::net::{IpAddr, TcpListener};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -473,7 +472,10 @@ pub fn take_head(request: &HttpRequest) -> Option<Vec<u8>> {
 
 /// Raises the soft limit of open file descriptors to the hard limit and returns it. With the usual
 /// soft limit of 1024, a single client with as many idle connections could block all others.
+#[cfg(unix)]
 pub fn raise_descriptors() -> u64 {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
     /// macOS starts with a soft limit of 256 and no hard limit, but may reject anything above this,
     /// its `OPEN_MAX`.
     const MACOS_OPEN_MAX: u64 = 10_240;
@@ -487,4 +489,10 @@ pub fn raise_descriptors() -> u64 {
     }
 
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
+}
+
+/// Windows has no limit of open sockets to raise.
+#[cfg(windows)]
+pub fn raise_descriptors() -> u64 {
+    u64::MAX
 }

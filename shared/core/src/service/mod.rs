@@ -7,6 +7,7 @@ mod healthcheck;
 mod instance;
 pub mod production;
 mod settings;
+mod signals;
 mod skeleton;
 
 pub use error::StartError;
@@ -19,7 +20,6 @@ use futures_util::future::LocalBoxFuture;
 use healthcheck::Health;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 #[derive(Debug, Clone, Parser)]
@@ -244,7 +244,7 @@ async fn serve_until_stopped<R: RunningService>(
     start: impl AsyncFn(R::Config, &Addresses) -> Result<R, StartError>,
 ) -> Result<(), StartError> {
     let stopping = cancel_on_signals().map_err(signal_error)?;
-    let mut hangup = signal(SignalKind::hangup()).map_err(signal_error)?;
+    let mut hangup = signals::hangup().map_err(signal_error)?;
 
     let addresses = Addresses {
         listen: args.listen.clone(),
@@ -324,8 +324,8 @@ fn signal_error(source: std::io::Error) -> StartError {
 /// # Errors
 /// If the signal handlers cannot be installed.
 pub fn cancel_on_signals() -> std::io::Result<CancellationToken> {
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signals::terminate()?;
+    let mut interrupt = signals::interrupt()?;
     let shutdown = CancellationToken::new();
 
     let trigger = shutdown.clone();

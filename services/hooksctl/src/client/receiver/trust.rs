@@ -2,6 +2,7 @@
 //! are marked as CA certificates, so ordinary checks reject them wherever they are installed.
 
 use crate::error::CommandError;
+use crate::platform::tls;
 use anyhow::{Context, Result};
 use hooks_core::net::lenient::LenientVerifier;
 use hooks_core::net::tls_error::other_format;
@@ -26,7 +27,7 @@ pub enum Trust {
 impl Trust {
     /// Returns a connector that accepts these certificates. An error names the option to change.
     pub fn connector(&self) -> Result<TlsConnector> {
-        let system = || hooks_http1::tls().context("TLS cannot be set up");
+        let system = || tls::receiver_connector().context("TLS cannot be set up");
         match self {
             Trust::System => system(),
             Trust::File(path) => Ok(trusting_file(path)?),

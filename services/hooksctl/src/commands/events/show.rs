@@ -8,8 +8,9 @@ use crate::error::CommandError;
 use crate::output::fields::{facts, time};
 use crate::output::{
     Colour, Paint, cut, cut_line, displayable, hooksctl, line, note, printable, raw, size,
-    stdout_is_terminal, step,
+    stdout_is_terminal, step, warn_of_redirection,
 };
+use crate::platform::shell::PAGER;
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_subscribe_api::EventDetail;
@@ -43,6 +44,7 @@ pub async fn run(global: &Global, args: ShowArgs) -> Result<()> {
 
     let (message, detail) = endpoint.event(&event.source, event.sequence).await?;
     if args.body {
+        warn_of_redirection();
         return raw(&endpoint.body(&message).await?);
     }
     if global.json {
@@ -74,7 +76,7 @@ async fn show_text(
     }
 
     if stdout_is_terminal() && lines.iter().any(|text| cut(text) != displayable(text)) {
-        let show_all = hooksctl!("events show {event} | less");
+        let show_all = hooksctl!("events show {event} | {PAGER}");
         let advice = step("Some lines are cut. See all", &show_all);
         note(&format!("\n{advice}"));
     }

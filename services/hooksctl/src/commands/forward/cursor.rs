@@ -3,6 +3,7 @@
 use crate::client::Endpoint;
 use crate::discovery::DevFolder;
 use crate::durable::{self, Access};
+use crate::platform::folders;
 use anyhow::{Context, Result, bail};
 use hooks_core::FieldError;
 use sha2::{Digest, Sha256};
@@ -26,7 +27,7 @@ pub struct CursorFile {
 impl CursorFile {
     /// Chooses the file for a listener.
     ///
-    /// It is `${XDG_STATE_HOME:-~/.local/state}/hooks/cursor-<host>-<source>@<listener>`.
+    /// It is `cursor-<host>-<source>@<listener>` in [`folders::state`].
     ///
     /// For the relay that `dev` runs in this folder, it is `.hooks/cursor-<source>@<listener>`:
     /// another folder's relay has the same address, but another database.
@@ -48,7 +49,7 @@ impl CursorFile {
             .unwrap_or_default();
         let server = file_name(&format!("{host}{port}"));
         Ok(Self {
-            path: state_folder()?.join(format!("cursor-{server}-{name}")),
+            path: folders::state()?.join(format!("cursor-{server}-{name}")),
         })
     }
 
@@ -150,22 +151,6 @@ pub fn parse_name(text: &str) -> Result<String, FieldError> {
         return Err("must be 1 to 64 letters, digits, `.`, `-` or `_`".into());
     }
     Ok(text.to_owned())
-}
-
-fn state_folder() -> Result<PathBuf> {
-    if let Some(state) = path_variable("XDG_STATE_HOME") {
-        return Ok(state.join("hooks"));
-    }
-
-    let home = path_variable("HOME")
-        .context("neither XDG_STATE_HOME nor HOME is set: there is no place for the cursor")?;
-    Ok(home.join(".local/state/hooks"))
-}
-
-fn path_variable(name: &str) -> Option<PathBuf> {
-    std::env::var_os(name)
-        .filter(|value| !value.is_empty())
-        .map(PathBuf::from)
 }
 
 /// Replaces characters that do not belong in a file's name by `_`.

@@ -18,7 +18,7 @@ use hooks_core::config::{self, SYSTEM_SOURCE, Service};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_http1::Pem;
 use hooks_inspector_api::push::{SettingsChange, SubscriptionWithSecret};
-use hooks_outgoing::script::Runner;
+use hooks_outgoing::script::{self, Runner};
 use hooks_push_api::SigningScheme;
 use hooks_push_api::declared;
 use hooks_push_api::encrypted::{EncryptedSetting, MASK};
@@ -238,7 +238,9 @@ async fn content_errors(runner: &Runner, new: &NewSubscription) -> Vec<FieldErro
         }
     }
 
-    if let Some(script) = &new.settings.transform
+    // Where scripts cannot run, only the inspector checks them.
+    if script::IS_SUPPORTED
+        && let Some(script) = &new.settings.transform
         && script != MASK
         && let Err(error) = runner.check(script).await
     {

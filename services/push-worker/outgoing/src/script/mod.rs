@@ -1,19 +1,29 @@
 //! Runs a JavaScript function that changes a request, in a child process that cannot open files or
 //! sockets.
 
+// Windows has no child, which alone uses some parts of the errors and the protocol.
+#![cfg_attr(windows, allow(dead_code))]
+
+#[cfg(unix)]
 mod child;
+#[cfg(unix)]
 mod engine;
 mod error;
+#[cfg(unix)]
 mod payload;
+#[cfg_attr(windows, path = "no_process.rs")]
 mod process;
 mod protocol;
 mod result;
 mod runner;
+#[cfg(unix)]
 mod sandbox;
 mod webhook;
 
+#[cfg(unix)]
 pub use child::run_if_child;
 pub use error::{Error, ErrorKind, ScriptError};
+#[cfg(unix)]
 pub use process::use_executable;
 pub use result::{ChangedParts, Outcome, TransformedRequest};
 pub use runner::{CHILDREN, Run, Runner};
@@ -21,6 +31,8 @@ pub use webhook::Input;
 
 use std::time::Duration;
 
+/// Whether this platform can isolate a script. If not, every run fails with [`Error::Unavailable`].
+pub const IS_SUPPORTED: bool = cfg!(unix);
 /// The longest script. A script is compiled again for every event.
 pub const MAX_SCRIPT_BYTES: usize = 64 << 10;
 /// The longest body that a script can receive, after decompression, or return.

@@ -1,6 +1,6 @@
 //! The parent's end of one child process. Nothing that a child sends is trusted.
 
-use super::protocol::{CHILD_ARGUMENT, HandlerResult, Logs, MAX_PART_BYTES, Reply};
+use super::protocol::{CHILD_ARGUMENT, JobOutput, MAX_PART_BYTES, Reply};
 use super::sandbox::{HAS_SECCOMP, PROCESS_NAME};
 use super::{ErrorKind, ScriptError};
 use std::io;
@@ -37,14 +37,6 @@ fn executable() -> io::Result<PathBuf> {
         None if Path::new(OWN_EXECUTABLE).is_symlink() => Ok(OWN_EXECUTABLE.into()),
         None => std::env::current_exe(),
     }
-}
-
-/// The reply to a job.
-#[derive(Debug)]
-pub struct JobOutput {
-    pub logs: Logs,
-    pub result: Result<HandlerResult, ScriptError>,
-    pub body: Vec<u8>,
 }
 
 /// A child process that runs scripts. Dropping it kills the child.

@@ -54,6 +54,14 @@ pub enum Reply {
     },
 }
 
+/// The reply to a job.
+#[derive(Debug)]
+pub struct JobOutput {
+    pub logs: Logs,
+    pub result: Result<HandlerResult, ScriptError>,
+    pub body: Vec<u8>,
+}
+
 /// What the handler returned. `None` means unchanged.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]

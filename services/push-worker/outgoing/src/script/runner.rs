@@ -1,7 +1,7 @@
 //! Shares the child processes among callers.
 
-use super::process::{JobOutput, Process};
-use super::protocol::{Job, JobEvent, frame};
+use super::process::Process;
+use super::protocol::{Job, JobEvent, JobOutput, frame};
 use super::webhook::ScriptView;
 use super::{
     Error, ErrorKind, Input, MAX_BODY_BYTES, MAX_SCRIPT_BYTES, Outcome, ScriptError,

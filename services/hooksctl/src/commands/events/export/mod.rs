@@ -9,7 +9,9 @@ use crate::args::when::{Bounds, Period};
 use crate::client::Endpoint;
 use crate::error::CommandError;
 use crate::interrupt::unless_interrupted;
-use crate::output::{Screen, counted, done, hooksctl, note, size, stdout_is_terminal};
+use crate::output::{
+    Screen, counted, done, hooksctl, note, size, stdout_is_terminal, warn_of_redirection,
+};
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_inspector_api::erasure::ErasurePlan;
@@ -86,6 +88,7 @@ pub async fn run(global: &Global, args: ExportArgs) -> Result<()> {
 fn open_target(args: &ExportArgs, selection: &Selection) -> Result<ExportTarget> {
     // clap accepts `--continue` only together with `--output`.
     let Some(path) = &args.output else {
+        warn_of_redirection();
         return Ok(ExportTarget::stdout());
     };
     if !args.continues {

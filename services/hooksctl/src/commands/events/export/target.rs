@@ -4,11 +4,11 @@ use crate::compose::is_lost_with_container;
 use crate::durable;
 use crate::error::CommandError;
 use crate::output::raw;
+use crate::platform::files;
 use anyhow::{Context as _, Result};
 use hooks_subscribe_api::export::{Endings, EventPosition, LINE_START, reopen};
 use std::fs::{File, TryLockError};
-use std::io::{self, BufReader, Seek as _, SeekFrom, Write as _};
-use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
 /// Bytes that are read together in the search for the end of a line.
@@ -134,6 +134,7 @@ impl ExportTarget {
 
         if let Some(length) = self.truncate_to.take() {
             file.set_len(length).with_context(context)?;
+            file.seek(SeekFrom::End(0)).with_context(context)?;
         }
         file.write_all(bytes).with_context(context)
     }
@@ -169,12 +170,7 @@ impl OutputFile {
         }
 
         let is_new = !path.is_symlink() && !path.exists();
-        let file = File::options()
-            .read(true)
-            .append(true)
-            .create(true)
-            .mode(0o600)
-            .open(path);
+        let file = files::open_or_create_private(path);
         let file = file.map_err(|error| invalid(&format!("cannot be opened: {error}")))?;
 
         // Some file systems have no locks. That must not prevent an export.
@@ -262,8 +258,9 @@ fn position(mut file: &File, start: u64) -> io::Result<Option<EventPosition>> {
     }
 }
 
-fn read(file: &File, start: u64, end: u64) -> io::Result<Vec<u8>> {
+fn read(mut file: &File, start: u64, end: u64) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; (end - start) as usize];
-    file.read_exact_at(&mut bytes, start)?;
+    file.seek(SeekFrom::Start(start))?;
+    file.read_exact(&mut bytes)?;
     Ok(bytes)
 }

@@ -30,6 +30,8 @@ const MAX_HEADERS: usize = 256;
 const MAX_ERROR_CHARS: usize = 120;
 /// Editors on Windows put this at the start of a file.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+/// The start of a file that `>` has written in Windows PowerShell.
+const UTF16_BYTE_ORDER_MARK: &[u8] = b"\xff\xfe";
 
 /// The event of one line.
 pub struct FileEvent {
@@ -78,6 +80,12 @@ impl ExportReader {
                 line.len() <= MAX_LINE_BYTES,
                 "longer than {} MiB; an export has one event per line",
                 MAX_LINE_BYTES >> 20
+            );
+
+            // Converting it back would not help: the shell may have changed the bodies, too.
+            ensure!(
+                !line.starts_with(UTF16_BYTE_ORDER_MARK),
+                "the file is in UTF-16, as PowerShell's `>` writes it; export again with --output"
             );
 
             let text = line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&line);

@@ -1,0 +1,22 @@
+//! Replaces `hooksctl dev` on Windows, where the services do not run (ADR 56).
+
+use crate::error::CommandError;
+use crate::output::{Hint, with_commands};
+use anyhow::Result;
+
+/// Run the relay on this machine; on Windows, use Docker Compose or WSL
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    // Accepts the options of other platforms, so that a command from a guide gets the advice.
+    #[arg(hide = true, allow_hyphen_values = true)]
+    _options: Vec<String>,
+}
+
+pub async fn run(_args: Args) -> Result<()> {
+    let commands = [
+        ("in a clone of hooks", &Hint::start_relay()),
+        ("or in WSL, with hooks for Linux", &Hint::dev("")),
+    ];
+    let message = "the relay does not run on Windows itself; use Docker Compose or WSL";
+    Err(CommandError::failed(with_commands(message, &commands)).into())
+}

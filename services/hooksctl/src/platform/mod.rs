@@ -1,0 +1,31 @@
+//! What differs between Unix and Windows (ADR 56). Both folders offer the same items.
+
+#[cfg(unix)]
+mod unix;
+#[cfg(windows)]
+mod windows;
+
+#[cfg(unix)]
+pub use unix::{files, folders, process, shell, terminal, tls};
+#[cfg(windows)]
+pub use windows::{files, folders, process, shell, terminal, tls};
+
+use std::path::PathBuf;
+
+/// Whether `hooksctl dev` runs on this platform.
+pub const HAS_DEV: bool = cfg!(unix);
+
+/// Who may read a new file or folder.
+#[derive(Debug, Clone, Copy)]
+pub enum Access {
+    /// Only the current user.
+    Private,
+    /// Whoever the umask allows, or on Windows the parent folder.
+    Default,
+}
+
+fn path_variable(name: &str) -> Option<PathBuf> {
+    std::env::var_os(name)
+        .filter(|value| !value.is_empty())
+        .map(PathBuf::from)
+}

@@ -1,0 +1,58 @@
+//! Opens a TCP connection, so that a closed port of this machine fails at once on every platform.
+
+use std::io;
+use std::net::SocketAddr;
+use tokio::net::TcpStream;
+
+#[cfg(unix)]
+pub(crate) async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
+    TcpStream::connect(address).await
+}
+
+/// Windows retries a refused connection for two seconds. If a receiver listens on only one of the
+/// two addresses of `localhost`, the other would delay every connection.
+#[cfg(windows)]
+pub(crate) async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
+    let socket = match address {
+        SocketAddr::V4(_) => tokio::net::TcpSocket::new_v4()?,
+        SocketAddr::V6(_) => tokio::net::TcpSocket::new_v6()?,
+    };
+    if address.ip().is_loopback() {
+        disable_retries(&socket);
+    }
+    socket.connect(address).await
+}
+
+/// Sends the first packet of a connection only once. If that cannot be set, a refusal is only slow.
+#[cfg(windows)]
+fn disable_retries(socket: &tokio::net::TcpSocket) {
+    use std::os::windows::io::AsRawSocket as _;
+    use std::ptr::null_mut;
+    use windows_sys::Win32::Networking::WinSock::{
+        SIO_TCP_INITIAL_RTO, SOCKET, TCP_INITIAL_RTO_NO_SYN_RETRANSMISSIONS,
+        TCP_INITIAL_RTO_PARAMETERS, WSAIoctl,
+    };
+
+    /// `TCP_INITIAL_RTO_UNSPECIFIED_RTT` of `mstcpip.h`, which keeps the system's value.
+    const UNSPECIFIED_RTT: u16 = u16::MAX;
+
+    let parameters = TCP_INITIAL_RTO_PARAMETERS {
+        Rtt: UNSPECIFIED_RTT,
+        MaxSynRetransmissions: TCP_INITIAL_RTO_NO_SYN_RETRANSMISSIONS as u8,
+    };
+    let mut output_bytes = 0;
+    // SAFETY: The socket is open, the input has the stated size, and the call is synchronous.
+    unsafe {
+        WSAIoctl(
+            socket.as_raw_socket() as SOCKET,
+            SIO_TCP_INITIAL_RTO,
+            (&raw const parameters).cast(),
+            size_of_val(&parameters) as u32,
+            null_mut(),
+            0,
+            &mut output_bytes,
+            null_mut(),
+            None,
+        )
+    };
+}

@@ -1,0 +1,26 @@
+//! Replaces `process.rs` on Windows, for which there is no sandbox (ADR 56).
+
+use super::ScriptError;
+use super::protocol::JobOutput;
+use std::io;
+
+/// A child process, which never exists.
+#[derive(Debug)]
+pub enum Process {}
+
+impl Process {
+    pub fn spawn() -> io::Result<Self> {
+        Err(io::Error::new(
+            io::ErrorKind::Unsupported,
+            "they do not run on Windows; use hooksctl in Docker Compose or in WSL",
+        ))
+    }
+
+    pub async fn start(self, _job: &[u8]) -> io::Result<Self> {
+        match self {}
+    }
+
+    pub async fn finish(self) -> Result<(Self, JobOutput), ScriptError> {
+        match self {}
+    }
+}
