@@ -78,9 +78,40 @@ jobs:
           name: archive-${{ matrix.system }}
           path: target/publish/*.tar.gz
 
+  # This job has never run, so a release does not depend on its result. Once it has passed, remove
+  # `continue-on-error`, and require its success in the condition of `publish`.
+  windows:
+    needs: prepare
+    runs-on: windows-2025
+    timeout-minutes: 90
+    continue-on-error: true
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: notices
+          path: target/notices
+      - run: rustup update stable --no-self-update && rustup default stable
+      - name: Build hooksctl
+        run: HOOKS_COMMIT=${GITHUB_SHA::10} cargo build --locked --profile dist --package hooksctl
+        env:
+          # Otherwise users would have to install the runtime of Visual C++.
+          RUSTFLAGS: -C target-feature=+crt-static
+      - name: Pack and try the zip file
+        run: |
+          .ci/release zip target/dist/hooksctl.exe
+          .ci/release try-zip
+      - uses: actions/upload-artifact@v4
+        with:
+          name: archive-windows
+          path: target/publish/*.zip
+
   publish:
-    needs: [prepare, ci, archives]
-    # A run that was started by hand skips `ci`.
+    needs: [prepare, ci, archives, windows]
+    # A run that was started by hand skips `ci`. If `windows` has failed, the release has no zip file.
     if: ${{ !cancelled() && needs.archives.result == 'success' && (needs.ci.result == 'success' || github.event_name != 'push') }}
     runs-on: ubuntu-24.04
     timeout-minutes: 45
