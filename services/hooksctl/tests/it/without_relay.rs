@@ -140,6 +140,20 @@ async fn broken_line_stops_the_replay_with_its_number() {
 }
 
 #[tokio::test]
+async fn file_that_powershell_has_encoded_is_explained() {
+    let receiver = Receiver::start().await;
+    let text = format!("\u{feff}{}", plain(1));
+    let file: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+
+    let url = receiver.url("/hook");
+    let args = ["replay", "--file", "-", "--to", &url];
+    let output = run("hooksctl", &args, &[], &file).await;
+
+    assert_says(&output, 1, &["UTF-16", "--output"]);
+    assert!(receiver.requests().is_empty());
+}
+
+#[tokio::test]
 async fn each_failure_has_an_exit_code_and_a_reason() {
     let receiver = Receiver::start().await;
     receiver.respond("/hook", Script::status(400));

@@ -231,14 +231,14 @@ const HOOKSCTL: &[Variable] = &[
     Variable {
         names: &["XDG_CONFIG_HOME"],
         read_by: "hooksctl",
-        default: "`~/.config`",
+        default: "`~/.config`; on Windows, `%LOCALAPPDATA%`",
         meaning: "`login` saves addresses and tokens in `hooks/profiles.json` in this folder.",
         ..PLAIN
     },
     Variable {
         names: &["XDG_STATE_HOME"],
         read_by: "`hooksctl forward`",
-        default: "`~/.local/state`",
+        default: "`~/.local/state`; on Windows, `%LOCALAPPDATA%`",
         meaning: "`forward` saves its positions in `hooks` in this folder.",
         ..PLAIN
     },
@@ -267,6 +267,13 @@ const HOOKSCTL: &[Variable] = &[
         read_by: "hooksctl",
         meaning: "With `TERM=dumb`, or a locale that is not UTF-8, words replace signs such as ✓. \
             `TERM=dumb` also disables colours.",
+        ..PLAIN
+    },
+    Variable {
+        names: &["WT_SESSION", "TERM_PROGRAM"],
+        read_by: "hooksctl",
+        meaning: "On Windows, these replace the locale: signs appear only on a terminal that sets \
+            one of them.",
         ..PLAIN
     },
 ];

@@ -5,6 +5,7 @@ use super::finding::{CheckState, Finding};
 use crate::discovery::DevFolder;
 use crate::error::{CommandError, Exit};
 use crate::output::{Colour, Mark, Paint, counted, is_unicode, labelled, line, note};
+use crate::platform::HAS_DEV;
 use anyhow::Result;
 use console::measure_text_width;
 use hooks_inspector_api::problems::{Problem, ProblemKind};
@@ -215,7 +216,7 @@ impl DoctorReport {
         } else {
             note(&verdict)
         }
-        if self.skipped > 0 && DevFolder::find().is_none() {
+        if HAS_DEV && self.skipped > 0 && DevFolder::find().is_none() {
             note(
                 "If the relay runs with `hooksctl dev`, run this in its folder to check \
                  everything.",
