@@ -18,8 +18,9 @@ pub use pages::Pages;
 
 use crate::error::CommandError;
 use crate::output::{Hint, with_commands};
-use crate::platform::{HAS_DEV, tls};
+use crate::platform::HAS_DEV;
 use anyhow::{Context, Result};
+use hooks_core::net::https;
 use hooks_core::net::remote::{is_localhost, is_loopback};
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_http1::destination::LOOPBACK;
@@ -229,7 +230,7 @@ impl Endpoint {
 }
 
 fn http_client(service: ServiceKind, base: &Url) -> Result<reqwest::Client> {
-    let mut builder = tls::relay_client().context("TLS cannot be set up")?;
+    let mut builder = https::client_builder();
     if let Some(name) = base.domain()
         && is_localhost(name)
     {

@@ -5,13 +5,18 @@ use reqwest::{Certificate, ClientBuilder};
 /// The variables that name authorities to trust instead of the system's.
 const VARIABLES: [&str; 2] = ["SSL_CERT_FILE", "SSL_CERT_DIR"];
 
+/// Whether `SSL_CERT_FILE` or `SSL_CERT_DIR` names the authorities to trust.
+pub fn has_own_authorities() -> bool {
+    let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+    VARIABLES.into_iter().any(is_set)
+}
+
 /// Starts a client that honours `SSL_CERT_FILE` and `SSL_CERT_DIR`.
 ///
 /// reqwest reads them only on Linux. Elsewhere, it lets the system check certificates.
 pub fn client_builder() -> ClientBuilder {
     let builder = reqwest::Client::builder();
-    let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
-    if cfg!(target_os = "linux") || !VARIABLES.into_iter().any(is_set) {
+    if cfg!(target_os = "linux") || !has_own_authorities() {
         return builder;
     }
 
