@@ -339,7 +339,7 @@ pub struct SchemeSummary {
     pub id_event_type: Vec<String>,
     /// How to treat another request with the same id.
     pub duplicate_policy: DuplicatePolicy,
-    /// Whether equal bodies are duplicates if there is neither an id nor a signed time.
+    /// Whether equal bodies are duplicates if there is no id.
     pub unique_bodies: bool,
     /// Whether the id is a one-time token, so that a second request with it is a duplicate while
     /// its signature is valid.

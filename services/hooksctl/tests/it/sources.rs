@@ -76,9 +76,9 @@ fn lines_of(text: &str, source: &str) -> Vec<String> {
 }
 
 const TIME_UNPROTECTED: &str =
-    "not protected the time (no timestamp is signed: a copy can be sent again at any time)";
+    "not protected the time (no timestamp is signed: a copy works while its secret or token does)";
 const BODY_AND_TIME_UNPROTECTED: &str = "not protected the body (it could be changed on the way); \
-                    the time (no timestamp is signed: a copy can be sent again at any time)";
+                    the time (no timestamp is signed: a copy works while its secret or token does)";
 
 #[tokio::test]
 async fn check_lists_what_each_source_protects_and_what_not() {

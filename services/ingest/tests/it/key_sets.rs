@@ -167,7 +167,7 @@ async fn large_message_with_an_old_token_is_stored_once_and_without_a_signed_tim
 
     for (id, attempt) in [("1", 1), ("1", 2), ("2", 1)] {
         let body = json!({
-            "message": {"messageId": id, "data": data},
+            "message": {"messageId": id, "publishTime": "2026-01-01T00:00:00Z", "data": data},
             "subscription": "projects/p/subscriptions/s",
             "deliveryAttempt": attempt,
         });

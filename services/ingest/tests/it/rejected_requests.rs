@@ -287,9 +287,8 @@ async fn credentials_of_every_preset_are_masked_and_the_rest_is_stored() {
             carrier.source,
             response.text()
         );
-    }
 
-    for carrier in CARRIERS {
+        // Ingest drops rejected requests if too many wait, so send one at a time.
         wait_for_rows(&relay, "rejected_requests", carrier.source, 1).await;
         let sql = "select target, headers, body, reasons from rejected_requests where source = $1";
         let row = relay.db.query_one(sql, &[&carrier.source]).await;

@@ -319,7 +319,12 @@ fn live_mode_hint(view: &RequestView<'_>) -> Option<String> {
 }
 
 fn repeated_header_hint(tables: &[Table], view: &RequestView<'_>) -> Option<String> {
-    for selector in tables.iter().flat_map(signature_headers) {
+    // A scheme with `split` accepts several lines, as Mollie sends them during a rotation.
+    let with_one_line = tables
+        .iter()
+        .filter(|table| !table.map.contains_key("split"));
+
+    for selector in with_one_line.flat_map(signature_headers) {
         if let Selector::Header(name) = selector
             && view.header_lines(&name).count() > 1
         {

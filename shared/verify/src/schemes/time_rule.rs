@@ -14,6 +14,9 @@ const DEFAULT_MAX_AGE: Duration = Duration::seconds(300);
 
 /// The limit above which users are warned, because requests can be replayed for that long.
 const LONG_AGE: Duration = Duration::hours(24);
+/// The same for a scheme that is made for late retries. Ingest detects duplicates for this long
+/// (ADR 35).
+const LONG_AGE_OF_LATE_RETRIES: Duration = Duration::days(4);
 
 /// The largest limit that a table may set: about 300 years.
 const MAX_LIMIT_SECONDS: f64 = 1e10;
@@ -122,7 +125,13 @@ pub(crate) fn read(fields: &Fields<'_>, settings: &VerifierSettings) -> TimeRule
     let default_max_age = top_level_window.unwrap_or(DEFAULT_MAX_AGE);
     let max_age = source_window.or(scheme_max_age.or(Some(default_max_age)));
     let max_future = scheme_max_future.or(max_age);
-    warn_about_replays(max_age, fields.report);
+
+    let long_age = if scheme_stale_after.is_some() && source_window.is_none() {
+        LONG_AGE_OF_LATE_RETRIES
+    } else {
+        LONG_AGE
+    };
+    warn_about_replays(max_age, long_age, fields.report);
 
     let shortest_age = [scheme_stale_after, max_age].into_iter().flatten().min();
     TimeRule {
@@ -171,12 +180,12 @@ fn warn_if_window_is_ignored(
     }
 }
 
-fn warn_about_replays(max_age: Option<Duration>, report: &ValidationReport) {
+fn warn_about_replays(max_age: Option<Duration>, long_age: Duration, report: &ValidationReport) {
     match max_age {
         None => {
             report.warn("the age of a request is not limited, so it can be replayed at any time")
         }
-        Some(age) if age > LONG_AGE => {
+        Some(age) if age > long_age => {
             report.warn(format!(
                 "requests are accepted for {} hours",
                 age.whole_hours()

@@ -37,8 +37,8 @@ fn duplicates_are_detected_while_a_late_retry_is_accepted() {
     let mut names = Vec::new();
     for preset in signable() {
         let settings = settings_for(preset);
-        let verifier = Verifier::compile(&settings).unwrap().verifier;
-        let Some(seconds) = verifier.summary()[0].max_age else {
+        let compiled = Verifier::compile(&settings).unwrap();
+        let Some(seconds) = compiled.verifier.summary()[0].max_age else {
             continue;
         };
         let max_age = Duration::from_secs(seconds.unsigned_abs());
@@ -50,6 +50,8 @@ fn duplicates_are_detected_while_a_late_retry_is_accepted() {
 
         assert!(event.dedupe.is_some(), "{preset}");
         assert!(event.min_dedupe_window > Some(2 * max_age), "{preset}");
+        // A warning would invite users to narrow the limit, which rejects retries.
+        assert!(compiled.warnings.is_empty(), "{preset}");
         names.push(preset);
     }
 

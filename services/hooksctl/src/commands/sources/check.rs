@@ -385,7 +385,8 @@ fn unprotected_parts(method: &SchemeSummary) -> Vec<String> {
     }
     if !method.time_protected {
         gaps.push(
-            "the time (no timestamp is signed: a copy can be sent again at any time)".to_owned(),
+            "the time (no timestamp is signed: a copy works while its secret or token does)"
+                .to_owned(),
         );
     } else if !method.age_protected {
         gaps.push("the age (a signed copy can be sent again at any time)".to_owned());

@@ -234,8 +234,14 @@ fn variable(text: &str, name: &str) -> Option<String> {
 /// Parses a configuration, with stand-ins for its variables and secret files.
 fn parse(file: &Value) -> Result<WholeConfig, Vec<FieldError>> {
     let folder = tempfile::tempdir().expect("a folder");
-    std::fs::write(folder.path().join("secret"), SECRET).expect("write the secret");
-    std::fs::write(folder.path().join("public-key"), PUBLIC_KEY).expect("write the key");
+    for (name, text) in [
+        ("secret", SECRET),
+        ("public-key", PUBLIC_KEY),
+        ("base64", SECRET.trim_start_matches("whsec_")),
+        ("login", "user:password-of-an-example"),
+    ] {
+        std::fs::write(folder.path().join(name), text).expect("write a stand-in");
+    }
 
     let mut file = file.clone();
     for source in file["sources"]
@@ -243,10 +249,11 @@ fn parse(file: &Value) -> Result<WholeConfig, Vec<FieldError>> {
         .into_iter()
         .flat_map(Map::values_mut)
     {
-        let stand_in = if source["verifier"] == "sendgrid" {
-            "public-key"
-        } else {
-            "secret"
+        let stand_in = match source["verifier"].as_str() {
+            Some("sendgrid") => "public-key",
+            Some("airtable") => "base64",
+            Some("chargebee") => "login",
+            _ => "secret",
         };
         if let Some(Value::String(path)) = source.get_mut("secret_file") {
             stand_in.clone_into(path);
