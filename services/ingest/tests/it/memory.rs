@@ -250,16 +250,21 @@ async fn many_genuine_uploads_do_not_displace_each_other() {
     let relay = start_ingest().await;
     let body = vec![b'x'; 140_000];
 
-    let mut uploads = Vec::new();
-    for number in 0..400 {
-        let upload = post("hub", &hub(&format!("d-{number}"), &body), &body);
+    let uploads: Vec<_> = (0..400)
+        .map(|number| post("hub", &hub(&format!("d-{number}"), &body), &body))
+        .collect();
+
+    // Ingest waits twelve seconds for such a body. On a busy machine, that is too short to begin the
+    // uploads one after the other.
+    let _connections = join_all(uploads.iter().map(async |upload| {
         let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
         connection
             .send(&upload[..upload.len() - 1])
             .await
             .expect("send");
-        uploads.push(connection);
-    }
+        connection
+    }))
+    .await;
 
     wait_for_body_bytes(&relay, 400 * (body.len() - 1)).await;
     wait_for_metric(&relay, "hooks_http_connections_dropped_total", 0.0).await;
