@@ -110,9 +110,10 @@ async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
             4
         );
     }
+    // Ingest writes this count last.
     relay
         .db
-        .wait_for("select sum(requests) from source_rejections", "3")
+        .wait_for("select sum(provider_requests) from source_rejections", "3")
         .await;
 
     relay

@@ -196,13 +196,24 @@ async fn failing_receivers_do_not_delay_others() {
         .await;
 
     // When all refusing receivers have been paused, the hanging ones hold as many slots as they can
-    // get.
-    until(
+    // get. That takes about 20 attempts for each, in the few slots that are left.
+    let progress = "select (select count(*) from attempts), count(*)
+        from subscription_cursors where backoff_seconds > 0";
+    until_done(
         TIMEOUT,
         "the failing receivers to hold all slots that they can get",
         async || {
-            let open = "select count(*) from subscription_cursors where backoff_seconds > 0";
-            slow.in_flight() >= 20 && rig.db.query_one(open, &[]).await.get::<_, i64>(0) == 20
+            let row = rig.db.query_one(progress, &[]).await;
+            let attempts: i64 = row.get(0);
+            let paused: i64 = row.get(1);
+            let hanging = slow.in_flight();
+
+            if paused == 20 && hanging >= 20 {
+                return Ok(());
+            }
+            Err(format!(
+                "{attempts} attempts, {paused} paused, {hanging} hanging"
+            ))
         },
     )
     .await;
