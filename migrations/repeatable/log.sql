@@ -195,6 +195,7 @@ create or replace function hooks_relay.find_duplicates(
 ) returns table (ordinal bigint, sequence bigint, received_at timestamptz, is_same_event bool)
     language plpgsql as $$
 declare
+    window_start timestamptz;
     lower timestamptz;
     upper timestamptz;
 begin
@@ -205,18 +206,19 @@ begin
             )
         ),
         max(head.last_received_at)
-    into lower, upper
+    into window_start, upper
     from hooks_relay.source_heads head
     where head.source = any(source_names);
-    lower := least(lower, upper - (clock_timestamp() - lower));
+    lower := least(window_start, upper - (clock_timestamp() - window_start));
 
     -- After a quiet time, that reaches days which maintenance may be compacting. Only an old event
-    -- can be in them, such as one whose move from an outbox was interrupted.
+    -- can be in them, such as one whose move from an outbox was interrupted. The window itself is
+    -- never shortened, because it may guard against the replay of a signature.
     if lower < clock_timestamp() - interval '4 days' then
         if hooks_relay.event_id_prefix(clock_timestamp() - interval '1 day') collate "C"
             <= all(event_ids)
         then
-            lower := clock_timestamp() - interval '4 days';
+            lower := least(window_start, clock_timestamp() - interval '4 days');
         end if;
     end if;
 

@@ -370,6 +370,7 @@ const WITHOUT_BODY: &str = "
 sources:
   mail: {verifier: mailgun, secret: s3cret-of-the-tests, dedupe_window: 'off'}
   brief: {verifier: mailgun, secret: s3cret-of-the-tests, dedupe_window: 1s}
+  patient: {verifier: mailgun, secret: s3cret-of-the-tests, skew_window: 20d}
   timeless:
     verifier: {type: hmac, signature: 'header:X-Signature', signed: '{timestamp}{id}', id: 'header:X-Id',
       timestamp: {from: 'header:X-Time', max_age: null}}
@@ -450,6 +451,29 @@ async fn mailgun_token_is_stored_once_whatever_the_window() {
             .await;
         assert_eq!(response.sequence(), 2);
     }
+}
+
+#[tokio::test]
+async fn token_is_remembered_for_as_long_as_a_raised_time_limit_accepts_it() {
+    let relay = ingest_with(WITHOUT_BODY).await;
+    let time = now() - 10 * 24 * 3600;
+    let send = async |token: &str, event: &str| {
+        let body = mail(time, token, event);
+        relay.post("patient", &[], body.as_bytes()).await.sequence()
+    };
+
+    assert_eq!(send("7ab", "opened").await, 1);
+    relay.db.age_events("patient", "10 days").await;
+
+    // A source's first event of a day is stored by another statement than the later ones.
+    relay
+        .db
+        .execute("delete from event_days where day = current_date", &[])
+        .await;
+    assert_eq!(send("7ab", "failed").await, 1);
+
+    assert_eq!(send("8ab", "opened").await, 2);
+    assert_eq!(send("7ab", "failed").await, 1);
 }
 
 #[tokio::test]
