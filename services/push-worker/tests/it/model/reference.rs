@@ -399,7 +399,7 @@ impl Reference {
     fn retry_later(&mut self, index: usize, wait: Minutes) {
         self.events[index].state = State::Pending;
 
-        // "While a key keeps failing, its waits double until they reach the period."
+        // "Each earlier failure of the key doubles its wait for a retry, up to the period."
         let event = &mut self.events[index];
         let doubled = wait << event.inherited_failures.min(10);
         let backoff = if event.has_period {
@@ -525,7 +525,7 @@ impl Reference {
             if event.is_open() && gets_key {
                 event.key = key;
             }
-            // Such a change "ends all periods at once".
+            // After such a change, "pending deliveries stop waiting for their period".
             if event.has_period {
                 event.has_period = false;
                 event.cycle.due.earliest = 0;
