@@ -4,13 +4,16 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hooks_testkit::TIMEOUT;
-use hooks_testkit::http::{RawConnection, get};
+use hooks_testkit::http::{self, RawConnection, exchange, get};
 use hooks_testkit::nasty::Nasty;
+use hooks_testkit::receiver::Request;
 use hooks_testkit::relay::{Program, Relay};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-use crate::support::{PUSHING, SOURCES, STREAMING, TOKEN, github_relay, listen, signed};
+use crate::support::{
+    KEY, PUSHING, SOURCES, STREAMING, TOKEN, github_relay, listen, shop_relay, signed,
+};
 
 /// The names and values of a `header_list`, as bytes.
 fn header_list(data: &Value) -> Vec<(Vec<u8>, Vec<u8>)> {
@@ -171,5 +174,74 @@ async fn nasty_requests_are_pushed_unchanged() {
             "{}",
             nasty.name
         );
+    }
+}
+
+/// The names of a request's headers, without those that begin with `X-Hooks-`.
+fn names_without_the_relays(request: &Request) -> String {
+    let names: Vec<&str> = request
+        .head
+        .headers
+        .iter()
+        .map(|(name, _)| name.as_str())
+        .filter(|name| !name.starts_with("X-Hooks-"))
+        .collect();
+    names.join(" ")
+}
+
+/// `Nasty::assert_arrived` ignores most of these headers, so it would not notice if one stayed.
+#[tokio::test]
+async fn headers_of_the_connection_and_forged_ones_are_removed() {
+    let relay = shop_relay().start(&Program::ALL).await;
+    relay.push_add("shop", "app", &[]).await;
+
+    let headers = [
+        ("X-Api-Key", KEY),
+        ("User-Agent", "provider"),
+        ("Connection", "keep-alive, X-Hop"),
+        ("X-Hop", "1"),
+        ("Keep-Alive", "timeout=5"),
+        ("TE", "trailers"),
+        ("Trailer", "X-Sum"),
+        ("Upgrade", "h2c"),
+        ("Proxy-Authorization", "Basic dTpw"),
+        ("Accept-Encoding", "gzip"),
+        ("X-Hooks-Event-Id", "forged"),
+        ("X-Hooks-Unknown", "forged"),
+        ("X_Hooks_Source", "forged"),
+        ("x_hooks_replay", "forged"),
+        ("Authorization", "Basic dTpw"),
+        ("Cookie", "a=1"),
+        ("x-KEPT", "1"),
+    ];
+    let webhook = http::request("PUT", "/ingest/shop", &headers, b"{}");
+    let response = exchange(relay.address(Program::Ingest), &webhook).await;
+    assert_eq!(response.sequence(), 1);
+    relay.receiver.wait_for(1, TIMEOUT).await;
+
+    let url = relay.receiver.url("/replayed");
+    relay.ctl(&["replay", "shop/1", "--to", &url]).await;
+
+    let pushed = &relay.receiver.requests_to("/app")[0];
+    assert_eq!(pushed.method(), "POST");
+    assert_eq!(
+        names_without_the_relays(pushed),
+        "Host User-Agent x-KEPT Content-Length"
+    );
+
+    // An administrator's replay keeps the method and the credentials.
+    let replayed = &relay.receiver.requests_to("/replayed")[0];
+    assert_eq!(replayed.method(), "PUT");
+    assert_eq!(
+        names_without_the_relays(replayed),
+        "Host X-Api-Key User-Agent Authorization Cookie x-KEPT Content-Length"
+    );
+
+    let host = relay.receiver.address().to_string();
+    for request in [pushed, replayed] {
+        assert_eq!(request.header("Host"), Some(host.as_str()));
+        for (name, value) in &request.head.headers {
+            assert_ne!(value, b"forged", "{}: {name}", request.path());
+        }
     }
 }

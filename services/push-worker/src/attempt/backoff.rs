@@ -67,6 +67,14 @@ mod tests {
     }
 
     #[test]
+    fn default_schedule_lasts_almost_two_days() {
+        let total: Duration = RetrySchedule::default().waits().iter().sum();
+        let hours = total.as_secs() / 3600;
+
+        assert!((44..=48).contains(&hours), "{hours} hours");
+    }
+
+    #[test]
     fn retry_after_only_lengthens_the_wait_up_to_a_day() {
         let schedule = RetrySchedule::default();
         let retry_after =

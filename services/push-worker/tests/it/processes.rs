@@ -130,6 +130,41 @@ async fn event_is_sent_again_if_the_worker_dies_before_recording() {
     assert!(second.wait_exit(TIMEOUT).await.success());
 }
 
+/// The frozen worker gets a 410, which would fail the delivery and disable the subscription.
+#[tokio::test]
+async fn frozen_worker_is_replaced_and_cannot_overwrite_the_result() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    let gate = Gate::closed();
+    receiver.respond_in_turn(
+        "/",
+        [Script::status(410).after(gate.clone()), Script::status(200)],
+    );
+    let subscription = rig.subscribe("one", &receiver.url("/")).await;
+    rig.events(1).await;
+
+    let file = ConfigFile::write(&rig.yaml(""));
+    let frozen = real_worker(&file).start_ready(TIMEOUT).await;
+    until(TIMEOUT, "the request to be open", async || {
+        gate.waiting() == 1
+    })
+    .await;
+    frozen.signal(Signal::Stop);
+
+    rig.advance(61.0).await;
+    let _successor = real_worker(&file).start_ready(TIMEOUT).await;
+    let (id, _) = rig.settled(&subscription, "delivered", 1).await;
+
+    gate.open();
+    frozen.signal(Signal::Cont);
+    let late_attempts = "select count(*) from attempts where late";
+    rig.db.wait_for(late_attempts, "1").await;
+
+    assert_eq!(rig.delivery(&id).await.counts(), ("delivered", 2, 1));
+    let state = "select state from subscription_cursors";
+    rig.db.wait_for(state, "active").await;
+}
+
 /// This happens when a laptop sleeps. The worker wakes up after the time limit of the attempt.
 #[tokio::test]
 async fn response_that_arrived_while_the_worker_was_frozen_counts() {
