@@ -1,5 +1,5 @@
-//! Checks the links between the documents, and the paths of documents that programs and comments
-//! name.
+//! Checks the links between the documents, the paths of documents that programs and comments name,
+//! and the table of the guarantees' tests.
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use std::collections::{BTreeMap, BTreeSet};
@@ -217,4 +217,55 @@ fn every_document_that_the_code_names_exists() {
         "missing documents:\n{}",
         broken.join("\n")
     );
+}
+
+/// The section of `tests/README.md` that lists the tests of each guarantee.
+fn table_of_guarantees() -> String {
+    let page = std::fs::read_to_string(root().join("tests/README.md")).expect("the page");
+    let section = page
+        .split("\n## ")
+        .find(|section| section.starts_with("Guarantees"));
+    section.expect("the section").to_owned()
+}
+
+/// The table names a test with a link to its file. The link's text is the test's name, as code.
+#[test]
+fn every_test_in_the_table_of_guarantees_exists() {
+    let table = table_of_guarantees();
+    let links: Vec<&str> = table.split("[`").skip(1).collect();
+    assert!(!links.is_empty(), "the table names no test");
+
+    let folder = root().join("tests");
+    let mut missing = Vec::new();
+    for link in links {
+        let (name, rest) = link.split_once("`](").expect("a link");
+        let (file, _) = rest.split_once(')').expect("the end of the link");
+        let code = std::fs::read_to_string(folder.join(file)).expect(file);
+
+        let is_in_rust = code.contains(&format!("fn {name}("));
+        let is_in_javascript = code.contains(&format!("function {name}("));
+        if !is_in_rust && !is_in_javascript {
+            missing.push(format!("{file}: {name}"));
+        }
+    }
+
+    assert!(
+        missing.is_empty(),
+        "tests/README.md names missing tests:\n{}",
+        missing.join("\n")
+    );
+}
+
+#[test]
+fn every_section_of_the_guarantees_is_in_the_table() {
+    let table = table_of_guarantees();
+    let path = root().join("shared/docs/concepts/guarantees.md");
+    let page = std::fs::read_to_string(path).expect("the page");
+
+    for heading in page.lines().filter_map(|line| line.strip_prefix("## ")) {
+        assert!(
+            table.contains(&format!("[{heading}](")),
+            "add the tests of {heading:?} to tests/README.md"
+        );
+    }
 }
