@@ -27,7 +27,7 @@ create table hooks_relay.missing_periods (
 
 select hooks_relay.lock_for_migration(
     'hooks_relay.subscription_cursors', 'hooks_relay.deliveries', 'hooks_relay.sources',
-    'hooks_relay.log_state', 'hooks_relay.source_rejections'
+    'hooks_relay.log_state', 'hooks_relay.source_rejections', 'hooks_relay.system_notices'
 );
 
 alter table hooks_relay.log_state
@@ -54,6 +54,10 @@ alter table hooks_relay.source_rejections
     -- Equals `total` if ingest could tell whether the last requests were the provider's. An older
     -- ingest raises only `total`.
     add column classified_total bigint;
+
+alter table hooks_relay.system_notices
+    -- When `count_notice()` last added to `suppressed`.
+    add column counted_at timestamptz not null default '-infinity';
 
 alter table hooks_relay.deliveries
     -- When the `Retry-After` of its last attempt ends, or that of a delivery which it has replaced.

@@ -230,6 +230,8 @@ create or replace function hooks_relay.system_event_text(
                     error,
                     case data->>'reason'
                         when 'expired' then 'the event is no longer stored'
+                        when 'gone' then 'the receiver responded with 410 Gone'
+                        when 'exhausted' then 'all attempts failed'
                         else 'workers stopped while they were sending it'
                     end
                 )
@@ -416,6 +418,21 @@ create or replace function hooks_relay.notice_interval(kind text)
     language sql immutable
     return case kind when 'delivery.failed' then interval '1 hour' else interval '1 minute' end;
 
+-- Counts occurrences for the next event of a subject and kind. Call it in the transaction that
+-- causes them: any worker then announces them, even if the caller dies after its commit.
+create or replace function hooks_relay.count_notice(
+    subject text, kind text, details jsonb, occurrences int
+) returns void
+    language sql security definer set search_path = pg_catalog, pg_temp as $$
+    insert into hooks_relay.system_notices as notice (subject, kind, details, suppressed, counted_at)
+    values ($1, $2, $3, $4, clock_timestamp())
+    on conflict (subject, kind) do update
+    set suppressed = least(notice.suppressed::bigint + excluded.suppressed, 2147483647),
+        details = excluded.details,
+        counted_at = excluded.counted_at
+$$;
+revoke execute on function hooks_relay.count_notice from public;
+
 -- Like store_system_event, but at most once per `notice_interval`. Occurrences in between are
 -- counted and reported with the next event. With 0 `occurrences`, it only reports those.
 create or replace function hooks_relay.append_system_event(
@@ -437,7 +454,10 @@ begin
         and stored_notice.kind = append_system_event.kind
     for update;
 
-    notice.suppressed := notice.suppressed + occurrences;
+    -- The trigger `after_failure` has counted these. Workers of 1.0.0-rc.3 pass them again.
+    if notice.kind <> 'delivery.failed' then
+        notice.suppressed := notice.suppressed + occurrences;
+    end if;
     notice.details := coalesce(append_system_event.details, notice.details);
 
     if notice.suppressed > 0

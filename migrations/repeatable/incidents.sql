@@ -141,9 +141,11 @@ begin
         return;
     end if;
 
-    -- Once a problem's end is announced, its next occurrence is news, however soon it comes.
+    -- Once a problem's end is announced, its next occurrence is news, however soon it comes. One
+    -- that was counted since the evaluation began is already the next.
     update hooks_relay.system_notices notice
-    set announced_at = '-infinity', suppressed = 0, details = null
+    set announced_at = '-infinity',
+        suppressed = case when notice.counted_at > read_at then notice.suppressed else 0 end
     from jsonb_array_elements(reports) item, jsonb_array_elements(item->'removed') ended
     where notice.kind = item#>>'{event,data,after}' and notice.subject = ended->>'subject';
 

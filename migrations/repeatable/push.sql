@@ -328,16 +328,12 @@ begin
     returning * into disabled;
 
     if found and disabled.source <> 'hooks.system' then
-        -- Counted as suppressed, so that a worker announces it even if this one dies.
-        insert into hooks_relay.system_notices as notice (subject, kind, suppressed, details)
-        values (
+        perform hooks_relay.count_notice(
             id,
             'subscription.disabled',
-            1,
-            jsonb_build_object('source', disabled.source, 'reason', reason)
-        )
-        on conflict (subject, kind) do update
-        set suppressed = notice.suppressed + 1, details = excluded.details;
+            jsonb_build_object('source', disabled.source, 'reason', reason),
+            1
+        );
     end if;
 end
 $$;
@@ -359,13 +355,29 @@ create or replace function hooks_relay.stop_ordered_subscription(id text)
         and subscription.on_failure = 'stop'
 $$;
 
--- Disables the subscription if the receiver is gone, or if order must be kept. Runs in the
--- transaction in which a delivery fails, whoever fails it. A late attempt changes no state, so it
--- never fires this.
+-- Counts the failure for its alert, and disables the subscription if the receiver is gone, or if
+-- order must be kept. Runs in the transaction in which a delivery fails, whoever fails it. A late
+-- attempt changes no state, so it never fires this.
 create or replace function hooks_relay.after_failure()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
+    -- A pending delivery fails only with its backlog, which has its own alert. An alert about a
+    -- failed alert would cause the next failure.
+    if old.state = 'processing' and new.source <> 'hooks.system' then
+        perform hooks_relay.count_notice(
+            new.subscription_id,
+            'delivery.failed',
+            jsonb_build_object(
+                'delivery_id', new.id,
+                'source', new.source,
+                'sequence', new.sequence,
+                'reason', new.failure
+            ),
+            1
+        );
+    end if;
+
     if new.failure = 'gone' then
         perform hooks_relay.disable_subscription(new.subscription_id, 'gone');
     else

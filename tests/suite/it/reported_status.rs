@@ -293,7 +293,8 @@ async fn failed_deliveries_are_counted_and_announced_once_an_hour() {
     store(&relay, 1).await;
     system_events(&relay, "delivery.failed").await;
 
-    let earlier = "update system_notices set announced_at = announced_at - interval '50 minutes'";
+    let earlier = "update system_notices set announced_at = announced_at - interval '50 minutes',
+        counted_at = counted_at - interval '50 minutes'";
     relay.db.execute(earlier, &[]).await;
     store(&relay, 2).await;
     relay

@@ -21,6 +21,12 @@ struct Loss {
     events: i64,
 }
 
+impl Loss {
+    fn total(&self) -> i64 {
+        self.deliveries + self.events
+    }
+}
+
 /// Whether push still needs events of this source in this partition.
 pub async fn is_needed(
     connection: &Connection,
@@ -53,7 +59,8 @@ pub async fn expire(
             received_from: from,
             received_before: before
         });
-        let losses: Vec<Loss> = connection.list(query).await?;
+        let mut losses: Vec<Loss> = connection.list(query).await?;
+        losses.retain(|loss| loss.total() > 0);
 
         let with_skipped_events: Vec<&SubscriptionId> = losses
             .iter()
@@ -65,22 +72,41 @@ pub async fn expire(
                 subscription_ids: with_skipped_events
             }))
             .await?;
+
+        for loss in &losses {
+            count_for_alert(connection, source, loss).await?;
+        }
         Ok(losses)
     })
     .await?;
 
     let mut total = 0;
     for loss in &losses {
-        let count = loss.deliveries + loss.events;
-        if count > 0 {
-            total += count as u64;
-            announce(connection, settings, source, loss).await;
-        }
+        total += loss.total() as u64;
+        announce(connection, settings, source, loss).await;
     }
     Ok(total)
 }
 
-/// Reports a loss in the log and on `hooks.system`.
+/// Counts a loss in the transaction that causes it. If [`announce`] fails, a worker reports it.
+async fn count_for_alert(
+    connection: &Connection,
+    source: &str,
+    loss: &Loss,
+) -> Result<(), tokio_postgres::Error> {
+    let details = json!({"source": source, "deliveries": loss.deliveries, "events": loss.events});
+    let occurrences = i32::try_from(loss.total()).unwrap_or(i32::MAX);
+
+    let query = query!(statements::COUNT_EXPIRED {
+        subscription: loss.subscription_id,
+        details,
+        occurrences
+    });
+    connection.run(query).await?;
+    Ok(())
+}
+
+/// Reports a counted loss in the log and on `hooks.system`.
 async fn announce(
     connection: &Connection,
     settings: &MaintenanceSettings,
@@ -94,20 +120,17 @@ async fn announce(
     );
 
     let event_id = ids::event_id(OffsetDateTime::now_utc());
-    let details = json!({"source": source, "deliveries": loss.deliveries, "events": loss.events});
-    let occurrences = i32::try_from(loss.deliveries + loss.events).unwrap_or(i32::MAX);
     let query = query!(statements::ANNOUNCE_EXPIRED {
         subscription,
         event_id,
-        details,
-        occurrences,
         public_url: settings.public_url
     });
 
     if let Err(error) = connection.run(query).await {
         log::warn!(
             subscription;
-            "could not announce expired events on hooks.system: {}", describe(&error)
+            "cannot announce expired events on hooks.system, a worker will try again: {}",
+            describe(&error)
         );
     }
 }

@@ -45,10 +45,13 @@ hooks_core::statements! {
          ) as open";
     pub LOCK_SOURCE_CURSORS = include_str!("store/lock_source_cursors.sql");
     pub EXPIRE_BACKLOG = include_str!("store/expire_backlog.sql");
-    /// Announces on hooks.system that a subscription lost events.
+    /// Counts the events that a subscription has lost, for their alert.
+    pub COUNT_EXPIRED =
+        "select hooks_relay.count_notice($subscription, 'backlog.expired', $details, $occurrences)";
+    /// Announces the counted events on hooks.system.
     pub ANNOUNCE_EXPIRED =
         "select hooks_relay.append_system_event(
-             $subscription, 'backlog.expired', $event_id, $details, $occurrences, $public_url
+             $subscription, 'backlog.expired', $event_id, null, 0, $public_url
          ) as number";
     pub FIND_EXPIRED = include_str!("store/find_expired.sql");
     pub DELETE_EXPIRED = include_str!("store/delete_expired.sql");

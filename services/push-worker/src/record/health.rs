@@ -1,6 +1,7 @@
 //! Tracks the health of receivers and reports failures on `hooks.system`. This happens after
 //! attempts are recorded, in separate transactions, so nothing here may be needed to keep a
-//! promise: the schema disables a subscription together with the failure (`after_failure`).
+//! promise: the schema counts a failure for its alert, and disables a subscription, together with
+//! the failure (`after_failure`).
 
 use crate::attempt::config::LiveConfig;
 use crate::attempt::job::FinishedAttempt;
@@ -319,7 +320,6 @@ async fn report_failures(
         subscription,
         DELIVERY_FAILED,
         Some(last_details),
-        count,
         public_url,
     )
     .await?;
@@ -332,13 +332,11 @@ async fn report_suppressed(pool: &Pool, config: &LiveConfig) -> Result<(), Store
 
     let mut has_new_event = false;
     for notice in store::suppressed(&connection).await? {
-        let new_occurrences = 0;
         let sequence = store::announce(
             &connection,
             &notice.subscription,
             &notice.kind,
             None,
-            new_occurrences,
             config.current().public_url.as_deref(),
         )
         .await?;

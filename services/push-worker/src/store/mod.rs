@@ -177,12 +177,14 @@ hooks_core::statements! {
     /// only counts it.
     ANNOUNCE =
         "select hooks_relay.append_system_event(
-             $subscription, $kind, $event_id, $details, $occurrences, $public_url) as number";
-    /// Finds counted events that may be stored now.
+             $subscription, $kind, $event_id, $details, 0, $public_url) as number";
+    /// Finds counted events that may be stored now. The worker that has failed a delivery gets ten
+    /// seconds to report that itself, because only it knows the error.
     SUPPRESSED =
         "select subject as subscription, kind, details->>'reason' as reason
          from hooks_relay.system_notices
          where suppressed > 0 and announced_at < now() - hooks_relay.notice_interval(kind)
+             and (kind <> 'delivery.failed' or counted_at < now() - interval '10 seconds')
          limit 100";
 }
 
@@ -278,14 +280,14 @@ pub async fn last_maintenance(connection: &Connection) -> Result<LastMaintenance
     connection.one(query!(LAST_MAINTENANCE)).await
 }
 
-/// Reports something about a subscription on `hooks.system`. Returns the sequence of the new event,
-/// or None if the report was only counted.
+/// Reports on `hooks.system` what the database has counted for a subscription. `details` replace
+/// those that it has. Returns the sequence of the new event, or None if nothing is counted or the
+/// last report is too recent.
 pub async fn announce(
     connection: &Connection,
     subscription: &SubscriptionId,
     kind: &str,
     details: Option<&serde_json::Value>,
-    occurrences: i32,
     public_url: Option<&str>,
 ) -> Result<Option<i64>, Error> {
     let event_id = ids::event_id(time::OffsetDateTime::now_utc());
@@ -294,7 +296,6 @@ pub async fn announce(
         kind,
         event_id,
         details,
-        occurrences,
         public_url
     });
 

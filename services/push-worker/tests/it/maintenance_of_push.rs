@@ -1,7 +1,9 @@
 //! Tests what maintenance does with backlogs, deliveries and attempts.
 
 use crate::maintenance::{count, open, run, store, target};
-use crate::rig::{Rig, claim_one, claim_up_to, final_failure, record, retryable, success, tester};
+use crate::rig::{
+    ALERT_TEXTS, Rig, claim_one, claim_up_to, final_failure, record, retryable, success, tester,
+};
 use hooks_actions::push::{deliveries, event_replay, subscriptions};
 use hooks_core::db::{ConnectionOptions, connect};
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
@@ -10,6 +12,24 @@ use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::{TIMEOUT, until};
 use std::time::Duration;
+
+#[tokio::test]
+async fn expired_backlog_is_reported_by_a_worker_if_maintenance_fails_to() {
+    let rig = Rig::new().await;
+    store(&rig.db, "render", "25 days", 2).await;
+    rig.subscribe("one", "http://127.0.0.1:9/").await;
+    rig.run("alter table events add constraint fault check (source <> 'hooks.system')")
+        .await;
+
+    let report = run(&open(&rig.db).await).await;
+    assert_eq!(report.expired_backlog, 2);
+
+    rig.run("alter table events drop constraint fault").await;
+    let worker = rig.worker("").await;
+    let text = "2 events expired before subscription one received them.";
+    rig.db.wait_for(ALERT_TEXTS, text).await;
+    worker.stop().await;
+}
 
 #[tokio::test]
 async fn backlog_of_a_paused_subscription_expires_after_the_limit_and_is_reported() {

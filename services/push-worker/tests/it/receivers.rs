@@ -228,6 +228,45 @@ async fn failures_are_reported_once_per_minute_with_a_count() {
     assert_eq!(reported_failures + i64::from(suppressed), 30);
 }
 
+/// Fails a delivery as a worker does that dies directly after its commit.
+async fn fail_without_report() -> Rig {
+    let rig = Rig::new().await;
+    rig.subscribe("one", "http://127.0.0.1:9/").await;
+    rig.events(1).await;
+
+    let connection = rig.claiming_session().await;
+    let claim = claim_one(&connection).await;
+    record(&connection, final_failure(&claim)).await;
+    rig
+}
+
+#[tokio::test]
+async fn failure_is_reported_by_another_worker_if_its_own_has_died() {
+    let rig = fail_without_report().await;
+    rig.run("update system_notices set counted_at = counted_at - interval '10 seconds'")
+        .await;
+
+    let worker = rig.worker("").await;
+
+    let text = "1 delivery to subscription one failed for good: all attempts failed.";
+    rig.db.wait_for(ALERT_TEXTS, text).await;
+    worker.stop().await;
+}
+
+#[tokio::test]
+async fn failure_counts_once_if_a_worker_of_the_previous_release_reports_it() {
+    let rig = fail_without_report().await;
+
+    rig.run(
+        r#"select append_system_event(id, 'delivery.failed', 'evt_1', '{"error": "no"}', 1)
+           from push_subscriptions"#,
+    )
+    .await;
+
+    let text = "1 delivery to subscription one failed for good: no.";
+    rig.db.wait_for(ALERT_TEXTS, text).await;
+}
+
 #[tokio::test]
 async fn delivery_is_counted_in_the_metrics() {
     let rig = Rig::new().await;

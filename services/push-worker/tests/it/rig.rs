@@ -33,6 +33,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use time::OffsetDateTime;
 
+/// Selects the texts of all system events, as one string.
+pub const ALERT_TEXTS: &str = "select string_agg(convert_from(body, 'UTF8')::json->>'text', ' ')
+    from events where source = 'hooks.system'";
+
 pub const SOURCE: &str = "render";
 /// The lease in the conformance table of the README.
 pub const LEASE: Duration = Duration::from_secs(60);

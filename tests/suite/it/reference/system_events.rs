@@ -90,7 +90,8 @@ const EVENTS: &[SystemEvent] = &[
         when: "Deliveries have failed permanently. `data` describes the last one. `reason` is \
             `exhausted` (all attempts failed), `gone` (status 410), `expired` (the event is no \
             longer stored) or `lost_claims` (workers stopped while they sent it). A delivery that \
-            failed without a request has only `delivery_id`, `source`, `sequence` and `reason`. \
+            failed without a request, or whose worker stopped before it could report it, has only \
+            `delivery_id`, `source`, `sequence` and `reason`. \
             `url` is only the origin, because paths can be secret.",
         subject: SUBSCRIPTION,
         count: 3,
