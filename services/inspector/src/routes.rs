@@ -53,7 +53,7 @@ fn overview() -> Vec<Route> {
 }
 
 fn events_api() -> Vec<Route> {
-    use crate::events::api;
+    use crate::events::{api, bulk_replay};
     vec![
         route!(Get "/api/events" Reader api::list)
             .about("listEvents", "List and search events, newest first"),
@@ -73,11 +73,11 @@ fn events_api() -> Vec<Route> {
         route!(Get "/api/events/{source}/{sequence}/body" Reader api::body)
             .about("getEventBody", "Download the body of an event")
             .media(&["application/octet-stream"]),
-        route!(Post "/api/events/replay" Operator crate::events::bulk_replay::api).about(
+        route!(Post "/api/events/replay" Operator bulk_replay::api).about(
             "replayEvents",
             "Replay a batch of events to push subscriptions",
         ),
-        route!(Post "/api/replay-results" Operator crate::events::bulk_replay::results_api).about(
+        route!(Post "/api/events/replay-results" Operator bulk_replay::results_api).about(
             "getReplayResults",
             "Count the results of replayed events; changes nothing",
         ),

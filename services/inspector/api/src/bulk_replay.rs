@@ -220,7 +220,7 @@ pub struct BatchResults {
     /// Whether requests are suspended, because the receiver is unreachable or asks for a pause.
     pub is_backing_off: bool,
     /// The queued deliveries that do not wait behind a failing one.
-    pub awaited: i64,
+    pub untried: i64,
     /// The deliveries by their result.
     #[from_row(flatten)]
     pub counts: ResultCounts,
@@ -231,13 +231,13 @@ impl BatchResults {
     pub fn mostly_fails(&self) -> bool {
         let counts = &self.counts;
         let failing = counts.retrying + counts.failed;
-        let may_succeed = if self.is_backing_off { 0 } else { self.awaited };
+        let may_succeed = if self.is_backing_off { 0 } else { self.untried };
         failing > counts.delivered + may_succeed
     }
 
     /// The first attempts that are worth waiting for, if there are any.
     pub fn waiting_for(&self) -> Option<BusySubscription> {
-        if self.awaited == 0 || self.state != SubscriptionState::Active || self.mostly_fails() {
+        if self.untried == 0 || self.state != SubscriptionState::Active || self.mostly_fails() {
             return None;
         }
 
@@ -246,7 +246,7 @@ impl BatchResults {
             name: self.name.clone(),
             state: self.state,
             is_failing: self.is_failing,
-            untried: self.awaited,
+            untried: self.untried,
             new_events: 0,
         })
     }

@@ -397,7 +397,7 @@ async fn replay_in_batches(walker: &Walker<'_>, admin: &Browser) {
     for subscription in ["sub_quiet", "sub_ordered"] {
         let replayed = json!({"source": "beta", "subscription": subscription, "events": events});
         walker
-            .send(admin, "POST", "/api/replay-results", replayed)
+            .send(admin, "POST", "/api/events/replay-results", replayed)
             .await;
     }
 }

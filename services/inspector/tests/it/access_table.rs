@@ -99,7 +99,7 @@ const OPERATOR: &[&str] = &[
     "POST /api/push-subscriptions/{id}/test",
     "GET /api/push-subscriptions/{id}/tests/{test}",
     "POST /api/events/replay",
-    "POST /api/replay-results",
+    "POST /api/events/replay-results",
     "GET /events/replay-all",
     "POST /events/replay-all",
     "POST /api/deliveries/retry",

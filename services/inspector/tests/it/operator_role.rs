@@ -139,7 +139,6 @@ async fn each_route_works_only_within_the_operators_sources() {
         .filter(|route| route.access == Access::Operator)
         // These name their source in the request. The next test and `replay_results` cover them.
         .filter(|route| !route.path.contains("/events/replay"))
-        .filter(|route| route.path != "/api/replay-results")
     {
         for form in [("id", DELIVERY), ("all", "1")] {
             let (other, changed) = team.visit(route, &stranger, form).await;

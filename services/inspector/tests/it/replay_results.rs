@@ -127,7 +127,12 @@ async fn results_are_limited_to_a_batch_and_to_the_callers_sources() {
         let events: Vec<i64> = (1..=count).collect();
         let request = json!({"source": source, "subscription": id, "events": events});
         let response = app
-            .call(As::Browser(user), "POST", "/api/replay-results", request)
+            .call(
+                As::Browser(user),
+                "POST",
+                "/api/events/replay-results",
+                request,
+            )
             .await;
         assert_eq!(response.status, status, "{source} {count}");
     }

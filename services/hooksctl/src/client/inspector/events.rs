@@ -54,7 +54,7 @@ impl Inspector {
     }
 
     pub async fn replay_results(&self, replayed: &ReplayedEvents) -> Result<BatchResults> {
-        let url = self.url(&["api", "replay-results"]);
+        let url = self.url(&["api", "events", "replay-results"]);
         self.post(url, replayed, "such source or subscription")
             .await
     }

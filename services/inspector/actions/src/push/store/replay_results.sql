@@ -8,8 +8,8 @@ select subscription.id, subscription.name, subscription.state, subscription.is_f
             select cycle_attempts + unsent > 0
             from hooks_relay.oldest_open_delivery(subscription.id)
         ) then 0
-        else counts.awaited
-    end as awaited
+        else counts.untried
+    end as untried
 from (
     select definition.id, definition.name, definition.ordered, cursor_row.state,
         cursor_row.failing_since is not null as is_failing,
@@ -25,7 +25,7 @@ cross join (
         count(*) filter (where state = 'failed') as failed,
         count(*) filter (where state = 'cancelled') as cancelled,
         count(*) filter (where is_open and tries = 0) as queued,
-        count(*) filter (where is_open and tries = 0 and is_blocked is not true) as awaited
+        count(*) filter (where is_open and tries = 0 and is_blocked is not true) as untried
     from unnest($sequences::bigint[]) as requested (sequence)
     cross join lateral (
         select delivery.state, delivery.completed_at is null as is_open,
