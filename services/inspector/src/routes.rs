@@ -45,7 +45,8 @@ fn overview() -> Vec<Route> {
             .about("listProblems", "List what is wrong now"),
         route!(Post "/api/problems/{id}/dismiss" Admin api::dismiss).about(
             "dismissProblem",
-            "Dismiss a warning about missing webhooks or a stopped service",
+            "Dismiss a warning about missing webhooks or a stopped service; `id` is its \
+             `next_step.occurrence_id`",
         ),
         route!(Post "/problems/{id}/dismiss" Admin pages::dismiss),
         route!(Get "/" Reader pages::show),

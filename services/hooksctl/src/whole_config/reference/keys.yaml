@@ -329,7 +329,9 @@ sections:
       allowed_origins:
         type: strings
         default: []
-        about: The senders that may subscribe with the CloudEvents handshake. `*` allows all.
+        about: >-
+          The senders that may subscribe with the CloudEvents handshake. `*` allows all.
+          For browsers, see `subscribe.allow_origins`.
       public_url:
         type: url
         otherwise: top-level `public_url` and the request's path
@@ -355,7 +357,7 @@ sections:
         read_by: [ingest, subscribe]
         about: >-
           How far a signed timestamp may differ from the clock. A short window rejects late retries. A long one lets a
-          captured request be replayed for longer.
+          captured request be replayed for longer. Listeners that catch up skip events older than this.
       body_size_limit:
         type: size
         otherwise: the preset's or top-level value

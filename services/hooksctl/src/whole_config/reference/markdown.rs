@@ -133,7 +133,13 @@ fn type_label(description: &Description, key: &Key) -> Option<String> {
         .iter()
         .find(|(type_name, _)| type_name == name)
         .unwrap_or_else(|| panic!("keys.yaml has no type `{name}`"));
-    Some(value_type.label.clone())
+
+    let label = &value_type.label;
+    match key.many {
+        None => Some(label.clone()),
+        Some(Collection::ByName) => Some(format!("{label}s by name")),
+        Some(Collection::List) => Some(format!("list of {label}s")),
+    }
 }
 
 fn type_cell(description: &Description, key: &Key) -> String {
