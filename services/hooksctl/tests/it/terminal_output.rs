@@ -494,7 +494,8 @@ async fn empty_results_say_what_to_do() {
     assert_shows(
         as_listener(&relay).launch(&["events", "list", "demo"]),
         0,
-        "No events of demo yet. Send one:\n  hooksctl send demo",
+        "No events of demo yet. If the source has a shared secret, send a test event:\n  \
+         hooksctl send demo",
     )
     .await;
 

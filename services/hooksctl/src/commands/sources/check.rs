@@ -23,6 +23,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+/// The width of the longest label, which is a key of a preset: `service_account`.
+const LABEL_WIDTH: usize = 15;
+
 /// Check hooks.yaml and show how each source is verified
 ///
 /// Lists all errors. For each valid source, shows what verification covers, how duplicates are
@@ -298,7 +301,7 @@ fn setup_as_json(setup: &Setup) -> Value {
 }
 
 fn row(name: &str, value: &str) -> Result<()> {
-    labelled(&format!("  {name:<13} "), value)
+    labelled(&format!("  {name:<LABEL_WIDTH$} "), value)
 }
 
 fn join_or(items: &[String], none: &str) -> String {
@@ -491,4 +494,18 @@ fn describe_response(ack: &Ack) -> String {
     };
     let kind = ack.content_type.as_deref().unwrap_or("no content type");
     format!("{} {} ({kind})", ack.status, String::from_utf8_lossy(body))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::LABEL_WIDTH;
+
+    #[test]
+    fn keys_of_all_presets_fit_the_column_of_labels() {
+        for setup in hooks_verify::presets().filter_map(|preset| preset.setup) {
+            for key in &setup.keys {
+                assert!(key.name.len() <= LABEL_WIDTH, "{}", key.name);
+            }
+        }
+    }
 }

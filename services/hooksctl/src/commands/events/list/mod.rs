@@ -312,7 +312,7 @@ fn empty_message(args: &ListArgs, selection: &Selection) -> String {
         return format!("{no_events} match these options.");
     }
     with_commands(
-        &format!("{no_events} yet. Send one:"),
+        &format!("{no_events} yet. If the source has a shared secret, send a test event:"),
         &[("", &hooksctl!("send {}", source.unwrap_or("SOURCE")))],
     )
 }
