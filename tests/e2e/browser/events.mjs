@@ -28,7 +28,7 @@ const pullRequest = (action, number) => ({
   },
   repository,
 });
-const invoice = (customer, amount, currency, email = `${customer}@example.com`) => ({
+export const invoice = (customer, amount, currency, email = `${customer}@example.com`) => ({
   id: `in_1Q${amount}`,
   object: "invoice",
   customer,
@@ -41,7 +41,7 @@ const invoice = (customer, amount, currency, email = `${customer}@example.com`) 
 });
 
 const github = (relay, type, body) => relay.send("github", type, body);
-const stripe = (relay, type, object) =>
+export const stripe = (relay, type, object) =>
   send(`${relay.ingest}/ingest/stripe`, "whsec_walkSecretOfStripe0123456789", {
     id: `evt_${object.id.slice(3)}`,
     object: "event",
@@ -50,7 +50,7 @@ const stripe = (relay, type, object) =>
     livemode: true,
   });
 
-const open = async (admin, options) =>
+export const open = async (admin, options) =>
   newPage({ viewport, storageState: await admin.context().storageState(), ...options });
 const heading = (on, name) => on.getByRole("heading", { name, exact: true }).waitFor();
 /** Waits until the page shows this event, has its address, and marks its row. */

@@ -1,7 +1,7 @@
 // Tests the inspector's pages in a real browser against a relay of real processes. Prints one line per step. The first
 // failure ends the test with code 1 and a screenshot.
 import assert from "node:assert/strict";
-import { copyFileSync, mkdirSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { read } from "../kit/relay.mjs";
 import * as accounts from "./accounts.mjs";
@@ -139,9 +139,6 @@ async function runAll() {
   );
   // Last, because its events would fill the lists in the pictures.
   await run(["replay"]);
-  for (const name of process.env.HOOKS_IMAGES ? ["event-light.png", "event-dark.png"] : []) {
-    copyFileSync(join(shots, name), join(process.env.HOOKS_IMAGES, name));
-  }
 }
 
 let failure;

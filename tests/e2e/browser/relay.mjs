@@ -16,7 +16,7 @@ export async function until(what, probe, seconds = 20) {
 }
 
 /** Starts a server that records requests and responds with `status` and `text`. */
-export async function receiver(status) {
+export async function receiver(status, port = 0) {
   const got = [];
   const self = { got, status, text: "" };
   const server = createServer((request, response) => {
@@ -28,7 +28,7 @@ export async function receiver(status) {
       response.writeHead(self.status).end(self.text);
     });
   });
-  await new Promise((ready) => server.listen(0, "127.0.0.1", ready));
+  await new Promise((ready) => server.listen(port, "127.0.0.1", ready));
   self.url = `http://127.0.0.1:${server.address().port}/hook`;
   self.stop = () => {
     server.closeAllConnections();

@@ -1,14 +1,27 @@
 # Tests the inspector's pages in a real browser. Saves a few screenshots in shots/ next to this file, or those of every page
-# in HOOKS_SHOTS. With HOOKS_IMAGES=../../../.github/images, it also updates the pictures of the README.
+# in HOOKS_SHOTS. `run browser pictures` updates the pictures of the README and the guides instead.
 need_browser
-if [ -n "${HOOKS_IMAGES:-}" ]; then
+npm_packages
+
+if [ "$*" = pictures ]; then
+  need pngquant pngquant
   # Debian's default font is wide and old. Readers have better ones.
   fc-list | grep /Inter- >/dev/null || need fonts-inter fonts-inter
   export FONTCONFIG_FILE=$PWD/fonts.conf
-fi
-npm_packages
-
-start_relay <<YAML
+  # One receiver acts as the proxy, so that its subscription can have a realistic URL.
+  PROXY_PORT=$(free_port)
+  export PROXY_PORT
+  start_relay <<YAML
+public_url: https://hooks.example.com
+sources:
+  stripe: {verifier: stripe, secret: whsec_walkSecretOfStripe0123456789}
+push:
+  allow_destinations: [loopback]
+  retry: {schedule: [1s]}
+  proxy: http://127.0.0.1:$PROXY_PORT
+YAML
+else
+  start_relay <<YAML
 sources:
   orders: {verifier: github, secret: walk-secret-of-orders}
   billing: {verifier: github, secret: walk-secret-of-billing}
@@ -18,6 +31,7 @@ push:
   allow_destinations: [loopback]
   retry: {schedule: [1s]}
 YAML
+fi
 # Takes a few minutes on an idle machine, and seven on a busy one with two cores.
 seconds=${HOOKS_WALK_SECONDS:-900}
 timeout "$seconds" node main.mjs "$bin/hooksctl" "$folder" "$@" || {
