@@ -1,4 +1,4 @@
-//! Lists the documents and diagrams in `shared/docs` for `src/help/document.rs`, which embeds them.
+//! Lists the documents and images in `shared/docs` for `src/help/document.rs`, which embeds them.
 
 use std::error::Error;
 use std::fmt::Write as _;
@@ -6,7 +6,15 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 /// The folders for users. Design decisions are for maintainers, who have the repository.
-const FOLDERS: [&str; 5] = ["concepts", "diagrams", "guides", "providers", "reference"];
+const FOLDERS: [&str; 6] = [
+    "concepts",
+    "diagrams",
+    "guides",
+    "providers",
+    "reference",
+    "screenshots",
+];
+const EXTENSIONS: [&str; 3] = [".md", ".png", ".svg"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     let docs = PathBuf::from(env::var("CARGO_MANIFEST_DIR")?).join("../../shared/docs");
@@ -16,7 +24,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         println!("cargo::rerun-if-changed=../../shared/docs/{folder}");
         for entry in fs::read_dir(docs.join(folder))? {
             let file = entry?.file_name().to_string_lossy().into_owned();
-            if file.ends_with(".md") || file.ends_with(".svg") {
+            if EXTENSIONS.iter().any(|extension| file.ends_with(extension)) {
                 names.push(format!("{folder}/{file}"));
             }
         }
@@ -28,7 +36,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         let path = format!("/../../shared/docs/{name}");
         writeln!(
             list,
-            "({name:?}, include_str!(concat!(env!(\"CARGO_MANIFEST_DIR\"), {path:?}))),"
+            "({name:?}, include_bytes!(concat!(env!(\"CARGO_MANIFEST_DIR\"), {path:?}))),"
         )?;
     }
 

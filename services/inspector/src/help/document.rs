@@ -4,8 +4,8 @@ use pulldown_cmark::{Event, HeadingLevel, Options, Parser, Tag, TagEnd};
 use std::sync::LazyLock;
 use url::Url;
 
-/// The path of each document and diagram below `shared/docs`, and its text.
-const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/documents.rs"));
+/// The path of each document and image below `shared/docs`, and its contents.
+const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/documents.rs"));
 /// The path of the first page of the documentation.
 pub const INDEX: &str = "/help";
 /// A longer document fills about ten screens, so its sections are folded.
@@ -15,7 +15,7 @@ const MAX_UNFOLDED_LINES: usize = 400;
 pub static DOCUMENTS: LazyLock<Vec<Document>> = LazyLock::new(|| {
     let markdown = FILES.iter().filter(|(name, _)| name.ends_with(".md"));
     markdown
-        .map(|(name, text)| Document::parse(name, text))
+        .map(|(name, bytes)| Document::parse(name, &String::from_utf8_lossy(bytes)))
         .collect()
 });
 
@@ -110,12 +110,12 @@ impl Section {
     }
 }
 
-/// The text of an embedded file, by its path below `shared/docs`.
-pub fn file(name: &str) -> Option<&'static str> {
+/// The contents of an embedded file, by its path below `shared/docs`.
+pub fn file(name: &str) -> Option<&'static [u8]> {
     FILES
         .iter()
         .find(|(path, _)| *path == name)
-        .map(|(_, text)| *text)
+        .map(|(_, bytes)| *bytes)
 }
 
 /// The path at which a file is served.

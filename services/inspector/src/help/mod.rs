@@ -40,7 +40,7 @@ pub async fn index(context: RequestContext) -> Result<Response, Error> {
     ))
 }
 
-/// Shows a document or a diagram.
+/// Shows a document, a diagram or a screenshot.
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let name = format!("{}/{}", context.param("folder"), context.param("name"));
     if name.ends_with(".svg")
@@ -48,6 +48,11 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     {
         return Ok(Response::new(200, "image/svg+xml", diagram)
             .with_header("Content-Security-Policy", DIAGRAM_POLICY));
+    }
+    if name.ends_with(".png")
+        && let Some(screenshot) = document::file(&name)
+    {
+        return Ok(Response::new(200, "image/png", screenshot));
     }
 
     let document = Document::at(&format!("{INDEX}/{name}")).ok_or(Error::NotFound("page"))?;

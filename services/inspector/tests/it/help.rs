@@ -75,6 +75,21 @@ async fn every_link_in_the_guide_leads_to_a_page_and_its_heading() {
 }
 
 #[tokio::test]
+async fn guide_shows_its_screenshots() {
+    let app = TestApp::open().await;
+    let admin = app.user("admin", "ada@example.com", &[]).await;
+    let path = "/help/screenshots/set-up-alerts.png";
+    let file = include_bytes!("../../../../shared/docs/screenshots/set-up-alerts.png");
+
+    let page = app.get(As::Browser(&admin), "/help/guides/alerts").await;
+    assert!(page.text().contains(&format!("<img src=\"{path}\"")));
+
+    let image = app.get(As::Browser(&admin), path).await;
+    assert_eq!(image.header("content-type"), Some("image/png"));
+    assert_eq!(image.body, file);
+}
+
+#[tokio::test]
 async fn search_ranks_sections_and_says_when_it_is_incomplete() {
     let app = TestApp::open().await;
     let admin = app.user("admin", "ada@example.com", &[]).await;
