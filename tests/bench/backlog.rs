@@ -26,6 +26,7 @@ const SCRIPT: &str = "function handler(webhook) {
   return webhook;
 }";
 const ORDERED: Kind<'static> = Kind::new("ordered", &["--ordered"], 800);
+const ONE_KEY: Kind<'static> = Kind::new("one key", &["--ordering-key", "data.id"], 400);
 
 /// A kind of subscription.
 #[derive(Debug, Clone, Copy)]
@@ -57,7 +58,7 @@ pub async fn run(options: &Options) {
         Kind::new("1,000 keys", &["--ordering-key", "customer"], 4_000),
         Kind::new("script", &transform, 2_400),
         ORDERED,
-        Kind::new("one key", &["--ordering-key", "data.id"], 400),
+        ONE_KEY,
     ];
 
     let mut report = ScenarioResults::new(options);
@@ -83,13 +84,14 @@ pub async fn run(options: &Options) {
         report.compare(&name, &builds, distant).await;
     }
 
-    let measure = async |build: &String| {
-        let relay = Testbed::from_build(build).await;
-        beside_busy_source(&relay, options).await
-    };
-    report
-        .compare("ordered, beside a busy source", &builds, measure)
-        .await;
+    for kind in [ORDERED, ONE_KEY] {
+        let name = format!("{}, beside a busy source", kind.name);
+        let measure = async |build: &String| {
+            let relay = Testbed::from_build(build).await;
+            beside_busy_source(&relay, kind, options).await
+        };
+        report.compare(&name, &builds, measure).await;
+    }
 
     report.finish();
 }
@@ -106,15 +108,15 @@ async fn alone(relay: &Testbed, kind: Kind<'_>, options: &Options) -> Values {
     values
 }
 
-/// Measures `ordered` while the same worker delivers what ingest accepts for another source.
+/// Measures a backlog while the same worker delivers what ingest accepts for another source.
 ///
 /// The costs are per delivery of either source, and PostgreSQL's include storing the new events.
-async fn beside_busy_source(relay: &Testbed, options: &Options) -> Values {
+async fn beside_busy_source(relay: &Testbed, kind: Kind<'_>, options: &Options) -> Values {
     let (address, others) = receiver::counting(Duration::ZERO).await;
     relay.subscribe("busy", "s0", address, &[]).await;
     let ingest = relay.start("hooks-ingest").await;
 
-    let backlog = Backlog::start(relay, ORDERED, options).await;
+    let backlog = Backlog::start(relay, kind, options).await;
     let load_time = backlog.warm_up_time + options.seconds;
     let mut responses = load::open_loop(ingest.address().await, BUSY_RATE, load_time).await;
     backlog.warm_up().await;

@@ -27,6 +27,7 @@ mod search;
 mod search_index;
 mod soak;
 mod statements;
+mod sustained;
 mod tail_latency;
 mod verify;
 
@@ -71,6 +72,7 @@ async fn compare(options: &Options) {
         Scenario::PushFilter => push_filter::run(options).await,
         Scenario::Search => search::run(options).await,
         Scenario::SearchIndex => search_index::run(options).await,
+        Scenario::Sustained => sustained::run(options).await,
         Scenario::TailLatency => tail_latency::run(options).await,
         Scenario::Verify => verify::run(options),
         Scenario::Quick | Scenario::Soak => {}

@@ -1,9 +1,26 @@
 //! Measures how fast some work is done, and what it costs.
 
+use crate::distance::RoundTrips;
 use crate::report::Values;
 use crate::{cpu, statements};
 use std::time::Instant;
 use tokio_postgres::Client;
+
+/// Transaction ids stand for commits: only a transaction that writes, locks a row or notifies gets
+/// one. PostgreSQL's statistics would count every read too, and lag by a second.
+const COUNTERS: &str = "
+    select (pg_current_wal_insert_lsn() - '0/0')::float8 as wal_bytes,
+        pg_snapshot_xmax(pg_current_snapshot())::text::float8 as commits";
+
+/// The values of all counters at one moment.
+#[derive(Debug, Default)]
+struct Reading {
+    /// One value for each program.
+    cpu_seconds: Vec<f64>,
+    wal_bytes: f64,
+    commits: f64,
+    round_trips: f64,
+}
 
 /// A measurement that is running.
 #[derive(Debug)]
@@ -11,13 +28,14 @@ pub struct Meter<'a> {
     /// Names of programs, and their processes.
     programs: Vec<(&'static str, Vec<u32>)>,
     client: Option<&'a Client>,
-    before: Vec<f64>,
+    round_trips: Option<&'a RoundTrips>,
+    before: Reading,
     began: Instant,
 }
 
 impl<'a> Meter<'a> {
     /// Begins to measure. The children of the processes count too. `client` reads how much WAL
-    /// PostgreSQL writes, and the statements for `--statements`.
+    /// PostgreSQL writes, its commits, and the statements for `--statements`.
     pub async fn start(
         programs: Vec<(&'static str, Vec<u32>)>,
         client: Option<&'a Client>,
@@ -25,7 +43,8 @@ impl<'a> Meter<'a> {
         let mut meter = Self {
             programs,
             client,
-            before: Vec::new(),
+            round_trips: None,
+            before: Reading::default(),
             began: Instant::now(),
         };
 
@@ -40,35 +59,34 @@ impl<'a> Meter<'a> {
         meter
     }
 
-    /// The CPU seconds of each program, and the position in the WAL.
-    async fn read(&self) -> Vec<f64> {
+    /// Also counts these round trips, from now on.
+    pub fn with_round_trips(mut self, round_trips: Option<&'a RoundTrips>) -> Self {
+        self.round_trips = round_trips;
+        self.before.round_trips = round_trips.map_or(0, RoundTrips::count) as f64;
+        self
+    }
+
+    async fn read(&self) -> Reading {
         let family = |pids: &Vec<u32>| pids.iter().map(|pid| cpu::process_tree_seconds(*pid)).sum();
-        let mut values: Vec<f64> = self.programs.iter().map(|(_, pids)| family(pids)).collect();
+        let mut reading = Reading {
+            cpu_seconds: self.programs.iter().map(|(_, pids)| family(pids)).collect(),
+            round_trips: self.round_trips.map_or(0, RoundTrips::count) as f64,
+            ..Reading::default()
+        };
 
         if let Some(client) = self.client {
-            let sql = "select (pg_current_wal_insert_lsn() - '0/0')::float8";
-            values.push(
-                client
-                    .query_one(sql, &[])
-                    .await
-                    .expect("the WAL position")
-                    .get(0),
-            );
+            let row = client.query_one(COUNTERS, &[]).await.expect("the counters");
+            reading.wal_bytes = row.get("wal_bytes");
+            reading.commits = row.get("commits");
         }
-
-        values
+        reading
     }
 
     /// The number of `events` per second, and the cost of one.
     pub async fn end(self, events: f64) -> Values {
         let rate = events / self.began.elapsed().as_secs_f64();
-        let used: Vec<f64> = self
-            .read()
-            .await
-            .iter()
-            .zip(&self.before)
-            .map(|(now, before)| (now - before) / events)
-            .collect();
+        let before = &self.before;
+        let after = self.read().await;
 
         if let Some(client) = self.client
             && statements::is_profiling()
@@ -77,25 +95,33 @@ impl<'a> Meter<'a> {
             statements::print_slowest(client).await;
         }
 
-        let programs = used.iter().zip(&self.programs);
-        let mut values = vec![("per second".to_owned(), rate)];
+        let cpu_seconds = after.cpu_seconds.iter().zip(&before.cpu_seconds);
+        let cpu_micros: Vec<f64> = cpu_seconds
+            .map(|(after, before)| (after - before) * 1e6)
+            .collect();
+
+        let mut totals: Values = Vec::new();
         if !self.programs.is_empty() {
-            values.push((
-                "CPU µs each".to_owned(),
-                programs.clone().map(|(used, _)| used * 1e6).sum(),
-            ));
+            totals.push(("CPU µs".to_owned(), cpu_micros.iter().sum()));
         }
         if self.programs.len() > 1 {
-            values
-                .extend(programs.map(|(used, (name, _))| (format!("{name} µs each"), used * 1e6)));
+            for ((name, _), micros) in self.programs.iter().zip(cpu_micros) {
+                totals.push((format!("{name} µs"), micros));
+            }
         }
         if self.client.is_some() {
-            values.extend(
-                used.last()
-                    .map(|bytes| ("WAL bytes each".to_owned(), *bytes)),
-            );
+            totals.push(("WAL bytes".to_owned(), after.wal_bytes - before.wal_bytes));
+            totals.push(("commits".to_owned(), after.commits - before.commits));
+        }
+        if self.round_trips.is_some() {
+            let round_trips = after.round_trips - before.round_trips;
+            totals.push(("round trips".to_owned(), round_trips));
         }
 
+        let mut values = vec![("per second".to_owned(), rate)];
+        for (unit, total) in totals {
+            values.push((format!("{unit} each"), total / events));
+        }
         values
     }
 

@@ -23,6 +23,7 @@ pub enum Scenario {
     SearchIndex,
     /// Runs the whole relay through failures, and fails if it loses events or grows
     Soak,
+    Sustained,
     TailLatency,
     Verify,
     /// Runs all others except soak for a moment, to show that they work
@@ -56,7 +57,10 @@ impl Scenario {
     /// Whether a first round warms anything up. It does not if each has new services and a new
     /// database.
     pub fn needs_warm_up_round(self) -> bool {
-        !matches!(self, Self::Backlog | Self::Defaults | Self::Ordering)
+        !matches!(
+            self,
+            Self::Backlog | Self::Defaults | Self::Ordering | Self::Sustained
+        )
     }
 
     /// Whether it can measure another server.
@@ -71,11 +75,13 @@ impl Scenario {
 pub struct Options {
     #[arg(value_enum)]
     pub scenario: Scenario,
-    /// Rounds, not counting one that only warms up
+    /// Rounds, not counting one that only warms up; by default 1 in sustained
     #[arg(long, default_value_t = 5, value_name = "N", value_parser = at_least_one)]
+    #[arg(default_value_if("scenario", "sustained", "1"))]
     pub rounds: usize,
-    /// Duration of each measurement that does not end by itself
+    /// Duration of each measurement that does not end by itself; by default 180 in sustained
     #[arg(long, default_value = "4", value_name = "N", value_parser = seconds)]
+    #[arg(default_value_if("scenario", "sustained", "180"))]
     pub seconds: Duration,
     /// Duration of soak, by default 30 with --database-outage; below 20, it does not judge growth
     #[arg(long, default_value_t = 20, value_name = "N")]

@@ -1,5 +1,6 @@
 //! A relay to measure: a database on a real disk, and the services as processes.
 
+use crate::distance::RoundTrips;
 use crate::meter::Meter;
 use crate::{cpu, distance, load, statements};
 use hooks_testkit::TIMEOUT;
@@ -31,6 +32,8 @@ pub struct Testbed {
     pub database_port: u16,
     /// The port through which the services reach the database. It can be that of a proxy.
     pub connect_port: u16,
+    /// The round trips through that proxy, if there is one.
+    pub round_trips: Option<RoundTrips>,
 }
 
 impl Testbed {
@@ -94,13 +97,16 @@ impl Testbed {
             folder: folder.to_owned(),
             database_port: cluster.port(),
             connect_port: cluster.port(),
+            round_trips: None,
         }
     }
 
     /// Adds this time to every round trip between the services and the database.
     pub fn at_distance(self, round_trip: Duration) -> Self {
+        let round_trips = RoundTrips::default();
         Self {
-            connect_port: distance::proxy(self.database_port, round_trip),
+            connect_port: distance::proxy(self.database_port, round_trip, round_trips.clone()),
+            round_trips: Some(round_trips),
             ..self
         }
     }
@@ -127,7 +133,8 @@ impl Testbed {
                 .iter()
                 .map(|(name, all)| (*name, all.iter().map(Service::pid).collect())),
         );
-        Meter::start(programs, Some(&self.client)).await
+        let meter = Meter::start(programs, Some(&self.client)).await;
+        meter.with_round_trips(self.round_trips.as_ref())
     }
 
     /// Stores events without ingest.

@@ -79,6 +79,13 @@ pub async fn run(options: &Options) {
         .compare("latency, database 2 ms away", &builds, measure)
         .await;
 
+    let measure = async |build: &String| {
+        subscriptions::latency_beside_notifications(&nearby_relay(build).await, size).await
+    };
+    report
+        .compare("latency, beside other notifications", &builds, measure)
+        .await;
+
     for (others, state) in [
         (0, OtherState::Idle),
         (1_000, OtherState::Idle),

@@ -30,6 +30,9 @@ const OTHERS: &str = "
     from subscriptions
     where $2";
 
+/// The pause between the commits of another application: it makes about 300 a second.
+const APPLICATION_PAUSE: Duration = Duration::from_millis(2);
+
 /// What the other subscriptions do while [`latency`] measures one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OtherState {
@@ -83,6 +86,26 @@ pub async fn latency(relay: &Testbed, others: usize, state: OtherState, size: Ru
     values.extend(meter.end_without_rate(times.len() as f64).await);
 
     tokio::join!(stop(&ingest[0]), stop(&worker[0]), stop(&inspector));
+    values
+}
+
+/// As [`latency`], while another application on the server writes and notifies. Each of its commits
+/// holds the lock of all notifications until it is flushed (ADR 2). The costs include its own.
+pub async fn latency_beside_notifications(relay: &Testbed, size: RunSize) -> Values {
+    let client = relay.database.client().await;
+    let create = "create table public.orders (id int)";
+    client.batch_execute(create).await.expect("a table");
+
+    let application = tokio::spawn(async move {
+        loop {
+            let order = "insert into public.orders values (1); notify orders";
+            client.batch_execute(order).await.expect("an order");
+            tokio::time::sleep(APPLICATION_PAUSE).await;
+        }
+    });
+
+    let values = latency(relay, 0, OtherState::Idle, size).await;
+    application.abort();
     values
 }
 

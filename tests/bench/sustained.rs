@@ -1,0 +1,88 @@
+//! `sustained`: ingest runs at 16 connections for minutes, and one subscription sends every event.
+//! Unlike in a short round, checkpoints and the search indexer take their share of the machine.
+
+use crate::ingest::{self, SIXTEEN_CONNECTIONS};
+use crate::options::Options;
+use crate::relay::{Testbed, stop};
+use crate::report::{ScenarioResults, Values};
+use crate::{load, receiver};
+use hooks_testkit::pg::{Cluster, ClusterOptions};
+use hooks_testkit::{TIMEOUT, until};
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+/// The longest period with a rate of its own. An average over the whole run would hide a stall.
+const PERIOD: Duration = Duration::from_secs(10);
+
+pub async fn run(options: &Options) {
+    // These are PostgreSQL's defaults. The other scenarios avoid checkpoints.
+    let cluster_options = || {
+        ClusterOptions::durable()
+            .with("max_wal_size", "1GB")
+            .with("checkpoint_timeout", "5min")
+    };
+
+    // With a cluster for each measurement, none pays for the checkpoint of another.
+    let measure = async |build: &String| {
+        let cluster = Cluster::start(cluster_options()).await;
+        let relay = Testbed::on(&cluster, build).await;
+        store_and_deliver(&relay, options.seconds).await
+    };
+
+    let mut report = ScenarioResults::new(options);
+    report
+        .compare("one subscription", &options.builds(), measure)
+        .await;
+    report.finish();
+}
+
+/// The costs are per delivery, and include storing and indexing the events.
+async fn store_and_deliver(relay: &Testbed, time: Duration) -> Values {
+    let (sink, received) = receiver::counting(Duration::ZERO).await;
+    relay.subscribe("sink", "s0", sink, &[]).await;
+
+    let ingest = [relay.start("hooks-ingest").await];
+    let worker = [relay.start("hooks-push-worker").await];
+    let inspector = [relay.start("hooks-inspector").await];
+    let address = ingest[0].address().await;
+
+    load::burst(address, 1).await;
+    until(TIMEOUT, "the first delivery", async || {
+        received.swap(0, Ordering::Relaxed) > 0
+    })
+    .await;
+
+    let meter = relay
+        .meter(&[
+            ("ingest", &ingest),
+            ("worker", &worker),
+            ("inspector", &inspector),
+        ])
+        .await;
+    let began = Instant::now();
+    let periods = time.div_duration_f64(PERIOD).ceil() as u32;
+
+    let mut accepted = 0.0;
+    let mut delivered = 0.0;
+    let mut slowest_rate = f64::INFINITY;
+    for _ in 0..periods {
+        let period_began = Instant::now();
+        accepted += ingest::accepted(&[address], SIXTEEN_CONNECTIONS, &None, time / periods).await;
+
+        let deliveries = received.swap(0, Ordering::Relaxed) as f64;
+        delivered += deliveries;
+        slowest_rate = slowest_rate.min(deliveries / period_began.elapsed().as_secs_f64());
+    }
+    let seconds = began.elapsed().as_secs_f64();
+
+    let mut values = vec![
+        ("accepted per second".to_owned(), accepted / seconds),
+        ("delivered per second".to_owned(), delivered / seconds),
+        ("the same in the slowest period".to_owned(), slowest_rate),
+        ("waiting at the end".to_owned(), accepted - delivered),
+    ];
+    values.extend(meter.end_without_rate(delivered).await);
+
+    tokio::join!(stop(&ingest[0]), stop(&worker[0]), stop(&inspector[0]));
+    values
+}
