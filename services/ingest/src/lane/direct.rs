@@ -4,6 +4,7 @@ use super::Job;
 use super::batch::Columns;
 use super::burst::{LogPosition, append_with_locks};
 use crate::store;
+use crate::store::notifier::Notifier;
 use hooks_core::db::{BYTES_PER_SECOND, Connection, pipeline};
 use hooks_core::query;
 use hooks_core::timing::day::Day;
@@ -39,7 +40,8 @@ struct PreparedAppend {
 }
 
 impl DirectWriter {
-    /// Stores a batch, and returns one position per job.
+    /// Stores a batch, and returns one position per job. With a `notifier`, sends a NOTIFY directly
+    /// behind the statement.
     ///
     /// Returns `None` if the batch needs a burst. A part of it may be stored already; the burst
     /// finds that part.
@@ -47,6 +49,7 @@ impl DirectWriter {
         &mut self,
         connection: &Arc<Connection>,
         jobs: &[Job],
+        notifier: Option<&Notifier>,
     ) -> Result<Option<Vec<LogPosition>>, Error> {
         let is_same_connection = std::ptr::eq(self.connection.as_ptr(), Arc::as_ptr(connection));
         if !is_same_connection {
@@ -68,7 +71,17 @@ impl DirectWriter {
             _ => PreparedAppend::new(connection, days_back).await?,
         };
 
-        let rows = self.append(connection, &prepared.statement, jobs).await?;
+        let append = self.append(connection, &prepared.statement, jobs);
+        let rows = match notifier {
+            Some(notifier) => {
+                let sources = jobs
+                    .iter()
+                    .map(|job| job.event.source.to_string())
+                    .collect();
+                notifier.notify_behind(connection, sources, append).await?
+            }
+            None => append.await?,
+        };
         if rows.iter().any(was_overtaken) {
             self.overtaken_at = Some(Instant::now());
         }
@@ -82,7 +95,8 @@ impl DirectWriter {
     }
 
     /// Runs the statement. It needs no explicit transaction, unless the heads are contended or the
-    /// batch needs extra time.
+    /// batch needs extra time. Sends everything when it is first polled: a burst has prepared
+    /// `lock_heads.sql` before the heads count as contended.
     async fn append(
         &self,
         connection: &Connection,

@@ -15,6 +15,7 @@ mod lanes;
 mod limits;
 mod managed;
 mod memory;
+mod notifications;
 mod outages;
 mod outbox;
 mod outbox_failures;
