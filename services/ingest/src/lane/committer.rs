@@ -42,14 +42,6 @@ const SUSPECT_AFTER: u32 = 2;
 /// successful trial. A single such failure could be a second outage.
 const SET_ASIDE_AFTER: u32 = SUSPECT_AFTER + 2;
 
-/// A batch that is committed.
-struct StoredBatch {
-    /// One for each job.
-    positions: Vec<LogPosition>,
-    /// Whether a NOTIFY was sent behind it.
-    is_notified: bool,
-}
-
 /// One lane: a connection, and the logic that commits batches on it.
 pub struct Committer {
     number: usize,
@@ -58,8 +50,6 @@ pub struct Committer {
     direct: DirectWriter,
     pause: ReconnectBackoff,
     last_used_at: Instant,
-    /// When the last batch ended, stored or not.
-    idle_since: Instant,
 }
 
 impl Committer {
@@ -71,7 +61,6 @@ impl Committer {
             direct: DirectWriter::default(),
             pause: ReconnectBackoff::default(),
             last_used_at: Instant::now(),
-            idle_since: Instant::now(),
         }
     }
 
@@ -198,8 +187,8 @@ impl Committer {
     ) -> Result<(), StoreError> {
         while !jobs.is_empty() {
             let error = match self.commit(connection, &jobs[..batch_size]).await {
-                Ok(stored) => {
-                    self.finish_stored(jobs.drain(..batch_size), &stored);
+                Ok(positions) => {
+                    self.finish_stored(jobs.drain(..batch_size), &positions);
                     continue;
                 }
                 Err(error) => error,
@@ -258,20 +247,17 @@ impl Committer {
         &mut self,
         connection: &Arc<Connection>,
         jobs: &[Job],
-    ) -> Result<StoredBatch, StoreError> {
+    ) -> Result<Vec<LogPosition>, StoreError> {
         for _ in 0..=MAX_REPAIRS {
             let started = Instant::now();
-            let result = self.send(connection, jobs).await;
-            self.idle_since = Instant::now();
-
-            let stored = result?;
+            let positions = self.send(connection, jobs).await?;
             self.settings
                 .metrics
                 .commit_seconds
                 .observe(started.elapsed().as_secs_f64());
 
-            match stored {
-                Some(stored) => return Ok(stored),
+            match positions {
+                Some(positions) => return Ok(positions),
                 None => self.raise_heads_if_needed(connection).await?,
             }
         }
@@ -286,33 +272,18 @@ impl Committer {
         &mut self,
         connection: &Arc<Connection>,
         batch: &[Job],
-    ) -> Result<Option<StoredBatch>, Error> {
-        let notifier = &self.settings.notifier;
-        let is_notified = notifier.should_notify_behind(self.idle_since.elapsed());
-        let notifier = if is_notified { Some(notifier) } else { None };
-
-        match self.direct.store(connection, batch, notifier).await {
-            Ok(Some(positions)) => {
-                return Ok(Some(StoredBatch {
-                    positions,
-                    is_notified,
-                }));
-            }
-            Ok(None) => {}
+    ) -> Result<Option<Vec<LogPosition>>, Error> {
+        match self.direct.store(connection, batch).await {
+            Ok(Some(positions)) => Ok(Some(positions)),
+            Ok(None) => burst(connection, batch).await,
             // For example, a partition is gone, or may not be read.
             Err(error) if failure_kind(&error) == FailureKind::Other => {
                 log::debug!(lane = self.number;
                     "storing a batch with a burst: {}", describe(&error));
+                burst(connection, batch).await
             }
-            Err(error) => return Err(error),
+            Err(error) => Err(error),
         }
-
-        // A NOTIFY behind the single statement came too early for these events.
-        let positions = burst(connection, batch).await?;
-        Ok(positions.map(|positions| StoredBatch {
-            positions,
-            is_notified: false,
-        }))
     }
 
     /// Raises the heads after a promotion or a restore, because append writes nothing until then.
@@ -370,8 +341,7 @@ impl Committer {
     }
 
     /// Finishes the jobs of a committed batch, and notifies the readers of their sources.
-    fn finish_stored(&mut self, jobs: impl Iterator<Item = Job>, stored: &StoredBatch) {
-        let positions = &stored.positions;
+    fn finish_stored(&mut self, jobs: impl Iterator<Item = Job>, positions: &[LogPosition]) {
         let metrics = &self.settings.metrics;
         metrics.batches.inc();
         metrics.batch_rows.observe(positions.len() as f64);
@@ -388,7 +358,7 @@ impl Committer {
         }
 
         self.record_success();
-        if !stored.is_notified && !changed_sources.is_empty() {
+        if !changed_sources.is_empty() {
             self.settings
                 .notifier
                 .sources(changed_sources.iter().map(AsRef::as_ref));

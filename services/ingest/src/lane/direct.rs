@@ -4,7 +4,6 @@ use super::Job;
 use super::batch::Columns;
 use super::burst::{LogPosition, append_with_locks};
 use crate::store;
-use crate::store::notifier::Notifier;
 use hooks_core::db::{BYTES_PER_SECOND, Connection, pipeline};
 use hooks_core::query;
 use hooks_core::timing::day::Day;
@@ -40,8 +39,7 @@ struct PreparedAppend {
 }
 
 impl DirectWriter {
-    /// Stores a batch, and returns one position per job. With a `notifier`, sends a NOTIFY directly
-    /// behind the statement.
+    /// Stores a batch, and returns one position per job.
     ///
     /// Returns `None` if the batch needs a burst. A part of it may be stored already; the burst
     /// finds that part.
@@ -49,7 +47,6 @@ impl DirectWriter {
         &mut self,
         connection: &Arc<Connection>,
         jobs: &[Job],
-        notifier: Option<&Notifier>,
     ) -> Result<Option<Vec<LogPosition>>, Error> {
         let is_same_connection = std::ptr::eq(self.connection.as_ptr(), Arc::as_ptr(connection));
         if !is_same_connection {
@@ -71,17 +68,7 @@ impl DirectWriter {
             _ => PreparedAppend::new(connection, days_back).await?,
         };
 
-        let append = self.append(connection, &prepared.statement, jobs);
-        let rows = match notifier {
-            Some(notifier) => {
-                let sources = jobs
-                    .iter()
-                    .map(|job| job.event.source.to_string())
-                    .collect();
-                notifier.notify_behind(connection, sources, append).await?
-            }
-            None => append.await?,
-        };
+        let rows = self.append(connection, &prepared.statement, jobs).await?;
         if rows.iter().any(was_overtaken) {
             self.overtaken_at = Some(Instant::now());
         }
@@ -95,8 +82,7 @@ impl DirectWriter {
     }
 
     /// Runs the statement. It needs no explicit transaction, unless the heads are contended or the
-    /// batch needs extra time. Sends everything when it is first polled: a burst has prepared
-    /// `lock_heads.sql` before the heads count as contended.
+    /// batch needs extra time.
     async fn append(
         &self,
         connection: &Connection,

@@ -16,9 +16,7 @@ use api::{ProviderApi, StopReason};
 use futures_util::FutureExt as _;
 use hooks_core::ExposeSecret as _;
 use hooks_core::config::{Provider, Recover, SYSTEM_SOURCE};
-use hooks_core::db::{
-    Connection, ConnectionOptions, StoreError, Target, connect, notify_or_log, transaction,
-};
+use hooks_core::db::{Connection, ConnectionOptions, StoreError, Target, connect, notify_or_log};
 use hooks_core::event::ids;
 use hooks_core::net::https;
 use hooks_core::net::remote::is_loopback;
@@ -399,22 +397,12 @@ impl Recovery {
                 report: report_json
             });
             connection.run(query).await?;
-
-            // Once the progress is saved, no later run would raise these alerts.
-            let save_and_announce = transaction(connection, async {
-                save_progress(connection, &state, stop.as_ref(), problem.as_deref()).await?;
-                if let Some(problem) = &problem {
-                    self.announce_problem(connection, &state, problem).await?;
-                }
-                if state.request.is_none() {
-                    self.announce_skipped(connection, &state, &report).await?;
-                }
-                Ok::<_, StoreError>(())
-            });
-            save_and_announce.await?;
-            notify_or_log(connection, SYSTEM_SOURCE).await;
-
+            save_progress(connection, &state, stop.as_ref(), problem.as_deref()).await?;
             connection.run(query!(store::PURGE { name })).await?;
+
+            if let Some(problem) = &problem {
+                self.announce_problem(connection, &state, problem).await?;
+            }
         }
 
         self.count_recovered(name, report.requested + report.fetched);
@@ -426,6 +414,8 @@ impl Recovery {
                 report: report_json
             });
             connection.run(query).await?;
+        } else {
+            self.announce_skipped(connection, &state, &report).await?;
         }
         Ok(!dry_run)
     }
@@ -557,6 +547,7 @@ impl Recovery {
             public_url
         });
         connection.row(query).await?;
+        notify_or_log(connection, SYSTEM_SOURCE).await;
         Ok(())
     }
 }

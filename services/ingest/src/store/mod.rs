@@ -13,12 +13,6 @@ hooks_core::statements! {
     pub LOCK_HEADS = include_str!("lock_heads.sql");
     pub APPEND = include_str!("append.sql");
 
-    /// Notifies on a lane's connection, in a transaction of its own. The commit needs a lock that
-    /// other applications can hold for long, and the lane's next batch would wait behind it. So it
-    /// gives up after the shortest time that PostgreSQL allows.
-    pub NOTIFY_BEHIND =
-        "select set_config('lock_timeout', '1ms', true), pg_notify($channel, $payload)";
-
     /// The days from `$days_back` days ago to today (UTC) that have a partition, newest first.
     pub LOG_DAYS =
         "select day::date as day

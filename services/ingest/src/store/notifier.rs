@@ -1,16 +1,7 @@
-//! Sends NOTIFYs, never in the transaction that stores events. A transaction with a NOTIFY holds a
-//! cluster-wide lock until its commit is flushed (ADR 2).
-//!
-//! A background task coalesces them on a separate connection. An idle lane saves a round trip: it
-//! sends its NOTIFY directly behind the batch, and needs the task only if that fails.
+//! Sends coalesced NOTIFYs on a separate connection, never in the transaction that stores events. A
+//! transaction with a NOTIFY holds a cluster-wide lock until its commit is flushed.
 
-use super::NOTIFY_BEHIND;
-use futures_util::future::poll_immediate;
-use hooks_core::db::{
-    CHANNEL, Connection, ConnectionOptions, ReconnectingConnection, StoreError, Target, describe,
-    notify,
-};
-use hooks_core::query;
+use hooks_core::db::{ConnectionOptions, ReconnectingConnection, StoreError, Target, notify};
 use hooks_core::tasks::restarting;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use parking_lot::Mutex;
@@ -19,7 +10,6 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
-use tokio_postgres::Error;
 
 /// A longer list of names is replaced by `*`. PostgreSQL's limit is 7,999 bytes.
 const MAX_PAYLOAD_BYTES: usize = 7_000;
@@ -29,9 +19,6 @@ const SHORT_INTERVAL: Duration = Duration::from_millis(1);
 const LOAD_INTERVAL: Duration = Duration::from_millis(10);
 /// How often the idle task checks whether the notifier was dropped.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
-/// How long only the task sends, after a NOTIFY behind a batch has failed. The cause is usually
-/// another application that keeps notifying, and PostgreSQL logs each failure.
-const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(60);
 
 /// Collects names of sources. A background task sends them immediately, but under load at most once
 /// every 10 ms.
@@ -42,8 +29,6 @@ pub struct Notifier(Arc<PendingSources>);
 struct PendingSources {
     pending: Mutex<BTreeSet<String>>,
     wake: Notify,
-    /// When a NOTIFY behind a batch last failed.
-    failed_behind_at: Mutex<Option<Instant>>,
 }
 
 impl Notifier {
@@ -71,51 +56,6 @@ impl Notifier {
         drop(pending);
 
         self.0.wake.notify_one();
-    }
-
-    /// Whether a lane that has been idle for this long should use [`Self::notify_behind`]. Under
-    /// load, one NOTIFY for several batches costs less.
-    pub fn should_notify_behind(&self, idle_time: Duration) -> bool {
-        let failed_at = *self.0.failed_behind_at.lock();
-        let is_paused = failed_at.is_some_and(|at| at.elapsed() < PAUSE_AFTER_FAILURE);
-        idle_time >= LOAD_INTERVAL && !is_paused
-    }
-
-    /// Runs `append`, and sends a NOTIFY for `sources` directly behind it. Returns as soon as
-    /// `append` has ended.
-    ///
-    /// `append` must send a whole transaction on `connection` when it is first polled. Readers are
-    /// notified even if it stores nothing, which only costs them a look.
-    ///
-    /// # Errors
-    /// The error of `append`, or if the connection is lost before it.
-    pub async fn notify_behind<T>(
-        &self,
-        connection: &Arc<Connection>,
-        sources: BTreeSet<String>,
-        append: impl Future<Output = Result<T, Error>>,
-    ) -> Result<T, Error> {
-        connection.statement(NOTIFY_BEHIND).await?;
-        let mut notifying = Box::pin(self.clone().send_or_queue(connection.clone(), sources));
-
-        // Polling the NOTIFY once sends it. That must happen here: from another task, it could
-        // land inside the lane's next transaction.
-        let (appended, ended) = tokio::join!(biased; append, poll_immediate(&mut notifying));
-        let output = appended?;
-
-        if ended.is_none() {
-            tokio::spawn(notifying);
-        }
-        Ok(output)
-    }
-
-    /// Notifies on a lane's connection. If that fails, leaves the sources to the background task.
-    async fn send_or_queue(self, connection: Arc<Connection>, sources: BTreeSet<String>) {
-        if let Err(error) = send_behind(&connection, &payload(&sources)).await {
-            log::debug!("cannot send a NOTIFY behind a batch: {}", describe(&error));
-            *self.0.failed_behind_at.lock() = Some(Instant::now());
-            self.sources(sources.iter().map(String::as_str));
-        }
     }
 }
 
@@ -167,29 +107,6 @@ async fn send(
 ) -> Result<(), StoreError> {
     let connection = database.connection().await?;
     Ok(notify(&connection, &payload(pending)).await?)
-}
-
-/// Sends the transaction of [`NOTIFY_BEHIND`], all of it when it is first polled.
-///
-/// If the lock timeout expires just as the commit gets its lock, PostgreSQL commits, and cancels
-/// the session's next statement instead. The empty `select` is that statement, so that it is never
-/// a batch. The unusual spellings tell this transaction from those of batches, in statistics and in
-/// tests.
-async fn send_behind(connection: &Connection, payload: &str) -> Result<(), Error> {
-    let query = query!(NOTIFY_BEHIND {
-        channel: CHANNEL,
-        payload
-    });
-
-    let (begun, notified, committed) = tokio::join!(
-        biased;
-        connection.batch_execute("start transaction"),
-        connection.run(query),
-        connection.batch_execute("end; select"),
-    );
-    begun?;
-    notified?;
-    committed
 }
 
 fn payload(pending: &BTreeSet<String>) -> String {

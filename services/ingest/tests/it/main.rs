@@ -15,7 +15,6 @@ mod lanes;
 mod limits;
 mod managed;
 mod memory;
-mod notifications;
 mod outages;
 mod outbox;
 mod outbox_failures;
