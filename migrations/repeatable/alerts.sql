@@ -442,8 +442,20 @@ create or replace function hooks_relay.append_system_event(
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
     notice hooks_relay.system_notices;
+    is_due bool;
     number bigint;
 begin
+    -- Wait for the head before locking the notice, for which the results of deliveries can wait.
+    is_due := not exists (
+        select from hooks_relay.system_notices recent
+        where recent.subject = append_system_event.subject
+            and recent.kind = append_system_event.kind
+            and recent.announced_at > clock_timestamp() - hooks_relay.notice_interval(recent.kind)
+    );
+    if is_due then
+        perform from hooks_relay.source_heads where source = 'hooks.system' for no key update;
+    end if;
+
     insert into hooks_relay.system_notices (subject, kind)
     values (append_system_event.subject, append_system_event.kind)
     on conflict do nothing;
@@ -460,7 +472,9 @@ begin
     end if;
     notice.details := coalesce(append_system_event.details, notice.details);
 
-    if notice.suppressed > 0
+    -- Another caller may have stored an event while this one waited.
+    if is_due
+        and notice.suppressed > 0
         and notice.announced_at <= clock_timestamp() - hooks_relay.notice_interval(notice.kind)
     then
         number := hooks_relay.store_system_event(

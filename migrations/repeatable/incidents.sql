@@ -123,7 +123,7 @@ revoke execute on function hooks_relay.change_incidents from public;
 
 -- Stores an evaluation, unless another has overtaken it. An incident changes only if its event was
 -- stored. Returns the type and the subject of each event.
--- Locks `alert_evaluation`, rows of `system_notices`, and then the head of `hooks.system`.
+-- Locks `alert_evaluation`, the head of `hooks.system`, and then rows of `system_notices`.
 create or replace function hooks_relay.record_evaluation(
     read_version bigint, read_at timestamptz, reports jsonb, new_counts jsonb, public_url text
 ) returns setof text
@@ -140,14 +140,6 @@ begin
     if not found then
         return;
     end if;
-
-    -- Once a problem's end is announced, its next occurrence is news, however soon it comes. One
-    -- that was counted since the evaluation began is already the next.
-    update hooks_relay.system_notices notice
-    set announced_at = '-infinity',
-        suppressed = case when notice.counted_at > read_at then notice.suppressed else 0 end
-    from jsonb_array_elements(reports) item, jsonb_array_elements(item->'removed') ended
-    where notice.kind = item#>>'{event,data,after}' and notice.subject = ended->>'subject';
 
     for report in
         select item.saved, item.removed, event.*
@@ -170,6 +162,23 @@ begin
             update hooks_relay.alert_evaluation set reminded_at = now();
         end if;
     end loop;
+
+    -- Once a problem's end is announced, its next occurrence is news, however soon it comes. One
+    -- that the evaluation may not have seen is already the next, and so is one that is being counted.
+    update hooks_relay.system_notices notice
+    set announced_at = '-infinity',
+        suppressed = case
+            when notice.counted_at > read_at - interval '1 second' then notice.suppressed
+            else 0
+        end
+    where (notice.subject, notice.kind) in (
+        select old_notice.subject, old_notice.kind
+        from hooks_relay.system_notices old_notice,
+            jsonb_array_elements(reports) item, jsonb_array_elements(item->'removed') ended
+        where old_notice.kind = item#>>'{event,data,after}'
+            and old_notice.subject = ended->>'subject'
+        for update of old_notice skip locked
+    );
 end
 $$;
 revoke execute on function hooks_relay.record_evaluation from public;

@@ -397,12 +397,18 @@ impl Recovery {
                 report: report_json
             });
             connection.run(query).await?;
-            save_progress(connection, &state, stop.as_ref(), problem.as_deref()).await?;
-            connection.run(query!(store::PURGE { name })).await?;
 
+            // The alerts come first, because no later run raises them once the progress is saved.
+            // A transaction is impossible, because all runs share the connection.
             if let Some(problem) = &problem {
                 self.announce_problem(connection, &state, problem).await?;
             }
+            if state.request.is_none() {
+                self.announce_skipped(connection, &state, &report).await?;
+            }
+
+            save_progress(connection, &state, stop.as_ref(), problem.as_deref()).await?;
+            connection.run(query!(store::PURGE { name })).await?;
         }
 
         self.count_recovered(name, report.requested + report.fetched);
@@ -414,8 +420,6 @@ impl Recovery {
                 report: report_json
             });
             connection.run(query).await?;
-        } else {
-            self.announce_skipped(connection, &state, &report).await?;
         }
         Ok(!dry_run)
     }

@@ -268,6 +268,35 @@ async fn failure_counts_once_if_a_worker_of_the_previous_release_reports_it() {
 }
 
 #[tokio::test]
+async fn alert_that_waits_for_a_lock_holds_up_no_result() {
+    let rig = fail_without_report().await;
+    let holder = rig.db.client().await;
+    let lock = "begin; select from source_heads where source = 'hooks.system' for update";
+    holder.batch_execute(lock).await.expect("a lock");
+
+    let reporter = rig.db.client().await;
+    let report = "select append_system_event(id, 'delivery.failed', 'evt_1', null, 0)
+        from push_subscriptions";
+    let fail_another = async {
+        let waiting = "select count(*) from pg_stat_activity
+            where datname = current_database() and wait_event_type = 'Lock'";
+        rig.db.wait_for(waiting, "1").await;
+
+        rig.events(1).await;
+        let connection = rig.claiming_session().await;
+        let claim = claim_one(&connection).await;
+        let recorded = tokio::time::timeout(TIMEOUT, record(&connection, final_failure(&claim)));
+        recorded.await.expect("no wait for the alert");
+        holder.batch_execute("commit").await.expect("a commit");
+    };
+    let (reported, ()) = tokio::join!(reporter.batch_execute(report), fail_another);
+
+    reported.expect("an alert");
+    let text = "2 deliveries to subscription one failed for good: all attempts failed.";
+    rig.db.wait_for(ALERT_TEXTS, text).await;
+}
+
+#[tokio::test]
 async fn delivery_is_counted_in_the_metrics() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;

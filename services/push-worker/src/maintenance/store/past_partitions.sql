@@ -11,7 +11,7 @@ cross join lateral (
 left join hooks_relay.partition_usage measurement on measurement.day = parsed_name.day
 where attachment.inhparent = 'hooks_relay.events'::regclass
     and not attachment.inhdetachpending
-    -- Ingest reads four days back: the longest `dedupe_window`, and a margin.
+    -- Ingest usually reads four days back: the longest `dedupe_window`, and a margin (ADR 44).
     and parsed_name.day < (now() at time zone 'UTC')::date - 4
     -- A partition with a new file was compacted since it was measured.
     and coalesce(measurement.filenode = day_table.relfilenode, true)
