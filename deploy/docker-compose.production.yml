@@ -90,9 +90,10 @@ services:
       HOOKS_LOG_LEVEL: ${HOOKS_LOG_LEVEL:-}
       HOOKS_MAINTENANCE_DATABASE_URL: postgres://hooks_maintenance:${HOOKS_MAINTENANCE_PASSWORD:?set it in .env}@postgres:5432/hooks
     volumes: *config
-    # `hooksctl doctor` and the alert HooksMaintenanceLate check its results instead.
+    # The image's check needs a port, and without any check `up --wait` fails in Compose 2.26. This one says nothing about
+    # maintenance: `hooksctl doctor` and the alert HooksMaintenanceLate check its results.
     healthcheck:
-      disable: true
+      test: ["CMD", "hooks-push-worker", "--version"]
     depends_on:
       migrate:
         condition: service_completed_successfully

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Runs the first command of the guide to production in a copy of the repository's files. Called by files.sh.
+# Runs the first command of the guide to production in a copy of the repository's files, and starts the result with the
+# images that .ci/containers has built. Called by files.sh.
 # Usage: configure.sh <new directory>
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -32,3 +33,14 @@ services=$(docker compose --profile tools config | sed -n '/^services:/,/^[a-z]/
 grep -q -- --maintain <<< "$services" || fault "does not select the production overlay"
 # The second text is the first in Base64.
 ! grep -E 'development-only|ZGV2ZWxvcG1lbnQtb25s' <<< "$services" || fault "leaves a default secret"
+
+export COMPOSE_PROJECT_NAME=hooks-it-production
+trap 'docker compose --profile tools down --volumes --timeout 1 >/dev/null 2>&1' EXIT
+started=$(docker compose up -d --no-build --wait 2>&1) || fault "makes files that do not start: $started"
+
+token=$(sed -n 's/^HOOKS_BOOTSTRAP_TOKEN=//p' .env)
+hooksctl() { docker compose run --rm -T --no-deps -e HOOKS_TOKEN="$token" hooksctl "$@"; }
+key=$(openssl rand -hex 24)
+hooksctl sources add shop --verifier generic_api_key --secret-file - <<< "$key" >/dev/null
+curl -sSf --retry 10 --retry-delay 1 --retry-all-errors -o /dev/null -H "X-Api-Key: $key" -d '{}' http://127.0.0.1:8080/ingest/shop
+hooksctl events show shop/1 >/dev/null || fault "makes files with which no event can be read"
