@@ -9,11 +9,11 @@ resources:
   - ../base
 # Replace registry.example.com/hooks with HOOKS_IMAGE from the notes of a release, or with your own registry.
 images:
-  - {name: hooks-ingest, newName: registry.example.com/hooks-ingest, newTag: 1.0.0-rc.3}
-  - {name: hooks-subscribe, newName: registry.example.com/hooks-subscribe, newTag: 1.0.0-rc.3}
-  - {name: hooks-inspector, newName: registry.example.com/hooks-inspector, newTag: 1.0.0-rc.3}
-  - {name: hooks-push-worker, newName: registry.example.com/hooks-push-worker, newTag: 1.0.0-rc.3}
-  - {name: hooks-hooksctl, newName: registry.example.com/hooks-hooksctl, newTag: 1.0.0-rc.3}
+  - {name: hooks-ingest, newName: registry.example.com/hooks-ingest, newTag: 1.0.0}
+  - {name: hooks-subscribe, newName: registry.example.com/hooks-subscribe, newTag: 1.0.0}
+  - {name: hooks-inspector, newName: registry.example.com/hooks-inspector, newTag: 1.0.0}
+  - {name: hooks-push-worker, newName: registry.example.com/hooks-push-worker, newTag: 1.0.0}
+  - {name: hooks-hooksctl, newName: registry.example.com/hooks-hooksctl, newTag: 1.0.0}
 configMapGenerator:
   # The generated name changes with the file, so a changed file triggers a rollout.
   - name: hooks-config
