@@ -165,10 +165,11 @@ begin
 
     -- Once a problem's end is announced, its next occurrence is news, however soon it comes. One
     -- that the evaluation may not have seen is already the next, and so is one that is being counted.
+    -- An occurrence is counted before its commit, which a slow network can delay by many seconds.
     update hooks_relay.system_notices notice
     set announced_at = '-infinity',
         suppressed = case
-            when notice.counted_at > read_at - interval '1 second' then notice.suppressed
+            when notice.counted_at > read_at - interval '1 minute' then notice.suppressed
             else 0
         end
     where (notice.subject, notice.kind) in (

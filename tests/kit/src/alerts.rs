@@ -4,7 +4,12 @@ use crate::db::TestDb;
 use crate::{TIMEOUT, until};
 
 /// Makes an evaluation due, and ends the delays that count from a first sighting or an absence.
-const SKIP_DELAYS: &str = "with due as (update alert_evaluation set next_at = now() returning 1)
+/// What was counted before an absence ages with it.
+const SKIP_DELAYS: &str = "with due as (update alert_evaluation set next_at = now() returning 1),
+        aged as (
+            update system_notices set counted_at = counted_at - interval '5 minutes'
+            where subject in (select subject from tracked_problems where absent_since is not null)
+        )
     update tracked_problems
     set since = case when opened_at is null then now() - interval '61 minutes' else since end,
         absent_since = absent_since - interval '5 minutes'

@@ -5,10 +5,10 @@ use super::cases::PARTLY_REJECTING;
 use super::steps::Step::{self, *};
 use crate::maintenance::start_job;
 use crate::receiver_outage::system_events;
-use hooks_testkit::TIMEOUT;
 use hooks_testkit::process::Signal;
 use hooks_testkit::receiver::Script;
 use hooks_testkit::relay::{Program, Relay};
+use hooks_testkit::{TIMEOUT, until};
 
 const FAIL_TWICE_FOR_GOOD: &[Step] = &[
     Run("push update NAME --retry none"),
@@ -66,6 +66,33 @@ async fn retry_is_no_repair_until_it_succeeds() {
     respond(&relay, 200);
     run(&mut relay, &[Run("push resume NAME")]).await;
     assert_ends(&relay, "delivery.failed problem.ended", "repaired").await;
+}
+
+/// An evaluation does not see a failure that was counted before it began, but committed later.
+#[tokio::test]
+async fn failure_with_a_slow_commit_is_announced_after_the_end_of_earlier_ones() {
+    let mut relay = with_failed_deliveries().await;
+    respond(&relay, 200);
+    let unseen_failure = Sql("update system_notices set suppressed = 1");
+    run(&mut relay, &[unseen_failure, RETRY_FAILED]).await;
+
+    let db = &relay.db;
+    until(TIMEOUT, "the end of the problem", async || {
+        for sql in [
+            "update system_notices set counted_at = now() - interval '5 seconds'",
+            "update tracked_problems set absent_since = absent_since - interval '5 minutes'",
+            "update alert_evaluation set next_at = now()",
+        ] {
+            db.execute(sql, &[]).await;
+        }
+        let ended = "select from events where event_type = 'problem.ended'";
+        db.query(ended, &[]).await.pop()
+    })
+    .await;
+
+    let waiting_or_announced = "select (select sum(suppressed) from system_notices)
+        + (select count(*) from events where event_type = 'delivery.failed')";
+    db.wait_for(waiting_or_announced, "2").await;
 }
 
 #[tokio::test]
