@@ -15,6 +15,7 @@ use hooks_verify::Reason;
 use reqwest::StatusCode;
 use std::collections::HashSet;
 use time::{Duration, OffsetDateTime};
+use tokio_postgres::Row;
 
 /// Requests reserved for redeliveries when the list of deliveries is long.
 const RESERVED_REQUESTS: u32 = MAX_REQUESTS / 2;
@@ -110,6 +111,7 @@ impl Run<'_> {
 
         if has_read_list {
             self.store_pages(pass, began_at).await?;
+            self.report.abandoned = self.count_abandoned(pass).await?;
             pass.until = pass.until.max(began_at - OVERLAP);
             pass.began_at = None;
             pass.is_manual = false;
@@ -175,9 +177,7 @@ impl Run<'_> {
             let abandoned_ids = self.abandoned_ids(&deliveries).await?;
             self.report.rejected +=
                 remove_where(&mut deliveries, |delivery| self.was_rejected(delivery));
-            self.report.abandoned += remove_where(&mut deliveries, |delivery| {
-                abandoned_ids.contains(&delivery.id)
-            });
+            deliveries.retain(|delivery| !abandoned_ids.contains(&delivery.id));
         }
 
         self.report.missing += deliveries.len();
@@ -198,6 +198,26 @@ impl Run<'_> {
         });
         let rows = self.connection.rows(query).await?;
         Ok(rows.iter().map(|row| row.get("provider_id")).collect())
+    }
+
+    /// Counts the deliveries that got their last request in the period of the pass, and are still
+    /// missing. The provider's list cannot tell, because it has no entry for a refused request.
+    async fn count_abandoned(&self, pass: &Pass) -> Result<usize, StopReason> {
+        if pass.is_manual {
+            return Ok(0);
+        }
+
+        let source = self.source.name.as_ref();
+        let query = query!(store::LAST_REQUESTED {
+            source,
+            since: pass.until
+        });
+        let rows = self.connection.rows(query).await?;
+        let mut deliveries: Vec<ProviderDelivery> = rows.iter().map(queued_delivery).collect();
+
+        let stored_ids = self.stored_ids(&deliveries).await?;
+        deliveries.retain(|delivery| !stored_ids.contains(&delivery.id));
+        Ok(deliveries.len())
     }
 
     /// Whether ingest rejected the delivery, judged by the status that the provider got.
@@ -377,14 +397,7 @@ impl Run<'_> {
             is_manual: self.is_manual
         });
         let rows = self.connection.rows(query).await?;
-
-        let deliveries = rows.iter().map(|row| ProviderDelivery {
-            id: row.get("provider_id"),
-            at: row.get("delivered_at"),
-            status: None,
-            content: row.get("attempt"),
-        });
-        Ok(deliveries.collect())
+        Ok(rows.iter().map(queued_delivery).collect())
     }
 
     /// Marks the queued deliveries that are in the log by now, and returns the others.
@@ -426,6 +439,16 @@ impl Run<'_> {
         });
         self.connection.run(query).await?;
         Ok(())
+    }
+}
+
+/// Reads a row of `redelivery_requests`.
+fn queued_delivery(row: &Row) -> ProviderDelivery {
+    ProviderDelivery {
+        id: row.get("provider_id"),
+        at: row.get("delivered_at"),
+        status: None,
+        content: row.get("attempt"),
     }
 }
 

@@ -65,6 +65,14 @@ hooks_core::statements! {
              and provider_id = any($provider_ids::text[])
              and request_count >= 3";
 
+    /// The deliveries whose last request was made since `$since`, and has had a minute to succeed.
+    pub LAST_REQUESTED =
+        "select provider_id, attempt, delivered_at from hooks_relay.redelivery_requests
+         where source = $source
+             and request_count >= 3
+             and requested_at >= $since
+             and requested_at < clock_timestamp() - interval '1 minute'";
+
     /// Queues missing deliveries. In a manual pass, earlier requests for them no longer count.
     pub ADD =
         "insert into hooks_relay.redelivery_requests (source, provider_id, attempt, delivered_at)

@@ -631,6 +631,36 @@ async fn periodic_run_reports_what_it_does_not_request() {
     assert!(event.get::<_, &str>(0).contains("\"rejected\": 1"));
 }
 
+/// A refused request adds nothing to GitHub's list, so later runs no longer see the delivery there.
+#[tokio::test]
+async fn delivery_that_the_provider_refuses_to_repeat_is_reported() {
+    let provider = GitHub::start().await;
+    let relay = start(&provider, "").await;
+    provider.list("refused", minutes_ago(1), 502);
+    provider.api.respond(
+        &format!("{HOOK}/deliveries/1/attempts"),
+        Script::status(422),
+    );
+
+    next_run(&relay.db).await;
+    let forget_list = Script::status(200).body("[]");
+    provider
+        .api
+        .respond(&format!("{HOOK}/deliveries"), forget_list);
+    next_run(&relay.db).await;
+    provider.send("lets-the-last-request-go").await;
+    next_run(&relay.db).await;
+
+    let reports = "select count(*) from events
+        where event_type = 'recovery.skipped' and convert_from(body, 'UTF8') like '%\"abandoned\": 1%'";
+    let requests = "select request_count from redelivery_requests";
+    relay.db.wait_for(requests, "3").await;
+    relay.db.wait_for(reports, "0").await;
+
+    next_run(&relay.db).await;
+    relay.db.wait_for(reports, "1").await;
+}
+
 /// A transaction pooler would take and release the lock in different sessions.
 #[tokio::test]
 async fn recovery_uses_the_direct_connection() {
