@@ -88,6 +88,7 @@ mod tests {
             ("x-a", ""),
             ("X-BOUND", "2"),
             ("Content-Length", "3"),
+            ("Expect", "100-continue"),
             ("Proxy-Authorization", "x"),
             ("X-Hooks-Sequence", "forged"),
             ("Authorization", "Basic abc"),

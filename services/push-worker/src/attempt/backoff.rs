@@ -72,6 +72,7 @@ mod tests {
         let hours = total.as_secs() / 3600;
 
         assert!((44..=48).contains(&hours), "{hours} hours");
+        assert_eq!(RetrySchedule::default().max_attempts(), 10);
     }
 
     #[test]
