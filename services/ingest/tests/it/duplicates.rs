@@ -371,6 +371,7 @@ sources:
   mail: {verifier: mailgun, secret: s3cret-of-the-tests, dedupe_window: 'off'}
   brief: {verifier: mailgun, secret: s3cret-of-the-tests, dedupe_window: 1s}
   patient: {verifier: mailgun, secret: s3cret-of-the-tests, skew_window: 20d}
+  forgetful: {verifier: mailgun, secret: s3cret-of-the-tests, retention: 1h}
   timeless:
     verifier: {type: hmac, signature: 'header:X-Signature', signed: '{timestamp}{id}', id: 'header:X-Id',
       timestamp: {from: 'header:X-Time', max_age: null}}
@@ -474,6 +475,29 @@ async fn token_is_remembered_for_as_long_as_a_raised_time_limit_accepts_it() {
 
     assert_eq!(send("8ab", "opened").await, 2);
     assert_eq!(send("7ab", "failed").await, 1);
+}
+
+#[tokio::test]
+async fn token_expires_before_retention_deletes_its_event() {
+    let relay = ingest_with(WITHOUT_BODY).await;
+
+    for (source, age_minutes, status) in [
+        ("forgetful", 45, 200),
+        ("forgetful", -4, 200),
+        // An earlier request with this token may have been deleted by now.
+        ("forgetful", 56, 401),
+        // This token would outlive its event.
+        ("forgetful", -15, 401),
+        ("mail", 56, 200),
+        ("mail", -15, 200),
+    ] {
+        let time = now() - age_minutes * 60;
+        let body = mail(time, &format!("token{age_minutes}"), "opened");
+
+        let response = relay.post(source, &[], body.as_bytes()).await;
+
+        assert_eq!(response.status, status, "{source}, {age_minutes} minutes");
+    }
 }
 
 #[tokio::test]

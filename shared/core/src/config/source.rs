@@ -211,6 +211,10 @@ impl Source {
             secrets_are_newest_first: self.managed.is_some(),
             skew_window: self.skew_window,
             default_skew: self.default_skew,
+            retention: match self.retention {
+                Retention::For(duration) => Some(duration),
+                Retention::Forever => None,
+            },
             public_url: self.public_url.clone(),
             public_url_is_editable: self.managed.is_some() && self.public_url.is_some(),
             base_url: config.public_url.clone(),

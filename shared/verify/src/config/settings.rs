@@ -31,6 +31,10 @@ pub struct VerifierSettings {
     /// The time limit for schemes without a `max_age`. The default is 300 seconds.
     #[serde(deserialize_with = "seconds")]
     pub default_skew: Option<Duration>,
+    /// For how long the source's events are stored, and with them their one-time tokens. `None`
+    /// means forever.
+    #[serde(skip)]
+    pub retention: Option<Duration>,
     /// The source's full URL, as entered at the provider.
     pub public_url: Option<String>,
     /// Whether somebody who does not know the secret can set `public_url`. [`crate::Renewer::sign`]

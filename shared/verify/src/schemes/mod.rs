@@ -132,7 +132,7 @@ impl Scheme {
         }
 
         let duplicate_policy = fields.one_of("duplicates", &DuplicatePolicy::NAMES);
-        let scheme = check.map(|check| Self {
+        let mut scheme = check.map(|check| Self {
             has_one_time_token: has_one_time_token(check.as_ref(), duplicate_policy),
             accepts_late_retries: time.accepts_late_retries(),
             time_in_body: match duplicate_policy {
@@ -157,6 +157,12 @@ impl Scheme {
             has_secret: !secrets.is_empty(),
             handshake_until: settings.handshake_until,
         });
+
+        if let Some(scheme) = &mut scheme
+            && scheme.has_one_time_token
+        {
+            time_rule::fit_into_retention(&mut scheme.limits, settings, fields.report);
+        }
 
         // These keys are read elsewhere. Mark them as read, so that they are not reported.
         for key in ["type", "preset", "ack", "reject", "body_size_limit"] {

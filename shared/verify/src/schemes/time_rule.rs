@@ -1,7 +1,7 @@
 //! Reads the `timestamp` table of a scheme, and combines its limits with those of the source.
 
 use super::check::{TimeFrom, TimeRule};
-use super::timestamp::{TimeLimits, TimeUnit};
+use super::timestamp::{TimeLimits, TimeUnit, describe_duration};
 use crate::config::fields::{Fields, ValidationReport};
 use crate::config::scheme_type::SchemeType;
 use crate::config::settings::VerifierSettings;
@@ -144,6 +144,39 @@ pub(crate) fn read(fields: &Fields<'_>, settings: &VerifierSettings) -> TimeRule
         sdk_max_age,
         stale_after: source_window.or(shortest_age),
     }
+}
+
+/// Narrows the limits of a one-time token, so that it expires before its event is deleted. Ingest
+/// finds used tokens among the events, and would accept a forgotten one with any body.
+///
+/// A limit that the operator has removed stays removed.
+pub(super) fn fit_into_retention(
+    limits: &mut TimeLimits,
+    settings: &VerifierSettings,
+    report: &ValidationReport,
+) {
+    let (Some(retention), Some(validity)) = (settings.retention, limits.validity()) else {
+        return;
+    };
+    let retention = Duration::try_from(retention).unwrap_or(Duration::MAX);
+    if validity <= retention {
+        return;
+    }
+
+    // A token that is signed ahead of this clock stays valid for that much longer.
+    let clock_allowance = DEFAULT_MAX_AGE.min(retention / 2_i32);
+    let max_age = retention - clock_allowance;
+    limits.max_future = limits.max_future.min(Some(clock_allowance));
+    if limits.max_age <= Some(max_age) {
+        return;
+    }
+
+    limits.max_age = Some(max_age);
+    report.warn(format!(
+        "requests that were signed more than {} ago are rejected, because a used token is \
+         forgotten with its event; raise the source's retention to accept later retries",
+        describe_duration(max_age)
+    ));
 }
 
 /// For how long a token is accepted outside the lifetime that it states: the `skew_window`.

@@ -75,6 +75,28 @@ fn source_decides_about_duplicates_if_no_late_retry_is_accepted() {
 }
 
 #[test]
+fn short_retention_rejects_late_retries_only_of_one_time_tokens_and_warns() {
+    for (preset, retention_hours, max_age, has_warning) in [
+        ("mailgun", 1, 3300, true),
+        ("mailgun", 25, 86_400, false),
+        ("linear", 1, 8 * 3600, false),
+    ] {
+        let settings = VerifierSettings {
+            retention: Some(Duration::from_hours(retention_hours)),
+            ..settings_for(preset)
+        };
+
+        let compiled = Verifier::compile(&settings).unwrap();
+
+        let warnings = compiled.warnings.join("\n");
+        assert_eq!(warnings.contains("retention"), has_warning, "{warnings}");
+        for alternative in compiled.verifier.summary() {
+            assert_eq!(alternative.max_age, Some(max_age), "{preset}");
+        }
+    }
+}
+
+#[test]
 fn unique_body_identifies_a_retry_with_a_new_time() {
     let later = THEN + time::Duration::hours(1);
 
