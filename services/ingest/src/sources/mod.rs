@@ -49,6 +49,8 @@ pub struct ReadySource {
     pub dedupe_window: DedupeWindow,
     /// Streams skip events whose signed time is older.
     pub stale_after: Option<Duration>,
+    /// The age at which a one-time token expires, if the source has such tokens.
+    pub token_max_age: Option<Duration>,
     /// Limits how many of its large bodies are verified at once, so that an attack on it leaves
     /// room for other sources.
     pub verification_slots: Arc<Semaphore>,
@@ -89,6 +91,7 @@ impl ReadySource {
 
         let ready = Self {
             name: Arc::from(source.name.as_str()),
+            token_max_age: token_max_age(&verifier),
             verifier,
             stale_after: stale_after(&settings).map_err(|error| vec![error])?,
             settings,
@@ -201,6 +204,16 @@ pub fn check(config: &Config) -> Result<(), StartError> {
     } else {
         Err(errors.join("\n").into())
     }
+}
+
+fn token_max_age(verifier: &Verifier) -> Option<Duration> {
+    let seconds = verifier
+        .summary()
+        .into_iter()
+        .filter(|scheme| scheme.has_one_time_token)
+        .filter_map(|scheme| scheme.max_age)
+        .min()?;
+    Some(Duration::from_secs(seconds.unsigned_abs()))
 }
 
 fn verifier_settings(

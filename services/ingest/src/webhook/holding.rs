@@ -47,6 +47,13 @@ pub fn deadline(
     {
         until = until.min(saturating_add(signed_at, max_age));
     }
+
+    // Once a token has expired, retention may delete the event that shows that it was used.
+    if let Some(signed_at) = verified.timestamp
+        && let Some(max_age) = source.token_max_age
+    {
+        until = until.min(saturating_add(signed_at, max_age));
+    }
     Some(until)
 }
 

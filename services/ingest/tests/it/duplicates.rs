@@ -391,7 +391,7 @@ fn signature(text: &str) -> String {
     hex::encode(sign::hmac_sha256(SECRET.as_bytes(), text.as_bytes()))
 }
 
-fn mail(time: i64, token: &str, event: &str) -> String {
+pub fn mail(time: i64, token: &str, event: &str) -> String {
     let signature = signature(&format!("{time}{token}"));
     let proof = format!(r#"{{"timestamp":"{time}","token":"{token}","signature":"{signature}"}}"#);
     format!(r#"{{"signature":{proof},"event-data":{{"event":"{event}"}}}}"#)

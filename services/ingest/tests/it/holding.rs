@@ -1,5 +1,6 @@
 //! After its 503, a webhook stays in memory and is stored when the database returns.
 
+use crate::duplicates::mail;
 use crate::support::{
     SECRET, SOURCES, bare, create_past_days, event_count, hub, ingest_on, launch, post,
     resend_until_accepted, wait_for_body_bytes, wait_for_metric,
@@ -23,6 +24,7 @@ const MORE_SOURCES: &str = "
   files: {verifier: bearer, secret: s3cret-of-the-tests}
   chat-no-window: {verifier: slack, secret: s3cret-of-the-tests, dedupe_window: off}
   no-retries: {verifier: {preset: slack, duplicates: redelivery}, secret: s3cret-of-the-tests}
+  forgetful: {verifier: mailgun, secret: s3cret-of-the-tests, retention: 1h}
   unique:
     verifier: {type: hmac, signature: ['header:X-Signature'], signed: '{body}', unique_bodies: true}
     secret: s3cret-of-the-tests
@@ -345,6 +347,24 @@ async fn webhook_is_dropped_before_its_retry_would_be_missed_or_its_signed_time_
         "the fresher copy has replaced the first"
     );
     assert_eq!(event_count(&outage.relay, "brief").await, 0);
+}
+
+#[tokio::test]
+async fn one_time_token_is_dropped_before_retention_forgets_its_first_use() {
+    let outage = Outage::prepare("").await;
+    outage.begin().await;
+
+    // The source accepts signatures for 3,300 s.
+    for (token, age) in [("expiring", 3290), ("fresh", 0)] {
+        let body = mail(sign::now() - age, token, "opened");
+        outage
+            .reject("forgetful", &Vec::new(), body.as_bytes())
+            .await;
+    }
+    outage.wait_for_outcome("expired", 1).await;
+
+    assert_eq!(counts(&outage.end().await), [1, 1, 0].map(Some));
+    assert_eq!(ids(&outage.relay.db, "forgetful").await, ["fresh"]);
 }
 
 #[tokio::test]

@@ -155,26 +155,28 @@ pub(super) fn fit_into_retention(
     settings: &VerifierSettings,
     report: &ValidationReport,
 ) {
-    let (Some(retention), Some(validity)) = (settings.retention, limits.validity()) else {
+    let (Some(retention), Some(configured_age)) = (settings.retention, limits.max_age) else {
         return;
     };
     let retention = Duration::try_from(retention).unwrap_or(Duration::MAX);
-    if validity <= retention {
+    if limits.validity().is_some_and(|time| time <= retention) {
         return;
     }
 
     // A token that is signed ahead of this clock stays valid for that much longer.
     let clock_allowance = DEFAULT_MAX_AGE.min(retention / 2_i32);
+    limits.max_future = limits.max_future.map(|limit| limit.min(clock_allowance));
+
     let max_age = retention - clock_allowance;
-    limits.max_future = limits.max_future.min(Some(clock_allowance));
-    if limits.max_age <= Some(max_age) {
+    if configured_age <= max_age {
         return;
     }
 
     limits.max_age = Some(max_age);
+    let needed_hours = (configured_age + DEFAULT_MAX_AGE).whole_hours() + 1;
     report.warn(format!(
         "requests that were signed more than {} ago are rejected, because a used token is \
-         forgotten with its event; raise the source's retention to accept later retries",
+         forgotten with its event; set the source's retention to {needed_hours}h to accept them",
         describe_duration(max_age)
     ));
 }

@@ -5,6 +5,7 @@ use super::signing::{body, secret_for, settings_for, signable, to_request};
 use crate::{
     Dedupe, Message, Signer, Verdict, VerifiedEvent, Verifier, VerifierSettings, stale_after,
 };
+use serde_json::json;
 use std::time::Duration;
 use time::OffsetDateTime;
 use time::macros::datetime;
@@ -76,22 +77,26 @@ fn source_decides_about_duplicates_if_no_late_retry_is_accepted() {
 
 #[test]
 fn short_retention_rejects_late_retries_only_of_one_time_tokens_and_warns() {
-    for (preset, retention_hours, max_age, has_warning) in [
-        ("mailgun", 1, 3300, true),
-        ("mailgun", 25, 86_400, false),
-        ("linear", 1, 8 * 3600, false),
+    let any_future = json!({"preset": "mailgun", "timestamp": {"max_future": null}});
+
+    for (verifier, retention_hours, max_age, has_warning) in [
+        (json!("mailgun"), 1, 3300, true),
+        (any_future, 1, 3300, true),
+        (json!("mailgun"), 25, 86_400, false),
+        (json!("linear"), 1, 8 * 3600, false),
     ] {
         let settings = VerifierSettings {
             retention: Some(Duration::from_hours(retention_hours)),
-            ..settings_for(preset)
+            verifier: verifier.clone(),
+            ..settings_for("mailgun")
         };
 
         let compiled = Verifier::compile(&settings).unwrap();
 
         let warnings = compiled.warnings.join("\n");
-        assert_eq!(warnings.contains("retention"), has_warning, "{warnings}");
+        assert_eq!(warnings.contains("to 25h"), has_warning, "{warnings}");
         for alternative in compiled.verifier.summary() {
-            assert_eq!(alternative.max_age, Some(max_age), "{preset}");
+            assert_eq!(alternative.max_age, Some(max_age), "{verifier}");
         }
     }
 }
