@@ -11,18 +11,28 @@ use tokio_postgres::{Client, Error};
 
 const MIB: f64 = 1024.0 * 1024.0;
 /// Tables with rows for each event. The others are added up.
-const LARGE_TABLES: [&str; 5] = [
-    "events",
-    "deliveries",
-    "attempts",
-    "search_terms",
-    "duplicates",
-];
-/// All tables but two, whose retention is days: the audit log, and the inspector's values per
-/// minute.
+const LARGE_TABLES: [&str; 4] = ["events", "deliveries", "attempts", "duplicates"];
+/// All tables but the search index and two whose retention is days: the audit log, and the
+/// inspector's values per minute.
 const TABLES: &str = "select relname::text from pg_class
     where relnamespace = 'hooks_relay'::regnamespace and relkind in ('r', 'p')
-        and not relispartition and relname not in ('audit', 'samples')";
+        and not relispartition and relname not in ('search_terms', 'audit', 'samples')";
+/// The rows of the search index, those of them whose events are deleted, and the events that it
+/// lacks.
+const SEARCH_INDEX: &str = "with stored as materialized (
+        select head.source, head.last_sequence as newest,
+            (select min(sequence) from hooks_relay.events where source = head.source) as oldest
+        from hooks_relay.source_heads head
+    )
+    select sum(terms.total)::float8 as total, sum(terms.outdated)::float8 as outdated,
+        sum((select count(*) from hooks_relay.events
+            where source = stored.source and sequence > terms.indexed))::float8 as missing
+    from stored
+    cross join lateral (
+        select count(*) as total, coalesce(max(last_sequence), 0) as indexed,
+            count(*) filter (where last_sequence < coalesce(oldest, newest)) as outdated
+        from hooks_relay.search_terms where source = stored.source
+    ) terms";
 const SERVER: &str = "select pg_backend_pid(),
     (select count(*) from pg_stat_activity
         where backend_type = 'client backend' and usename <> current_user)::float8,
@@ -35,6 +45,7 @@ pub enum Measure {
     Connections,
     Descriptors,
     Rows,
+    IndexRows,
     MedianLatency,
     TailLatency,
     Backlog,
@@ -48,6 +59,7 @@ impl Measure {
             Self::Connections => "Database connections",
             Self::Descriptors => "Sockets and files",
             Self::Rows => "Live rows",
+            Self::IndexRows => "Rows of the search index",
             Self::MedianLatency => "Median latency (ms)",
             Self::TailLatency => "p99 latency (ms)",
             Self::Backlog => "Events not yet received",
@@ -57,7 +69,8 @@ impl Measure {
 
     /// The rise that still counts as noise: a share of the earlier level, plus an amount. README.md
     /// has the same numbers. None for the disk, whose files grow until vacuum and checkpoints have
-    /// run several times.
+    /// run several times. None for the index too, which has fewer and larger rows after the indexer
+    /// was behind.
     fn tolerance(self) -> Option<(f64, f64)> {
         match self {
             Self::Memory => Some((0.05, 4.0)),
@@ -66,7 +79,7 @@ impl Measure {
             Self::Rows | Self::Backlog => Some((0.1, 200.0)),
             Self::MedianLatency => Some((0.25, 2.0)),
             Self::TailLatency => Some((0.5, 10.0)),
-            Self::Disk => None,
+            Self::Disk | Self::IndexRows => None,
         }
     }
 }
@@ -257,6 +270,22 @@ async fn database(client: &Client) -> Result<Values, Error> {
             .map(|(subject, count)| (Measure::Rows, subject, count)),
     );
 
+    values.extend(search_index(client).await?);
+    Ok(values)
+}
+
+async fn search_index(client: &Client) -> Result<Values, Error> {
+    let row = client.query_one(SEARCH_INDEX, &[]).await?;
+
+    let mut values = Values::new();
+    for (measure, subject, column) in [
+        (Measure::IndexRows, "search_terms", "total"),
+        (Measure::Rows, "index of deleted events", "outdated"),
+        (Measure::Backlog, "search index", "missing"),
+    ] {
+        let count: Option<f64> = row.get(column);
+        values.push((measure, subject.into(), count.unwrap_or_default()));
+    }
     Ok(values)
 }
 
