@@ -7,13 +7,14 @@ use crate::{TIMEOUT, until};
 /// What was counted before an absence ages with it.
 const SKIP_DELAYS: &str = "with due as (update alert_evaluation set next_at = now() returning 1),
         aged as (
-            update system_notices set counted_at = counted_at - interval '5 minutes'
-            where subject in (select subject from tracked_problems where absent_since is not null)
+            update tracked_problems
+            set since = case when opened_at is null then now() - interval '61 minutes' else since end,
+                absent_since = absent_since - interval '5 minutes'
+            where exists (select from due)
+            returning subject, absent_since
         )
-    update tracked_problems
-    set since = case when opened_at is null then now() - interval '61 minutes' else since end,
-        absent_since = absent_since - interval '5 minutes'
-    where exists (select from due)";
+    update system_notices set counted_at = counted_at - interval '5 minutes'
+    where subject in (select subject from aged where absent_since is not null)";
 
 impl TestDb {
     /// Like [`Self::wait_for`], while inspectors evaluate every second and skip their own delays.
