@@ -46,7 +46,7 @@ jobs:
   full:
     if: inputs.full || github.event.schedule == '17 2 * * *'
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
         with:
