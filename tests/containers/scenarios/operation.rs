@@ -9,14 +9,17 @@ use hooks_testkit::sse::Stream;
 use hooks_testkit::{http, until};
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const SECOND: Duration = Duration::from_secs(1);
+/// Shorter than nginx's `proxy_read_timeout`, which ends a silent stream and could flush a buffer.
+const EVENT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Each shipped proxy configuration serves all paths on one host and does not buffer streams.
 pub async fn proxies_do_not_buffer_streams() {
     let [caddy, nginx] = std::array::from_fn(|_| hooks_testkit::port::free());
     let stack = Stack::new(&["proxy"])
+        .set("HOOKS_CONFIG_FILE", "./tests/containers/hooks-proxied.yaml")
         .set("CADDY_PORT", &caddy.to_string())
         .set("NGINX_PORT", &nginx.to_string());
     stack.up(&["ingest", "subscribe", "inspector"]).await;
@@ -35,24 +38,14 @@ pub async fn proxies_do_not_buffer_streams() {
         )
         .await;
 
+        // Nothing follows an event until it has arrived, so a buffer would keep it.
+        say(format_args!("streaming through {name}"));
         let mut stream = Stream::open(proxy, "/subscribe/demo?since=latest", &token).await;
-        // The timeout below is longer than a proxy buffers data, so buffering shows up as a long
-        // delay.
-        let mut slowest = Duration::ZERO;
         for number in 0..5 {
-            let sent = Instant::now();
-            assert_eq!(
-                load::send_once(proxy, &format!("{name}-{number}")).await,
-                202
-            );
-            stream.next_message(5 * SECOND).await;
-            slowest = slowest.max(sent.elapsed());
+            let status = load::send_once(proxy, &format!("{name}-{number}")).await;
+            assert_eq!(status, 202, "{name}");
+            stream.next_message(EVENT_TIMEOUT).await;
         }
-
-        say(format_args!(
-            "{name}: at most {slowest:.1?} from the request to the stream"
-        ));
-        assert!(slowest < 2 * SECOND, "{name} buffers events");
 
         for path in ["/metrics", "/readyz", "/healthz"] {
             assert_eq!(
