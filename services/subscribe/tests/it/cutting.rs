@@ -36,7 +36,6 @@ async fn shutdown_cuts_every_stream_without_waiting_for_it() {
 
     let address = relay.running.skeleton.address;
     let running = relay.running;
-    let began = Instant::now();
     let stopping = tokio::spawn(running.stop());
     for stream in &mut streams {
         assert_eq!(stream.to_end(TIMEOUT).await.1, StreamEnd::Cut);
@@ -51,11 +50,6 @@ async fn shutdown_cuts_every_stream_without_waiting_for_it() {
             .is_some_and(|source| source == "stopping")
     });
     assert_eq!(cuts.len(), streams.len());
-    assert!(
-        began.elapsed() < Duration::from_secs(5),
-        "{:?}",
-        began.elapsed()
-    );
     assert!(RawConnection::try_connect(address).await.is_err());
 }
 
@@ -117,29 +111,44 @@ async fn revoked_or_expired_token_cuts_its_streams() {
     assert_eq!(sequences(&mut other, 1).await, [1]);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn stalled_reader_is_cut_and_does_not_slow_others() {
-    let relay = TestApp::start().await;
-    let mut stuck = relay.listen("/subscribe/render").await;
-    let mut quick = relay.listen("/subscribe/render").await;
+/// Appends 60 events, and reads each from `quick`. They are far more than fits into the buffers of
+/// a stuck reader: its kernel's, the server's, and one message.
+async fn overfill_buffers(relay: &TestApp, quick: &mut Stream) {
     let event = NewEvent {
         body: vec![b'x'; 200_000],
         ..fresh_event()
     };
 
-    let began = Instant::now();
-    let mut slowest = Duration::ZERO;
-    // Far more than fits into the buffers of the stuck reader: its kernel's, the server's, and one
-    // message.
     for expected in 1..=60 {
-        let appended = Instant::now();
         relay.writer.append(&event).await;
-        assert_eq!(sequences(&mut quick, 1).await, [expected]);
-        slowest = slowest.max(appended.elapsed());
+        assert_eq!(sequences(quick, 1).await, [expected]);
     }
+}
 
-    println!("slowest message beside a stuck reader: {slowest:?}");
-    assert!(slowest < Duration::from_secs(2), "{slowest:?}");
+#[tokio::test(flavor = "multi_thread")]
+async fn stalled_reader_does_not_block_others() {
+    let setup = Setup {
+        settings: "subscribe: {keepalive: 5m, stall_timeout: 10m}\n",
+        ..Setup::default()
+    };
+    let relay = setup.start().await;
+    let mut stuck = relay.listen("/subscribe/render").await;
+    let mut quick = relay.listen("/subscribe/render").await;
+
+    overfill_buffers(&relay, &mut quick).await;
+
+    // The stuck reader is still connected, so the other one did not wait for it to be cut.
+    assert_eq!(sequences(&mut stuck, 60).await, Vec::from_iter(1..=60));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stalled_reader_is_cut_and_others_continue() {
+    let relay = TestApp::start().await;
+    let mut stuck = relay.listen("/subscribe/render").await;
+    let mut quick = relay.listen("/subscribe/render").await;
+
+    let began = Instant::now();
+    overfill_buffers(&relay, &mut quick).await;
 
     relay
         .wait_metric("hooks_subscribe_cuts_total{reason=\"stalled\"}", |cuts| {
@@ -149,7 +158,7 @@ async fn stalled_reader_is_cut_and_does_not_slow_others() {
     assert!(began.elapsed() >= Duration::from_secs(2));
     assert_eq!(stuck.to_end(TIMEOUT).await.1, StreamEnd::Cut);
 
-    relay.writer.append(&event).await;
+    relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut quick, 1).await, [61]);
 }
 

@@ -65,21 +65,21 @@ async fn message_has_the_exact_format_in_one_chunk() {
 #[tokio::test(flavor = "multi_thread")]
 async fn response_head_arrives_at_once_and_announces_the_keepalive() {
     let relay = Setup {
-        settings: "subscribe: {keepalive: 40s, stall_timeout: 60s}\n",
+        settings: "subscribe: {keepalive: 5m, stall_timeout: 10m}\n",
         ..Setup::default()
     }
     .start()
     .await;
 
-    let started = Instant::now();
-    let stream = relay.listen("/subscribe/render").await;
+    // No event and no keepalive is due, so the head has to come alone.
+    let listening = tokio::time::timeout(TIMEOUT, relay.listen("/subscribe/render"));
+    let stream = listening.await.expect("the response head");
 
-    assert!(started.elapsed() < Duration::from_secs(10));
     let head = stream.head();
     assert_eq!(head.header("content-type"), Some("text/event-stream"));
     assert_eq!(head.header("cache-control"), Some("no-cache, no-transform"));
     assert_eq!(head.header("x-accel-buffering"), Some("no"));
-    assert_eq!(head.header("x-hooks-keepalive"), Some("40"));
+    assert_eq!(head.header("x-hooks-keepalive"), Some("300"));
 }
 
 fn comments_after_first_message(items: &[SseItem]) -> usize {
