@@ -22,53 +22,64 @@ use crate::support::{FEEDS, SOURCES, TOKEN, listen, make_token};
 /// Follows one source from its first event. See [`follow`].
 struct Reader {
     source: &'static str,
-    task: JoinHandle<Vec<i64>>,
+    /// The sequence numbers read so far.
+    sequences: watch::Receiver<Vec<i64>>,
+    task: JoinHandle<()>,
 }
 
 impl Reader {
-    async fn start(
-        subscribe: SocketAddr,
-        source: &'static str,
-        end: watch::Receiver<bool>,
-    ) -> Self {
+    async fn start(subscribe: SocketAddr, source: &'static str) -> Self {
         let stream = listen(subscribe, source, 0).await;
+        let (sender, sequences) = watch::channel(Vec::new());
         Self {
             source,
-            task: tokio::spawn(follow(stream, subscribe, source, end)),
+            sequences,
+            task: tokio::spawn(follow(stream, subscribe, source, sender)),
         }
+    }
+
+    /// Waits until the reader has read exactly the events in the table, in order, and stops it.
+    ///
+    /// Silence would not show that it has caught up: subscribe may still be reconnecting.
+    async fn finish(self, db: &TestDb) {
+        let query = "select sequence from events where source = $1 order by sequence";
+        let what = format!("a reader to have all events of {}", self.source);
+
+        until(TIMEOUT, &what, async || {
+            let rows = db.query(query, &[&self.source]).await;
+            let stored: Vec<i64> = rows.iter().map(|row| row.get(0)).collect();
+            let read = self.sequences.borrow().clone();
+
+            if read == stored {
+                return Ok(());
+            }
+            Err(format!("read {read:?}, stored {stored:?}"))
+        })
+        .await;
+
+        assert!(!self.task.is_finished(), "the reader has panicked");
+        self.task.abort();
     }
 }
 
-/// Reads until `end` is true and only keepalives arrive. If the stream is cut, reconnects after the
-/// last event read. Sequence numbers must always increase.
+/// Records the sequence number of each event, and never returns. If the stream is cut, reconnects
+/// after the last event read.
 async fn follow(
     mut stream: Stream,
     subscribe: SocketAddr,
     source: &str,
-    end: watch::Receiver<bool>,
-) -> Vec<i64> {
-    let mut sequences = Vec::new();
+    sequences: watch::Sender<Vec<i64>>,
+) {
     loop {
-        // Longer than the intervals of polls and keepalives.
-        match stream.try_next(Duration::from_secs(3)).await {
+        match stream.try_next(TIMEOUT).await {
             // After a long outage, the retry of a GitHub request counts as a redelivery.
             ReadOutcome::Item(SseItem::Message(message)) if message.id.is_none() => {}
             ReadOutcome::Item(SseItem::Message(message)) => {
-                let number = message.sequence();
-                assert!(
-                    sequences.last().is_none_or(|last| *last < number),
-                    "{source}: {number} after {sequences:?}"
-                );
-                sequences.push(number);
-            }
-            ReadOutcome::Item(SseItem::Comment(_))
-                if *end.borrow() && keepalives_only(&mut stream, &mut sequences).await =>
-            {
-                return sequences;
+                sequences.send_modify(|read| read.push(message.sequence()));
             }
             ReadOutcome::Item(SseItem::Comment(_)) | ReadOutcome::Nothing => {}
             ReadOutcome::End(_) => {
-                let cursor = sequences.last().copied().unwrap_or(0);
+                let cursor = sequences.borrow().last().copied().unwrap_or(0);
                 let bearer = format!("Bearer {TOKEN}");
                 let path = format!("/subscribe/{source}?since={cursor}");
                 stream = until(TIMEOUT, "the stream to be open again", async || {
@@ -82,24 +93,6 @@ async fn follow(
     }
 }
 
-/// True if the next five items are keepalives. Subscribe checks the log again with each keepalive.
-async fn keepalives_only(stream: &mut Stream, sequences: &mut Vec<i64>) -> bool {
-    for _ in 0..5 {
-        match stream.try_next(TIMEOUT).await {
-            ReadOutcome::Item(SseItem::Comment(_)) => {}
-            ReadOutcome::Item(SseItem::Message(message)) => {
-                if message.id.is_some() {
-                    sequences.push(message.sequence());
-                }
-                return false;
-            }
-            _ => return false,
-        }
-    }
-
-    true
-}
-
 /// Three ingests with slow connections to the database, two subscribes, and at each subscribe two
 /// readers per source.
 struct Traffic {
@@ -108,7 +101,6 @@ struct Traffic {
     _links: Vec<Proxy>,
     _services: Vec<Service>,
     readers: Vec<Reader>,
-    end: watch::Sender<bool>,
     load: Load,
 }
 
@@ -137,7 +129,6 @@ impl Traffic {
             services.push(service);
         }
 
-        let end = watch::Sender::new(false);
         let mut readers = Vec::new();
         for _ in 0..2 {
             let service = Program::Subscribe
@@ -149,7 +140,7 @@ impl Traffic {
 
             for (source, _) in FEEDS {
                 for _ in 0..2 {
-                    readers.push(Reader::start(address, source, end.subscribe()).await);
+                    readers.push(Reader::start(address, source).await);
                 }
             }
         }
@@ -161,7 +152,6 @@ impl Traffic {
             _links: links,
             _services: services,
             readers,
-            end,
             load,
         }
     }
@@ -172,7 +162,6 @@ impl Traffic {
         let Self {
             db,
             readers,
-            end,
             load,
             _services,
             _links,
@@ -180,21 +169,12 @@ impl Traffic {
         } = self;
 
         let sent: Vec<SentEvent> = load.end().await;
-        end.send_replace(true);
 
         assert_gapless(&db).await;
         let accepted = assert_accounts_agree(&db, &sent).await;
 
-        for Reader { source, task } in readers {
-            let sequences = task.await.expect("a reader does not panic");
-            let rows = db
-                .query(
-                    "select sequence from events where source = $1 order by sequence",
-                    &[&source],
-                )
-                .await;
-            let table: Vec<i64> = rows.iter().map(|row| row.get(0)).collect();
-            assert_eq!(sequences, table, "{source}");
+        for reader in readers {
+            reader.finish(&db).await;
         }
 
         accepted
