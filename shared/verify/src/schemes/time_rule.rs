@@ -176,7 +176,9 @@ pub(super) fn fit_into_retention(
     let needed_hours = (configured_age + DEFAULT_MAX_AGE).whole_hours() + 1;
     report.warn(format!(
         "requests that were signed more than {} ago are rejected, because a used token is \
-         forgotten with its event; set the source's retention to {needed_hours}h to accept them",
+         forgotten with its event; set the source's retention to {needed_hours}h to accept them; \
+         if retention has already deleted events, first replace the source's secret without an \
+         overlap, or their tokens become valid again",
         describe_duration(max_age)
     ));
 }

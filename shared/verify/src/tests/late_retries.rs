@@ -94,7 +94,9 @@ fn short_retention_rejects_late_retries_only_of_one_time_tokens_and_warns() {
         let compiled = Verifier::compile(&settings).unwrap();
 
         let warnings = compiled.warnings.join("\n");
-        assert_eq!(warnings.contains("to 25h"), has_warning, "{warnings}");
+        for advice in ["to 25h", "first replace the source's secret"] {
+            assert_eq!(warnings.contains(advice), has_warning, "{warnings}");
+        }
         for alternative in compiled.verifier.summary() {
             assert_eq!(alternative.max_age, Some(max_age), "{verifier}");
         }
