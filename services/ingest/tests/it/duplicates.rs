@@ -486,6 +486,8 @@ async fn token_expires_before_retention_deletes_its_event() {
         ("forgetful", -4, 200),
         // An earlier request with this token may have been deleted by now.
         ("forgetful", 56, 401),
+        // If it was signed five minutes ahead, that can happen while this one waits to be stored.
+        ("forgetful", 54, 401),
         // This token would outlive its event.
         ("forgetful", -15, 401),
         ("mail", 56, 200),

@@ -354,8 +354,8 @@ async fn one_time_token_is_dropped_before_retention_forgets_its_first_use() {
     let outage = Outage::prepare("").await;
     outage.begin().await;
 
-    // The source accepts signatures for 3,300 s.
-    for (token, age) in [("expiring", 3290), ("fresh", 0)] {
+    // The source accepts signatures for 3,000 s.
+    for (token, age) in [("expiring", 2990), ("fresh", 0)] {
         let body = mail(sign::now() - age, token, "opened");
         outage
             .reject("forgetful", &Vec::new(), body.as_bytes())

@@ -159,26 +159,30 @@ pub(super) fn fit_into_retention(
         return;
     };
     let retention = Duration::try_from(retention).unwrap_or(Duration::MAX);
-    if limits.validity().is_some_and(|time| time <= retention) {
+
+    // After its time has been checked, a request can still wait for the database. A quarter of the
+    // shortest retention is more than the default `commit_deadline`.
+    let margin = DEFAULT_MAX_AGE.min(retention / 4_i32);
+    let max_validity = retention - margin;
+    if limits.validity().is_some_and(|time| time <= max_validity) {
         return;
     }
 
     // A token that is signed ahead of this clock stays valid for that much longer.
-    let clock_allowance = DEFAULT_MAX_AGE.min(retention / 2_i32);
-    limits.max_future = limits.max_future.map(|limit| limit.min(clock_allowance));
+    limits.max_future = limits.max_future.map(|limit| limit.min(margin));
 
-    let max_age = retention - clock_allowance;
+    let max_age = max_validity - margin;
     if configured_age <= max_age {
         return;
     }
 
     limits.max_age = Some(max_age);
-    let needed_hours = (configured_age + DEFAULT_MAX_AGE).whole_hours() + 1;
+    let needed_hours = (configured_age + DEFAULT_MAX_AGE * 2_i32).whole_hours() + 1;
     report.warn(format!(
         "requests that were signed more than {} ago are rejected, because a used token is \
-         forgotten with its event; set the source's retention to {needed_hours}h to accept them; \
-         if retention has already deleted events, first replace the source's secret without an \
-         overlap, or their tokens become valid again",
+         forgotten with its event; a retention of at least {needed_hours}h accepts them, but makes \
+         the tokens of deleted events valid again, so first get a new secret from the provider \
+         and set it without an overlap",
         describe_duration(max_age)
     ));
 }

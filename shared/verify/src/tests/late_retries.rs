@@ -80,8 +80,8 @@ fn short_retention_rejects_late_retries_only_of_one_time_tokens_and_warns() {
     let any_future = json!({"preset": "mailgun", "timestamp": {"max_future": null}});
 
     for (verifier, retention_hours, max_age, has_warning) in [
-        (json!("mailgun"), 1, 3300, true),
-        (any_future, 1, 3300, true),
+        (json!("mailgun"), 1, 3000, true),
+        (any_future, 1, 3000, true),
         (json!("mailgun"), 25, 86_400, false),
         (json!("linear"), 1, 8 * 3600, false),
     ] {
@@ -94,7 +94,7 @@ fn short_retention_rejects_late_retries_only_of_one_time_tokens_and_warns() {
         let compiled = Verifier::compile(&settings).unwrap();
 
         let warnings = compiled.warnings.join("\n");
-        for advice in ["to 25h", "first replace the source's secret"] {
+        for advice in ["at least 25h", "first get a new secret"] {
             assert_eq!(warnings.contains(advice), has_warning, "{warnings}");
         }
         for alternative in compiled.verifier.summary() {
