@@ -81,18 +81,11 @@ impl Outage {
     }
 }
 
-/// Waits until the new inspector has taken over the open incident.
+/// Waits until the running inspector has evaluated the problems once more.
 pub async fn until_inspector_evaluates(stack: &Stack) {
-    let sql = "update alert_evaluation set next_at = now() returning uses_fallback";
-    stack.until_psql(TIMEOUT, sql, "f").await;
-}
-
-/// Skips the ten minutes after a rollback in which workers still wait for an evaluation.
-pub async fn until_workers_take_over(stack: &Stack) {
-    let sql = "update alert_evaluation
-        set missed_for = '10 minutes', missed_at = now() - interval '1 minute'
-        returning uses_fallback";
-    stack.until_psql(TIMEOUT, sql, "t").await;
+    let now = stack.psql("select now()").await;
+    let sql = format!("update alert_evaluation set next_at = now() returning started_at > '{now}'");
+    stack.until_psql(TIMEOUT, &sql, "t").await;
 }
 
 /// A line for each delivery of a subscription with an open incident.

@@ -68,7 +68,7 @@ pub async fn upgrade_and_rollback_under_load_lose_nothing() {
 
     let stack = stack.set("HOOKS_TAG", PREVIOUS);
     roll_back(&stack, &traffic).await;
-    existing::until_workers_take_over(&stack).await;
+    existing::until_inspector_evaluates(&stack).await;
     outage.assert_unchanged(&stack).await;
     outage.end(&stack).await;
     session.assert_signed_in(&stack).await;
