@@ -73,23 +73,6 @@ pub struct SourceMetrics {
     pub replays_missed: Counter,
 }
 
-/// Raises a gauge by one until dropped.
-#[derive(Debug)]
-pub struct GaugeGuard(Gauge);
-
-impl GaugeGuard {
-    pub fn in_gauge(gauge: &Gauge) -> Self {
-        gauge.inc();
-        Self(gauge.clone())
-    }
-}
-
-impl Drop for GaugeGuard {
-    fn drop(&mut self) {
-        self.0.dec();
-    }
-}
-
 impl SubscribeMetrics {
     pub fn for_source(&self, source: &str) -> SourceMetrics {
         let label = SourceLabel {

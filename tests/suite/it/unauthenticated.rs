@@ -1,9 +1,9 @@
 //! What a client without credentials can cost ingest, subscribe and the inspector by the way it
 //! uses connections.
 
-use crate::support::{KEY, SECRET, shop_relay, signed, store_event, whole_relay};
+use crate::support::{KEY, SECRET, post_with_key, shop_relay, signed, store_event, whole_relay};
 use futures_util::future::join_all;
-use hooks_testkit::http::{RawConnection, get, request};
+use hooks_testkit::http::{RawConnection, exchange, get, request};
 use hooks_testkit::process::Service;
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::sign::borrowed;
@@ -88,7 +88,10 @@ async fn last_response_of_a_reused_connection_says_so() {
         (post("Content-Length: many\r\n\r\n"), 400),
         (post("Transfer-Encoding: gzip\r\n\r\n"), 400),
         (post("Content-Length: 2\r\n\r\nx"), 404),
-        (post("Upgrade: websocket\r\n\r\n"), 404),
+        (
+            post("Connection: upgrade\r\nUpgrade: websocket\r\n\r\n"),
+            404,
+        ),
         (chunked("1\r\nx\r\n"), 404),
         (chunked("xyz\r\n"), 404),
         (chunked("0\r\nTrailer: x\r\n\r\n"), 404),
@@ -118,6 +121,45 @@ async fn last_response_of_a_reused_connection_says_so() {
 
     let head = connection.recv_head(TIMEOUT).await.expect("a head");
     assert_eq!(head.header("connection"), Some("close"), "{head:?}");
+}
+
+#[tokio::test]
+async fn huge_header_name_is_rejected_and_leaks_no_connection() {
+    let relay = whole_relay(SOURCES).await;
+    let name = "x".repeat(66_000);
+    let attack = request("POST", "/ingest/shop", &[(&name, "1")], b"");
+
+    for (service, _) in services(&relay) {
+        let response = exchange(service.address().await, &attack).await;
+        assert_eq!(response.status, 400);
+
+        until(TIMEOUT, "the connection to be released", async || {
+            metric(service, "hooks_http_connections").await == 0
+        })
+        .await;
+    }
+}
+
+#[tokio::test]
+async fn repeated_content_type_is_explained_to_the_sender_and_in_the_log() {
+    let relay = shop_relay().start(&[Program::Ingest]).await;
+    let json = ("Content-Type", "application/json");
+    let headers = [json, json, ("User-Agent", "Careless/1.0")];
+
+    let response = post_with_key(&relay, "shop", &headers, b"{}").await;
+    assert_eq!(response.status, 400);
+    assert!(response.text().contains("more than one Content-Type"));
+    relay.ingest().wait_log("Careless/1.0", TIMEOUT).await;
+}
+
+#[tokio::test]
+async fn webhook_that_offers_an_upgrade_keeps_its_body() {
+    let relay = shop_relay().start(&[Program::Ingest]).await;
+    let offer = [("Connection", "upgrade"), ("Upgrade", "websocket")];
+    store_event(&relay, "shop", &offer, b"paid").await;
+
+    let body = "select convert_from(body, 'UTF8') from events";
+    relay.db.wait_for(body, "paid").await;
 }
 
 #[tokio::test]

@@ -244,6 +244,7 @@ async fn malformed_requests_cost_others_no_webhook() {
     let malformed = [
         request("GET", "/ingest/<a>", &[], b""),
         request("GET", "/ingest/shop", &[("X", "y"); 120], b""),
+        request("POST", "/ingest/shop", &[("Content-Type", "a/b"); 2], b"x"),
         request(
             "POST",
             "/ingest/nowhere",
@@ -264,6 +265,22 @@ async fn malformed_requests_cost_others_no_webhook() {
         });
         join_all(clients).await;
     }
+}
+
+/// Only Caddy passes such a long header on.
+#[tokio::test(flavor = "multi_thread")]
+async fn huge_header_name_is_rejected_behind_caddy() {
+    let relay = whole_relay("  shop: {verifier: generic_api_key, secret: KEY}").await;
+    let proxy = caddy(|program| relay.address(program)).await;
+    let name = "x".repeat(66_000);
+
+    let attack = request("POST", "/ingest/shop", &[(&name, "1")], b"");
+    for _ in 0..20 {
+        assert_eq!(exchange(proxy.address, &attack).await.status, 400);
+    }
+
+    let webhook = request("POST", "/ingest/shop", &[("X-Api-Key", KEY)], b"paid");
+    assert_eq!(exchange(proxy.address, &webhook).await.status, 202);
 }
 
 #[tokio::test(flavor = "multi_thread")]

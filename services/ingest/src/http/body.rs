@@ -47,7 +47,7 @@ pub async fn read(
 
     let began = Instant::now();
     let mut body = Buffer::Heap(Vec::new());
-    // actix ignores `Content-Length` after `Upgrade: websocket`.
+    // A smaller limit also makes the buffer smaller.
     let limit = declared_length.unwrap_or(limit);
 
     loop {

@@ -22,7 +22,7 @@ pub use ring::Lookup;
 pub use selection::{Selection, Selector};
 
 use crate::document::document;
-use crate::metrics::{GaugeGuard, SubscribeMetrics};
+use crate::metrics::SubscribeMetrics;
 use crate::rules::Rules;
 use crate::store::{self, Database, Head, Token};
 use erasures::ErasureCheck;
@@ -33,6 +33,7 @@ use hooks_core::event::body_memory;
 use hooks_core::server::quota::Quota;
 use hooks_core::sources::LiveSources;
 use hooks_core::tasks::{EssentialTasks, restarting};
+use hooks_core::telemetry::gauge::GaugeGuard;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use hooks_core::timing::day::Day;
 use link::Link;

@@ -2,6 +2,7 @@
 //! while its client is unauthenticated.
 
 use super::ServerMetrics;
+use super::malformed::HeadError;
 use super::quota::Share;
 use super::tap::HeadTap;
 use crate::server::budget::{Budget, Reservation};
@@ -48,11 +49,6 @@ const RECEIVE_QUEUE_BYTES: usize = 128 << 10;
 /// actix keeps a buffer of up to this size for the next response.
 const KEPT_WRITE_BYTES: usize = 128 << 10;
 
-const MALFORMED: &[u8] =
-    b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
-const HEAD_TOO_LARGE: &[u8] =
-    b"HTTP/1.1 431 Request Header Fields Too Large\r\nconnection: close\r\n\
-    content-length: 0\r\n\r\n";
 const TOO_SLOW: &[u8] =
     b"HTTP/1.1 408 Request Timeout\r\nconnection: close\r\ncontent-length: 31\r\n\r\n\
     the request head took too long\n";
@@ -71,8 +67,8 @@ enum Phase {
     Idle(Instant),
     /// A head is arriving. Its first byte came at this time.
     Head(Instant),
-    /// actix cannot parse the head. The client gets this response.
-    Rejected(&'static [u8]),
+    /// actix has rejected the head.
+    Rejected(HeadError),
     /// The handler runs.
     Handling,
     /// actix takes the body of the response.
@@ -271,9 +267,9 @@ impl Connection {
                 Phase::Head(since) | Phase::Discarding(since) => {
                     (since + HEAD_TIMEOUT, CloseReason::TooSlow)
                 }
-                Phase::Rejected(response) => {
+                Phase::Rejected(error) => {
                     // The connection is closed whether or not the client reads this.
-                    let _ = state.socket.try_write(response);
+                    let _ = state.socket.try_write(error.response().as_bytes());
                     return Poll::Ready(None);
                 }
                 Phase::Handling | Phase::Responding | Phase::Flushing => return Poll::Pending,
@@ -445,17 +441,6 @@ fn without_empty_lines(bytes: &[u8]) -> &[u8] {
     &bytes[line_breaks..]
 }
 
-/// Returns the response that replaces actix's own to a head that it cannot parse.
-///
-/// actix closes the connection after that response, but says so only if it is the first one there.
-fn closing_response(original: &[u8]) -> &'static [u8] {
-    let status = original.split(|byte| *byte == b' ').nth(1);
-    match status {
-        Some(b"431") => HEAD_TOO_LARGE,
-        _ => MALFORMED,
-    }
-}
-
 impl AsyncRead for Connection {
     fn poll_read(
         self: Pin<&mut Self>,
@@ -509,9 +494,12 @@ impl AsyncWrite for Connection {
         let mut state = self.0.borrow_mut();
 
         // No handler has run, so this is actix's own response.
-        if matches!(state.phase, Phase::Head(_) | Phase::Rejected(_)) {
-            state.phase = Phase::Rejected(closing_response(buf));
-            // `watch` sends that and ends the task, so this needs no wake-up.
+        if matches!(state.phase, Phase::Head(_)) {
+            let head = state.tap.take();
+            state.phase = Phase::Rejected(HeadError::diagnose(buf, head.as_deref()));
+        }
+        if matches!(state.phase, Phase::Rejected(_)) {
+            // `watch` sends ours instead and ends the task, so this needs no wake-up.
             return Poll::Pending;
         }
 

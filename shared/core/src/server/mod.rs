@@ -11,6 +11,7 @@
 pub mod admission;
 pub mod budget;
 mod connection;
+mod malformed;
 pub mod quota;
 mod sandbox;
 mod tap;
@@ -19,6 +20,7 @@ pub use tap::MAX_HEADERS;
 
 use crate::net::remote;
 use crate::server::budget::Budget;
+use crate::telemetry::gauge::GaugeGuard;
 use actix_http::{ConnectionType, HttpService, KeepAlive, Method};
 use actix_service::{ServiceFactory, ServiceFactoryExt as _, apply_fn_factory, map_config};
 use actix_web::body::{BodySize, BoxBody, MessageBody};
@@ -225,6 +227,7 @@ impl Server {
 
                 let port = port.clone();
                 apply_fn_factory(http, move |socket: TcpStream, http| {
+                    let counted = GaugeGuard::in_gauge(&port.options.metrics.connections);
                     let peer = socket.peer_addr().ok();
                     let connection = port.admit(socket, peer.map(|peer| peer.ip()));
                     let serving = http.call((connection.clone(), peer));
@@ -233,7 +236,7 @@ impl Server {
                     let metrics = port.options.metrics.clone();
                     async move {
                         connection.watch(serving, stopping, &metrics).await;
-                        metrics.connections.dec();
+                        drop(counted);
                         Ok::<_, actix_http::error::DispatchError>(())
                     }
                 })
@@ -303,13 +306,14 @@ struct Port {
 }
 
 impl Port {
+    /// Prepares a connection that is counted already, and makes room for it if the port is crowded.
     fn admit(&self, socket: TcpStream, peer: Option<IpAddr>) -> Connection {
         let _ = socket.set_nodelay(true);
         #[cfg(target_os = "linux")]
         let _ = socket2::SockRef::from(&socket).set_tcp_user_timeout(Some(UNREAD_TIMEOUT));
 
-        let open_before = self.options.metrics.connections.inc() as usize;
-        if open_before >= self.crowding_threshold {
+        let open = self.options.metrics.connections.get() as usize;
+        if open > self.crowding_threshold {
             self.budget.cut_one();
         }
 

@@ -241,7 +241,6 @@ fn state_after_head(head: &[u8]) -> Option<State> {
 
     let mut length: Option<u64> = None;
     let mut is_chunked = false;
-    let mut is_tunnel = false;
     for header in request.headers.iter() {
         if header.name.eq_ignore_ascii_case("content-length") {
             let text = std::str::from_utf8(header.value).ok()?.trim();
@@ -258,12 +257,6 @@ fn state_after_head(head: &[u8]) -> Option<State> {
             if request.version != Some(1) || !is_supported {
                 return None;
             }
-        } else if header.name.eq_ignore_ascii_case("upgrade")
-            && header.value.trim_ascii().eq_ignore_ascii_case(b"websocket")
-        {
-            // actix ignores other upgrades, such as h2c, which some clients offer with every first
-            // request.
-            is_tunnel = true;
         }
     }
 
@@ -274,18 +267,14 @@ fn state_after_head(head: &[u8]) -> Option<State> {
         return Some(State::Chunked(Chunk::START));
     }
 
-    // In a tunnel, actix treats all that follows as the body.
-    let endless_body = State::Body(u64::MAX);
-    if is_tunnel {
-        return Some(endless_body);
-    }
     if let Some(length) = length
         && length > 0
     {
         return Some(State::Body(length));
     }
     if request.method == Some("CONNECT") {
-        return Some(endless_body);
+        // actix treats all that follows as the body.
+        return Some(State::Body(u64::MAX));
     }
     Some(State::Complete)
 }
@@ -349,7 +338,7 @@ mod tests {
             b"POST / HTTP/1.1\r\nContent-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n",
             b"POST / HTTP/1.1\r\nTransfer-Encoding: gzip, chunked\r\n\r\n",
             b"GET / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n",
-            b"POST / HTTP/1.1\r\nUpgrade: WebSocket\r\n\r\n",
+            b"CONNECT a:1 HTTP/1.1\r\n\r\n",
         ] {
             assert_eq!(extract_heads(&[bad, GET], 5), [bad.to_vec()]);
         }

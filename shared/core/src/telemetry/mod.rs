@@ -1,6 +1,7 @@
 //! What a service reports about itself: health, metrics, logs and traces.
 
 pub mod admin;
+pub mod gauge;
 pub mod logging;
 
 #[cfg(feature = "spans")]

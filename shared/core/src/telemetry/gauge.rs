@@ -1,0 +1,21 @@
+//! A count of things in progress that a panic or a cancelled future cannot leak.
+
+use prometheus_client::metrics::gauge::Gauge;
+
+/// Raises a gauge by one until it is dropped.
+#[derive(Debug)]
+pub struct GaugeGuard(Gauge);
+
+impl GaugeGuard {
+    /// Raises the gauge.
+    pub fn in_gauge(gauge: &Gauge) -> Self {
+        gauge.inc();
+        Self(gauge.clone())
+    }
+}
+
+impl Drop for GaugeGuard {
+    fn drop(&mut self) {
+        self.0.dec();
+    }
+}
