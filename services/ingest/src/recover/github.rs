@@ -4,6 +4,7 @@
 use super::api::{DeliveryPage, ProviderApi, ProviderDelivery, StopReason};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hooks_core::net::foreign_url;
 use hooks_core::{ExposeSecret as _, Secret};
 use reqwest::Method;
 use reqwest::header::{HeaderMap, LINK};
@@ -75,7 +76,7 @@ fn next_cursor(headers: &HeaderMap) -> Option<String> {
 
     let (_, after_bracket) = next.split_once('<')?;
     let (address, _) = after_bracket.split_once('>')?;
-    let url = reqwest::Url::parse(address).ok()?;
+    let url = foreign_url::parse(address).ok()?;
 
     url.query_pairs()
         .find(|(name, _)| name == "cursor")

@@ -5,6 +5,7 @@
 
 use crate::proxied::ProxiedHosts;
 use futures_util::future::BoxFuture;
+use hooks_core::net::foreign_url;
 use hooks_core::net::remote::is_localhost;
 use ipnet::IpNet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -413,7 +414,7 @@ fn classify_v6(address: Ipv6Addr) -> Option<AddressKind> {
 ///
 /// Only administrators may see more, because Slack and Discord keep a secret in the path.
 pub fn origin(url: &str) -> String {
-    match Url::parse(url).map(|url| url.origin()) {
+    match foreign_url::parse(url).map(|url| url.origin()) {
         Ok(origin) if origin.is_tuple() => origin.ascii_serialization(),
         _ => "(invalid URL)".to_owned(),
     }

@@ -413,6 +413,7 @@ async fn only_a_test_shows_the_details_of_a_failed_token_request() {
         "/moved",
         Script::redirect("https://example.com/v2?key=s3cret"),
     );
+    receiver.respond("/nested", Script::redirect(&"blob:".repeat(13_000)));
     receiver.respond(
         "/huge",
         Script::status(200).body(json!({"access_token": "t".repeat(300_000)}).to_string()),
@@ -427,6 +428,11 @@ async fn only_a_test_shows_the_details_of_a_failed_token_request() {
             ": AADSTS7000222: *** is expired.",
         ),
         ("/moved", moved, ": https://example.com/v2"),
+        (
+            "/nested",
+            "to an invalid URL (status 302); set token_url to the final URL",
+            ": an invalid URL",
+        ),
         ("/huge", "longer than the limit of 256 KiB", ""),
     ] {
         let settings = json!({"oauth2": oauth2(&receiver.url(path))});

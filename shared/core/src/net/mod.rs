@@ -1,6 +1,7 @@
 //! What all connections to other machines share: addresses, certificates, and the words for their
 //! failures.
 
+pub mod foreign_url;
 pub mod hops;
 pub mod https;
 pub mod lenient;

@@ -1,6 +1,6 @@
 //! Names the target of a redirect in messages. Each function takes the value of `Location`.
 
-use url::Url;
+use super::foreign_url;
 
 /// The target without user, password, query, fragment and parameters such as `;jsessionid`. Its
 /// path can still be a secret.
@@ -49,7 +49,7 @@ fn split(location: &str) -> Option<TargetParts> {
         ""
     };
 
-    match Url::parse(&format!("{assumed_scheme}{location}")) {
+    match foreign_url::parse(&format!("{assumed_scheme}{location}")) {
         Ok(url) if url.origin().is_tuple() => Some(TargetParts {
             origin: url
                 .origin()
@@ -68,6 +68,22 @@ fn split(location: &str) -> Option<TargetParts> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn huge_location_is_neither_parsed_nor_repeated() {
+        let path = "/a".repeat(30_000);
+        let absolute = format!("https://example.com{path}");
+
+        for location in [
+            "blob:".repeat(13_000),
+            "blob:".repeat(1_600),
+            absolute,
+            path,
+        ] {
+            assert_eq!(target(&location), "an invalid URL");
+            assert_eq!(origin(&location), "an invalid URL");
+        }
+    }
 
     #[test]
     fn secrets_are_removed_from_every_form_of_location() {

@@ -9,6 +9,9 @@ use x509_cert::der::Decode as _;
 
 /// The longest name of a certificate in a URL. Amazon's have 58 characters, and PayPal's 31.
 const MAX_NAME_BYTES: usize = 100;
+/// Anybody can name a URL in a request, so the parser sees only short ones. The longest genuine one
+/// confirms a subscription at Amazon, with about 700 bytes.
+const MAX_URL_BYTES: usize = 8 << 10;
 
 /// The public key of a certificate, with the certificate's validity period.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -96,6 +99,10 @@ impl Issuer {
 
     /// The URL, if it uses https and a host of this provider, without user and port.
     pub(crate) fn provider_url(self, text: &str) -> Option<url::Url> {
+        if text.len() > MAX_URL_BYTES {
+            return None;
+        }
+
         // The URL parser silently drops line breaks and tabs.
         if !text.bytes().all(|byte| byte.is_ascii_graphic()) {
             return None;

@@ -5,13 +5,12 @@ use super::protocol::{BodyKind, HandlerResult};
 use super::webhook::{CONTENT_ENCODING, CONTENT_TYPE, ScriptView, parameter_name, set_query};
 use super::{MAX_BODY_BYTES, ScriptError};
 use crate::sub_path::{SubPath, pairs};
+use hooks_core::net::foreign_url;
 use hooks_http1::{Request, forwarded_headers, request_target};
 use std::collections::BTreeMap;
 use url::Url;
 
 const METHODS: [&str; 4] = ["POST", "PUT", "PATCH", "DELETE"];
-/// nginx's default limit for a request line.
-const MAX_URL_BYTES: usize = 8 << 10;
 /// The limits for the headers that a script sets. Apache accepts 100 headers, and nginx 32 KiB, by
 /// default.
 const MAX_HEADERS: usize = 100;
@@ -141,6 +140,7 @@ fn new_url(view: &ScriptView<'_>, returned: &HandlerResult) -> Result<Url, Scrip
     let mut url = if let Some(url) = &returned.url
         && url != view.url.as_str()
     {
+        check_length(url)?;
         Url::parse(url).map_err(|error| {
             ScriptError::invalid(format!("url must be an absolute URL: {error}"))
         })?
@@ -161,16 +161,20 @@ fn new_url(view: &ScriptView<'_>, returned: &HandlerResult) -> Result<Url, Scrip
             "url must not contain a user or password; use basic_auth",
         ));
     }
-    if url.as_str().len() > MAX_URL_BYTES {
-        return Err(ScriptError::invalid(format!(
-            "url exceeds {} KiB",
-            MAX_URL_BYTES >> 10
-        )));
-    }
+    // Parsing encodes characters, which makes a URL longer.
+    check_length(url.as_str())?;
 
     url.set_fragment(None);
     restore_hidden_parameters(view, &mut url);
     Ok(url)
+}
+
+fn check_length(url: &str) -> Result<(), ScriptError> {
+    if url.len() > foreign_url::MAX_BYTES {
+        let kib = foreign_url::MAX_BYTES >> 10;
+        return Err(ScriptError::invalid(format!("url exceeds {kib} KiB")));
+    }
+    Ok(())
 }
 
 /// Appends the script's path and query. The event's own are used only if the subscription preserves
