@@ -530,6 +530,43 @@ mod tests {
         assert_eq!(request.client_certificate, None);
     }
 
+    /// Sends a request, closes the connection, and returns what the server's next read finds.
+    async fn close_after(response: &[u8]) -> io::Result<usize> {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+        let route = Route {
+            addresses: vec![listener.local_addr()?],
+            ..route("http://shop.example")
+        };
+        let connector = Connector::new(crate::tls().expect("TLS"), None);
+        let connection = connector.connect(&route).await.expect("a connection");
+        let (mut server, _) = listener.accept().await?;
+
+        let head = b"POST / HTTP/1.1\r\n\r\n";
+        let mut request = vec![0; head.len()];
+        let mut sending = Box::pin(send(connection.stream, head, b""));
+        tokio::select! {
+            _ = &mut sending => panic!("the response came before the request"),
+            read = server.read_exact(&mut request) => read?,
+        };
+
+        if response.is_empty() {
+            drop(sending);
+        } else {
+            server.write_all(response).await?;
+            sending.await?;
+        }
+        server.read(&mut [0]).await
+    }
+
+    #[tokio::test]
+    async fn connection_is_reset_only_if_its_request_is_given_up() {
+        let given_up = close_after(b"").await.map_err(|error| error.kind());
+        assert_eq!(given_up, Err(io::ErrorKind::ConnectionReset));
+
+        let answered = close_after(b"HTTP/1.1 204 No Content\r\n\r\n").await;
+        assert_eq!(answered.ok(), Some(0));
+    }
+
     #[tokio::test]
     async fn refused_connection_is_reported_rather_than_an_unreachable_network() {
         let closed = SocketAddr::from(([127, 0, 0, 1], hooks_testkit::port::free()));

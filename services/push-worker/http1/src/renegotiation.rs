@@ -25,6 +25,12 @@ impl<S> RenegotiationGuard<S> {
         }
     }
 
+    /// The connection that carries TLS.
+    pub(crate) fn transport(&self) -> &S {
+        let (transport, _session) = self.stream.get_ref();
+        transport
+    }
+
     fn session(&self) -> &rustls::ClientConnection {
         let (_socket, session) = self.stream.get_ref();
         session

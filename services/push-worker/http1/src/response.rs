@@ -1,10 +1,13 @@
 //! Sends a request and reads only what the caller needs of the response: the head, the beginning of
 //! the body, and whether the connection can be reused.
 
+use crate::stream::Io;
 use hooks_core::net::tls_error::ONLY_HTTP2;
+use socket2::SockRef;
 use std::io::{Error, ErrorKind, Result};
 use std::pin::pin;
 use std::sync::LazyLock;
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 /// Bounds the memory for a response's head. Servers send far less.
@@ -90,12 +93,13 @@ pub struct Response<S> {
 /// Sends `head` and `body` and returns once the response's head has arrived. Skips interim
 /// responses (1xx). If the server responds before it has the whole request, the rest is not sent.
 ///
+/// Until then, dropping the future or ending the process withdraws the request.
+///
 /// # Errors
 /// When no complete head arrives.
-pub async fn send<S>(mut stream: S, head: &[u8], body: &[u8]) -> Result<Response<S>>
-where
-    S: AsyncRead + AsyncWrite + Unpin,
-{
+pub async fn send<S: Io>(mut stream: S, head: &[u8], body: &[u8]) -> Result<Response<S>> {
+    set_closing(&stream, Closing::Reset);
+
     let is_head_request = head.starts_with(b"HEAD ");
     let mut buffer = Vec::new();
 
@@ -122,12 +126,35 @@ where
         return Err(write_error);
     }
 
+    let head = read_result?;
+    set_closing(&stream, Closing::Graceful);
+
     Ok(Response {
-        head: read_result?,
+        head,
         stream,
         buffer,
         is_request_complete: matches!(write_result, Some(Ok(()))),
     })
+}
+
+/// What the kernel does with unacknowledged bytes when a socket is closed.
+enum Closing {
+    /// It discards them, and resets the connection.
+    Reset,
+    /// It keeps sending them for minutes. After a network outage, a request that we have given up
+    /// could then arrive after its own retry, and after newer events.
+    Graceful,
+}
+
+fn set_closing(stream: &impl Io, closing: Closing) {
+    let linger = match closing {
+        Closing::Reset => Some(Duration::ZERO),
+        Closing::Graceful => None,
+    };
+    if let Some(socket) = stream.socket() {
+        // This fails only if the connection is broken, and then nothing is left to send.
+        let _ = SockRef::from(socket).set_linger(linger);
+    }
 }
 
 async fn write(stream: &mut (impl AsyncWrite + Unpin), head: &[u8], body: &[u8]) -> Result<()> {

@@ -8,12 +8,39 @@ use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
 use std::pin::pin;
 use std::sync::{Arc, LazyLock};
 use std::task::{Context, Waker};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, DuplexStream};
+use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 /// Any connection that can be read and written. Lets [`Stream`] hide whether it uses TLS.
-pub trait Io: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
-impl<T: AsyncRead + AsyncWrite + Unpin + Send + Sync> Io for T {}
+pub trait Io: AsyncRead + AsyncWrite + Unpin + Send + Sync {
+    /// The socket below all layers of TLS. None for a pipe in memory.
+    fn socket(&self) -> Option<&TcpStream>;
+}
+
+impl Io for TcpStream {
+    fn socket(&self) -> Option<&TcpStream> {
+        Some(self)
+    }
+}
+
+impl Io for DuplexStream {
+    fn socket(&self) -> Option<&TcpStream> {
+        None
+    }
+}
+
+impl Io for Stream {
+    fn socket(&self) -> Option<&TcpStream> {
+        self.as_ref().socket()
+    }
+}
+
+impl<S: Io> Io for RenegotiationGuard<S> {
+    fn socket(&self) -> Option<&TcpStream> {
+        self.transport().socket()
+    }
+}
 
 /// A plain or a TLS connection.
 pub type Stream = Box<dyn Io>;
