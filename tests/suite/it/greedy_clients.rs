@@ -1,6 +1,7 @@
-//! What one token or user can cost the others in subscribe and the inspector, with the limits of
-//! the one container.
+//! What one token or user can cost the others in ingest, subscribe and the inspector, with the
+//! limits of the one container.
 
+use crate::support::{store_event, with_sources};
 use futures_util::future::join_all;
 use hooks_testkit::events::NewEvent;
 use hooks_testkit::http::{RawConnection, RawResponse, get, request};
@@ -374,4 +375,38 @@ async fn live_list_gets_no_events_while_its_token_cannot_be_checked() {
     let has_event =
         |item: &SseItem| matches!(item, SseItem::Message(message) if message.event.is_some());
     assert!(!items.iter().any(has_event), "{items:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unfinished_uploads_of_a_publisher_cost_others_no_webhook() {
+    let yaml = with_sources(
+        "  shop: {verifier: generic_api_key, secret: KEY}\n  billing: {verifier: publish}",
+    );
+    let mut relay = Relay::builder(&yaml).start(&[]).await;
+    relay.db.add_token(GREEDY, "publish", &["billing"]).await;
+    let launch = relay.launch(Program::Ingest).descriptors(DESCRIPTORS);
+    let ingest = launch.start_ready(TIMEOUT).await;
+    relay.adopt(Program::Ingest, ingest).await;
+
+    let token = format!("Bearer {GREEDY}");
+    let headers = [("Authorization", token.as_str())];
+    let mut upload = request("POST", "/publish/billing", &headers, b"{}");
+    upload.pop();
+
+    let mut uploads = Vec::new();
+    for _ in 0..DESCRIPTORS / 20 {
+        for _ in 0..10 {
+            let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
+            connection.send(&upload).await.expect("send");
+            uploads.push(connection);
+        }
+        store_event(&relay, "shop", &[], b"{}").await;
+    }
+
+    // Displaced uploads get 503. On a slow machine, the oldest ones may have timed out before.
+    let mut statuses = Vec::new();
+    for upload in &mut uploads[..50] {
+        statuses.push(upload.recv().await.expect("a response").status);
+    }
+    assert!(statuses.iter().all(|status| matches!(status, 408 | 503)));
 }

@@ -12,6 +12,7 @@ use actix_web::web::{Bytes, Data, Payload};
 use actix_web::{HttpRequest, HttpResponse};
 use futures_util::future::{Abortable, join_all};
 use hooks_core::event::ids;
+use hooks_core::net::remote;
 use hooks_core::secrets::token;
 use hooks_core::{FieldError, server};
 use hooks_ingest_api::publish::{PublishRequest, PublishResponse};
@@ -38,7 +39,6 @@ impl Ingest {
         name: &str,
     ) -> Result<HttpResponse, IngestError> {
         self.authorize_publisher(request, name).await?;
-        server::trust(request);
 
         let source = self.sources.find(name)?;
         if !source.is_published {
@@ -47,7 +47,10 @@ impl Ingest {
             return Err(IngestError::BadEvent(message.into()));
         }
 
-        let (mut memory, cut) = self.budget.register(None);
+        // Until its body has arrived, the request can be displaced like an unverified webhook.
+        // Otherwise one token could take all connections with uploads that never end.
+        let sender = remote::accountable(self.sender(request), &self.trusted_proxies);
+        let (mut memory, cut) = self.budget.register(sender);
         let reading = body::read(
             &mut payload,
             content_length(request),
@@ -58,6 +61,7 @@ impl Ingest {
             .await
             .unwrap_or(Err(BodyError::Cut))?;
         memory.protect().map_err(BodyError::from)?;
+        server::trust(request);
 
         let events = self.parse_events(request, &source, &body)?;
         let results = self.store_published(&source, events).await?;
