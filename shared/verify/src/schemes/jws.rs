@@ -118,6 +118,14 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
         Ok((name.to_owned(), value.clone()))
     });
 
+    // This is no error, because the issuer may be the operator's own, with no other customer.
+    if matches!(keys, JwsKeys::Rs256(_)) && parties.accepts_any_customer() && claims.is_empty() {
+        fields.report.warn(
+            "audience is not set, so the source accepts a token that the issuer has signed for \
+             any of its customers; set `audience`, or require a value of your own with `claims`",
+        );
+    }
+
     Some(Box::new(Jws {
         signature,
         prefix,

@@ -47,6 +47,11 @@ impl Parties {
         }
     }
 
+    /// Whether a token may be for anybody, and on anybody's behalf.
+    pub(super) fn accepts_any_customer(&self) -> bool {
+        self.audiences.is_empty() && self.service_accounts.is_empty()
+    }
+
     /// Checks the claims of a token whose signature is right.
     pub(super) fn check(&self, claims: &Map<String, Value>) -> Result<(), Rejection> {
         let text = |name: &str| claims.get(name).and_then(Value::as_str);

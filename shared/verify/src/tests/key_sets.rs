@@ -234,6 +234,28 @@ fn incomplete_settings_name_their_key() {
 
 /// Catch-up would skip an event with a signed time of an hour ago, and push would try to renew it.
 #[test]
+fn key_set_that_accepts_every_customer_gets_a_warning() {
+    let acme = json!({
+        "type": "jws", "algorithm": "RS256", "signature": "header:Authorization",
+        "key_set_url": "https://acme.example/keys", "issuer": "https://acme.example",
+    });
+
+    for (changes, should_warn) in [
+        (json!({}), true),
+        (json!({"key_set": {"keys": [jwk("first")]}}), true),
+        (json!({"claims": {}}), true),
+        (json!({"audience": AUDIENCE}), false),
+        (json!({"service_account": ACCOUNT}), false),
+        (json!({"claims": {"tenant": "ours"}}), false),
+    ] {
+        let compiled = Verifier::compile(&settings(with(acme.clone(), &changes))).unwrap();
+        let warnings = compiled.warnings.join("\n");
+        let has_warned = warnings.contains("audience is not set");
+        assert_eq!(has_warned, should_warn, "{changes}");
+    }
+}
+
+#[test]
 fn token_is_an_expiring_credential_and_gives_the_event_no_time() {
     let settings = with_key(&jwk("first"));
 
