@@ -26,6 +26,21 @@ jobs:
             echo "version=$(.ci/release version)"
             echo "image=ghcr.io/${GITHUB_REPOSITORY,,}"
           } >> "$GITHUB_OUTPUT"
+
+  ci:
+    if: github.event_name == 'push'
+    needs: prepare
+    uses: ./.github/workflows/ci.yml
+
+  # The tests run other people's packages, and any job can replace an artifact. So nothing is uploaded until they have
+  # ended. If one of them has taken a name, the upload fails. A run that was started by hand skips `ci`.
+  notices:
+    needs: [prepare, ci]
+    if: ${{ !cancelled() && needs.prepare.result == 'success' && (needs.ci.result == 'success' || github.event_name != 'push') }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
       - run: rustup update stable --no-self-update && rustup default stable
       - run: .ci/release notices
       - uses: actions/upload-artifact@v4
@@ -33,13 +48,9 @@ jobs:
           name: notices
           path: target/notices
 
-  ci:
-    if: github.event_name == 'push'
-    needs: prepare
-    uses: ./.github/workflows/ci.yml
-
   archives:
-    needs: prepare
+    needs: notices
+    if: ${{ !cancelled() && needs.notices.result == 'success' }}
     runs-on: ${{ matrix.system }}
     timeout-minutes: 90
     strategy:
@@ -81,10 +92,13 @@ jobs:
   # This job has never run, so a release does not depend on its result. Once it has passed, remove
   # `continue-on-error`, and require its success in the condition of `publish`.
   windows:
-    needs: prepare
+    needs: notices
+    if: ${{ !cancelled() && needs.notices.result == 'success' }}
     runs-on: windows-2025
     timeout-minutes: 90
     continue-on-error: true
+    outputs:
+      uploaded: ${{ steps.upload.outcome == 'success' }}
     defaults:
       run:
         shell: bash
@@ -104,15 +118,16 @@ jobs:
         run: |
           .ci/release zip target/dist/hooksctl.exe
           .ci/release try-zip
-      - uses: actions/upload-artifact@v4
+      - id: upload
+        uses: actions/upload-artifact@v4
         with:
           name: archive-windows
           path: target/publish/*.zip
 
   publish:
-    needs: [prepare, ci, archives, windows]
-    # A run that was started by hand skips `ci`. If `windows` has failed, the release has no zip file.
-    if: ${{ !cancelled() && needs.archives.result == 'success' && (needs.ci.result == 'success' || github.event_name != 'push') }}
+    needs: [prepare, archives, windows]
+    # If `windows` has failed, the release has no zip file.
+    if: ${{ !cancelled() && needs.archives.result == 'success' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     permissions:
@@ -132,10 +147,27 @@ jobs:
         with:
           name: notices
           path: target/notices
+      # Only these artifacts are published. A pattern would also match one that the tests have uploaded.
       - uses: actions/download-artifact@v4
         with:
-          pattern: archive-*
-          merge-multiple: true
+          name: archive-ubuntu-24.04
+          path: target/publish
+      - uses: actions/download-artifact@v4
+        with:
+          name: archive-ubuntu-24.04-arm
+          path: target/publish
+      - uses: actions/download-artifact@v4
+        with:
+          name: archive-macos-15-intel
+          path: target/publish
+      - uses: actions/download-artifact@v4
+        with:
+          name: archive-macos-15
+          path: target/publish
+      - if: needs.windows.outputs.uploaded == 'true'
+        uses: actions/download-artifact@v4
+        with:
+          name: archive-windows
           path: target/publish
       - run: |
           .ci/release assemble "$REPOSITORY/releases/download/v$VERSION"
