@@ -418,6 +418,21 @@ create or replace function hooks_relay.notice_interval(kind text)
     language sql immutable
     return case kind when 'delivery.failed' then interval '1 hour' else interval '1 minute' end;
 
+-- Whether something that repeats every `period`, and is scheduled for `due_at`, should happen now.
+-- A time more than one period ahead shows that the clock was set back, so it is due as well.
+-- `infinity` means never. Leases and holds must not use this, because they may not end early.
+create or replace function hooks_relay.is_due(due_at timestamptz, period interval)
+    returns bool
+    language sql
+    return due_at <= clock_timestamp() or isfinite(due_at) and due_at > clock_timestamp() + period;
+
+-- Whether another event may follow the one of this kind that was stored at `announced_at`.
+create or replace function hooks_relay.is_notice_due(kind text, announced_at timestamptz)
+    returns bool
+    language sql
+    return hooks_relay.is_due(
+        announced_at + hooks_relay.notice_interval(kind), hooks_relay.notice_interval(kind));
+
 -- Counts occurrences for the next event of a subject and kind. Call it in the transaction that
 -- causes them: any worker then announces them, even if the caller dies after its commit.
 create or replace function hooks_relay.count_notice(
@@ -450,7 +465,7 @@ begin
         select from hooks_relay.system_notices recent
         where recent.subject = append_system_event.subject
             and recent.kind = append_system_event.kind
-            and recent.announced_at > clock_timestamp() - hooks_relay.notice_interval(recent.kind)
+            and not hooks_relay.is_notice_due(recent.kind, recent.announced_at)
     );
     if is_due then
         perform from hooks_relay.source_heads where source = 'hooks.system' for no key update;
@@ -475,7 +490,7 @@ begin
     -- Another caller may have stored an event while this one waited.
     if is_due
         and notice.suppressed > 0
-        and notice.announced_at <= clock_timestamp() - hooks_relay.notice_interval(notice.kind)
+        and hooks_relay.is_notice_due(notice.kind, notice.announced_at)
     then
         number := hooks_relay.store_system_event(
             subject, notice.kind, event_id, notice.details, notice.suppressed, public_url

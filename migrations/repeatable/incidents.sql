@@ -204,9 +204,12 @@ begin
 
     -- One call adds at most a minute, so the time in which the database was away does not count.
     update hooks_relay.alert_evaluation
-    set missed_for = missed_for + least(now() - coalesce(missed_at, evaluated_at), '1 minute'),
+    set missed_for = missed_for
+            + greatest(least(now() - coalesce(missed_at, evaluated_at), '1 minute'), '0'),
         missed_at = now()
-    where not uses_fallback and coalesce(missed_at, evaluated_at) <= now() - interval '55 seconds'
+    where not uses_fallback
+        and hooks_relay.is_due(
+            coalesce(missed_at, evaluated_at) + interval '55 seconds', '55 seconds')
     returning * into evaluation;
     if not found or evaluation.missed_for < interval '10 minutes' then
         return;

@@ -303,7 +303,8 @@ revoke execute on function hooks_relay.erase_source_secrets from public;
 create or replace function hooks_relay.rejections_since(since timestamptz)
     returns table (source text, requests bigint, last_reason text)
     language sql stable as $$
-    select rejections.source, rejections.total - first_minute.total_before, rejections.last_reason
+    select rejections.source, rejections.total - first_minute.total_before,
+        coalesce(rejections.newest_reason, rejections.last_reason)
     from hooks_relay.source_rejections rejections
     cross join lateral (
         select total_before
@@ -312,7 +313,6 @@ create or replace function hooks_relay.rejections_since(since timestamptz)
         order by minute
         limit 1
     ) first_minute
-    where rejections.last_at >= date_trunc('minute', since)
 $$;
 
 -- For each source that seems to reject its provider's requests: the series that shows it.

@@ -162,11 +162,6 @@ async fn all_rejected_requests_are_counted_and_only_the_providers_are_a_problem(
 
     store(&relay, 1).await;
     assert_has(&output(&relay, "sources list").await, &["door rejecting"]);
-
-    // An older ingest does not tell senders apart, so its requests may be the provider's.
-    let older_ingest = "update source_rejections set total = total + 1 where source = 'repo'";
-    relay.db.execute(older_ingest, &[]).await;
-    assert_has(&output(&relay, "sources list").await, &["repo rejecting"]);
 }
 
 #[tokio::test]

@@ -206,10 +206,11 @@ impl RecoveryState {
             return not_before <= self.now;
         }
 
-        match self.ran_at {
-            Some(ran_at) => downtime == Downtime::Possible || ran_at + recover.every <= self.now,
-            None => true,
-        }
+        let Some(ran_at) = self.ran_at else {
+            return true;
+        };
+        let was_clock_set_back = ran_at > self.now;
+        downtime == Downtime::Possible || was_clock_set_back || ran_at + recover.every <= self.now
     }
 
     fn is_dry_run(&self) -> bool {

@@ -4,7 +4,7 @@
 
 use crate::sources::senders::Sender;
 use crate::store;
-use hooks_core::db::{Pool, StoreError};
+use hooks_core::db::{Connection, Pool, StoreError};
 use hooks_core::query;
 use hooks_core::tasks::restarting;
 use parking_lot::{Mutex, MutexGuard};
@@ -27,29 +27,80 @@ pub struct RejectionCounts(Arc<Mutex<PendingCounts>>);
 #[derive(Debug, Default)]
 struct PendingCounts {
     unknown: BTreeMap<String, i64>,
-    rejected: BTreeMap<Arc<str>, Rejections>,
-    /// Those of `rejected` that look like the provider's.
-    from_provider: BTreeMap<Arc<str>, Rejections>,
+    rejected: BTreeMap<Arc<str>, SourceCounts>,
 }
 
-/// The number of rejected requests, and the last one.
+/// The rejected requests of one source. Each group is a part of the one before it.
+#[derive(Debug, Default)]
+struct SourceCounts {
+    all: Option<Rejections>,
+    /// Those that may be the provider's. Strays must not start, change or end a problem.
+    suspects: Option<Rejections>,
+    from_provider: Option<Rejections>,
+    /// Whether the source could not tell who has sent one of the suspects.
+    has_unknown_sender: bool,
+}
+
+/// A number of rejected requests, and the last one.
 #[derive(Debug, Clone, Copy)]
 struct Rejections {
     requests: i64,
     at: Instant,
-    status: u16,
+    status: i32,
     reason: &'static str,
-    /// Whether none of them has an unknown sender.
-    is_classified: bool,
 }
 
 impl Rejections {
-    fn add_to(mut self, counts: &mut BTreeMap<Arc<str>, Self>, source: &Arc<str>) {
-        if let Some(earlier) = counts.get(source) {
+    fn add_to(mut self, group: &mut Option<Self>) {
+        if let Some(earlier) = group {
             self.requests += earlier.requests;
-            self.is_classified &= earlier.is_classified;
         }
-        counts.insert(source.clone(), self);
+        *group = Some(self);
+    }
+
+    fn age_seconds(&self) -> f64 {
+        self.at.elapsed().as_secs_f64()
+    }
+}
+
+impl SourceCounts {
+    async fn write(&self, connection: &Connection, source: &str) -> Result<(), StoreError> {
+        if let Some(all) = self.all {
+            let age_seconds = all.age_seconds();
+            let query = query!(store::COUNT_REJECTIONS {
+                source,
+                requests: all.requests,
+                age_seconds,
+                reason: all.reason
+            });
+            connection.run(query).await?;
+        }
+
+        if let Some(suspects) = self.suspects {
+            let age_seconds = suspects.age_seconds();
+            let query = query!(store::COUNT_SUSPECT_REJECTIONS {
+                source,
+                requests: suspects.requests,
+                age_seconds,
+                status: suspects.status,
+                reason: suspects.reason,
+                has_unknown_sender: self.has_unknown_sender
+            });
+            connection.run(query).await?;
+        }
+
+        if let Some(from_provider) = self.from_provider {
+            let age_seconds = from_provider.age_seconds();
+            let query = query!(store::COUNT_PROVIDER_REJECTIONS {
+                source,
+                requests: from_provider.requests,
+                age_seconds,
+                status: from_provider.status,
+                reason: from_provider.reason
+            });
+            connection.run(query).await?;
+        }
+        Ok(())
     }
 }
 
@@ -91,15 +142,23 @@ impl RejectionCounts {
         let rejection = Rejections {
             requests: 1,
             at: Instant::now(),
-            status,
+            status: i32::from(status),
             reason,
-            is_classified: sender != Sender::Unknown,
         };
 
-        let mut counts = self.lock();
-        rejection.add_to(&mut counts.rejected, source);
-        if sender == Sender::Provider {
-            rejection.add_to(&mut counts.from_provider, source);
+        let mut pending = self.lock();
+        let counts = pending.rejected.entry(source.clone()).or_default();
+        rejection.add_to(&mut counts.all);
+        match sender {
+            Sender::Stray => {}
+            Sender::Unknown => {
+                rejection.add_to(&mut counts.suspects);
+                counts.has_unknown_sender = true;
+            }
+            Sender::Provider => {
+                rejection.add_to(&mut counts.suspects);
+                rejection.add_to(&mut counts.from_provider);
+            }
         }
     }
 
@@ -116,41 +175,11 @@ impl RejectionCounts {
     }
 
     async fn write(&self, pool: &Pool) -> Result<(), StoreError> {
-        let PendingCounts {
-            unknown,
-            rejected,
-            from_provider,
-        } = std::mem::take(&mut *self.lock());
+        let PendingCounts { unknown, rejected } = std::mem::take(&mut *self.lock());
 
-        for (name, rejections) in rejected {
+        for (source, counts) in rejected {
             let connection = pool.get().await?;
-            let source = name.as_ref();
-            let status = i32::from(rejections.status);
-            let age_seconds = rejections.at.elapsed().as_secs_f64();
-
-            let query = query!(store::COUNT_REJECTIONS {
-                source,
-                requests: rejections.requests,
-                age_seconds,
-                status,
-                reason: rejections.reason,
-                is_classified: rejections.is_classified
-            });
-            connection.run(query).await?;
-
-            if let Some(rejections) = from_provider.get(&name) {
-                let status = i32::from(rejections.status);
-                let age_seconds = rejections.at.elapsed().as_secs_f64();
-
-                let query = query!(store::COUNT_PROVIDER_REJECTIONS {
-                    source,
-                    requests: rejections.requests,
-                    age_seconds,
-                    status,
-                    reason: rejections.reason
-                });
-                connection.run(query).await?;
-            }
+            counts.write(&connection, &source).await?;
         }
 
         if !unknown.is_empty() {

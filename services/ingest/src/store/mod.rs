@@ -119,6 +119,7 @@ hooks_core::statements! {
     pub SOURCE_SECRETS = include_str!("source_secrets.sql");
     pub HAND_OVER = include_str!("hand_over.sql");
     pub COUNT_REJECTIONS = include_str!("count_rejections.sql");
+    pub COUNT_SUSPECT_REJECTIONS = include_str!("count_suspect_rejections.sql");
     pub COUNT_PROVIDER_REJECTIONS = include_str!("count_provider_rejections.sql");
 
     /// Clears `expect_every` of the sources that are no longer served, so that their silence raises

@@ -141,7 +141,9 @@ fn when_found(
     let is_due = if incident.opened_at.is_some() {
         matches!(alerting, Alerting::After(_)) && problem.severity < incident.severity
     } else {
-        incident.since = problem.since.unwrap_or(incident.since);
+        // Times in the future were recorded before the clock was set back.
+        let began = problem.since.filter(|since| since.0 <= now);
+        incident.since = began.unwrap_or(incident.since.min(Timestamp(now)));
         now - incident.since.0 >= delay
     };
     if is_due && finding.presence == Presence::Present && !is_covered {
@@ -182,7 +184,9 @@ fn when_absent(incident: &Incident, now: OffsetDateTime) -> Option<(Change, Inci
     };
 
     let mut incident = incident.clone();
-    let Some(Timestamp(absent_since)) = incident.absent_since else {
+    // An absence that begins in the future starts again, because the clock was set back.
+    let absent_since = incident.absent_since.filter(|since| since.0 <= now);
+    let Some(Timestamp(absent_since)) = absent_since else {
         incident.absent_since = Some(Timestamp(now));
         return Some((Change::Save, incident));
     };

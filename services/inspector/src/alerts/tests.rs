@@ -4,6 +4,7 @@ use super::step::{Incident, Reason, step};
 use super::{merge_common_causes, messages};
 use crate::problems::draft::Draft;
 use crate::problems::{Finding, Presence};
+use hooks_core::Timestamp;
 use hooks_inspector_api::problems::{ProblemKind, Severity, Subject, SubjectKind};
 use time::{Duration, OffsetDateTime};
 
@@ -71,6 +72,21 @@ fn problem_that_comes_and_goes_is_one_incident() {
     assert_eq!(chat.during(5, &found), "");
     assert_eq!(chat.during(6, &[]), "");
     assert!(chat.incidents.is_empty());
+}
+
+#[test]
+fn delays_start_again_when_the_clock_is_set_back() {
+    let mut chat = Chat::default();
+    let mut found = warnings(ProblemKind::SetAside, 1);
+    found[0].problem.since = Some(Timestamp(chat.now()));
+
+    assert_eq!(chat.during(2, &found), "");
+    chat.minute -= 180;
+    assert_eq!(chat.during(6, &found), "problem.opened");
+
+    assert_eq!(chat.during(2, &[]), "");
+    chat.minute -= 180;
+    assert_eq!(chat.during(6, &[]), "problem.ended");
 }
 
 #[test]

@@ -275,6 +275,10 @@ impl Examiner<'_> {
             if !self.is_operator {
                 facts.recovery_problem = None;
             }
+            if !self.is_admin {
+                facts.rejected_example = None;
+                facts.rejection_diagnosis = None;
+            }
             let definition = self.state.source(&source.name);
             let drafts = source::examine(source, definition, &facts, rejections.get(&source.name));
             problems.extend(drafts.into_iter().map(|draft| draft.about(&subject)));

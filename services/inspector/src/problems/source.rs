@@ -34,7 +34,7 @@ pub fn examine(
 ) -> Vec<Draft> {
     let drafts = [
         unusable(source).or_else(|| missed_handshake(facts)),
-        rejecting(source, facts, recent).or_else(|| recent.map(strays)),
+        rejecting(source, facts).or_else(|| recent.map(strays)),
         silent(facts),
         failed_recovery(facts),
         definition.and_then(|definition| lowered_body_limit(definition, facts)),
@@ -107,9 +107,8 @@ fn missed_handshake(facts: &SourceFacts) -> Option<Draft> {
     Some(draft)
 }
 
-/// Reports rejected requests that seem to be the provider's. Without `recent`, which only
-/// administrators get, it has no diagnosis.
-fn rejecting(source: &Source, facts: &SourceFacts, recent: Option<&Rejections>) -> Option<Draft> {
+/// Reports rejected requests that seem to be the provider's.
+fn rejecting(source: &Source, facts: &SourceFacts) -> Option<Draft> {
     let verdict = source.rejecting.as_ref()?;
     let last_age = phrases::age(OffsetDateTime::now_utc() - facts.last_rejected_at?);
     let requests = counted(facts.rejected_requests, "request");
@@ -134,13 +133,7 @@ fn rejecting(source: &Source, facts: &SourceFacts, recent: Option<&Rejections>) 
         .alerts_if(facts.keeps_rejecting)
         .since(facts.rejecting_since);
 
-    let Some(recent) = recent else {
-        return Some(with_diagnosis(draft, None, None));
-    };
-
-    // The diagnosis is that of the newest request, which may be a stray.
-    let is_about_example = recent.newest_id == facts.rejected_example;
-    let diagnosis = recent.reason.as_deref().filter(|_| is_about_example);
+    let diagnosis = facts.rejection_diagnosis.as_deref();
     Some(with_diagnosis(draft, facts.rejected_example, diagnosis))
 }
 

@@ -183,8 +183,9 @@ hooks_core::statements! {
     SUPPRESSED =
         "select subject as subscription, kind, details->>'reason' as reason
          from hooks_relay.system_notices
-         where suppressed > 0 and announced_at < now() - hooks_relay.notice_interval(kind)
-             and (kind <> 'delivery.failed' or counted_at < now() - interval '10 seconds')
+         where suppressed > 0 and hooks_relay.is_notice_due(kind, announced_at)
+             and (kind <> 'delivery.failed'
+                 or hooks_relay.is_due(counted_at + interval '10 seconds', '10 seconds'))
          limit 100";
 }
 

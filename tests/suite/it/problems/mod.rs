@@ -3,6 +3,7 @@
 mod alertmanager;
 mod alerts;
 mod cases;
+mod clock;
 mod ends;
 mod severity;
 mod steps;

@@ -2,9 +2,10 @@
 
 use super::steps::Step::{self, *};
 use crate::receiver_outage::system_events;
-use crate::support::{shop_relay, whole_relay};
+use crate::support::{KEY, shop_relay, whole_relay};
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::{TIMEOUT, http, until};
+use serde_json::Value;
 
 const SHOP: &str = "  shop: {verifier: generic_api_key, secret: KEY}";
 const EVENT: Step = Store(1, "cus_1");
@@ -130,4 +131,64 @@ async fn get_with_a_credential_is_not_the_providers() {
     let counts = "select max(total || ' ' || provider_requests) from source_rejections
         where provider_last_status = 401";
     relay.db.wait_for(counts, "2 1").await;
+}
+
+/// The problems without the age of the last request, which changes by itself.
+async fn timeless_problems(relay: &Relay) -> Value {
+    let mut problems = relay.get(ADMIN, "/api/problems").await.json()["items"].take();
+    for problem in problems.as_array_mut().expect("a list") {
+        let message = problem["message"].as_str().expect("a message");
+        problem["message"] = message.split("The last was").next().into();
+    }
+    problems
+}
+
+#[tokio::test]
+async fn stray_request_changes_nothing_about_a_rejecting_source() {
+    let source = "  shop: {verifier: {type: token, from: 'query:key'}, secret: KEY}";
+
+    // Without any key, the source cannot tell that the sender is its provider.
+    for rejected_target in ["shop", "shop?key=outdated"] {
+        let mut relay = whole_relay(source).await;
+        relay.db.evaluate_alerts(1).await;
+        relay.post(&format!("shop?key={KEY}"), &[], b"{}").await;
+        for _ in 0..3 {
+            assert_eq!(relay.post(rejected_target, &[], b"{}").await.status, 401);
+        }
+        let recorded = [
+            Await("select sum(requests) = 3 from source_rejections"),
+            Await("select count(*) > 0 from rejected_requests"),
+        ];
+        run(&mut relay, &recorded).await;
+        let before = until(TIMEOUT, "the problem", async || {
+            let problems = timeless_problems(&relay).await;
+            let is_providers = problems.to_string().contains("from the provider");
+            if is_providers == rejected_target.contains("key") {
+                Ok(problems)
+            } else {
+                Err(problems)
+            }
+        })
+        .await;
+        assert_eq!(before[0]["kind"], "rejecting");
+
+        let browser = http::get(relay.address(Program::Ingest), "/ingest/shop", &[]).await;
+        assert_eq!(browser.status, 405);
+        let stray_recorded = [
+            Await("select total = 4 from source_rejections"),
+            Await("select count(*) = 1 from rejected_requests where status = 405"),
+        ];
+        run(&mut relay, &stray_recorded).await;
+        assert_eq!(timeless_problems(&relay).await, before);
+
+        let five_minutes_later = Elapse(
+            "update source_heads set last_received_at = last_received_at - interval '5 minutes'
+            where source = 'NAME';
+            update source_rejections
+            set first_at = first_at - interval '5 minutes',
+                provider_first_at = provider_first_at - interval '5 minutes'",
+        );
+        run(&mut relay, &[five_minutes_later]).await;
+        system_events(&relay, "source.rejecting").await;
+    }
 }

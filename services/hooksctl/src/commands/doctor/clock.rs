@@ -10,6 +10,10 @@ const WARNING_SECONDS: f64 = 2.0;
 /// From this difference on, the strictest schemes reject genuine webhooks.
 const BAD_SECONDS: f64 = 60.0;
 
+/// What else to do after the database's clock was set back. Retries are due at a stored time.
+pub const STALLED_DELIVERIES: &str = "If that clock was set back, waiting deliveries are late by as \
+    much; send them now with `hooksctl deliveries retry --subscription NAME`";
+
 /// Compares another clock with this machine's. The request was sent at `sent_at` and the response
 /// has just arrived, so the other clock was read about halfway in between.
 pub fn compare(
@@ -45,7 +49,11 @@ fn judge(name: &'static str, whose: &str, seconds_ahead: f64) -> Finding {
     }
 
     let effect = "genuine webhooks are rejected as too old or from the future";
-    Finding::bad(name, format!("{detail}: {effect}; {remedy}"))
+    let mut message = format!("{detail}: {effect}; {remedy}");
+    if name == "clock" && seconds_ahead < 0.0 {
+        message = format!("{message}. {STALLED_DELIVERIES}");
+    }
+    Finding::bad(name, message)
 }
 
 #[cfg(test)]

@@ -239,7 +239,8 @@ async fn future_events(connection: &Connection, report: &mut DoctorReport) -> Re
         let detail = format!(
             "{source}: an event was stored while the database's clock was ahead. Until {at}, new \
              events get that time, so searches by time miss them and retention keeps them longer. \
-             Check the clock of the database's server"
+             Check the clock of the database's server. {}",
+            clock::STALLED_DELIVERIES
         );
         report.add(Finding::warning("future", detail))?;
     }

@@ -14,14 +14,15 @@ hooks_core::statements! {
     TRACKED_INCIDENTS = include_str!("incidents.sql");
 
     EVALUATION_STATUS =
-        "select next_at <= now() as is_due, evaluated_at, counts from hooks_relay.alert_evaluation";
+        "select hooks_relay.is_due(next_at, '30 seconds') as is_due, evaluated_at, counts
+         from hooks_relay.alert_evaluation";
 
     /// Schedules the next evaluation, and returns a row if the caller is to run this one. A turn
     /// that is long overdue is skipped: after an outage, the services must first report again.
     TAKE_EVALUATION =
         "with taken as (
              update hooks_relay.alert_evaluation set next_at = now() + interval '30 seconds'
-             where next_at <= now()
+             where hooks_relay.is_due(next_at, '30 seconds')
              returning version, reminded_at)
          select version, reminded_at, now() as started_at
          from taken

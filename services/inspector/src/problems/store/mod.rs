@@ -164,6 +164,8 @@ pub struct SourceFacts {
     pub last_rejected_at: Option<OffsetDateTime>,
     /// The id of the newest stored request with the last one's verdict.
     pub rejected_example: Option<i64>,
+    /// What ingest has found out about that request.
+    pub rejection_diagnosis: Option<String>,
     /// Whether they look like the provider's. Otherwise their sender is unknown.
     pub rejects_provider: bool,
     /// Whether they are worth an alert: at least three, over five minutes.

@@ -9,9 +9,8 @@ select head.source,
     rejections.is_from_provider is true as rejects_provider,
     rejections.is_persistent is true as keeps_rejecting,
     (head.last_received_at > rejections.last_at) is true as has_accepted_since,
-    (select max(request.id) from hooks_relay.rejected_requests request
-     where rejections.source is not null and request.source = rejections.source
-         and request.verdict = rejections.last_reason) as rejected_example,
+    example.id as rejected_example,
+    example.reasons[1] as rejection_diagnosis,
     case when source_row.expects_handshake
             and head.source not in (select source from hooks_relay.captured_secrets)
         then source_row.handshake_opened_at end as handshake_opened_at,
@@ -21,6 +20,13 @@ select head.source,
 from hooks_relay.source_heads head
 left join hooks_relay.sources source_row on source_row.name = head.source
 left join hooks_relay.rejection_streaks rejections on rejections.source = head.source
+left join lateral (
+    select request.id, request.reasons from hooks_relay.rejected_requests request
+    where rejections.source is not null and request.source = rejections.source
+        and request.verdict = rejections.last_reason
+    order by request.id desc
+    limit 1
+) example on true
 left join hooks_relay.recoveries recovery on recovery.source = head.source
 cross join greatest(head.last_received_at, source_row.expected_since) as last_sign (at)
 where $source::text is null or head.source = $source
