@@ -53,7 +53,7 @@ jobs:
           # The upgrade builds the previous release.
           fetch-depth: 0
       - uses: Swatinem/rust-cache@v2
-      - run: sudo --preserve-env=PATH,HOME,CI .ci/run packages docs platforms postgres18 aged model bench power_cut queue one_container upgrade pods provider_sdks
+      - run: sudo --preserve-env=PATH,HOME,CI .ci/run packages docs platforms postgres18 aged model bench power_cut packet_loss pg_upgrade queue one_container upgrade pods provider_sdks
 
   advisories:
     runs-on: ubuntu-24.04

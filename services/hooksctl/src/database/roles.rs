@@ -8,6 +8,7 @@ use crate::output::{hooksctl, with_commands};
 use anyhow::Result;
 use hooks_core::db::{Connection, transaction};
 use hooks_core::{ExposeSecret as _, Secret, query};
+use tokio_postgres::error::SqlState;
 
 /// The login roles, without their prefix.
 pub const ROLES: &[&str] = &[
@@ -275,12 +276,24 @@ impl Roles {
         )
         .await;
         result.map_err(|error| match error.downcast() {
-            Ok(error) => failed(error).context(format!(
-                "the roles {}_… cannot be set up; nothing was changed",
-                self.prefix
-            )),
+            Ok(error) => self.explain_failed_setup(error),
             Err(other) => other,
         })
+    }
+
+    fn explain_failed_setup(&self, error: tokio_postgres::Error) -> anyhow::Error {
+        let prefix = &self.prefix;
+        let mut message = format!("the roles {prefix}_… cannot be set up; nothing was changed");
+
+        // Roles from before PostgreSQL 16 lack the option, so this follows `pg_upgrade`.
+        if error.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE) {
+            let roles = format!("{}, {}", self.name("owner"), login_list(prefix));
+            message += &format!(
+                ". Since PostgreSQL 16, changing a role needs its admin option, so let a superuser \
+                 run `grant {roles} to YOUR_USER with admin option`"
+            );
+        }
+        failed(error).context(message)
     }
 
     async fn create_in_transaction(
