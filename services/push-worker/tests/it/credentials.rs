@@ -413,7 +413,7 @@ async fn only_a_test_shows_the_details_of_a_failed_token_request() {
         "/moved",
         Script::redirect("https://example.com/v2?key=s3cret"),
     );
-    receiver.respond("/nested", Script::redirect(&"blob:".repeat(13_000)));
+    receiver.respond("/nested", Script::redirect("blob:".repeat(13_000)));
     receiver.respond(
         "/huge",
         Script::status(200).body(json!({"access_token": "t".repeat(300_000)}).to_string()),
