@@ -315,6 +315,14 @@ create or replace function hooks_relay.rejections_since(since timestamptz)
     ) first_minute
 $$;
 
+-- Whether something that began at `since` had lasted for `duration` at `until`. If the clock was set
+-- back since then, its age is unknown, and it must not count as brief until the clock has caught up.
+create or replace function hooks_relay.has_lasted(
+    since timestamptz, duration interval, until timestamptz
+) returns bool
+    language sql stable
+    return since + duration <= until or since > now() + interval '1 minute';
+
 -- For each source that seems to reject its provider's requests: the series that shows it.
 -- `is_persistent` says that it is worth an alert.
 create or replace view hooks_relay.rejection_streaks as
@@ -325,13 +333,13 @@ from (
         provider_first_at as first_at, provider_last_at as last_at,
         provider_last_status as last_status, provider_last_reason as last_reason,
         -- One burst is enough if no event has followed it.
-        provider_requests >= 3 and provider_first_at + interval '5 minutes' <= case
+        provider_requests >= 3 and hooks_relay.has_lasted(provider_first_at, '5 minutes', case
             when provider_first_at > (
                 select head.last_received_at from hooks_relay.source_heads head
                 where head.source = source_rejections.source)
             then now()
             else provider_last_at
-        end
+        end)
             as is_persistent
     from hooks_relay.source_rejections
     where provider_last_at > now() - interval '1 hour'
@@ -339,7 +347,7 @@ from (
     -- Requests of unknown senders count until the next event. Anybody can send one, so a source
     -- that has worked before needs three.
     select source, false, requests, first_at, last_at, last_status, last_reason,
-        requests >= 3 and first_at <= now() - interval '5 minutes'
+        requests >= 3 and hooks_relay.has_lasted(first_at, '5 minutes', now())
             and head.last_received_at > 'epoch'
     from hooks_relay.source_rejections
     join hooks_relay.source_heads head using (source)

@@ -157,9 +157,10 @@ async fn webhook_that_offers_an_upgrade_keeps_its_body() {
     let relay = shop_relay().start(&[Program::Ingest]).await;
     let offer = [("Connection", "upgrade"), ("Upgrade", "websocket")];
     store_event(&relay, "shop", &offer, b"paid").await;
+    store_event(&relay, "shop", &offer, b"").await;
 
-    let body = "select convert_from(body, 'UTF8') from events";
-    relay.db.wait_for(body, "paid").await;
+    let bodies = "select array_agg(convert_from(body, 'UTF8') order by sequence)::text from events";
+    relay.db.wait_for(bodies, r#"{paid,""}"#).await;
 }
 
 #[tokio::test]

@@ -22,6 +22,8 @@ use tokio_postgres::types::Json;
 pub const BRIEF_FAILURE: Duration = Duration::minutes(5);
 /// The delay of the alert `subscription.blocked`.
 pub const BRIEF_BLOCK: Duration = Duration::minutes(15);
+/// A time can be a little later than the start of the statement that has read it.
+const CLOCK_TOLERANCE: Duration = Duration::MINUTE;
 /// How early to warn of an expiring certificate: early enough to get a new one from another team.
 const EXPIRY_NOTICE: Duration = Duration::days(14);
 /// How many keys the SQL function `blocked_keys` returns at most.
@@ -128,7 +130,14 @@ impl Rules<'_> {
         let Some(since) = facts.failing_since else {
             return false;
         };
-        facts.read_at - since >= BRIEF_FAILURE || facts.backoff_until.is_some()
+        self.has_lasted(since, BRIEF_FAILURE) || facts.backoff_until.is_some()
+    }
+
+    /// Whether something that began at `since` has lasted this long. If the clock was set back since
+    /// then, its age is unknown, and it must not count as brief until the clock has caught up.
+    fn has_lasted(&self, since: OffsetDateTime, duration: Duration) -> bool {
+        let age = self.facts.read_at - since;
+        age >= duration || age < -CLOCK_TOLERANCE
     }
 
     fn only_waits_for_period(&self) -> bool {
@@ -317,10 +326,9 @@ impl Rules<'_> {
     fn blocked(&self) -> Option<Draft> {
         let facts = self.facts;
         let since = facts.blocked_since?;
-        let duration = facts.read_at - since;
-        let severity = if duration >= BRIEF_BLOCK {
+        let severity = if self.has_lasted(since, BRIEF_BLOCK) {
             Severity::Error
-        } else if duration >= BRIEF_FAILURE {
+        } else if self.has_lasted(since, BRIEF_FAILURE) {
             Severity::Warning
         } else {
             Severity::Notice
@@ -368,7 +376,7 @@ impl Rules<'_> {
     fn retrying(&self) -> Option<Draft> {
         let facts = self.facts;
         let since = facts.retrying_since?;
-        let severity = if facts.read_at - since >= BRIEF_FAILURE {
+        let severity = if self.has_lasted(since, BRIEF_FAILURE) {
             Severity::Warning
         } else {
             Severity::Notice

@@ -192,6 +192,12 @@ impl Connection {
         state.tap.is_complete() && (state.was_body_read || !state.tap.is_chunked)
     }
 
+    /// Whether the request has ended with its head.
+    pub(super) fn has_no_body(&self) -> bool {
+        let state = self.0.borrow();
+        state.tap.is_complete() && state.request_bytes == state.tap.head_bytes
+    }
+
     pub(super) fn mark_body_read(&self) {
         self.0.borrow_mut().was_body_read = true;
     }

@@ -355,7 +355,10 @@ impl ActiveRequest {
         let connection = request.conn_data::<Connection>().cloned();
         if let Some(connection) = &connection {
             connection.begin_handling();
-            if !connection.has_whole_request() {
+            if connection.has_no_body() {
+                // After an offer of WebSocket, actix would wait for a body that has no end.
+                request.set_payload(Payload::None);
+            } else if !connection.has_whole_request() {
                 read_body_on_demand(request, connection.clone());
             }
         }

@@ -74,7 +74,11 @@ impl Outage {
             .operate(&["deliveries", "retry", "--subscription=down", "--yes"])
             .await;
 
-        let alerts = "select event_type from events \
+        // An incident closes after five minutes without its problem.
+        let alerts = "
+            with due as (update alert_evaluation set next_at = now()),
+                aged as (update tracked_problems set absent_since = absent_since - interval '5 min')
+            select event_type from events
             where source = 'hooks.system' and event_type like 'subscription.%' order by sequence";
         let expected = "subscription.failing\nsubscription.recovered";
         stack.until_psql(TIMEOUT, alerts, expected).await;

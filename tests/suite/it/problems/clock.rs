@@ -27,6 +27,27 @@ async fn problems_are_still_evaluated() {
 }
 
 #[tokio::test]
+async fn trouble_that_began_just_before_still_raises_its_alert() {
+    let relay = play(&[
+        Respond(500),
+        Subscribe("--retry 1h"),
+        EVENT,
+        WrongKey(3),
+        Await("select failing_since is not null from subscription_cursors"),
+        Await("select sum(provider_requests) = 3 from source_rejections"),
+        Elapse(
+            "update subscription_cursors set failing_since = failing_since + interval '3 hours';
+            update source_rejections set provider_first_at = provider_first_at + interval '3 hours'",
+        ),
+    ])
+    .await;
+
+    let alerts = "select count(distinct event_type) from events
+        where event_type in ('subscription.failing', 'source.rejecting')";
+    relay.db.wait_for_alerts(alerts, "2").await;
+}
+
+#[tokio::test]
 async fn workers_still_notice_that_evaluations_have_stopped() {
     play(&[
         Stop(Program::Inspector),
