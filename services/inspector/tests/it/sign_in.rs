@@ -361,7 +361,7 @@ async fn unknown_host_names_are_rejected() {
         ("[::1]", 200),
         ("attacker.example", 421),
         ("localhost.attacker.example", 421),
-        ("hooks.example.com@attacker.example", 421),
+        ("hooks.example.com@attacker.example", 400),
     ] {
         let response = app
             .send(
