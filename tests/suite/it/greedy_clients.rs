@@ -380,7 +380,7 @@ async fn live_list_gets_no_events_while_its_token_cannot_be_checked() {
 #[tokio::test(flavor = "multi_thread")]
 async fn unfinished_uploads_of_a_publisher_cost_others_no_webhook() {
     let yaml = with_sources(
-        "  shop: {verifier: generic_api_key, secret: KEY}\n  billing: {verifier: publish}",
+        "  shop: {verifier: generic_api_key, secret: KEY}\n  billing: {verifier: publish, body_size_limit: 4MiB}",
     );
     let mut relay = Relay::builder(&yaml).start(&[]).await;
     relay.db.add_token(GREEDY, "publish", &["billing"]).await;
@@ -389,24 +389,30 @@ async fn unfinished_uploads_of_a_publisher_cost_others_no_webhook() {
     relay.adopt(Program::Ingest, ingest).await;
 
     let token = format!("Bearer {GREEDY}");
-    let headers = [("Authorization", token.as_str())];
-    let mut upload = request("POST", "/publish/billing", &headers, b"{}");
-    upload.pop();
+    let begin_upload = async |body: &[u8]| {
+        let upload = request(
+            "POST",
+            "/publish/billing",
+            &[("Authorization", &token)],
+            body,
+        );
+        let (_last_byte, rest) = upload.split_last().expect("a body");
 
-    let mut uploads = Vec::new();
-    for _ in 0..DESCRIPTORS / 20 {
-        for _ in 0..10 {
-            let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
-            connection.send(&upload).await.expect("send");
-            uploads.push(connection);
+        let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
+        connection.send(rest).await.expect("send");
+        connection
+    };
+
+    // Each 64 KiB earn an upload another second, so this one cannot time out during the test.
+    let mut oldest = begin_upload(&vec![b' '; 3 << 20]).await;
+    let mut newer = Vec::new();
+    while newer.len() < DESCRIPTORS as usize / 2 {
+        for _ in 0..50 {
+            newer.push(begin_upload(b"{}").await);
         }
         store_event(&relay, "shop", &[], b"{}").await;
     }
 
-    // Displaced uploads get 503. On a slow machine, the oldest ones may have timed out before.
-    let mut statuses = Vec::new();
-    for upload in &mut uploads[..50] {
-        statuses.push(upload.recv().await.expect("a response").status);
-    }
-    assert!(statuses.iter().all(|status| matches!(status, 408 | 503)));
+    let response = oldest.recv().await.expect("a response");
+    assert_eq!(response.status, 503, "it should have been displaced");
 }
