@@ -884,8 +884,8 @@ sections:
         about: >-
           When a request with a known id is a duplicate: if its body matches, too, or always. `redelivery` is like
           `same_body`, but delivers a late duplicate again. `signed_body`
-          [ignores the id](../concepts/duplicates.md#signed-bodies). The default differs for
-          [one-time tokens](../concepts/duplicates.md#one-time-tokens).
+          [ignores the id](deduplication.md#signed-bodies). The default differs for
+          [one-time tokens](deduplication.md#one-time-tokens).
       unique_bodies:
         type: literal_boolean
         default: false
