@@ -9,9 +9,9 @@ use super::{
 use crate::work::result::AttemptResult;
 use crate::work::verdict::Verdict;
 use hooks_core::db::{BEGIN, Connection, FromRow};
-use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason, SubscriptionId};
+use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::query;
-use hooks_push_api::{DueReason, ErrorKind, Outcome, SignatureRenewal};
+use hooks_push_api::{ErrorKind, Outcome, SignatureRenewal};
 use std::collections::HashSet;
 use std::time::Duration;
 use uuid::Uuid;
@@ -67,10 +67,6 @@ macro_rules! record_query {
             errors: $columns.errors,
             urls: $columns.urls,
             responses: $columns.responses,
-            states: $columns.states,
-            waits_ms: $columns.waits_ms,
-            due_reasons: $columns.due_reasons,
-            failures: $columns.failures,
             sent: $columns.sent,
             signatures: $columns.signatures,
             error_kinds: $columns.error_kinds,
@@ -126,8 +122,23 @@ async fn record_owned(
         .collect();
 
     let columns = Columns::new(batch);
+    let states = column(batch, |record| record.verdict.state());
+    let waits_ms = column(batch, |record| millis(record.verdict.wait()));
+    let due_reasons = column(batch, |record| record.verdict.due_reason());
+    let failures = column(batch, |record| record.verdict.failure());
     let retry_afters_ms = column(batch, |record| record.result.retry_after.map(millis));
-    let query = record_query!(RECORD_OWNED, protocol, worker, columns, retry_afters_ms);
+
+    let query = record_query!(
+        RECORD_OWNED,
+        protocol,
+        worker,
+        columns,
+        states,
+        waits_ms,
+        due_reasons,
+        failures,
+        retry_afters_ms
+    );
     let update = connection.list(query);
     under_cursor_locks(connection, &subscriptions_with_failure, update).await
 }
@@ -166,7 +177,7 @@ async fn record_late(
     rows.iter().map(Receipt::try_from_row).collect()
 }
 
-/// A batch of results as the statements take it: one array for each column.
+/// The attempts of a batch as both statements take them: one array for each column.
 struct Columns<'a> {
     delivery_ids: Vec<&'a DeliveryId>,
     tokens: Vec<Uuid>,
@@ -177,10 +188,6 @@ struct Columns<'a> {
     errors: Vec<Option<&'a str>>,
     urls: Vec<&'a str>,
     responses: Vec<Option<&'a [u8]>>,
-    states: Vec<DeliveryState>,
-    waits_ms: Vec<f64>,
-    due_reasons: Vec<DueReason>,
-    failures: Vec<Option<FailureReason>>,
     sent: Vec<bool>,
     signatures: Vec<Option<SignatureRenewal>>,
     error_kinds: Vec<Option<ErrorKind>>,
@@ -198,10 +205,6 @@ impl<'a> Columns<'a> {
             errors: column(batch, |record| record.result.error.as_deref()),
             urls: column(batch, |record| record.url.as_str()),
             responses: column(batch, |record| record.result.stored_response()),
-            states: column(batch, |record| record.verdict.state()),
-            waits_ms: column(batch, |record| millis(record.verdict.wait())),
-            due_reasons: column(batch, |record| record.verdict.due_reason()),
-            failures: column(batch, |record| record.verdict.failure()),
             sent: column(batch, |record| record.result.sent),
             signatures: column(batch, |record| record.result.signature),
             error_kinds: column(batch, |record| record.result.error_kind),
