@@ -1,6 +1,7 @@
 //! Parses and prints sequence numbers: `17`, `5..9`, `5..9,17`.
 
 use hooks_core::FieldError;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
@@ -12,6 +13,17 @@ pub struct Ranges(Vec<RangeInclusive<i64>>);
 impl From<RangeInclusive<i64>> for Ranges {
     fn from(range: RangeInclusive<i64>) -> Self {
         Self(vec![range])
+    }
+}
+
+impl FromIterator<i64> for Ranges {
+    /// Collects numbers in any order.
+    fn from_iter<I: IntoIterator<Item = i64>>(numbers: I) -> Self {
+        let mut ranges = Self::default();
+        for number in BTreeSet::from_iter(numbers) {
+            ranges.push(number..=number);
+        }
+        ranges
     }
 }
 
@@ -38,6 +50,24 @@ impl Ranges {
         self.0
             .iter()
             .map(move |range| first.max(*range.start())..=*range.end())
+    }
+
+    /// Returns the numbers from `first` to `last`.
+    pub fn within(&self, first: i64, last: i64) -> Self {
+        let mut kept = Self::default();
+        for range in self.starting_at(first) {
+            kept.push(*range.start()..=last.min(*range.end()));
+        }
+        kept
+    }
+
+    pub fn numbers(&self) -> impl Iterator<Item = i64> {
+        self.0.iter().cloned().flatten()
+    }
+
+    /// Returns the number, if there is exactly one.
+    pub fn only_number(&self) -> Option<i64> {
+        self.numbers().next().filter(|_| self.count() == 1)
     }
 
     pub fn is_empty(&self) -> bool {

@@ -86,7 +86,7 @@ fn print_delays(label: &str, delays: &mut [Duration]) {
 #[tokio::test]
 async fn new_events_pass_a_replay_at_any_size() {
     const BASELINE_EVENTS: usize = 20;
-    let size: usize = hooks_testkit::size("HOOKS_TEST_REPLAYS", 3_000);
+    let size: usize = hooks_testkit::size("HOOKS_TEST_REPLAYS", BATCH + 200);
     let db = database_with_statistics().await;
     let mut relay = start(db, size, &[]).await;
     relay.start(&[Program::PushWorker]).await;
@@ -132,7 +132,7 @@ async fn new_events_pass_a_replay_at_any_size() {
 
 #[tokio::test]
 async fn suggested_command_continues_after_the_inspector_is_killed() {
-    let mut relay = start(TestDb::create().await, 2 * BATCH, &[]).await;
+    let mut relay = start(TestDb::create().await, BATCH + 20, &[]).await;
     let command = replay(&relay, "shop --since 1h");
 
     // Without a worker, the replay stays halfway, and says so.
@@ -143,7 +143,7 @@ async fn suggested_command_continues_after_the_inspector_is_killed() {
     relay.inspector().signal(Signal::Kill);
     assert!(!command.wait_exit(TIMEOUT).await.success());
 
-    let suggestion = "hooksctl replay shop/501..1000 --subscription ledger --yes";
+    let suggestion = "hooksctl replay shop/501..520 --subscription ledger --yes";
     assert!(command.logs().contains(suggestion), "{}", command.logs());
 
     let inspector = relay.launch(Program::Inspector).start_ready(TIMEOUT).await;
@@ -153,10 +153,10 @@ async fn suggested_command_continues_after_the_inspector_is_killed() {
         .ctl(&suggestion.split(' ').skip(1).collect::<Vec<_>>())
         .await;
 
-    relay.db.wait_for(DELIVERED, "1000").await;
+    relay.db.wait_for(DELIVERED, "520").await;
     let mut numbers = received(&relay);
     numbers.sort_unstable();
-    assert_eq!(numbers, (1..=1000).collect::<Vec<_>>());
+    assert_eq!(numbers, (1..=520).collect::<Vec<_>>());
 }
 
 #[tokio::test]
@@ -335,7 +335,7 @@ async fn run(relay: &Relay, command: &str) -> Output {
 
 #[tokio::test]
 async fn replay_into_a_failing_handler_stops_and_its_advice_delivers_everything() {
-    let mut relay = start(TestDb::create().await, 4 * BATCH, &["--retry", "1h"]).await;
+    let mut relay = start(TestDb::create().await, BATCH + 20, &["--retry", "1h"]).await;
     relay.receiver.respond("/ledger", Script::status(500));
     relay.start(&[Program::PushWorker]).await;
 
@@ -359,8 +359,8 @@ async fn replay_into_a_failing_handler_stops_and_its_advice_delivers_everything(
     relay.receiver.respond("/ledger", Script::status(200));
     follow_advice(&relay, &messages, "deliveries retry", &["--yes"]).await;
     let rest = follow_advice(&relay, &messages, "replay", &[]).await;
-    assert!(rest.contains("to ledger: 1500 delivered"), "{rest}");
-    relay.db.wait_for(DELIVERED, "2000").await;
+    assert!(rest.contains("to ledger: 20 delivered"), "{rest}");
+    relay.db.wait_for(DELIVERED, "520").await;
 }
 
 #[tokio::test]
@@ -486,6 +486,92 @@ async fn replay_selects_by_state_and_search() {
     let mut numbers = received(&relay);
     numbers.sort_unstable();
     assert_eq!(numbers, [2, 7]);
+}
+
+/// Stores `count` events with the provider's id `again`. Another event follows each of them, so
+/// they are the odd numbers, and each is a range of its own. Then adds the subscription `ledger`.
+async fn start_with_repeated_id(count: usize, options: &[&str]) -> Relay {
+    let relay = shop_relay().start(&[Program::Inspector]).await;
+
+    let event = NewEvent {
+        delivery_id: Some("again"),
+        ..NewEvent::of("shop")
+    };
+    let body = |number| json!({"n": number}).to_string();
+    let bodies: Vec<_> = (1..=2 * count).map(body).collect();
+    relay.db.append_bodies(&event, &bodies).await;
+    let others = "update events set provider_id = null where source = 'shop' and sequence % 2 = 0";
+    relay.db.execute(others, &[]).await;
+
+    relay.push_add("shop", "ledger", options).await;
+    relay
+}
+
+fn json_lines(output: &Output) -> Vec<serde_json::Value> {
+    assert_eq!(output.code(), 0, "{output:?}");
+    let lines = output.stdout.lines();
+    lines
+        .map(|line| serde_json::from_str(line).expect(line))
+        .collect()
+}
+
+#[tokio::test]
+async fn provider_id_selects_any_number_of_events_and_keeps_its_lines() {
+    let count = 2 * BATCH + 1;
+    let mut relay = start_with_repeated_id(count, &[]).await;
+    relay.start(&[Program::PushWorker]).await;
+
+    let command = replay(&relay, "shop --provider-id again --json");
+    expect_success(&command).await;
+
+    let mut numbers = received(&relay);
+    numbers.sort_unstable();
+    let odd: Vec<u64> = (1..2 * count as u64).step_by(2).collect();
+    assert_eq!(numbers, odd);
+
+    let logs = command.logs();
+    let lines = logs.lines().filter(|line| line.starts_with('{'));
+    let deliveries: Vec<usize> = lines.map(|line| line.matches("dlv_").count()).collect();
+    assert_eq!(deliveries, vec![1; count]);
+
+    let batches = "select string_agg(affected::text, ' ' order by id) from audit
+        where action = 'event.replay_many'";
+    relay.db.wait_for(batches, "500 500 1").await;
+}
+
+#[tokio::test]
+async fn provider_id_of_one_event_makes_its_pending_delivery_due() {
+    let mut relay = start_with_repeated_id(1, &["--retry", "1h"]).await;
+    relay.receiver.respond("/ledger", Script::status(500));
+    relay.start(&[Program::PushWorker]).await;
+
+    let command = "replay shop --provider-id again --subscription ledger --yes";
+    assert_eq!(run(&relay, command).await.code(), 1);
+
+    relay.receiver.respond("/ledger", Script::status(200));
+    assert_eq!(run(&relay, command).await.code(), 0);
+    assert_eq!(received(&relay), [1, 1]);
+}
+
+#[tokio::test]
+async fn listeners_get_every_event_and_a_subscription_those_of_its_filter() {
+    let mut relay = start_with_repeated_id(2, &["--where", "body.n>2"]).await;
+    relay.start(&[Program::PushWorker]).await;
+
+    let command = "replay shop/2..9 --listeners --subscription ledger --yes --json";
+    let lines = json_lines(&run(&relay, command).await);
+
+    let count = |list: &serde_json::Value| list.as_array().expect("a list").len();
+    let summary: Vec<_> = lines
+        .iter()
+        .map(|line| (count(&line["deliveries"]), count(&line["filtered_out"])))
+        .collect();
+    assert_eq!(summary, [(0, 1), (1, 0), (1, 0)]);
+    assert!(lines.iter().all(|line| line["listeners"] == true));
+
+    let requests = "select array_agg(sequence order by number) from replay_requests";
+    relay.db.wait_for(requests, "{2,3,4}").await;
+    relay.db.wait_for(DELIVERED, "2").await;
 }
 
 #[tokio::test]

@@ -80,7 +80,8 @@ impl ReplayBatch {
 /// Picks one of the lists in a subscription's result, such as `queued`.
 pub type EventList = fn(&SubscriptionBatch) -> &Vec<i64>;
 
-fn distinct_events(results: &[SubscriptionBatch], list: EventList) -> BTreeSet<i64> {
+/// The events that at least one of the results has in the given list.
+pub fn distinct_events(results: &[SubscriptionBatch], list: EventList) -> BTreeSet<i64> {
     results.iter().flat_map(list).copied().collect()
 }
 
@@ -101,6 +102,21 @@ pub struct SubscriptionBatch {
     pub not_reached: Vec<i64>,
     /// Ids of the deliveries that were queued.
     pub deliveries: Vec<DeliveryId>,
+}
+
+impl SubscriptionBatch {
+    /// A result without any events.
+    pub fn empty(id: SubscriptionId) -> Self {
+        Self {
+            id,
+            queued: Vec::new(),
+            ignored_filter: Vec::new(),
+            filtered_out: Vec::new(),
+            open: Vec::new(),
+            not_reached: Vec::new(),
+            deliveries: Vec::new(),
+        }
+    }
 }
 
 /// What a subscription has to send before it gets the next batch.

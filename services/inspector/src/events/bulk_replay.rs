@@ -3,7 +3,7 @@
 use super::replay::{check_permissions, check_targets};
 use super::search::Search;
 use super::{EventFilter, SCAN_TIME};
-use crate::event_log::store::events::{self, EventRow, SearchHit, SequenceRange};
+use crate::event_log::store::events::{self, EventRow, SearchHit};
 use crate::http::error::Error;
 use crate::http::{Json, RequestContext, paging};
 use hooks_actions::push::batch_replay::{backlogs, batch_results, lagging_positions, replay_batch};
@@ -14,12 +14,13 @@ use hooks_core::event::{body_memory, decode_headers};
 use hooks_filter::Document;
 use hooks_inspector_api::bulk_replay::{
     BATCH_EVENTS, BatchResults, BulkReplay, BusySubscription, EventRange, ReplayBatch,
-    ReplayedEvents,
+    ReplayedEvents, SubscriptionBatch,
 };
 use hooks_inspector_api::events::ReplayTargets;
 use hooks_subscribe_api::event_days::day_after;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
+use std::ops::RangeInclusive;
 use std::time::Instant;
 
 /// The maximum number of deliveries in a batch, so that one for many subscriptions ends in time.
@@ -112,10 +113,9 @@ pub async fn next_batch(
     }
 
     let mut subscriptions = Vec::new();
-    if waiting_for.is_none()
-        && let Some(unread) = next_range(request, &cursor)
-    {
-        let scan = read(&db, &filter, &recipients, unread).await?;
+    let unread = unread_ranges(request, &cursor);
+    if waiting_for.is_none() && !unread.is_empty() {
+        let scan = read(&db, &filter, &recipients, source, &unread).await?;
         for (index, recipient) in recipients.iter().enumerate() {
             let events = scan.candidates_of(index);
             let reached = cursor.reached.get(recipient.id.as_str()).copied();
@@ -127,7 +127,7 @@ pub async fn next_batch(
     }
 
     let mut next_cursor = None;
-    if next_range(request, &cursor).is_some() {
+    if !unread_ranges(request, &cursor).is_empty() {
         next_cursor = Some(paging::encode(&cursor));
     }
 
@@ -138,6 +138,40 @@ pub async fn next_batch(
         subscriptions,
         waiting_for,
     })
+}
+
+/// Replays events that a user has selected, without waiting between batches. There must be at most
+/// [`BATCH_EVENTS`], in ascending order. A subscription has one result for each batch.
+pub async fn replay_selection(
+    context: &RequestContext,
+    source: &str,
+    mut sequences: &[i64],
+    targets: &ReplayTargets,
+) -> Result<Vec<SubscriptionBatch>, Error> {
+    let mut results = Vec::new();
+    loop {
+        let ranges = sequences.iter().map(|&sequence| EventRange {
+            first: sequence,
+            last: sequence,
+        });
+        let request = BulkReplay {
+            source: source.to_owned(),
+            ranges: Some(ranges.collect()),
+            push: targets.push.clone(),
+            ignore_filter: targets.ignore_filter,
+            dry_run: targets.dry_run,
+            ..BulkReplay::default()
+        };
+
+        let batch = next_batch(context, &request).await?;
+        results.extend(batch.subscriptions);
+        if batch.cursor.is_none() {
+            return Ok(results);
+        }
+
+        let handled = sequences.partition_point(|&sequence| sequence < batch.next_sequence);
+        sequences = &sequences[handled..];
+    }
 }
 
 fn check_source(context: &RequestContext, source: &str) -> Result<(), Error> {
@@ -208,23 +242,47 @@ async fn read_cursor(db: &Connection, request: &BulkReplay, newest: i64) -> Resu
     Ok(cursor)
 }
 
-/// The first of the requested ranges that is left, cut to the cursor.
-fn next_range(request: &BulkReplay, cursor: &Cursor) -> Option<SequenceRange> {
-    let everything = [EventRange {
+/// The requested ranges that are left, cut to the cursor. They ascend and do not overlap.
+fn unread_ranges(request: &BulkReplay, cursor: &Cursor) -> Vec<RangeInclusive<i64>> {
+    let everything = EventRange {
         first: 1,
         last: cursor.last,
-    }];
-    let ranges = request.ranges.as_deref().unwrap_or(&everything);
+    };
+    let mut requested = request.ranges.clone().unwrap_or(vec![everything]);
+    requested.sort_by_key(|range| range.first);
 
+    let mut ranges = Vec::new();
+    let mut covered = cursor.after;
+    for range in requested {
+        let first = range.first.max(covered + 1);
+        let last = range.last.min(cursor.last);
+        if first <= last {
+            ranges.push(first..=last);
+            covered = last;
+        }
+    }
     ranges
-        .iter()
-        .map(|range| SequenceRange {
-            source: request.source.clone(),
-            after: cursor.after.max(range.first - 1),
-            last: cursor.last.min(range.last),
-        })
-        .filter(|range| range.after < range.last)
-        .min_by_key(|range| range.after)
+}
+
+/// The first ranges that together have `limit` sequences, cut at `day_last`.
+fn batch_ranges(
+    unread: &[RangeInclusive<i64>],
+    day_last: i64,
+    limit: i64,
+) -> Vec<RangeInclusive<i64>> {
+    let mut ranges = Vec::new();
+    let mut sequences = 0;
+    for range in unread {
+        let first = *range.start();
+        let last = day_last.min(*range.end());
+        if first > last || sequences >= limit {
+            break;
+        }
+
+        ranges.push(first..=last);
+        sequences += last - first + 1;
+    }
+    ranges
 }
 
 /// Finds a subscription that is not ready for another batch.
@@ -276,21 +334,26 @@ struct SelectedEvent {
     candidates: Vec<Candidate>,
 }
 
-/// Reads one batch from the start of a range. It ends with its day at the latest.
+/// Reads one batch from the start of `unread`, which must not be empty. It ends with its day at
+/// the latest.
 async fn read(
     db: &Connection,
     filter: &EventFilter,
     recipients: &[Recipient],
-    mut range: SequenceRange,
+    source: &str,
+    unread: &[RangeInclusive<i64>],
 ) -> Result<Scan, Error> {
-    let span = day_after(db, &range.source, range.after).await;
+    let span = day_after(db, source, unread[0].start() - 1).await;
     let Some(span) = span.map_err(StoreError::from)? else {
         return Ok(Scan {
             events: Vec::new(),
-            last: range.last,
+            last: *unread[unread.len() - 1].end(),
         });
     };
-    range.last = range.last.min(span.last_sequence.unwrap_or(i64::MAX));
+
+    let day_last = span.last_sequence.unwrap_or(i64::MAX);
+    let limit = (BATCH_DELIVERIES / recipients.len()).clamp(1, BATCH_EVENTS) as i64;
+    let ranges = batch_ranges(unread, day_last, limit);
 
     let has_filter_or_key = recipients.iter().any(Recipient::reads_events);
     let with_content = has_filter_or_key || filter.search.needs_event();
@@ -300,13 +363,12 @@ async fn read(
         None
     };
 
-    let limit = (BATCH_DELIVERIES / recipients.len()).clamp(1, BATCH_EVENTS) as i64;
-    let hits = events::oldest(db, span.day, &range, limit, with_content).await?;
+    let hits = events::oldest(db, span.day, source, &ranges, limit, with_content).await?;
 
     // If the limit on rows or on bytes has cut the result, the batch ends with its last event.
     let last = match hits.last() {
         Some(hit) if hit.found == limit || hit.found > hits.len() as i64 => hit.row.sequence,
-        _ => range.last,
+        _ => ranges.last().map_or(day_last, |range| *range.end()),
     };
 
     // Parsing large bodies takes a while, which must not delay other requests.
@@ -321,7 +383,7 @@ async fn read(
         let rows: Vec<_> = scan.events.iter().map(|event| event.row.clone()).collect();
         let mut states = events::push_states(db, &rows, filter.subscription.as_ref()).await?;
         scan.events.retain(|event| {
-            let state = states.remove(&(range.source.clone(), event.row.sequence));
+            let state = states.remove(&(source.to_owned(), event.row.sequence));
             filter.matches_deliveries(&state.unwrap_or_default())
         });
     }

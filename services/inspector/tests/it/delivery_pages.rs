@@ -410,8 +410,8 @@ async fn selection_is_sent_oldest_first_and_cancelled_newest_first() {
     ];
     app.form(Some(&ada), "/events/replay", &events).await;
 
-    let replayed = "select string_agg(details ->> 'sequence', ' ' order by id)
-        from audit where action = 'event.replay'";
+    let replayed =
+        "select string_agg(sequence::text, ' ' order by next_attempt_at) from deliveries";
     let order: String = app.db.query_one(replayed, &[]).await.get(0);
     assert_eq!(order, "1 2 3");
 }

@@ -708,6 +708,40 @@ async fn selected_events_are_replayed_to_one_target() {
 }
 
 #[tokio::test]
+async fn selection_may_span_days_and_sources_and_only_one_event_restarts_its_delivery() {
+    let app = TestApp::open_with(LOOPBACK).await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    let events = [Stored::with_body(b"{}"); 3];
+    app.store("alpha", "0 hours", &events).await;
+    app.db.age_events("alpha", "2 days").await;
+    app.store("alpha", "0 hours", &events).await;
+    app.store("beta", "0 hours", &events).await;
+    subscribe(&app, &ada, "warehouse", "latest").await;
+
+    let replay = async |names: &[&str]| {
+        let mut form = vec![("to", "all")];
+        form.extend(names.iter().map(|name| ("id", *name)));
+        let done = app.form(Some(&ada), "/events/replay", &form).await;
+        let location = done.header("location").expect("a redirect");
+        page_text(&app.get(As::Browser(&ada), location).await)
+    };
+
+    // `beta` has no subscription.
+    let page = replay(&["alpha/6", "beta/1", "alpha/4", "alpha/3", "alpha/1"]).await;
+    assert!(page.contains("Replay started for 4 events."), "{page}");
+    let queued = "select array_agg(sequence order by next_attempt_at) from deliveries";
+    app.db.wait_for(queued, "{1,3,4,6}").await;
+
+    let page = replay(&["alpha/1", "alpha/3"]).await;
+    assert!(page.contains("no longer stored: 2 events."), "{page}");
+    app.db.wait_for(queued, "{1,3,4,6}").await;
+
+    let page = replay(&["alpha/1"]).await;
+    assert!(page.contains("Replay started for 1 event."), "{page}");
+    app.db.wait_for(queued, "{3,4,6,1}").await;
+}
+
+#[tokio::test]
 async fn replay_forms_respect_the_filter() {
     let (app, ada) = open(&["acme", "globex", "globex"]).await;
     let id = subscribe(&app, &ada, "acme", "latest").await;
@@ -748,7 +782,7 @@ async fn replay_forms_respect_the_filter() {
         &plan,
         &[
             "alpha/1, alpha/2, alpha/3",
-            "acme Would get 1 event. Its filter leaves out 2.",
+            "acme Would get 1 event. The filter leaves out 2.",
         ],
     );
 
@@ -796,7 +830,7 @@ async fn replay_forms_respect_the_filter() {
         &audit,
         &[
             "replayed alpha/2, ignoring the filter, to",
-            "replayed alpha/1 to",
+            "replayed 1 event to",
         ],
     );
 }

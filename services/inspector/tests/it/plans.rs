@@ -71,7 +71,7 @@ async fn each_statement_on_the_log_reads_one_day() {
         ),
         (
             "events::OLDEST",
-            format!("true, 'alpha', 0, 3, {today}, {tomorrow}, 50, 1000"),
+            format!("true, array[1], array[3], 'alpha', {today}, {tomorrow}, 50, 1000"),
         ),
         (
             "events::AFTER",

@@ -13,44 +13,60 @@ use crate::output::{Screen, note, printable, with_commands};
 use crate::ranges::Ranges;
 use anyhow::Result;
 use hooks_inspector_api::bulk_replay::{
-    BulkReplay, EventRange, ReplayBatch, ReplayTotals, ReplayedEvents,
+    BATCH_EVENTS, BulkReplay, EventRange, ReplayBatch, ReplayTotals, ReplayedEvents,
 };
 use hooks_inspector_api::events::{PushTargets, ReplayResult};
+
+/// The most ranges in one request. They fill a batch, and fit into the inspector's 64 KiB.
+const MAX_RANGES: usize = 2 * BATCH_EVENTS;
+
+/// The requests of a replay, and how far they have got.
+#[derive(Clone)]
+struct Batches {
+    request: BulkReplay,
+    /// The numbers for which the inspector has not confirmed a batch.
+    remaining: Ranges,
+}
+
+impl Batches {
+    async fn next(&mut self, inspector: &Inspector) -> Result<ReplayBatch> {
+        let ranges = self.remaining.iter().map(|range| EventRange {
+            first: *range.start(),
+            last: *range.end(),
+        });
+        self.request.ranges = Some(ranges.take(MAX_RANGES).collect());
+
+        let batch = inspector.replay_batch(&self.request).await?;
+        self.request.cursor = batch.cursor.clone();
+        self.remaining = self.remaining.within(batch.next_sequence, batch.range.last);
+        Ok(batch)
+    }
+}
 
 /// A planned replay. It does not include events that arrive after the plan was made.
 pub struct Replay<'a> {
     inspector: &'a Inspector,
     args: &'a Args,
-    request: BulkReplay,
-    /// The numbers for which the inspector has not confirmed a batch.
-    remaining: Ranges,
+    batches: Batches,
     totals: ReplayTotals,
     results: Results,
 }
 
 impl<'a> Replay<'a> {
-    /// Makes the plan with a dry run. Returns `None` if the events must be replayed one by one.
-    pub async fn plan(
+    /// Plans a replay whose batches apply the period, the search and the state.
+    pub async fn of_search(
         inspector: &'a Inspector,
         args: &'a Args,
         scope: &ReplayScope,
         push: &PushTargets,
-    ) -> Result<Option<(Self, ReplayPlan)>> {
-        let is_named = scope.is_single() && !args.has_search();
-        if args.listeners || args.provider_id.is_some() || is_named {
-            return Ok(None);
-        }
-
+    ) -> Result<(Self, ReplayPlan)> {
         let mut request = BulkReplay {
-            source: args.selection.source.clone(),
             q: args.search_text(),
             subscription: args.state_subscription(push),
             state: args.state,
-            push: push.clone(),
-            ignore_filter: args.ignore_filter,
-            ..BulkReplay::default()
+            ..request_for(args, push)
         };
-        let numbers = match scope {
+        let remaining = match scope {
             ReplayScope::Events(events) => events.clone(),
             ReplayScope::Query(query) => {
                 request.from = query.from;
@@ -58,17 +74,34 @@ impl<'a> Replay<'a> {
                 Ranges::from(1..=i64::MAX)
             }
         };
+        Self::plan(inspector, args, Batches { request, remaining }).await
+    }
 
-        let mut dry_run = BulkReplay {
-            ranges: Some(api_ranges(&numbers)),
-            dry_run: true,
-            ..request.clone()
-        };
-        let mut batch = inspector.replay_batch(&dry_run).await?;
+    /// Plans a replay of events that are selected already.
+    pub async fn of_events(
+        inspector: &'a Inspector,
+        args: &'a Args,
+        events: &Ranges,
+        push: &PushTargets,
+    ) -> Result<(Self, ReplayPlan)> {
+        let request = request_for(args, push);
+        let remaining = events.clone();
+        Self::plan(inspector, args, Batches { request, remaining }).await
+    }
+
+    /// Makes the plan with a dry run.
+    async fn plan(
+        inspector: &'a Inspector,
+        args: &'a Args,
+        mut batches: Batches,
+    ) -> Result<(Self, ReplayPlan)> {
+        let mut dry_run = batches.clone();
+        dry_run.request.dry_run = true;
+        let mut batch = dry_run.next(inspector).await?;
 
         // The first response fixes the end of the replay.
-        let remaining = within(&numbers, batch.range.first, batch.range.last);
-        request.ranges = Some(api_ranges(&remaining));
+        let EventRange { first, last } = batch.range;
+        batches.remaining = batches.remaining.within(first, last);
 
         let mut plan = ReplayPlan::default();
         loop {
@@ -76,22 +109,20 @@ impl<'a> Replay<'a> {
             for number in batch.events(|result| &result.queued) {
                 plan.events.push(number..=number);
             }
-            if batch.cursor.is_none() {
+            if dry_run.remaining.is_empty() {
                 break;
             }
-            dry_run.cursor = batch.cursor;
-            batch = inspector.replay_batch(&dry_run).await?;
+            batch = dry_run.next(inspector).await?;
         }
 
         let replay = Self {
             inspector,
             args,
-            request,
-            remaining,
+            batches,
             totals: ReplayTotals::default(),
             results: Results::default(),
         };
-        Ok(Some((replay, plan)))
+        Ok((replay, plan))
     }
 
     /// Queues all batches, and prints how to continue if it stops. Returns the results so far.
@@ -104,18 +135,18 @@ impl<'a> Replay<'a> {
         if !global.json || result.is_err() || self.results.counts().has_failure() {
             let subject = format!(
                 "{queued} of {} to {}",
-                self.request.source,
+                self.args.selection.source,
                 self.args.names()
             );
             self.results.print(&subject, result.is_ok());
         }
-        if result.is_err() && !self.remaining.is_empty() {
+        if result.is_err() && !self.batches.remaining.is_empty() {
             // The inspector may have queued a batch whose response did not arrive.
             let text = format!(
                 "Stopped with {queued} confirmed as queued. What is queued is still sent. \
                  Continue with"
             );
-            let continuation = self.args.continuation(&self.remaining);
+            let continuation = self.args.continuation(&self.batches.remaining, false);
             note(&with_commands(&text, &[("", &continuation)]));
         }
         result?;
@@ -133,20 +164,19 @@ impl<'a> Replay<'a> {
         let mut stop = GracefulStop::watch()?;
         let mut wait = Wait::begin();
         loop {
-            let request = self.inspector.replay_batch(&self.request);
+            let request = self.batches.next(self.inspector);
             let batch = stop.finish(request, || screen.note(FINISHING)).await?;
             let replayed = self.record(screen, &batch)?;
 
             let follow = self.results.follow(self.inspector, screen, &replayed);
             let mostly_fails = stop.abortable(follow).await?;
-            if batch.cursor.is_none() {
+            if self.batches.remaining.is_empty() {
                 return Ok(());
             }
             if mostly_fails {
                 let message = "the replay has stopped, because most of a batch failed";
                 return Err(CommandError::failed(message).into());
             }
-            self.request.cursor = batch.cursor;
 
             match &batch.waiting_for {
                 None => wait = Wait::begin(),
@@ -163,14 +193,13 @@ impl<'a> Replay<'a> {
     /// Counts and prints a batch. Returns the events that it has queued for each subscription.
     fn record(&mut self, screen: &Screen, batch: &ReplayBatch) -> Result<Vec<ReplayedEvents>> {
         self.totals.add(&batch.subscriptions);
-        self.remaining = within(&self.remaining, batch.next_sequence, i64::MAX);
 
         let mut replayed = Vec::new();
         for result in &batch.subscriptions {
             if !result.queued.is_empty() {
                 self.results.expect(result.queued.len());
                 replayed.push(ReplayedEvents {
-                    source: self.request.source.clone(),
+                    source: self.args.selection.source.clone(),
                     subscription: result.id.clone(),
                     events: result.queued.clone(),
                 });
@@ -179,48 +208,71 @@ impl<'a> Replay<'a> {
 
         let queued = batch.events(|result| &result.queued).len();
         screen.advance(queued as u64);
-        if screen.json && queued > 0 {
-            screen.line(&serde_json::to_string(&json_result(batch))?)?;
+        if screen.json {
+            for line in json_lines(self.args, batch) {
+                screen.line(&serde_json::to_string(&line)?)?;
+            }
         }
         Ok(replayed)
     }
 }
 
-/// A batch in the form that `--json` prints for a single event.
-fn json_result(batch: &ReplayBatch) -> ReplayResult {
-    let mut line = ReplayResult::default();
-    for result in &batch.subscriptions {
-        line.deliveries.extend_from_slice(&result.deliveries);
-        line.ignored_filter |= !result.ignored_filter.is_empty();
+fn request_for(args: &Args, push: &PushTargets) -> BulkReplay {
+    BulkReplay {
+        source: args.selection.source.clone(),
+        push: push.clone(),
+        ignore_filter: args.ignore_filter,
+        ..BulkReplay::default()
+    }
+}
 
-        if !result.queued.is_empty() {
+/// What `--json` prints for a batch. That is one line, or with `--listeners` and `--provider-id`
+/// one for each event. Scripts may rely on both, so the difference must stay.
+fn json_lines(args: &Args, batch: &ReplayBatch) -> Vec<ReplayResult> {
+    let mut events = batch.events(|result| &result.queued);
+    if !args.listeners && args.provider_id.is_none() {
+        if events.is_empty() {
+            return Vec::new();
+        }
+        return vec![json_line(args, batch, |_| true)];
+    }
+
+    events.extend(batch.events(|result| &result.open));
+    events.extend(batch.events(|result| &result.not_reached));
+    if args.listeners {
+        events.extend(batch.events(|result| &result.filtered_out));
+    }
+    events
+        .iter()
+        .map(|event| json_line(args, batch, |number| number == event))
+        .collect()
+}
+
+/// Those events of a batch that `includes` accepts, in the form that a single replay has.
+fn json_line(args: &Args, batch: &ReplayBatch, includes: impl Fn(&i64) -> bool) -> ReplayResult {
+    let has_any = |events: &[i64]| events.iter().any(&includes);
+    let mut line = ReplayResult {
+        listeners: args.listeners,
+        ..ReplayResult::default()
+    };
+
+    for result in &batch.subscriptions {
+        for (number, delivery) in result.queued.iter().zip(&result.deliveries) {
+            if includes(number) {
+                line.deliveries.push(delivery.clone());
+            }
+        }
+        line.ignored_filter |= has_any(&result.ignored_filter);
+
+        if has_any(&result.queued) {
             line.recipients.push(result.id.clone());
         }
-        if !result.filtered_out.is_empty() {
+        if has_any(&result.filtered_out) {
             line.filtered_out.push(result.id.clone());
         }
-        if !result.open.is_empty() || !result.not_reached.is_empty() {
+        if has_any(&result.open) || has_any(&result.not_reached) {
             line.in_flight.push(result.id.clone());
         }
     }
     line
-}
-
-/// The numbers from `first` to `last`.
-pub fn within(numbers: &Ranges, first: i64, last: i64) -> Ranges {
-    let mut kept = Ranges::default();
-    for range in numbers.starting_at(first) {
-        kept.push(*range.start()..=last.min(*range.end()));
-    }
-    kept
-}
-
-fn api_ranges(numbers: &Ranges) -> Vec<EventRange> {
-    numbers
-        .iter()
-        .map(|range| EventRange {
-            first: *range.start(),
-            last: *range.end(),
-        })
-        .collect()
 }

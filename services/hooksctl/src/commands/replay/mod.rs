@@ -3,10 +3,12 @@
 mod bulk;
 mod direct;
 mod file;
+mod listeners;
 mod matching;
 mod plan;
 mod relayed;
 mod results;
+mod single;
 mod wait;
 
 use crate::args::when::{Bounds, Period};
@@ -17,7 +19,7 @@ use crate::ranges::Ranges;
 use anyhow::Result;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_filter::Filter;
-use hooks_inspector_api::events::{PushFilter, PushTargets};
+use hooks_inspector_api::events::{EventQuery as SearchQuery, PushFilter, PushTargets};
 use hooks_subscribe_api::{EventQuery, Order};
 use std::ops::RangeInclusive;
 use std::str::FromStr;
@@ -142,6 +144,25 @@ impl Args {
         }
     }
 
+    /// The search that finds the events of `scope`, and more if that is a list of numbers.
+    fn event_query(&self, scope: &ReplayScope, push: &PushTargets) -> SearchQuery {
+        let mut query = SearchQuery {
+            source: Some(self.selection.source.clone()),
+            q: self.search.clone(),
+            subscription: self.state_subscription(push),
+            push: self.state,
+            ..SearchQuery::default()
+        };
+
+        if let ReplayScope::Query(conditions) = scope {
+            query.from = conditions.from;
+            query.until = conditions.until;
+            query.delivery_id = conditions.delivery_id.clone();
+            query.q = self.search_text();
+        }
+        query
+    }
+
     /// The subscriptions, for messages.
     fn names(&self) -> String {
         if self.subscription == ["all"] {
@@ -151,7 +172,7 @@ impl Args {
     }
 
     /// The command that makes the relay replay the `remaining` events.
-    fn continuation(&self, remaining: &Ranges) -> Hint {
+    fn continuation(&self, remaining: &Ranges, to_listeners: bool) -> Hint {
         let mut words = vec![format!("replay {}/{remaining}", self.selection.source)];
         for name in &self.subscription {
             words.push(format!("--subscription {}", quoted(name)));
@@ -167,7 +188,7 @@ impl Args {
         }
 
         for (is_set, flag) in [
-            (self.listeners, "--listeners"),
+            (to_listeners, "--listeners"),
             (self.ignore_filter, "--ignore-filter"),
             (self.yes, "--yes"),
         ] {

@@ -16,7 +16,7 @@ pub const FINISHING: &str = "Waiting for the open request. Press Ctrl-C again to
 pub struct Results {
     /// The latest known results of each batch and subscription.
     batches: Vec<BatchResults>,
-    /// Deliveries whose results were not read. An older inspector does not report any.
+    /// Deliveries whose results were not read. Their subscription is gone, or the user has interrupted.
     unknown: usize,
 }
 
@@ -95,7 +95,7 @@ impl Results {
     }
 }
 
-/// Returns `None` if the inspector is too old to report results, or the subscription is gone.
+/// Returns `None` if the subscription is gone.
 async fn read(inspector: &Inspector, replayed: &ReplayedEvents) -> Result<Option<BatchResults>> {
     match inspector.replay_results(replayed).await {
         Err(error) if error.is_exit(Exit::NotFound) => Ok(None),

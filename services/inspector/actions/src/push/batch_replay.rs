@@ -121,15 +121,7 @@ async fn plan(
     events: &[Candidate],
     reached: Option<i64>,
 ) -> Result<SubscriptionBatch, OperatorError> {
-    let mut result = SubscriptionBatch {
-        id: recipient.id.clone(),
-        queued: Vec::new(),
-        ignored_filter: Vec::new(),
-        filtered_out: Vec::new(),
-        open: Vec::new(),
-        not_reached: Vec::new(),
-        deliveries: Vec::new(),
-    };
+    let mut result = SubscriptionBatch::empty(recipient.id.clone());
     let Some(first) = events.first() else {
         return Ok(result);
     };

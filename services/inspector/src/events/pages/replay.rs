@@ -3,7 +3,8 @@
 use super::detail_data::EventData;
 use super::list::parse_filter;
 use super::replay_results::results_path;
-use crate::events::replay::replay;
+use crate::events::bulk_replay::replay_selection;
+use crate::events::replay::{check_permissions, replay};
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::push::api::subscriptions::visible;
@@ -13,15 +14,18 @@ use crate::ui::links::{EVENT_FILTERS, event_path};
 use crate::ui::phrases::counted;
 use crate::ui::words::date_time;
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_inspector_api::bulk_replay::{
+    BATCH_EVENTS, ReplayTotals, SubscriptionBatch, distinct_events,
+};
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::LatestOnly;
 use maud::{Markup, html};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
 /// The most events that one request replays. Their names must fit into a form of 64 KiB.
-const MAX_EVENTS: usize = 500;
+const MAX_EVENTS: usize = BATCH_EVENTS;
 /// How long the search for the events may take: a third of the time limit of a request.
 pub(super) const SEARCH_TIME: Duration = Duration::from_secs(10);
 /// How many events that search reads at a time.
@@ -257,39 +261,53 @@ fn replay_in_batches(context: &RequestContext) -> Result<Response, Error> {
     Ok(Response::see_other(format!("/events/replay-all?{query}")))
 }
 
-/// What a replay would do for one subscription.
-#[derive(Default)]
-struct Forecast {
-    /// How many events it would get.
-    sent: i64,
-    /// How many events its filter leaves out.
-    filtered_out: i64,
+/// Replays events to subscriptions, and returns the results for each source that has any.
+async fn replay_to_subscriptions<'a>(
+    context: &RequestContext,
+    ids: &'a [(String, i64)],
+    targets: &ReplayTargets,
+) -> Result<BTreeMap<&'a str, Vec<SubscriptionBatch>>, Error> {
+    check_permissions(context, targets)?;
+
+    let mut by_source: BTreeMap<&str, BTreeSet<i64>> = BTreeMap::new();
+    for (source, sequence) in ids {
+        by_source.entry(source).or_default().insert(*sequence);
+    }
+    if targets.push == PushTargets::All {
+        let subscriptions = visible(context, None).await?;
+        by_source.retain(|source, _| subscriptions.iter().any(|one| one.source == *source));
+    }
+
+    let mut results = BTreeMap::new();
+    for (source, sequences) in by_source {
+        let sequences = Vec::from_iter(sequences);
+        let batches = replay_selection(context, source, &sequences, targets).await?;
+        results.insert(source, batches);
+    }
+    Ok(results)
 }
 
 /// Replays the events as a dry run, and counts them for each subscription.
 async fn forecasts(
     context: &RequestContext,
     ids: &[(String, i64)],
-) -> Result<HashMap<SubscriptionId, Forecast>, Error> {
+) -> Result<HashMap<SubscriptionId, ReplayTotals>, Error> {
     let targets = ReplayTargets {
         push: PushTargets::All,
         dry_run: true,
         ..ReplayTargets::default()
     };
+    let results = replay_to_subscriptions(context, ids, &targets).await?;
 
-    let mut forecasts: HashMap<SubscriptionId, Forecast> = HashMap::new();
-    for (source, sequence) in ids {
-        let result = match replay(context, source, *sequence, &targets).await {
-            Err(Error::NotFound(_) | Error::EventErased { .. }) => continue,
-            result => result?,
-        };
-
-        for id in result.recipients {
-            forecasts.entry(id).or_default().sent += 1;
+    let mut forecasts: HashMap<SubscriptionId, ReplayTotals> = HashMap::new();
+    for mut result in results.into_values().flatten() {
+        // The replay of a single event leaves nothing alone.
+        if ids.len() == 1 {
+            result.queued.append(&mut result.open);
+            result.queued.append(&mut result.not_reached);
         }
-        for id in result.filtered_out {
-            forecasts.entry(id).or_default().filtered_out += 1;
-        }
+        let totals = forecasts.entry(result.id.clone()).or_default();
+        totals.add(&[result]);
     }
     Ok(forecasts)
 }
@@ -383,20 +401,25 @@ pub(super) fn search_facts(query: &Pairs) -> Result<Markup, Error> {
 fn plan_facts(
     query: &Pairs,
     subscriptions: &[Subscription],
-    forecasts: &HashMap<SubscriptionId, Forecast>,
+    forecasts: &HashMap<SubscriptionId, ReplayTotals>,
 ) -> Result<Markup, Error> {
     Ok(html! { dl.facts {
         (search_facts(query)?)
         @for subscription in subscriptions {
-            @if let Some(&Forecast { sent, filtered_out }) = forecasts.get(&subscription.id) {
+            @if let Some(totals) = forecasts.get(&subscription.id) {
                 dt { (subscription.settings.name) }
-                dd {
-                    "Would get " (counted(sent, "event")) "."
-                    @if filtered_out > 0 { " Its filter leaves out " (filtered_out) "." }
-                }
+                dd { "Would get " (totals_text(totals)) }
             }
         }
     } })
+}
+
+pub(super) fn totals_text(totals: &ReplayTotals) -> Markup {
+    html! {
+        (counted(i64::from(totals.queued), "event")) "."
+        @if totals.filtered_out > 0 { " The filter leaves out " (totals.filtered_out) "." }
+        @if let Some(text) = totals.left_alone() { " " (text) }
+    }
 }
 
 /// Replays the events that the form of [`plan`] names. Shows the results if they are of one
@@ -410,34 +433,85 @@ pub async fn many(context: RequestContext) -> Result<Response, Error> {
     ids.sort();
     ids.dedup();
 
-    let mut sent = 0;
-    let mut filtered = 0;
-    let mut skipped = 0;
-    let mut queued: HashMap<SubscriptionId, Vec<i64>> = HashMap::new();
-    for (source, sequence) in &ids {
-        match replay(&context, source, *sequence, &targets).await {
-            Ok(result) if result.is_sent() => {
-                sent += 1;
-                for id in result.recipients {
-                    queued.entry(id).or_default().push(*sequence);
-                }
-            }
-            Ok(result) if result.is_filtered_out() => filtered += 1,
-            // It is being sent already, or has expired since.
-            Ok(_)
-            | Err(Error::Conflict { .. } | Error::NotFound(_) | Error::EventErased { .. }) => {
-                skipped += 1
-            }
-            Err(error) => return Err(error),
-        }
+    if targets.listeners {
+        let sent = replay_to_listeners(&context, &ids, &targets).await?;
+        let notice = notice(ids.len(), sent, 0);
+        return Ok(Response::see_other(format!("/events?{notice}")));
     }
 
-    let notice = format!("done=replayed_events&n={sent}&filtered={filtered}&skipped={skipped}");
-    let sources: BTreeSet<&str> = ids.iter().map(|(source, _)| source.as_str()).collect();
-    if sources.len() == 1
-        && let Some(path) = results_path(&ids[0].0, &targets, &queued)
+    let results = match ids.as_slice() {
+        [(source, sequence)] => {
+            let results = replay_one(&context, source, *sequence, &targets).await?;
+            BTreeMap::from([(source.as_str(), results)])
+        }
+        _ => replay_to_subscriptions(&context, &ids, &targets).await?,
+    };
+
+    let mut sent = 0;
+    let mut filtered = 0;
+    for results in results.values() {
+        let queued = distinct_events(results, |result| &result.queued);
+        let filtered_out = distinct_events(results, |result| &result.filtered_out);
+        sent += queued.len();
+        filtered += filtered_out.difference(&queued).count();
+    }
+    let notice = notice(ids.len(), sent, filtered);
+
+    let source = ids[0].0.as_str();
+    if ids.iter().all(|(other, _)| other == source)
+        && let Some(results) = results.get(source)
+        && let Some(path) = results_path(source, &targets, results)
     {
         return Ok(Response::see_other(format!("{path}&{notice}")));
     }
     Ok(Response::see_other(format!("/events?{notice}")))
+}
+
+/// The query that makes the next page say what became of the `selected` events.
+fn notice(selected: usize, sent: usize, filtered: usize) -> String {
+    let skipped = selected - sent - filtered;
+    format!("done=replayed_events&n={sent}&filtered={filtered}&skipped={skipped}")
+}
+
+/// Sends events to the listeners one by one. Returns how many of them are still stored.
+async fn replay_to_listeners(
+    context: &RequestContext,
+    ids: &[(String, i64)],
+    targets: &ReplayTargets,
+) -> Result<usize, Error> {
+    let mut sent = 0;
+    for (source, sequence) in ids {
+        match replay(context, source, *sequence, targets).await {
+            Ok(_) => sent += 1,
+            Err(Error::NotFound(_) | Error::EventErased { .. }) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(sent)
+}
+
+/// Replays one event to subscriptions. Unlike a batch, this also makes a pending delivery due.
+async fn replay_one(
+    context: &RequestContext,
+    source: &str,
+    sequence: i64,
+    targets: &ReplayTargets,
+) -> Result<Vec<SubscriptionBatch>, Error> {
+    let result = match replay(context, source, sequence, targets).await {
+        // It is being sent already, or has expired since.
+        Err(Error::Conflict { .. } | Error::NotFound(_) | Error::EventErased { .. }) => {
+            return Ok(Vec::new());
+        }
+        result => result?,
+    };
+
+    let queued = result.recipients.into_iter().map(|id| SubscriptionBatch {
+        queued: vec![sequence],
+        ..SubscriptionBatch::empty(id)
+    });
+    let filtered_out = result.filtered_out.into_iter().map(|id| SubscriptionBatch {
+        filtered_out: vec![sequence],
+        ..SubscriptionBatch::empty(id)
+    });
+    Ok(queued.chain(filtered_out).collect())
 }

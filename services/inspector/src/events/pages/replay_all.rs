@@ -4,7 +4,7 @@
 //! for each batch.
 
 use super::list::parse_filter;
-use super::replay::{SEARCH_TIME, resend_warning, search_facts};
+use super::replay::{SEARCH_TIME, resend_warning, search_facts, totals_text};
 use super::replay_results::{Latest, PATH, Progress, QueuedEvents};
 use crate::events::bulk_replay::next_batch;
 use crate::http::error::Error;
@@ -12,7 +12,6 @@ use crate::http::{Pairs, RequestContext, Response, paging};
 use crate::push::api::subscriptions::visible;
 use crate::ui::layout::{csrf, detail};
 use crate::ui::links::EVENT_FILTERS;
-use crate::ui::phrases::counted;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::bulk_replay::{
     BulkReplay, BusySubscription, EventRange, ReplayTotals, ResultCounts,
@@ -186,14 +185,6 @@ async fn plan_page(
 fn range_fact(query: &Pairs, range: EventRange) -> Markup {
     let source = query.get("source").unwrap_or_default();
     html! { dt { "Range" } dd { (source) "/" (range.first) ".." (range.last) } }
-}
-
-fn totals_text(totals: &ReplayTotals) -> Markup {
-    html! {
-        (counted(i64::from(totals.queued), "event")) "."
-        @if totals.filtered_out > 0 { " The filter leaves out " (totals.filtered_out) "." }
-        @if let Some(text) = totals.left_alone() { " " (text) }
-    }
 }
 
 fn controls(label: &str) -> Markup {

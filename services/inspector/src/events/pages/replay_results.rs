@@ -7,12 +7,12 @@ use crate::ui::words::{Tone, sign};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::bulk_replay::{
     BATCH_EVENTS, BatchResults, BusySubscription, EventRange, ReplayTotals, ReplayedEvents,
-    ResultCounts,
+    ResultCounts, SubscriptionBatch, distinct_events,
 };
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
 /// The page of a replay in batches, which also shows the results of smaller ones.
 pub const PATH: &str = "/events/replay-all";
@@ -37,22 +37,26 @@ pub struct Progress {
     pub has_stopped: bool,
 }
 
-/// The address that shows the results of events of one source, which were replayed one by one.
-///
-/// `queued` has the ascending numbers of the events for each subscription. None if it is empty.
+/// The address that shows the results of events that were selected in one source. None if nothing
+/// was queued.
 pub fn results_path(
     source: &str,
     targets: &ReplayTargets,
-    queued: &HashMap<SubscriptionId, Vec<i64>>,
+    results: &[SubscriptionBatch],
 ) -> Option<String> {
-    let events: BTreeSet<i64> = queued.values().flatten().copied().collect();
+    let mut queued: HashMap<&SubscriptionId, Vec<i64>> = HashMap::new();
+    for result in results.iter().filter(|result| !result.queued.is_empty()) {
+        queued.entry(&result.id).or_default().extend(&result.queued);
+    }
+
+    let events = distinct_events(results, |result| &result.queued);
     let range = EventRange {
         first: *events.first()?,
         last: *events.last()?,
     };
     let latest = queued
-        .iter()
-        .map(|(id, events)| QueuedEvents::new(id.clone(), events));
+        .into_iter()
+        .map(|(id, events)| QueuedEvents::new(id.clone(), &events));
 
     let progress = Progress {
         range,

@@ -11,6 +11,7 @@ use hooks_subscribe_api::duplicates::{self, Duplicates};
 use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 use time::OffsetDateTime;
 
 hooks_core::statements! {
@@ -451,23 +452,27 @@ pub async fn subscription_choices(
     Ok(db.list(query).await?)
 }
 
-/// Reads the oldest events in a range of a day. Headers and bodies are read only `with_content`.
+/// Reads the oldest events of a source that lie in `ranges` and on `day`. The ranges must not
+/// overlap. Headers and bodies are read only `with_content`.
 ///
 /// # Errors
 /// If a statement fails.
 pub async fn oldest(
     db: &Connection,
     day: Day,
-    range: &SequenceRange,
+    source: &str,
+    ranges: &[RangeInclusive<i64>],
     limit: i64,
     with_content: bool,
 ) -> Result<Vec<SearchHit>, StoreError> {
+    let firsts: Vec<i64> = ranges.iter().map(|range| *range.start()).collect();
+    let lasts: Vec<i64> = ranges.iter().map(|range| *range.end()).collect();
     let day_start = day.start();
     let day_end = day.end();
     let query = query!(OLDEST {
-        source: range.source,
-        after_sequence: range.after,
-        last_sequence: range.last,
+        source,
+        firsts,
+        lasts,
         day_start,
         day_end,
         limit,
