@@ -481,10 +481,7 @@ begin
         and stored_notice.kind = append_system_event.kind
     for update;
 
-    -- The trigger `after_failure` has counted these. Workers of 1.0.0-rc.3 pass them again.
-    if notice.kind <> 'delivery.failed' then
-        notice.suppressed := notice.suppressed + occurrences;
-    end if;
+    notice.suppressed := notice.suppressed + occurrences;
     notice.details := coalesce(append_system_event.details, notice.details);
 
     -- Another caller may have stored an event while this one waited.

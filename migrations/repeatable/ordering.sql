@@ -21,10 +21,6 @@ begin
 end
 $$;
 
--- `replace_older` had this name in 1.0.0-rc.3. A migration cannot drop it, because the triggers
--- call it until this file has replaced them.
-drop function if exists hooks_relay.replace_before;
-
 -- Cancels the pending deliveries of a key that come before an event, except replays. Returns their
 -- number, and the times and failures that the event's delivery takes over. Skips locked ones. The
 -- caller has locked the cursor row.

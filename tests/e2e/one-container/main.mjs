@@ -383,9 +383,6 @@ async function builtInFileRejectsDatabaseOfAnother() {
   await relay.stop();
 
   assert.match((await Container.errors()).join(), /another hooks\.yaml.*supply that file/);
-  // 1.0.0-rc.2 records no file.
-  await sql("delete from hooks_relay.config_files");
-  assert.match((await Container.errors()).join(), /another hooks\.yaml.*supply that file/);
 }
 
 const slow = [

@@ -1,5 +1,5 @@
 //! Checks the links between the documents, the paths of documents that programs and comments name,
-//! the table of the guarantees' tests, and which documents mention release candidates.
+//! and the table of the guarantees' tests.
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use std::collections::{BTreeMap, BTreeSet};
@@ -268,57 +268,4 @@ fn every_section_of_the_guarantees_is_in_the_table() {
             "add the tests of {heading:?} to tests/README.md"
         );
     }
-}
-
-/// Whether `text` has the words "release candidate", or a suffix such as `rc.3` or `rc3`.
-fn mentions_release_candidate(text: &str) -> bool {
-    let text = text.to_lowercase();
-    let words: Vec<&str> = text
-        .split(|c: char| !c.is_alphanumeric() && c != '.')
-        .filter(|word| !word.is_empty())
-        .collect();
-
-    let has_suffix = words
-        .iter()
-        .filter_map(|word| word.strip_prefix("rc"))
-        .map(|rest| rest.trim_start_matches('.'))
-        .any(|number| number.starts_with(|c: char| c.is_ascii_digit()));
-    has_suffix || words.join(" ").contains("release candidate")
-}
-
-#[test]
-fn mentions_of_release_candidates_are_found() {
-    for (text, expected) in [
-        ("since 1.0.0-rc.2.", true),
-        ("[back](upgrade.md#back-to-100-rc3)", true),
-        ("Release\ncandidates may change", true),
-        ("1.0.0, `#rc=3`, policy-rc.d and src.1", false),
-    ] {
-        assert_eq!(mentions_release_candidate(text), expected, "{text}");
-    }
-}
-
-/// The other documents describe the product as it is.
-#[test]
-fn only_documents_about_history_mention_release_candidates() {
-    let root = root();
-    let history = [
-        ".github/CHANGELOG.md",
-        "shared/docs/guides/upgrade.md",
-        "shared/docs/adr",
-    ]
-    .map(|path| root.join(path));
-
-    let found: Vec<PathBuf> = text_files(&root)
-        .into_iter()
-        .filter(|(path, _)| path.extension() == Some("md".as_ref()))
-        .filter(|(path, _)| !history.iter().any(|allowed| path.starts_with(allowed)))
-        .filter(|(_, text)| mentions_release_candidate(text))
-        .map(|(path, _)| path)
-        .collect();
-
-    assert!(
-        found.is_empty(),
-        "move what these say about release candidates to the upgrade guide: {found:?}"
-    );
 }

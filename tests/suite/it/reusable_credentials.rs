@@ -470,7 +470,7 @@ async fn assert_echo_is_masked(relay: &Relay, member: &str, source: &str, value:
     let delivery = relay.get(member, &path).await.text();
     assert!(delivery.contains("got ***"), "{delivery}");
 
-    // A worker of 1.0.0-rc.2 records the response unmasked.
+    // A response that was recorded before the location was known.
     let unmasked =
         format!("update attempts set response = 'old {value}' where delivery_id = '{id}'");
     relay.db.execute(&unmasked, &[]).await;
@@ -562,7 +562,7 @@ async fn weak_signature_reaches_receivers_but_no_reader() {
         relay.db.wait_for(&stored, "0").await;
     }
 
-    // The workers of 1.0.0-rc.2 would remove a location that begins with `header:`.
+    // Workers would remove a location that begins with `header:`.
     let recorded = "select string_agg(place, ' ') from sources, unnest(credentials) place";
     relay.db.wait_for(recorded, "weak_header:X-Sig").await;
 

@@ -31,11 +31,10 @@ const MIGRATION_LOCK: i64 = 0x686f_6f6b_735f_6d69;
 /// A shorter `HOOKS_BOOTSTRAP_TOKEN` could be guessed.
 const MIN_BOOTSTRAP_TOKEN_BYTES: usize = 20;
 
-/// What to do about a database that a build from before the first release has created.
-const EARLIER_BUILD: &str = "the database is from an earlier build of hooks, and cannot be \
-    upgraded. To start again without its data, drop the database, create it again, and run \
-    `hooksctl migrate`. With Compose, run `docker compose down --volumes`, then `docker compose \
-    up`. With `hooksctl dev`, run `rm -r \"$(realpath .hooks/pg)\"`";
+/// What to do about a database that has another draft of an unreleased migration.
+const START_AGAIN: &str = "To start again without its data, drop the database, create it again, \
+    and run `hooksctl migrate`. With Compose, run `docker compose down --volumes`, then `docker \
+    compose up`. With `hooksctl dev`, run `rm -r \"$(realpath .hooks/pg)\"`";
 
 /// What a run has changed.
 #[derive(Debug, Default)]
@@ -70,7 +69,6 @@ async fn migrate_locked(
     role_options: &RoleOptions,
     passwords: PasswordLookup<'_>,
 ) -> Result<MigrationReport> {
-    reject_earlier_build(connection).await?;
     check_server(connection).await?;
     let roles = Roles::choose(connection, role_options).await?;
     check_rights(connection).await?;
@@ -199,32 +197,6 @@ async fn is_newer(connection: &Connection) -> Result<bool> {
     Ok(row.get(0))
 }
 
-/// Fails if a build from before the first release has created the database.
-///
-/// Those builds had their own version numbers, first in `public`, and no repeatable files. This
-/// reads only the catalog, so it needs no rights. An application's `schema_versions` does not
-/// count.
-async fn reject_earlier_build(connection: &Connection) -> Result<()> {
-    let query = "select exists (
-        select from pg_class as relation
-        join pg_namespace as namespace on namespace.oid = relation.relnamespace
-        join pg_attribute as attribute on attribute.attrelid = relation.oid
-        where namespace.nspname in ('hooks_relay', 'public')
-            and relation.relname = 'schema_versions'
-            and attribute.attname = 'oldest_build'
-    ) and not exists (
-        select from pg_class as relation
-        join pg_namespace as namespace on namespace.oid = relation.relnamespace
-        where namespace.nspname = 'hooks_relay' and relation.relname = 'repeatable_files')";
-    let row = connection.query_one(query, &[]).await.map_err(readable)?;
-
-    let is_of_earlier_build: bool = row.get(0);
-    if is_of_earlier_build {
-        bail!(CommandError::rejected(EARLIER_BUILD));
-    }
-    Ok(())
-}
-
 /// Fails if no migration can succeed in this database.
 async fn check_server(connection: &Connection) -> Result<()> {
     let query =
@@ -341,8 +313,6 @@ async fn create_relay_schema(connection: &Connection, owner: &str) -> Result<()>
 
 /// The names of the migrations and the files that the database still needs.
 pub async fn pending(connection: &mut Connection) -> Result<Vec<String>> {
-    reject_earlier_build(connection).await?;
-
     let mut names = missing_migrations(connection).await?;
     if is_newer(connection).await? {
         return Ok(names);
@@ -398,12 +368,12 @@ async fn missing_migrations(connection: &mut Connection) -> Result<Vec<String>> 
             Some(_) if RELEASED.contains(&format!("{}.sql", embedded.name())) => {
                 bail!(CommandError::rejected(format!(
                     "the released migration {embedded} differs between this program and the \
-                     database; use an official build. If an unreleased build has created the \
-                     database, see shared/docs/guides/upgrade.md"
+                     database; use an official build"
                 )))
             }
             Some(_) => bail!(CommandError::rejected(format!(
-                "{embedded} has changed: {EARLIER_BUILD}"
+                "the unreleased migration {embedded} has changed since this database got it. \
+                 {START_AGAIN}"
             ))),
         }
     }

@@ -233,37 +233,6 @@ async fn newer_database_keeps_its_functions_and_grants() {
 }
 
 #[tokio::test]
-async fn migrate_rejects_a_database_of_an_earlier_build_and_leaves_it_untouched() {
-    // Complete, and with a version that fits, so that only the check rejects it.
-    let with_own_schema = TestDb::create().await;
-    execute(&with_own_schema, "drop table repeatable_files").await;
-    let in_public = empty_database().await;
-    let versions = "create table public.schema_versions as select 18 as version, 1 as oldest_build";
-    execute(&in_public, versions).await;
-    let advice = [
-        "earlier build",
-        "drop the database",
-        "docker compose down --volumes",
-    ];
-
-    for db in [with_own_schema, in_public] {
-        let before = dump(&db, &[]).await;
-        for command in [&["migrate"][..], &["migrate", "--check"]] {
-            assert_says(&ctl(&db, command).await, 4, &advice);
-        }
-        assert_same(&before, &dump(&db, &[]).await);
-        assert_eq!(
-            text(
-                &db,
-                &format!("to_regrole('{}_owner') is null", role_prefix(&db))
-            )
-            .await,
-            "true"
-        );
-    }
-}
-
-#[tokio::test]
 async fn database_with_another_version_of_a_migration_is_not_migrated() {
     let db = migrated_database().await;
     change_files(&db).await;

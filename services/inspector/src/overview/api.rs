@@ -123,8 +123,7 @@ pub async fn problems(
         None => sources::api::sources::select(&context, query.source.as_deref()).await?,
     };
 
-    // An empty list for a mistyped name would look healthy. The status is not 404, which tells
-    // hooksctl that the inspector is too old for this route.
+    // An empty list for a mistyped name would look healthy.
     if let Some(id) = &query.subscription {
         let db = context.connection().await?;
         let found = subscription_choice(&db, id).await?;

@@ -200,8 +200,7 @@ async fn stuck_key_raises_the_buffers_of_other_keys_by_at_most_a_quarter() {
 
 #[tokio::test]
 async fn subscriptions_without_a_key_need_at_most_15_percent_more_buffers() {
-    // The buffers that a delivery used in 1.0.0-rc.1, without ordering keys. Runs differ by about
-    // 0.1.
+    // The buffers that a delivery used before there were ordering keys. Runs differ by about 0.1.
     for (filter, before) in [(None, 29.0), (Some(json!("n?")), 53.0)] {
         let buffers = Meter::start(|new| new.settings.r#where = filter)
             .await

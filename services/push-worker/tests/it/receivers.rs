@@ -254,11 +254,11 @@ async fn failure_is_reported_by_another_worker_if_its_own_has_died() {
 }
 
 #[tokio::test]
-async fn failure_counts_once_if_a_worker_of_the_previous_release_reports_it() {
+async fn report_adds_the_error_to_a_failure_that_is_counted_already() {
     let rig = fail_without_report().await;
 
     rig.run(
-        r#"select append_system_event(id, 'delivery.failed', 'evt_1', '{"error": "no"}', 1)
+        r#"select append_system_event(id, 'delivery.failed', 'evt_1', '{"error": "no"}', 0)
            from push_subscriptions"#,
     )
     .await;

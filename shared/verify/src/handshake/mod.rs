@@ -50,7 +50,7 @@ pub(crate) struct Challenge {
 enum TokenCheck {
     /// The query parameter that must equal the source's `verify_token`.
     Parameter(String),
-    /// No parameter is named, so no request passes. This is only a warning, because 1.0.0-rc.2
+    /// No parameter is named, so no request passes. This is only a warning, because 1.0.0
     /// accepts such a configuration.
     Incomplete,
 }

@@ -23,8 +23,7 @@ const SECRET_WORDS: [&str; 6] = [
 
 /// The prefix of the location of a weak signature in a header.
 ///
-/// It differs from `header:` because push removes those headers, as does release 1.0.0-rc.2, and
-/// receivers need the signature.
+/// It differs from `header:` because push removes those headers, and receivers need the signature.
 pub(super) const WEAK_HEADER: &str = "weak_header:";
 /// As [`WEAK_HEADER`], for a query parameter.
 pub(super) const WEAK_QUERY: &str = "weak_query:";
@@ -39,8 +38,7 @@ static IN_HANDSHAKES: LazyLock<Vec<String>> = LazyLock::new(|| {
 
 /// The prefix that marks one of [`IN_HANDSHAKES`] as the place of a credential in events.
 ///
-/// Recorded locations are never removed, and those of release 1.0.0-rc.3 do not say which belong to
-/// handshakes. So the exception is marked, and not the handshake.
+/// Databases hold locations with this prefix, and never remove one, so it cannot change.
 const IN_EVENTS: &str = "in_events:";
 
 /// Whether a header's name alone shows that its value is a credential.

@@ -3,11 +3,5 @@
 insert into hooks_relay.config_files (config_hash, is_built_in)
 select $config_hash::text, true
 where not exists (
-        select from hooks_relay.config_files
-        where not is_built_in and config_hash <> $config_hash)
-    -- 1.0.0-rc.2 records no file, so any other trace of a service counts as one.
-    and (exists (select from hooks_relay.config_files)
-        or not (exists (select from hooks_relay.sources)
-            or exists (select from hooks_relay.source_heads where last_sequence > 0)
-            or exists (select from hooks_relay.last_maintenance)))
+    select from hooks_relay.config_files where not is_built_in and config_hash <> $config_hash)
 on conflict (config_hash) do update set is_built_in = true

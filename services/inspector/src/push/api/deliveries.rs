@@ -217,8 +217,8 @@ fn path_and_query(url: &str) -> &str {
     url.splitn(4, '/').nth(3).unwrap_or_default()
 }
 
-/// The event's weak signatures, if a recorded response may repeat them. The workers of 1.0.0-rc.2
-/// did not mask these.
+/// The event's weak signatures, if a recorded response may repeat them. A worker masks only those
+/// whose location was known when it recorded the response.
 async fn weak_signatures(
     context: &RequestContext,
     db: &Connection,
