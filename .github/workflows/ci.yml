@@ -32,8 +32,8 @@ jobs:
         include:
           - steps: format workflows dependencies lint
           - steps: tests scale
-          - steps: programs guides destinations sources failover download soak release
-          - steps: browser api clients deploy
+          - steps: programs guides clients
+          - steps: browser api
           - steps: containers
     steps:
       - uses: actions/checkout@v4
@@ -47,13 +47,21 @@ jobs:
     if: inputs.full || github.event.schedule == '17 2 * * *'
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - steps: full_size download destinations sources failover soak deploy release
+          - steps: docs platforms postgres18 aged model bench power_cut packet_loss pg_upgrade queue one_container upgrade pods provider_sdks
     steps:
       - uses: actions/checkout@v4
         with:
           # The upgrade builds the previous release.
           fetch-depth: 0
       - uses: Swatinem/rust-cache@v2
-      - run: sudo --preserve-env=PATH,HOME,CI .ci/run packages docs platforms postgres18 aged model bench power_cut packet_loss pg_upgrade queue one_container upgrade pods provider_sdks
+        with:
+          key: ${{ matrix.steps }}
+      - run: sudo --preserve-env=PATH,HOME,CI .ci/run packages ${{ matrix.steps }}
 
   advisories:
     runs-on: ubuntu-24.04

@@ -1,7 +1,6 @@
 //! A database per test.
 
 use parking_lot::Mutex;
-use std::time::Duration;
 
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, Error, Row};
@@ -9,9 +8,6 @@ use tokio_postgres::{Client, Error, Row};
 use crate::pg::{self, Cluster, ROLE_PASSWORD, ROLES, TEMPLATE, TEMPLATE_DAY};
 use crate::sql::NumberedSql;
 use crate::{TIMEOUT, midnight, until_done};
-
-/// How long to try to drop a test's database.
-const DROP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A separate database for one test. A separate schema is not enough, because NOTIFY reaches every
 /// schema of a database. Dropping the value drops the database (best effort).
@@ -35,17 +31,12 @@ impl TestDb {
         midnight::wait_if_near().await;
 
         let db = Self::named_on(cluster);
-        let admin = cluster.superuser_client("postgres").await;
-
         let create = format!(
             "create database {} template {TEMPLATE} strategy file_copy",
             db.name
         );
-        admin
-            .batch_execute(&create)
-            .await
-            .unwrap_or_else(|error| panic!("{create}: {error:?}"));
-        copy_database_properties(&admin, &db.name).await;
+        db.create_with(vec![create, copy_properties(&db.name)])
+            .await;
 
         if TEMPLATE_DAY.get() != Some(&midnight::today()) {
             let client = db.client().await;
@@ -61,15 +52,14 @@ impl TestDb {
     /// Creates an empty database on `cluster`, without running `hooksctl migrate`.
     pub async fn empty_on(cluster: &Cluster) -> Self {
         let db = Self::named_on(cluster);
-        let admin = cluster.superuser_client("postgres").await;
-
         let create = format!("create database {} template template0", db.name);
-        admin
-            .batch_execute(&create)
-            .await
-            .unwrap_or_else(|error| panic!("{create}: {error:?}"));
-
+        db.create_with(vec![create]).await;
         db
+    }
+
+    async fn create_with(&self, statements: Vec<String>) {
+        let result = self.cluster.administer(statements).await.expect("a task");
+        result.unwrap_or_else(|error| panic!("create {}: {error:?}", self.name));
     }
 
     fn named_on(cluster: &Cluster) -> Self {
@@ -230,10 +220,10 @@ impl TestDb {
     }
 }
 
-/// Copies what `create database … template` leaves out: the owner, the grants and the settings of
-/// the database.
-async fn copy_database_properties(admin: &Client, name: &str) {
-    let copy = format!(
+/// The statements that copy what `create database … template` leaves out: the owner, the grants and
+/// the settings of the database.
+fn copy_properties(name: &str) -> String {
+    format!(
         "update pg_database set datdba = original.datdba, datacl = original.datacl
          from pg_database as original
          where original.datname = '{TEMPLATE}' and pg_database.datname = '{name}';
@@ -244,37 +234,13 @@ async fn copy_database_properties(admin: &Client, name: &str) {
          join pg_database as original
              on original.oid = setting.setdatabase and original.datname = '{TEMPLATE}'
          join pg_database as clone on clone.datname = '{name}'"
-    );
-    admin
-        .batch_execute(&copy)
-        .await
-        .unwrap_or_else(|error| panic!("copy grants to {name}: {error:?}"));
+    )
 }
 
 impl Drop for TestDb {
     fn drop(&mut self) {
-        let url = self.cluster.url("postgres");
-        let drop_database = format!("drop database if exists {} with (force)", self.name);
-        let cluster = self.cluster.clone();
-
-        // Use a thread, because the test's runtime may be shutting down. Nothing joins it: if the
-        // process ends first, the whole cluster is removed.
-        std::thread::spawn(move || {
-            let _keep_cluster_alive = cluster;
-            let Ok(runtime) = tokio::runtime::Builder::new_current_thread()
-                .enable_all()
-                .build()
-            else {
-                return;
-            };
-
-            runtime.block_on(async {
-                let work = async {
-                    let client = pg::connect(&url).await.ok()?;
-                    client.batch_execute(&drop_database).await.ok()
-                };
-                let _ = tokio::time::timeout(DROP_TIMEOUT, work).await;
-            });
-        });
+        // Nothing waits for this. If the cluster ends first, all of its databases are removed.
+        let statement = format!("drop database if exists {} with (force)", self.name);
+        self.cluster.administer(vec![statement]);
     }
 }

@@ -8,8 +8,13 @@ pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The first pause between probes. Each later pause is longer, up to [`MAX_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(1);
-/// The longest pause between probes. It delays no test noticeably, and takes little CPU time.
+/// The longest pause between cheap probes. It delays no test noticeably, and takes little CPU time.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
+/// A probe that starts a process or opens a connection is expensive, so the pause after it is this
+/// many times as long as the probe. That leaves the CPU to the work that the test waits for.
+const PAUSE_PER_PROBE: u32 = 3;
+/// Even that pause is at most this fraction of the patience, which is 0.5 s of [`TIMEOUT`].
+const MIN_PROBES: u32 = 120;
 /// How many times its `patience` [`until_done`] waits in all. This ends work that never finishes.
 const MAX_PATIENCES: u32 = 10;
 
@@ -92,6 +97,7 @@ where
     let mut last = String::from("no probe finished");
 
     loop {
+        let probed_at = Instant::now();
         let time_left = deadline.saturating_sub(start.elapsed());
         let Ok(observation) = tokio::time::timeout(time_left, probe()).await else {
             panic!("waited {deadline:?} for {what}; the last probe hung; seen before: {last}")
@@ -105,11 +111,14 @@ where
             deadline = limit.min(start.elapsed() + patience);
             last = description;
         }
-        if start.elapsed() + pause >= deadline {
+
+        let rest = (probed_at.elapsed() * PAUSE_PER_PROBE).min(patience / MIN_PROBES);
+        let sleep = pause.max(rest);
+        if start.elapsed() + sleep >= deadline {
             panic!("waited {deadline:?} for {what}; last seen: {last}");
         }
 
-        tokio::time::sleep(pause).await;
+        tokio::time::sleep(sleep).await;
         pause = (pause * 3 / 2).min(MAX_PAUSE);
     }
 }

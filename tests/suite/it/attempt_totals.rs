@@ -61,7 +61,7 @@ async fn assert_plots_equal_attempts(relay: &Relay) {
 
 #[tokio::test]
 async fn totals_equal_the_attempts_at_any_size() {
-    let deliveries: i64 = hooks_testkit::size("HOOKS_TEST_DELIVERIES", 2_000);
+    let deliveries: i64 = hooks_testkit::size("HOOKS_TEST_DELIVERIES", 640);
     // Four subscriptions get the events, half before a worker restarts and half after.
     let events_per_half = deliveries / 8;
     let relay = shop_relay().start(&PUSHING).await;

@@ -1,6 +1,6 @@
 //! Alerts arrive in chat services. The receivers apply the rules that the vendors document.
 
-use crate::support::whole_relay;
+use crate::support::{push_relay, whole_relay};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::receiver::{Request, Script};
 use hooks_testkit::relay::{ADMIN, Relay};
@@ -96,7 +96,7 @@ async fn report(relay: &Relay, problem: &str) {
 
 #[tokio::test]
 async fn each_service_shows_the_test_and_a_long_hostile_alert() {
-    let relay = whole_relay(SOURCE).await;
+    let relay = push_relay(SOURCE).await;
     relay.receiver.respond("/teams", Script::status(202));
 
     for format in FORMATS {

@@ -13,7 +13,7 @@ use hooks_testkit::process::Service;
 use hooks_testkit::proxy::Proxy;
 use hooks_testkit::relay::Program;
 use hooks_testkit::sse::{ReadOutcome, SseItem, Stream};
-use hooks_testkit::{TIMEOUT, until};
+use hooks_testkit::{TIMEOUT, small_or_full, until};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -187,9 +187,10 @@ async fn readers_miss_nothing_when_commits_finish_out_of_order() {
     let url = db.url_for("subscribe");
     let traffic = Traffic::start(db, &url).await;
 
-    traffic.load.wait_accepted(1500).await;
+    let events = small_or_full(500, 1500);
+    traffic.load.wait_accepted(events).await;
 
-    assert!(traffic.settle().await >= 1500);
+    assert!(traffic.settle().await >= events);
 }
 
 #[tokio::test]
@@ -197,9 +198,10 @@ async fn readers_miss_nothing_without_notifications() {
     let db = TestDb::create().await;
     let traffic = Traffic::start(db, "off").await;
 
-    traffic.load.wait_accepted(800).await;
+    let events = small_or_full(250, 800);
+    traffic.load.wait_accepted(events).await;
 
-    assert!(traffic.settle().await >= 800);
+    assert!(traffic.settle().await >= events);
 }
 
 #[tokio::test]
@@ -210,7 +212,8 @@ async fn readers_miss_nothing_when_the_listen_connection_is_cut_repeatedly() {
     let proxied_url = listening.url(&url);
     let traffic = Traffic::start(db, &proxied_url).await;
 
-    for round in 1..=8 {
+    let rounds = small_or_full(3, 8);
+    for round in 1..=rounds {
         traffic.load.wait_accepted(100).await;
 
         // Wait until both subscribes are connected, so that each cut hits both.
@@ -226,7 +229,7 @@ async fn readers_miss_nothing_when_the_listen_connection_is_cut_repeatedly() {
         .await;
     }
 
-    assert!(traffic.settle().await >= 800);
+    assert!(traffic.settle().await >= 100 * rounds as usize);
 }
 
 #[tokio::test]
@@ -236,13 +239,14 @@ async fn readers_miss_nothing_when_postgresql_restarts() {
     let url = db.url_for("subscribe");
     let traffic = Traffic::start(db, &url).await;
 
+    let events = small_or_full(80, 250);
     for mode in [StopMode::Fast, StopMode::Immediate] {
-        traffic.load.wait_accepted(250).await;
+        traffic.load.wait_accepted(events).await;
         cluster.stop(mode).await;
         traffic.load.wait_failed(24).await;
         cluster.start_again().await;
     }
-    traffic.load.wait_accepted(250).await;
+    traffic.load.wait_accepted(events).await;
 
-    assert!(traffic.settle().await >= 750);
+    assert!(traffic.settle().await >= 3 * events);
 }

@@ -2,7 +2,7 @@
 //! `hooks.yaml`.
 
 use crate::receiver_outage::{arrivals, is_fresh, system_events};
-use crate::support::{KEY, post_with_key, store_event, whole_relay};
+use crate::support::{KEY, post_with_key, push_relay, store_event};
 use hooks_testkit::process::run;
 use hooks_testkit::receiver::Script;
 use hooks_testkit::relay::{ADMIN, Relay};
@@ -64,7 +64,7 @@ async fn maintain(relay: &Relay, source: &str) -> i64 {
 
 #[tokio::test]
 async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
-    let relay = whole_relay(IN_FILE).await;
+    let relay = push_relay(IN_FILE).await;
     change(
         &relay,
         "POST",
@@ -142,7 +142,7 @@ async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
 /// Adds the source `pay` with the paused subscription `shop`, and waits until the workers have its
 /// secret.
 async fn paused_shop() -> Relay {
-    let relay = whole_relay(IN_FILE).await;
+    let relay = push_relay(IN_FILE).await;
     change(
         &relay,
         "POST",
@@ -339,7 +339,7 @@ async fn revoking_a_secret_also_cancels_failed_deliveries() {
 
 #[tokio::test]
 async fn managed_source_pauses_and_finishes_its_deliveries_after_it_is_deleted() {
-    let relay = whole_relay(IN_FILE).await;
+    let relay = push_relay(IN_FILE).await;
     let verifier = json!({"type": "token", "from": "header:X-Gate"});
     change(
         &relay,

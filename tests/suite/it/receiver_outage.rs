@@ -1,7 +1,7 @@
 //! A receiver is down: signatures are renewed, a system event reports it, and the backlog is sent.
 //! The tests move times in the database instead of waiting.
 
-use crate::support::{KEY, post_with_key, store_event, whole_relay, with_sources};
+use crate::support::{KEY, post_with_key, push_relay, store_event, whole_relay, with_sources};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::process::{Service, Signal};
 use hooks_testkit::receiver::{Request, Script};
@@ -113,7 +113,7 @@ pub async fn system_events(relay: &Relay, expected: &str) -> Vec<Value> {
 
 #[tokio::test]
 async fn old_signature_is_renewed_with_its_own_secret_and_a_young_one_stays() {
-    let relay = whole_relay(STRIPE).await;
+    let relay = push_relay(STRIPE).await;
     relay.push_add("pay", "shop", &["--ordered"]).await;
     relay
         .push_add("pay", "off", &["--ordered", "--resign", "false"])
@@ -156,7 +156,7 @@ async fn old_signature_is_renewed_with_its_own_secret_and_a_young_one_stays() {
 
 #[tokio::test]
 async fn secret_of_the_source_never_signs_the_output_of_a_script() {
-    let relay = whole_relay(STRIPE).await;
+    let relay = push_relay(STRIPE).await;
     let folder = ConfigFile::write("");
     for (name, statement) in [
         ("body", "webhook.payload.id = 'forged'"),
@@ -218,7 +218,7 @@ async fn secret_of_the_source_never_signs_the_output_of_a_script() {
 
 #[tokio::test]
 async fn events_of_another_verifier_or_source_keep_their_signature() {
-    let relay = whole_relay("  pay: {verifier: generic_api_key, secret: KEY}").await;
+    let relay = push_relay("  pay: {verifier: generic_api_key, secret: KEY}").await;
     let forged = pay(&relay, "forged", "earlier", 200).await;
     let other = "  other: {verifier: stripe, secret: other-secret}";
     let relay = relay
@@ -367,7 +367,7 @@ async fn event_that_crashes_the_handler_after_a_recovery_is_no_new_outage() {
 }
 
 async fn assert_no_new_outage(failure: Script) {
-    let relay = whole_relay(API_KEY_SOURCE).await;
+    let relay = push_relay(API_KEY_SOURCE).await;
     fail(&relay, 1, &[]).await;
     relay
         .db
@@ -400,7 +400,7 @@ async fn assert_no_new_outage(failure: Script) {
 
 #[tokio::test]
 async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
-    let relay = whole_relay(API_KEY_SOURCE).await;
+    let relay = push_relay(API_KEY_SOURCE).await;
     fail(&relay, 7, &[]).await;
     let cycles = "select sum(attempts) || ' ' || sum(cycle_attempts) from deliveries
         where state = 'pending'";
@@ -456,7 +456,7 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
 
 #[tokio::test]
 async fn cancelling_everything_includes_the_backlog_and_ends_the_failure() {
-    let relay = whole_relay(API_KEY_SOURCE).await;
+    let relay = push_relay(API_KEY_SOURCE).await;
     fail(&relay, 4, &["--ordered"]).await;
 
     let waiting = relay.ctl(&["deliveries", "show", "door/3"]).await.stdout;
@@ -486,7 +486,7 @@ async fn cancelling_everything_includes_the_backlog_and_ends_the_failure() {
 
 #[tokio::test]
 async fn test_is_one_request_outside_a_blocked_queue() {
-    let relay = whole_relay(&format!(
+    let relay = push_relay(&format!(
         "{API_KEY_SOURCE}\n{STRIPE}\n  hub: {{verifier: github, secret: KEY}}"
     ))
     .await;
@@ -540,7 +540,7 @@ async fn test_is_one_request_outside_a_blocked_queue() {
 #[tokio::test]
 async fn inspector_cannot_choose_the_signed_id_of_a_test() {
     let secret = sign::STANDARD_WEBHOOKS_SECRET;
-    let relay = whole_relay(&format!(
+    let relay = push_relay(&format!(
         "  plain: {{verifier: standard_webhooks, secret: {secret}}}"
     ))
     .await;
@@ -595,7 +595,7 @@ async fn reject_for_six_minutes(relay: &Relay) {
 
 #[tokio::test]
 async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_they_recover() {
-    let relay = whole_relay(&format!(
+    let relay = push_relay(&format!(
         "{API_KEY_SOURCE}\n  beat: {{verifier: generic_api_key, secret: KEY, expect_every: 5m}}"
     ))
     .await;

@@ -1,6 +1,6 @@
 //! Genuine requests are accepted in every form, and operators see all others.
 
-use crate::support::{KEY, post_with_key, store_event, whole_relay};
+use crate::support::{KEY, post_with_key, push_relay, store_event, whole_relay};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{exchange, get, request};
 use hooks_testkit::relay::{ADMIN, Program};
@@ -42,7 +42,7 @@ fn mail(key: &str, attachment_bytes: usize) -> Vec<u8> {
 
 #[tokio::test]
 async fn mail_with_an_attachment_is_verified_and_filtered() {
-    let relay = whole_relay(SOURCES).await;
+    let relay = push_relay(SOURCES).await;
     relay
         .push_add(
             "mail",
@@ -67,7 +67,7 @@ async fn mail_with_an_attachment_is_verified_and_filtered() {
 
 #[tokio::test]
 async fn basic_source_asks_for_the_password() {
-    let relay = whole_relay(SOURCES).await;
+    let relay = push_relay(SOURCES).await;
 
     let response = post_with_key(&relay, "basic", &[], b"{}").await;
     assert_eq!(response.status, 401);
@@ -159,7 +159,7 @@ async fn doctor_shows_every_rejection_and_unknown_sources() {
 
 #[tokio::test]
 async fn push_to_its_own_source_ends_after_three_hops() {
-    let relay = whole_relay(SOURCES).await;
+    let relay = push_relay(SOURCES).await;
     relay
         .ctl(&[
             "push",

@@ -2,7 +2,7 @@
 
 use crate::attempt_totals::wait_for_total;
 use crate::receiver_outage::system_events;
-use crate::support::{post_with_key, store_event, whole_relay};
+use crate::support::{post_with_key, push_relay, store_event, whole_relay};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::receiver::Script;
@@ -228,7 +228,7 @@ async fn filter_without_matches_says_so_and_can_be_tried() {
 
 #[tokio::test]
 async fn outage_shows_the_longest_wait_and_then_that_all_was_delivered() {
-    let relay = whole_relay(DOOR).await;
+    let relay = push_relay(DOOR).await;
     relay.receiver.respond("/shop", Script::status(400));
     relay.push_add("door", "shop", &["--retry", "1h"]).await;
 

@@ -1,6 +1,6 @@
 //! What a reader finds in stored requests, and what they can add when they send one again.
 
-use crate::support::{KEY, store_event, whole_relay};
+use crate::support::{KEY, push_relay, store_event, whole_relay};
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::{TIMEOUT, sign};
@@ -32,7 +32,7 @@ async fn browser_cookies(relay: &Relay) -> String {
 
 #[tokio::test]
 async fn cookies_of_the_inspector_are_never_stored() {
-    let relay = whole_relay(SOURCES).await;
+    let relay = push_relay(SOURCES).await;
     let inspector_cookies = browser_cookies(&relay).await;
     let mixed = format!("a=\"1\";b=2; {inspector_cookies}; __Host-hooks_later=3;  my_hooks_c=4");
     let headers = [

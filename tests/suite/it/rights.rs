@@ -1,6 +1,6 @@
 //! Rights are checked when they are used, by the same rules in every service.
 
-use crate::support::{store_event, whole_relay};
+use crate::support::{push_relay, store_event, whole_relay};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{exchange, get, request};
 use hooks_testkit::relay::{ADMIN, Program, Relay};
@@ -183,7 +183,7 @@ async fn subscribe_and_the_inspector_show_a_token_the_same_sources() {
 
 #[tokio::test]
 async fn nothing_outlives_the_token_that_created_it() {
-    let relay = whole_relay(SOURCES).await;
+    let relay = push_relay(SOURCES).await;
     let (_, login) = relay.user("ada", "admin", &[]).await;
     let short =
         json!({"name": "short", "kind": "pat", "scopes": ["admin"], "expires_in_seconds": 600});
@@ -250,7 +250,7 @@ async fn one_login_serves_subscribe_and_the_inspector() {
 
 #[tokio::test]
 async fn tokens_in_the_database_are_audited_and_all_are_listed() {
-    let relay = whole_relay(SOURCES).await;
+    let relay = push_relay(SOURCES).await;
 
     let new_token = relay
         .try_ctl_on_database(&["tokens", "add", "--scope", "one", "--json"])

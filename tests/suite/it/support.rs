@@ -84,6 +84,14 @@ pub async fn database_with_statistics() -> TestDb {
     db
 }
 
+/// Starts all services but subscribe [`with_sources`], and otherwise with default settings.
+pub async fn push_relay(sources: &str) -> Relay {
+    Relay::builder(&with_sources(sources))
+        .with_admin()
+        .start(&PUSHING)
+        .await
+}
+
 /// Starts all services [`with_sources`], and otherwise with default settings.
 pub async fn whole_relay(sources: &str) -> Relay {
     Relay::builder(&with_sources(sources))

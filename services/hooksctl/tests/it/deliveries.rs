@@ -6,13 +6,13 @@ use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 
 use crate::support::{
-    add_subscription, as_admin, as_listener, assert_says, show_delivery, store_demo,
+    add_subscription, as_admin, as_listener, assert_says, push_relay, show_delivery, store_demo,
     wait_for_deliveries, whole_relay,
 };
 
 #[tokio::test]
 async fn failed_deliveries_are_retried_by_filter_and_by_name() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     let receiver = Receiver::start().await;
     receiver.respond("/a", Script::status(500));
     add_subscription(&relay, "a", &receiver.url("/a"), &["--retry", "none"]).await;
@@ -145,7 +145,7 @@ async fn replaced_and_waiting_deliveries_are_explained_and_can_be_sent() {
 
 #[tokio::test]
 async fn sending_a_failed_delivery_again_warns_only_with_latest_only() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     let receiver = Receiver::start().await;
     receiver.respond("/a", Script::status(500));
     let url = receiver.url("/a");
@@ -176,7 +176,7 @@ async fn sending_a_failed_delivery_again_warns_only_with_latest_only() {
 
 #[tokio::test]
 async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
-    let relay = whole_relay("  retry: {schedule: [1h]}\n").await;
+    let relay = push_relay("  retry: {schedule: [1h]}\n").await;
     let receiver = Receiver::start().await;
     receiver.respond("/a", Script::status(503).header("Retry-After", "7200"));
     add_subscription(&relay, "a", &receiver.url("/a"), &[]).await;
@@ -355,7 +355,7 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
 
 #[tokio::test]
 async fn redirect_names_its_target_and_can_count_as_success() {
-    let relay = whole_relay("  retry: {schedule: [1h]}\n").await;
+    let relay = push_relay("  retry: {schedule: [1h]}\n").await;
     let receiver = Receiver::start().await;
     receiver.respond(
         "/exec",
@@ -453,7 +453,7 @@ async fn events_are_listed_by_subscription_and_state_in_both_orders() {
 
 #[tokio::test]
 async fn change_of_the_order_warns_first_and_does_not_stop_a_script() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     let receiver = Receiver::start().await;
     receiver.respond("/a", Script::status(500));
     add_subscription(&relay, "a", &receiver.url("/a"), &["--retry", "1h"]).await;
@@ -515,7 +515,7 @@ async fn bulk_retry_with_latest_only_ends_the_problem_and_sends_nothing_old() {
 
 #[tokio::test]
 async fn named_deliveries_are_retried_oldest_first_and_cancelled_newest_first() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     let receiver = Receiver::start().await;
     add_subscription(&relay, "a", &receiver.url("/a"), &["--retry", "1h"]).await;
     receiver.respond("/a", Script::status(400));

@@ -7,8 +7,8 @@ use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 
 use crate::support::{
-    SECRET, add_subscription, as_admin, as_listener, assert_says, cursor_is, store_demo, store_in,
-    stream_relay, whole_relay, yaml,
+    SECRET, add_subscription, as_admin, as_listener, assert_says, cursor_is, push_relay,
+    store_demo, store_in, stream_relay, whole_relay, yaml,
 };
 
 /// Changes the event with `n` 1, cancels 2, and fails for 3.
@@ -52,7 +52,7 @@ fn assert_prints(output: &Output, code: i32, parts: &[&str]) {
 
 #[tokio::test]
 async fn options_set_keep_and_remove_credentials() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     let receiver = Receiver::start().await;
     let from_file = format!("X-File: @{}", file(&relay, "key", "hunter1\n"));
     let options = [
@@ -125,7 +125,7 @@ async fn options_set_keep_and_remove_credentials() {
 
 #[tokio::test]
 async fn preview_shows_each_result_and_sends_nothing() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     let receiver = Receiver::start().await;
     store_three(&relay).await;
     let add = [
@@ -173,7 +173,7 @@ async fn preview_shows_each_result_and_sends_nothing() {
 async fn saving_warns_of_a_script_that_fails() {
     let declared = "  subscriptions:\n    a: {source: demo, url: 'http://127.0.0.1:9/', \
         transform_file: a.js}\n";
-    let relay = whole_relay(declared).await;
+    let relay = push_relay(declared).await;
     let write = |name: &str| {
         file(
             &relay,
@@ -222,7 +222,7 @@ async fn only_apply_needs_variables_and_files_and_its_plan_has_no_secret() {
     );
 
     // All four services start.
-    let relay = whole_relay(&declared).await;
+    let relay = push_relay(&declared).await;
     as_admin(&relay)
         .run(&["sources", "check"])
         .await
@@ -298,7 +298,7 @@ async fn only_apply_needs_variables_and_files_and_its_plan_has_no_secret() {
 
 #[tokio::test]
 async fn export_applies_without_changes_and_neither_prints_a_secret() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     store_demo(&relay, "one", b"{}").await;
 
     let certificate = Certificate::self_signed(&["localhost"]);
@@ -392,7 +392,7 @@ async fn export_applies_without_changes_and_neither_prints_a_secret() {
 
 #[tokio::test]
 async fn latest_only_is_set_exported_applied_and_removed() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     let push = async |args: &[&str]| as_admin(&relay).run(&[&["push"], args].concat()).await;
     // With a header, `apply` also sends the settings that have not changed.
     let options = ["--latest-only=30s", "--ordering-key=id", "--header=X-A: b"];

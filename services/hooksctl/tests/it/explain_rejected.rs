@@ -6,7 +6,7 @@ use hooks_testkit::relay::{ADMIN, Program};
 use hooks_testkit::{TIMEOUT, sign, until};
 use serde_json::Value;
 
-use crate::support::{SECRET, TOKEN, as_admin, assert_says, whole_relay};
+use crate::support::{SECRET, TOKEN, as_admin, assert_says, push_relay, whole_relay};
 
 #[tokio::test]
 async fn rejected_request_is_explained() {
@@ -100,7 +100,7 @@ async fn rejected_request_is_explained() {
 
 #[tokio::test]
 async fn rejected_request_is_verified_again_with_the_current_secret() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     let new = "whsec_QUJDREVGR0hJSktMTU5PUFFSU1RVVldY";
     let headers = sign::standard_webhooks(new, "msg_1", sign::now(), b"{}");
     let post = request("POST", "/ingest/demo", &sign::borrowed(&headers), b"{}");

@@ -20,7 +20,8 @@ use crate::support::{
     TOKEN, as_admin, as_listener, assert_says, store_demo, stream_relay, whole_relay,
 };
 
-const EVENTS: i64 = 10_000;
+/// More than three pages of an export.
+const EVENTS: i64 = 3_500;
 
 /// Stores the events 1 to `count`. Every seventh body is not UTF-8, and the others have their
 /// number in `n`.

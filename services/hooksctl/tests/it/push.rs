@@ -8,15 +8,15 @@ use hooks_testkit::{TIMEOUT, port};
 use serde_json::json;
 
 use crate::support::{
-    add_subscription, as_admin, assert_says, show_delivery, store_demo, wait_for_deliveries,
-    wait_for_hand_over, whole_relay, yaml,
+    add_subscription, as_admin, assert_says, push_relay, show_delivery, store_demo,
+    wait_for_deliveries, wait_for_hand_over, whole_relay, yaml,
 };
 
 /// The receiver is down, the user finds out why nothing arrives, the receiver starts, and the event
 /// arrives.
 #[tokio::test]
 async fn receiver_gets_its_events_after_an_outage() {
-    let relay = whole_relay(&format!(
+    let relay = push_relay(&format!(
         "  retry: {{schedule: [{}]}}\n",
         ["500ms"; 99].join(", ")
     ))
@@ -219,7 +219,7 @@ async fn delete_subscription(relay: &Relay) {
 
 #[tokio::test]
 async fn filters_route_events_to_subscriptions() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     let receiver = Receiver::start().await;
     add_subscription(
         &relay,
@@ -441,7 +441,7 @@ async fn errors_name_the_cause_and_have_their_own_exit_codes() {
 
 #[tokio::test]
 async fn apply_plans_and_creates_declared_subscriptions() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     let receiver = Receiver::start().await;
     let declare = |more: &str| {
         let a = receiver.url("/a");
@@ -538,7 +538,7 @@ async fn apply_plans_and_creates_declared_subscriptions() {
 
 #[tokio::test]
 async fn signing_secrets_are_encrypted_with_a_new_key() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     let receiver = Receiver::start().await;
     add_subscription(&relay, "a", &receiver.url("/a"), &[]).await;
     wait_for_hand_over(&relay).await;
@@ -565,7 +565,7 @@ async fn signing_secrets_are_encrypted_with_a_new_key() {
 
 #[tokio::test]
 async fn stored_filter_keeps_every_digit() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     let receiver = Receiver::start().await;
     let filter = r#"{"body": {"id": {"$in": [100000000000000000000001, 1e999]}}}"#;
     add_subscription(
@@ -588,7 +588,7 @@ async fn stored_filter_keeps_every_digit() {
 
 #[tokio::test]
 async fn disabled_subscription_shows_how_to_resume_it() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::status(410));
     add_subscription(&relay, "shop", &receiver.url("/"), &[]).await;
@@ -744,7 +744,7 @@ async fn advice_for_a_stopped_subscription_keeps_the_order() {
 
 #[tokio::test]
 async fn apply_replaces_only_its_own_subscriptions_and_loses_none() {
-    let relay = whole_relay("").await;
+    let relay = push_relay("").await;
     let url = "http://127.0.0.1:9/";
     let apply = async |name: &str, source: &str, url: &str| {
         let entry = format!("  subscriptions:\n    {name}: {{source: {source}, url: '{url}'}}\n");

@@ -1,4 +1,4 @@
-//! The two relays of these tests, their source `demo`, and hooksctl as each kind of user.
+//! The relays of these tests, their source `demo`, and hooksctl as each kind of user.
 
 use hooks_testkit::process::Output;
 use hooks_testkit::relay::{ADMIN, Builder, Hooksctl, Program, Relay};
@@ -31,6 +31,13 @@ pub async fn stream_relay_from(yaml: &str) -> Relay {
     let relay = Relay::builder(yaml).keys("").start(&programs).await;
     add_listener(&relay).await;
     relay
+}
+
+/// Starts all services but subscribe, with [`yaml`].
+pub async fn push_relay(push: &str) -> Relay {
+    let programs = [Program::Ingest, Program::Inspector, Program::PushWorker];
+    let builder = Relay::builder(&yaml(push)).with_admin();
+    builder.start(&programs).await
 }
 
 /// Starts all services with [`yaml`].

@@ -12,6 +12,7 @@ use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, until_done};
 use hooks_verify::{Verifier, presets};
 use serde_json::{Map, Value, json};
+use std::collections::HashSet;
 
 const MIB: usize = 1 << 20;
 /// What verifying and explaining may take beside the budget, as `services/ingest/README.md` says.
@@ -98,11 +99,20 @@ fn assert_grew_less(relay: &Relay, before_kib: u64, allowed: usize, what: &str) 
     );
 }
 
-/// A genuine request of every preset. Its headers make the scheme go on to the body.
+/// A genuine request of every preset, or in the small case of one for each scheme. Its headers make
+/// the scheme go on to the body.
 fn sample_of_each_preset() -> Vec<Sample> {
     let vectors = vectors();
     // `ip` reads no body.
     let presets = presets().filter(|preset| preset.alias_of.is_none() && preset.name != "ip");
+
+    let mut schemes = HashSet::new();
+    let presets = presets.filter(|preset| {
+        let scheme = preset.verifier.get(0).unwrap_or(preset.verifier);
+        let is_new = schemes.insert((scheme["type"].to_string(), scheme["signed"].to_string()));
+        hooks_testkit::small_or_full(is_new, true)
+    });
+
     let samples = presets.enumerate().map(|(number, preset)| {
         let is_valid_for_preset =
             |vector: &&Value| vector["provider"] == preset.name && vector["expect"] == "ok";

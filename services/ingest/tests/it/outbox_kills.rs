@@ -10,8 +10,8 @@ use hooks_testkit::process::{Launch, Signal};
 use hooks_testkit::{TIMEOUT, until};
 use rand::Rng;
 
-/// How often the application is killed. `.ci/run scale` sets `HOOKS_TEST_KILLS` to 200.
-const KILLS: usize = 40;
+/// How often the application is killed. `.ci/run full_size` sets `HOOKS_TEST_KILLS` to 200.
+const KILLS: usize = 24;
 
 /// The process that moves events is killed again and again, and another one continues. Each time,
 /// the partitions take turns.

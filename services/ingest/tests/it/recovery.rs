@@ -682,10 +682,12 @@ async fn recovery_uses_the_direct_connection() {
 }
 
 #[tokio::test]
-async fn thousand_stripe_events_arrive_once_while_stripe_retries() {
+async fn missed_stripe_events_arrive_once_while_stripe_retries() {
     let stripe = Stripe::start().await;
     let relay = start_with(&stripe.source()).await;
-    for n in 0..1000 {
+    // Stripe lists 100 events on a page.
+    let events = hooks_testkit::small_or_full(250, 1000);
+    for n in 0..events {
         stripe.fail(&format!("evt_{n}"), "invoice.paid", minutes_ago(2));
     }
 
@@ -710,8 +712,8 @@ async fn thousand_stripe_events_arrive_once_while_stripe_retries() {
             &[],
         )
         .await;
-    assert_eq!(row.get::<_, i64>(0), 1000);
-    assert_eq!(row.get::<_, i64>(1), 1000);
+    assert_eq!(row.get::<_, i64>(0), events);
+    assert_eq!(row.get::<_, i64>(1), events);
 }
 
 fn endpoint(host: &str) -> serde_json::Value {

@@ -107,7 +107,7 @@ async fn search_for_random_values_agrees_with_a_scan() {
     app.indexed().await;
 
     let values: Vec<Vec<String>> = bodies.iter().map(values).collect();
-    for round in 0..60 {
+    for round in 0..hooks_testkit::small_or_full(20, 60) {
         let of_event = values.choose(&mut random).expect("an event");
         let wanted: Vec<&String> = of_event
             .choose_multiple(&mut random, 1 + round % 2)

@@ -337,7 +337,8 @@ async fn at_most_a_thousand_deliveries_wait_for_their_first_try() {
     )
     .await
     .expect("changed");
-    rig.many_events(2_500).await;
+    let events = hooks_testkit::small_or_full(1_300, 2_500);
+    rig.many_events(events).await;
     rig.db
         .client()
         .await
@@ -358,8 +359,15 @@ async fn at_most_a_thousand_deliveries_wait_for_their_first_try() {
     let worker = rig.worker("").await;
     settle(&rig).await;
 
-    assert_eq!(delivered(&rig, &id).await, (101..=2_500).collect());
-    assert_eq!(receiver.requests().len(), 2_400, "each once");
+    assert_eq!(
+        delivered(&rig, &id).await,
+        (101..=i64::from(events)).collect()
+    );
+    assert_eq!(
+        receiver.requests().len(),
+        events as usize - 100,
+        "each once"
+    );
 
     let limit: i64 = rig
         .db

@@ -8,15 +8,16 @@ use hooks_testkit::process::{Service, Signal};
 use hooks_testkit::proxy::{At, Cut, Proxy};
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::relay::Program;
-use hooks_testkit::{TIMEOUT, until, until_done};
-use std::cell::{Cell, RefCell};
-use std::collections::HashMap;
+use hooks_testkit::{TIMEOUT, small_or_full, until, until_done};
+use std::cell::Cell;
+use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_request_is_accounted_for_when_workers_are_killed() {
-    const EVENTS: i32 = 1_000;
     const SUBSCRIPTIONS: i32 = 10;
+    let events: i32 = small_or_full(100, 1_000);
+    let kills: i64 = small_or_full(4, 16);
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond_elsewhere(Script::status(200).delay(Duration::from_millis(30)));
@@ -24,61 +25,49 @@ async fn every_request_is_accounted_for_when_workers_are_killed() {
         rig.subscribe(&n.to_string(), &receiver.url(&format!("/{n}")))
             .await;
     }
-    rig.many_events(EVENTS).await;
+    rig.many_events(events).await;
 
     let push = "lease: 6s, attempt_timeout: 1s, connect_timeout: 1s, margin: 2s, drain: 3s, \
         concurrency: 64";
     let file = ConfigFile::write(&rig.yaml(push));
-    let workers: RefCell<Vec<Service>> = RefCell::new(
-        (0..4)
-            .map(|_| Program::PushWorker.launch(&file).start())
-            .collect(),
-    );
+    let launch = || Program::PushWorker.launch(&file).start();
+    let mut workers: VecDeque<Service> = (0..4).map(|_| launch()).collect();
 
-    let kills = Cell::new(0);
-    let held_at_kills = Cell::new(0);
-    let next_kill = Cell::new(Instant::now() + Duration::from_secs(2));
-    let victim = Cell::new(0);
-    let total = i64::from(EVENTS * SUBSCRIPTIONS);
-    until(
-        Duration::from_secs(240),
-        "every delivery delivered",
-        async || {
-            if Instant::now() >= next_kill.get() {
-                next_kill.set(Instant::now() + Duration::from_secs(2));
-                let index = victim.get();
-                victim.set((index + 1) % 4);
-                let killed = std::mem::replace(
-                    &mut workers.borrow_mut()[index],
-                    Program::PushWorker.launch(&file).start(),
-                );
-                held_at_kills.set(held_at_kills.get() + kill(&rig, killed).await);
-                kills.set(kills.get() + 1);
-            }
+    let total = i64::from(events * SUBSCRIPTIONS);
+    let wait_for_delivered = async |goal: i64| {
+        until_done(TIMEOUT, "more deliveries", async || {
             let delivered = rig.count("delivered").await;
-            if delivered == total {
+            if delivered >= goal {
                 Ok(())
             } else {
-                Err((delivered, kills.get()))
+                Err(delivered)
             }
-        },
-    )
-    .await;
-    for worker in workers.into_inner() {
+        })
+        .await;
+    };
+
+    // The kills fall into the first half, so that every worker is still busy.
+    let mut held = 0;
+    for number in 1..=kills {
+        wait_for_delivered(total / 2 * number / kills).await;
+        let oldest = workers.pop_front().expect("a worker");
+        held += kill(&rig, oldest).await;
+        workers.push_back(launch());
+    }
+    wait_for_delivered(total).await;
+
+    for worker in workers {
         worker.signal(Signal::Term);
         worker.wait_exit(TIMEOUT).await;
     }
 
     let ledger = Ledger::read(&rig, &receiver).await;
-    let kills = kills.get();
-    let held = held_at_kills.get();
     println!(
-        "ledger: events {EVENTS}, kills {kills}, deliveries held at the kills {held}, {ledger:?}"
+        "ledger: events {events}, kills {kills}, deliveries held at the kills {held}, {ledger:?}"
     );
     assert_eq!(ledger.deliveries, total);
     assert_eq!(ledger.delivered, total);
     assert_eq!(ledger.gaps, 0, "attempt numbers have no gaps");
-    assert!(kills >= 1, "at least one worker was killed");
     let allowed = held + ledger.late + ledger.unsuccessful;
     assert!(
         ledger.duplicates <= allowed,
@@ -181,7 +170,8 @@ async fn failing_receivers_do_not_delay_others() {
         rig.subscribe(&format!("refusing {n}"), &refusing).await;
     }
     let good = rig.subscribe("fast", &fast.url("/")).await;
-    rig.many_events(1_250).await;
+    let events = small_or_full(60, 1_250);
+    rig.many_events(events).await;
     rig.db
         .execute(
             "update subscription_cursors set cursor = (select last_sequence from source_heads
@@ -228,7 +218,7 @@ async fn failing_receivers_do_not_delay_others() {
 
     delays.sort();
     println!(
-        "with 50,000 events pending for 40 failing receivers,
+        "with {events} events pending for each of 40 failing receivers,
          another one got its events after {:?} (median), {:?} (max)",
         delays[10], delays[19]
     );
@@ -253,7 +243,9 @@ async fn backlog_takes_limited_memory_and_connections_at_any_size() {
     let worker = Program::PushWorker.launch(&file).start_ready(TIMEOUT).await;
     let before = worker.rss_kib();
     let most_connections = Cell::new(0);
-    until_done(TIMEOUT, "3,000 delivered", async || {
+    // Both are more than the 1,000 deliveries that are created at first.
+    let goal = small_or_full(1_100, 3_000);
+    until_done(TIMEOUT, "enough deliveries", async || {
         let row = rig
             .db
             .query_one(
@@ -264,7 +256,7 @@ async fn backlog_takes_limited_memory_and_connections_at_any_size() {
             .await;
         most_connections.set(most_connections.get().max(row.get::<_, i64>(0)));
         let delivered = rig.count("delivered").await;
-        if delivered >= 3_000 {
+        if delivered >= goal {
             Ok(())
         } else {
             Err(delivered)

@@ -31,7 +31,8 @@ const CHANGED_KEYS: &str = "select count(*) from changed_keys";
 #[tokio::test]
 async fn each_key_arrives_in_order_despite_failures_and_kills() {
     const HANDLER: Duration = Duration::from_millis(20);
-    let keyed = KeyedSubscription::new(1_000, "(sequence - 1) / 5").await;
+    let events = hooks_testkit::small_or_full(500, 1_000);
+    let keyed = KeyedSubscription::new(events, "(sequence - 1) / 5").await;
     let receiver = Receiver::start().await;
     receiver.respond_with("/", move |request| {
         let (sequence, attempt) = sequence_and_attempt(request);
@@ -53,7 +54,7 @@ async fn each_key_arrives_in_order_despite_failures_and_kills() {
     }
     until(TIMEOUT, "all delivered", async || {
         workers.end_lost_leases(&keyed.rig).await;
-        keyed.rig.count("delivered").await == 1_000
+        keyed.rig.count("delivered").await == i64::from(events)
     })
     .await;
 
@@ -83,7 +84,8 @@ async fn each_key_arrives_in_order_despite_failures_and_kills() {
 
 #[tokio::test]
 async fn no_key_is_forgotten_beside_operators_erasure_and_expiry() {
-    let keyed = &KeyedSubscription::new(400, "sequence % 12").await;
+    let steps = hooks_testkit::small_or_full(32, 80);
+    let keyed = &KeyedSubscription::new(5 * steps as i32, "sequence % 12").await;
     let is_done = &Cell::new(false);
     let actions = &Cell::new(0);
 
@@ -117,7 +119,7 @@ async fn no_key_is_forgotten_beside_operators_erasure_and_expiry() {
     };
 
     let operate = async {
-        for step in 0..80 {
+        for step in 0..steps {
             keyed.create(5).await;
             act(keyed, step).await;
             assert_eq!(keyed.count(FORGOTTEN).await, 0, "step {step}");
@@ -151,7 +153,7 @@ async fn act(keyed: &KeyedSubscription, step: usize) {
     };
 
     match step % 8 {
-        _ if step == 40 => {
+        _ if step == 16 => {
             let owner = rig.db.client().await;
             let expire = include_str!("../../src/maintenance/store/expire_backlog.sql");
             let expire = hooks_core::db::number_parameters(expire);

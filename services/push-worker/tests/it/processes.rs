@@ -363,13 +363,14 @@ async fn max_in_flight_holds_across_workers() {
     let mut new = NewSubscription::new("one", SOURCE, &receiver.url("/"));
     new.settings.max_in_flight = 10;
     rig.subscribe_with(new).await;
-    rig.many_events(100).await;
+    let events = hooks_testkit::small_or_full(40, 100);
+    rig.many_events(events).await;
 
     let push = "lease: 12s, attempt_timeout: 8s, connect_timeout: 5s, margin: 1s, drain: 8s";
     let first = rig.worker(push).await;
     let second = rig.worker(push).await;
     until(TIMEOUT, "all delivered", async || {
-        rig.count("delivered").await == 100
+        rig.count("delivered").await == i64::from(events)
     })
     .await;
 
@@ -378,7 +379,7 @@ async fn max_in_flight_holds_across_workers() {
         "{}",
         receiver.peak_in_flight()
     );
-    assert_eq!(receiver.requests().len(), 100, "no duplicate");
+    assert_eq!(receiver.requests().len(), events as usize, "no duplicate");
 
     first.stop().await;
     second.stop().await;

@@ -46,7 +46,7 @@ pub const FIRST_WAIT: f64 = 5.0;
 /// machine.
 pub const LONG_WAIT: &str = "retry: {schedule: [300s, 300s]}";
 
-/// The events of a large backlog. `.ci/run scale` repeats the tests named `…_at_any_size` with
+/// The events of a large backlog. `.ci/run full_size` repeats the tests named `…_at_any_size` with
 /// 200,000.
 pub fn backlog_size() -> i32 {
     hooks_testkit::size("HOOKS_TEST_BACKLOG", 10_000)

@@ -20,7 +20,6 @@ use tokio::task::JoinHandle;
 
 const SOURCES: [&str; 3] = ["render", "github", "stripe"];
 const WRITERS: usize = 2;
-const ROUNDS: u32 = 5;
 const EACH_ROUND: i64 = 250;
 
 /// Writers for all sources that run until stopped. After a failed append they reconnect and
@@ -122,7 +121,8 @@ async fn under_load(relay: TestApp, mut disturb: impl AsyncFnMut(u32)) {
     let db = Arc::new(db);
 
     let load = Load::start(&db).await;
-    for round in 0..ROUNDS {
+    let rounds = hooks_testkit::small_or_full(2, 5);
+    for round in 0..rounds {
         disturb(round).await;
         let goal = stored(&db).await.unwrap_or(0) + EACH_ROUND;
         until(TIMEOUT, "more events", async || {
@@ -139,7 +139,7 @@ async fn under_load(relay: TestApp, mut disturb: impl AsyncFnMut(u32)) {
 
     let total = compare(&db, readers).await;
     println!("{total} events compared");
-    assert!(total > i64::from(ROUNDS) * EACH_ROUND);
+    assert!(total > i64::from(rounds) * EACH_ROUND);
     running.stop().await;
 }
 

@@ -82,11 +82,11 @@ pub struct Cluster {
     pub(super) server: Arc<Server>,
 }
 
+static SHARED: OnceCell<Cluster> = OnceCell::const_new();
+
 impl Cluster {
     /// The cluster that all tests of this process share. Never stop, freeze or reconfigure it.
     pub async fn shared() -> Self {
-        static SHARED: OnceCell<Cluster> = OnceCell::const_new();
-
         crate::admission::enter();
         SHARED
             .get_or_init(|| Self::start(ClusterOptions::default()))
@@ -110,6 +110,12 @@ impl Cluster {
 
         server.start_first().await;
         Self::from_server(server)
+    }
+
+    pub(super) fn is_shared(&self) -> bool {
+        SHARED
+            .get()
+            .is_some_and(|shared| Arc::ptr_eq(&shared.server, &self.server))
     }
 
     pub(super) fn from_server(server: Server) -> Self {

@@ -1,5 +1,6 @@
 //! Private PostgreSQL clusters, run with the programs installed on this machine.
 
+mod admin;
 mod binaries;
 mod cluster;
 mod directory;
@@ -30,7 +31,7 @@ pub async fn connect(url: &str) -> Result<tokio_postgres::Client, tokio_postgres
     tokio::spawn(connection);
 
     client
-        .batch_execute("set search_path = public, hooks_relay")
+        .batch_execute("set search_path = public, hooks_relay; set jit = off")
         .await?;
     Ok(client)
 }

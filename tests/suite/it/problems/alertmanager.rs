@@ -3,7 +3,7 @@
 use super::alerts::{AGE_PAUSES, run};
 use super::steps::Step::*;
 use crate::receiver_outage::system_events;
-use crate::support::whole_relay;
+use crate::support::push_relay;
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::relay::Relay;
 use serde_json::Value;
@@ -33,7 +33,7 @@ async fn firing(relay: &Relay, requests: usize) -> BTreeSet<String> {
 
 #[tokio::test]
 async fn incidents_that_open_in_one_message_resolve_alone_or_together() {
-    let mut relay = whole_relay("  shop: {verifier: generic_api_key, secret: KEY}").await;
+    let mut relay = push_relay("  shop: {verifier: generic_api_key, secret: KEY}").await;
     for number in 1..=12 {
         relay.push_add("shop", &format!("app-{number}"), &[]).await;
     }

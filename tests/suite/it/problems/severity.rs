@@ -2,7 +2,7 @@
 
 use super::steps::Step::{self, *};
 use crate::receiver_outage::system_events;
-use crate::support::{KEY, shop_relay, whole_relay};
+use crate::support::{KEY, push_relay, shop_relay, whole_relay};
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::{TIMEOUT, http, until};
 use serde_json::Value;
@@ -99,7 +99,7 @@ async fn fewer_than_three_rejections_need_attention_only_until_the_next_event() 
 
 #[tokio::test]
 async fn burst_of_rejections_alerts_if_no_event_follows() {
-    let mut relay = whole_relay(SHOP).await;
+    let mut relay = push_relay(SHOP).await;
     relay.db.evaluate_alerts(1).await;
 
     let five_minutes_later = Sql(
@@ -149,7 +149,7 @@ async fn stray_request_changes_nothing_about_a_rejecting_source() {
 
     // Without any key, the source cannot tell that the sender is its provider.
     for rejected_target in ["shop", "shop?key=outdated"] {
-        let mut relay = whole_relay(source).await;
+        let mut relay = push_relay(source).await;
         relay.db.evaluate_alerts(1).await;
         relay.post(&format!("shop?key={KEY}"), &[], b"{}").await;
         for _ in 0..3 {

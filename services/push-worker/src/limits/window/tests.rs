@@ -370,7 +370,7 @@ const CASES: [Case; 11] = [
 #[test]
 fn receivers_get_what_they_can_take_and_stay_responsive() {
     for case in CASES {
-        for workers in [1, 4] {
+        for workers in hooks_testkit::small_or_full(vec![4], vec![1, 4]) {
             let run = Simulation::new(workers, (case.receiver)()).run();
 
             let context = format!("{}, {workers}: {run:?}", case.name);

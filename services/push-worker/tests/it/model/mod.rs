@@ -19,7 +19,7 @@ use story::Story;
 #[tokio::test]
 async fn random_stories_keep_every_promise() {
     let first: u64 = size("HOOKS_TEST_FIRST_SEED", 0);
-    let count: u64 = size("HOOKS_TEST_SEEDS", 60);
+    let count: u64 = size("HOOKS_TEST_SEEDS", 15);
     let driver = Driver::new().await;
 
     let mut broken = Vec::new();
