@@ -554,6 +554,29 @@ async fn provider_id_of_one_event_makes_its_pending_delivery_due() {
 }
 
 #[tokio::test]
+async fn repeating_a_failed_replay_also_fails_with_listeners_or_a_provider_id() {
+    let mut relay = start_with_repeated_id(2, &["--retry", "1h"]).await;
+    relay.receiver.respond("/ledger", Script::status(500));
+    relay.start(&[Program::PushWorker]).await;
+
+    let command = "replay shop --provider-id again --subscription ledger --yes --json";
+    assert_eq!(run(&relay, command).await.code(), 1);
+    let failing = "select count(failing_since) from subscription_cursors";
+    relay.db.wait_for(failing, "1").await;
+
+    for command in [command, &format!("{command} --listeners")] {
+        let repeated = run(&relay, command).await;
+        assert_eq!(repeated.code(), 1, "{repeated:?}");
+        assert!(repeated.stderr.contains("is failing"), "{repeated:?}");
+        assert_eq!(repeated.stdout.lines().count(), 2, "{repeated:?}");
+    }
+
+    relay.ctl(&["push", "rm", "ledger", "--yes"]).await;
+    let to_nobody = run(&relay, &command.replace("ledger", "all")).await;
+    assert_eq!(to_nobody.code(), 4, "{to_nobody:?}");
+}
+
+#[tokio::test]
 async fn listeners_get_every_event_and_a_subscription_those_of_its_filter() {
     let mut relay = start_with_repeated_id(2, &["--where", "body.n>2"]).await;
     relay.start(&[Program::PushWorker]).await;

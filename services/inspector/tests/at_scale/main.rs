@@ -74,7 +74,7 @@ async fn evaluate_once(client: &tokio_postgres::Client) {
 
 /// Whether a request has succeeded, or names something that its caller may not see.
 fn is_expected(path: &str, status: u16) -> bool {
-    // For the list of problems, 404 would tell hooksctl that the inspector is too old.
+    // The list of problems treats an unknown name as an invalid filter.
     let hidden = if path.starts_with("/api/problems?") {
         400
     } else {

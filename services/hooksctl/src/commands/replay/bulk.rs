@@ -1,7 +1,7 @@
 //! Replays any number of events to push subscriptions, one batch per request (ADR 48).
 
 use super::plan::{self, ReplayPlan};
-use super::results::{FINISHING, Results};
+use super::results::{FINISHING, Results, print_for_scripts};
 use super::wait::Wait;
 use super::{Args, ReplayScope};
 use crate::args::Global;
@@ -109,6 +109,9 @@ impl<'a> Replay<'a> {
             for number in batch.events(|result| &result.queued) {
                 plan.events.push(number..=number);
             }
+            if plan.events.is_empty() {
+                plan.left_alone.extend(json_lines(args, &batch));
+            }
             if dry_run.remaining.is_empty() {
                 break;
             }
@@ -132,7 +135,8 @@ impl<'a> Replay<'a> {
         screen.clear();
 
         let queued = plan::events(self.totals.queued.into());
-        if !global.json || result.is_err() || self.results.counts().has_failure() {
+        let has_news = !global.json && self.totals.queued > 0;
+        if has_news || result.is_err() || self.results.counts().has_failure() {
             let subject = format!(
                 "{queued} of {} to {}",
                 self.args.selection.source,
@@ -146,7 +150,7 @@ impl<'a> Replay<'a> {
                 "Stopped with {queued} confirmed as queued. What is queued is still sent. \
                  Continue with"
             );
-            let continuation = self.args.continuation(&self.batches.remaining, false);
+            let continuation = self.args.continuation(&self.batches.remaining);
             note(&with_commands(&text, &[("", &continuation)]));
         }
         result?;
@@ -208,9 +212,11 @@ impl<'a> Replay<'a> {
 
         let queued = batch.events(|result| &result.queued).len();
         screen.advance(queued as u64);
-        if screen.json {
-            for line in json_lines(self.args, batch) {
+        for line in json_lines(self.args, batch) {
+            if screen.json {
                 screen.line(&serde_json::to_string(&line)?)?;
+            } else if self.args.prints_each_event() {
+                print_for_scripts(&line.deliveries)?;
             }
         }
         Ok(replayed)
@@ -226,11 +232,10 @@ fn request_for(args: &Args, push: &PushTargets) -> BulkReplay {
     }
 }
 
-/// What `--json` prints for a batch. That is one line, or with `--listeners` and `--provider-id`
-/// one for each event. Scripts may rely on both, so the difference must stay.
+/// What `--json` prints for a batch.
 fn json_lines(args: &Args, batch: &ReplayBatch) -> Vec<ReplayResult> {
     let mut events = batch.events(|result| &result.queued);
-    if !args.listeners && args.provider_id.is_none() {
+    if !args.prints_each_event() {
         if events.is_empty() {
             return Vec::new();
         }

@@ -106,7 +106,7 @@ async fn request(
 
 /// Sends the events, and prints how to continue if it stops.
 ///
-/// If `subscriptions_follow`, their batches print the lines of `--json`, and need all events still.
+/// If `subscriptions_follow`, their batches print the lines of `--json`.
 pub async fn send(
     inspector: &Inspector,
     args: &Args,
@@ -116,35 +116,57 @@ pub async fn send(
 ) -> Result<()> {
     let source = args.selection.source.as_str();
     let screen = Screen::with_progress(json, events.count());
-    let mut stop = GracefulStop::watch()?;
-
-    for number in events.numbers() {
-        let replay = request(inspector, source, number, false);
-        match stop.finish(replay, || screen.note(FINISHING)).await {
-            Ok(Some(result)) if json && !subscriptions_follow => {
-                screen.line(&serde_json::to_string(&result)?)?;
-            }
-            Ok(_) => {}
-            Err(error) => {
-                screen.clear();
-                let first = if subscriptions_follow { 1 } else { number };
-                let remaining = events.within(first, i64::MAX);
-                let text = format!("Stopped at {source}/{number}. Continue with");
-                let continuation = args.continuation(&remaining, true);
-                note(&with_commands(&text, &[("", &continuation)]));
-                return Err(error);
-            }
-        }
-        screen.advance(1);
-    }
+    let mut sent = Vec::new();
+    let outcome = send_each(inspector, source, events, &screen, &mut sent).await;
     screen.clear();
 
-    // A signal may have arrived during the last request.
-    stop.abortable(async { Ok(()) }).await?;
+    if json && (outcome.is_err() || !subscriptions_follow) {
+        for result in sent.iter().flatten() {
+            screen.line(&serde_json::to_string(result)?)?;
+        }
+    }
+    if outcome.is_err() {
+        let remaining: Ranges = events.numbers().skip(sent.len()).collect();
+        let yes = if args.yes { " --yes" } else { "" };
+        let to_listeners = hooksctl!("replay {source}/{remaining} --listeners{yes}");
+        let to_subscriptions = args.continuation(events);
+
+        let mut commands = Vec::new();
+        if !remaining.is_empty() {
+            commands.push(("", &to_listeners));
+        }
+        if subscriptions_follow {
+            commands.push(("", &to_subscriptions));
+        }
+        if !commands.is_empty() {
+            note(&with_commands("Stopped. Continue with", &commands));
+        }
+    }
+    outcome?;
+
     if !json {
         report(inspector, source, events).await?;
     }
     Ok(())
+}
+
+/// Adds a result to `sent` for each event. It is `None` if the event is gone.
+async fn send_each(
+    inspector: &Inspector,
+    source: &str,
+    events: &Ranges,
+    screen: &Screen,
+    sent: &mut Vec<Option<ReplayResult>>,
+) -> Result<()> {
+    let mut stop = GracefulStop::watch()?;
+    for number in events.numbers() {
+        let replay = request(inspector, source, number, false);
+        sent.push(stop.finish(replay, || screen.note(FINISHING)).await?);
+        screen.advance(1);
+    }
+
+    // A signal may have arrived during the last request.
+    stop.abortable(async { Ok(()) }).await
 }
 
 /// Says how many listeners got the events, or how to connect one.

@@ -130,6 +130,12 @@ impl Args {
         self.search.is_some() || self.state.is_some()
     }
 
+    /// Whether the output has a line for each event, and not for each batch. Scripts may rely on
+    /// either, so the difference must stay.
+    fn prints_each_event(&self) -> bool {
+        self.listeners || self.provider_id.is_some()
+    }
+
     /// The search or the filter, as the inspector takes it.
     fn search_text(&self) -> Option<String> {
         let filter = self.matching.filter.as_ref();
@@ -171,8 +177,8 @@ impl Args {
         printable(&self.subscription.join(", "))
     }
 
-    /// The command that makes the relay replay the `remaining` events.
-    fn continuation(&self, remaining: &Ranges, to_listeners: bool) -> Hint {
+    /// The command that replays the `remaining` events to the subscriptions.
+    fn continuation(&self, remaining: &Ranges) -> Hint {
         let mut words = vec![format!("replay {}/{remaining}", self.selection.source)];
         for name in &self.subscription {
             words.push(format!("--subscription {}", quoted(name)));
@@ -187,11 +193,7 @@ impl Args {
             words.push(format!("--state {state}"));
         }
 
-        for (is_set, flag) in [
-            (to_listeners, "--listeners"),
-            (self.ignore_filter, "--ignore-filter"),
-            (self.yes, "--yes"),
-        ] {
+        for (is_set, flag) in [(self.ignore_filter, "--ignore-filter"), (self.yes, "--yes")] {
             if is_set {
                 words.push(flag.to_owned());
             }

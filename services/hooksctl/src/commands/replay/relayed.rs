@@ -1,13 +1,14 @@
 //! Asks the relay to send events again, to push subscriptions or listeners.
 
 use super::plan::{self, ReplayPlan};
+use super::results::nothing_sent;
 use super::{Args, ReplayScope, bulk, listeners, matching, single};
 use crate::args::Global;
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::delivery::{is_stopped, resume};
 use crate::output::fields::warn_about;
-use crate::output::{hooksctl, note, printable, quoted, role, with_commands};
+use crate::output::{hooksctl, line, note, printable, quoted, role, with_commands};
 use crate::ranges::Ranges;
 use anyhow::Result;
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
@@ -21,6 +22,8 @@ enum Route<'a> {
     Listeners,
     /// Batches for the subscriptions. Any listeners get the events before them.
     Batches(Box<bulk::Replay<'a>>),
+    /// None, because the source has no subscription.
+    Nobody,
 }
 
 pub async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()> {
@@ -41,6 +44,11 @@ pub async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()>
         return plan.print(global, args);
     }
     if plan.events.is_empty() {
+        if global.json {
+            for result in &plan.left_alone {
+                line(&serde_json::to_string(result)?)?;
+            }
+        }
         return explain_empty_plan(&inspector, args, &scope, &plan, &targets.push).await;
     }
     plan.confirm(global, args, &scope)?;
@@ -52,6 +60,7 @@ pub async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()>
         Route::Listeners => {
             return listeners::send(&inspector, args, &plan.events, global.json, false).await;
         }
+        Route::Nobody => return Err(nothing_sent().into()),
         Route::Batches(batches) => {
             if args.listeners {
                 listeners::send(&inspector, args, &plan.events, global.json, true).await?;
@@ -61,6 +70,10 @@ pub async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()>
     };
 
     report_inactive_subscriptions(&inspector, args).await?;
+    // Only listeners have got the events.
+    if plan.totals.queued == 0 && plan.totals.left_alone().is_some() {
+        return fail_if_failing(&inspector, source, &targets.push).await;
+    }
     results.exit()
 }
 
@@ -87,16 +100,21 @@ async fn make_plan<'a>(
         events,
         ..ReplayPlan::default()
     };
-    if plan.events.is_empty() || (args.listeners && !has_recipient(inspector, source, push).await?)
-    {
-        return Ok((Route::Listeners, plan));
+    if plan.events.is_empty() || !has_recipient(inspector, source, push).await? {
+        let route = if args.listeners {
+            Route::Listeners
+        } else {
+            Route::Nobody
+        };
+        return Ok((route, plan));
     }
 
     let (batches, queued) = bulk::Replay::of_events(inspector, args, &plan.events, push).await?;
-    plan.totals = queued.totals;
     // Listeners also get the events that no subscription needs.
-    if !args.listeners {
-        plan.events = queued.events;
+    if args.listeners {
+        plan.totals = queued.totals;
+    } else {
+        plan = queued;
     }
     Ok((Route::Batches(Box::new(batches)), plan))
 }

@@ -3,8 +3,11 @@
 use super::wait::Wait;
 use crate::client::Inspector;
 use crate::error::{CommandError, Exit, ExitExt as _};
-use crate::output::{Screen, done, hooksctl, note, printable, quoted, with_commands};
+use crate::output::{
+    Screen, done, hooksctl, line, note, printable, quoted, stdout_is_terminal, with_commands,
+};
 use anyhow::Result;
+use hooks_core::event::delivery::DeliveryId;
 use hooks_inspector_api::bulk_replay::{BatchResults, ReplayedEvents, ResultCounts};
 use std::collections::BTreeMap;
 
@@ -93,6 +96,24 @@ impl Results {
         }
         Ok(())
     }
+}
+
+/// Prints the ids of queued deliveries, unless a person reads the output.
+pub fn print_for_scripts(deliveries: &[DeliveryId]) -> Result<()> {
+    if stdout_is_terminal() {
+        return Ok(());
+    }
+
+    for id in deliveries {
+        line(&printable(id.as_str()))?;
+    }
+    Ok(())
+}
+
+/// The error for a replay that nobody has got.
+pub fn nothing_sent() -> CommandError {
+    let list = hooksctl!("push list");
+    CommandError::rejected(format!("nothing was sent: check `{list}`"))
 }
 
 /// Returns `None` if the subscription is gone.

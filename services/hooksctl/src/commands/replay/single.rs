@@ -1,14 +1,14 @@
 //! Asks the relay to send one event again. Unlike a batch, this also makes a pending delivery due.
 
 use super::plan::{self, ReplayPlan};
-use super::results::{FINISHING, Results};
+use super::results::{FINISHING, Results, nothing_sent, print_for_scripts};
 use super::{Args, listeners};
 use crate::args::Global;
 use crate::client::Inspector;
-use crate::error::{CommandError, Exit, ExitExt as _, is_erased};
+use crate::error::{Exit, ExitExt as _, is_erased};
 use crate::interrupt::GracefulStop;
 use crate::output::delivery::waiting;
-use crate::output::{Screen, hooksctl, line, note, printable, stdout_is_terminal};
+use crate::output::{Screen, note, printable};
 use crate::ranges::Ranges;
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryId;
@@ -61,8 +61,7 @@ pub async fn send(
     plan::report_filtered_out(&plan.totals);
 
     if !result.is_sent() {
-        let message = format!("nothing was sent: check `{}`", hooksctl!("push list"));
-        return Err(CommandError::rejected(message).into());
+        return Err(nothing_sent().into());
     }
     if result.listeners && !global.json {
         listeners::report(inspector, source, &plan.events).await?;
@@ -116,12 +115,7 @@ fn print(screen: &Screen, event: &str, result: &ReplayResult) -> Result<()> {
         ));
     }
 
-    if !stdout_is_terminal() {
-        for id in &result.deliveries {
-            line(&printable(id.as_str()))?;
-        }
-    }
-    Ok(())
+    print_for_scripts(&result.deliveries)
 }
 
 /// Names the first of the deliveries that waits for another one, if there is any.

@@ -281,7 +281,11 @@ async fn replay_to_subscriptions<'a>(
     let mut results = BTreeMap::new();
     for (source, sequences) in by_source {
         let sequences = Vec::from_iter(sequences);
-        let batches = replay_selection(context, source, &sequences, targets).await?;
+        let batches = match replay_selection(context, source, &sequences, targets).await {
+            // It was deleted after the events were selected.
+            Err(Error::NotFound("source")) => continue,
+            batches => batches?,
+        };
         results.insert(source, batches);
     }
     Ok(results)
@@ -302,7 +306,7 @@ async fn forecasts(
     let mut forecasts: HashMap<SubscriptionId, ReplayTotals> = HashMap::new();
     for mut result in results.into_values().flatten() {
         // The replay of a single event leaves nothing alone.
-        if ids.len() == 1 {
+        if ids.iter().all(|id| *id == ids[0]) {
             result.queued.append(&mut result.open);
             result.queued.append(&mut result.not_reached);
         }
