@@ -337,7 +337,7 @@ async fn at_most_a_thousand_deliveries_wait_for_their_first_try() {
     )
     .await
     .expect("changed");
-    let events = hooks_testkit::small_or_full(1_300, 2_500);
+    let events = hooks_testkit::small_or_full(1_900, 2_500);
     rig.many_events(events).await;
     rig.db
         .client()

@@ -68,6 +68,7 @@ async fn every_request_is_accounted_for_when_workers_are_killed() {
     assert_eq!(ledger.deliveries, total);
     assert_eq!(ledger.delivered, total);
     assert_eq!(ledger.gaps, 0, "attempt numbers have no gaps");
+    assert!(held > 0, "no worker was killed while it held a delivery");
     let allowed = held + ledger.late + ledger.unsuccessful;
     assert!(
         ledger.duplicates <= allowed,

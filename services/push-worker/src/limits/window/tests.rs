@@ -46,17 +46,16 @@ type Receiver = Box<dyn FnMut(f64, u64) -> Reply>;
 
 /// A server whose requests take about `mean(now)` seconds and wait for one of its threads.
 fn server(threads: usize, mean: impl Fn(f64) -> f64 + 'static) -> Receiver {
-    let mut busy_until = vec![0.0_f64; threads];
+    // When each thread is free, in microseconds. The earliest comes first.
+    let mut free_at = BinaryHeap::from(vec![Reverse(0); threads]);
     let mut random = StdRng::seed_from_u64(1);
 
     Box::new(move |now, _| {
-        let thread = busy_until
-            .iter_mut()
-            .min_by(|a, b| a.total_cmp(b))
-            .expect("a thread");
-        *thread = thread.max(now) + mean(now) * random.random_range(0.5..1.5);
+        let Reverse(free) = free_at.pop().expect("a thread");
+        let ends_at = seconds(free).max(now) + mean(now) * random.random_range(0.5..1.5);
+        free_at.push(Reverse(micros(ends_at)));
 
-        let seconds = *thread - now;
+        let seconds = ends_at - now;
         if seconds > TIMEOUT_SECONDS {
             return TIMED_OUT;
         }
@@ -370,7 +369,7 @@ const CASES: [Case; 11] = [
 #[test]
 fn receivers_get_what_they_can_take_and_stay_responsive() {
     for case in CASES {
-        for workers in hooks_testkit::small_or_full(vec![4], vec![1, 4]) {
+        for workers in [1, 4] {
             let run = Simulation::new(workers, (case.receiver)()).run();
 
             let context = format!("{}, {workers}: {run:?}", case.name);
