@@ -237,24 +237,21 @@ async fn ignoring_the_filter_fails_if_an_excluded_event_would_overtake_others() 
 
 #[tokio::test]
 async fn events_that_are_reached_during_a_replay_are_not_sent_twice() {
-    let mut relay = start(TestDb::create().await, 3, &[]).await;
-    store_event(&relay, "shop", &[], b"{}").await;
+    let mut relay = start(TestDb::create().await, BATCH + 1, &[]).await;
+    store_event(&relay, "shop", &[], br#"{"key":1}"#).await;
     let path = "/api/events/replay";
-    let mut request = json!({
-        "source": "shop",
-        "push": "all",
-        "ranges": [{"first": 1, "last": 1}, {"first": 3, "last": 4}],
-    });
+    let mut request = json!({"source": "shop", "push": "all", "q": "body.key=1"});
     let first = relay.call(ADMIN, "POST", path, request.clone()).await;
     request["cursor"] = first.json()["cursor"].clone();
 
     relay.start(&[Program::PushWorker]).await;
     let delivered = "select count(*) from deliveries where state = 'delivered'";
-    relay.db.wait_for(delivered, "2").await;
+    // A fifth of the first batch, and the new event.
+    relay.db.wait_for(delivered, "101").await;
 
     let second = relay.call(ADMIN, "POST", path, request).await.json();
-    assert_eq!(second["subscriptions"][0]["queued"], json!([3]));
-    assert_eq!(second["subscriptions"][0]["not_reached"], json!([4]));
+    assert_eq!(second["subscriptions"][0]["queued"], json!([501]));
+    assert_eq!(second["subscriptions"][0]["not_reached"], json!([502]));
 }
 
 #[tokio::test]
