@@ -589,8 +589,10 @@ async fn provider_id_is_rejected_if_an_ordered_subscription_has_not_reached_its_
     relay.ctl(&["push", "pause", "ledger"]).await;
 
     let command = "replay shop --provider-id again --subscription ledger --yes";
-    let output = run(&relay, command).await;
-    assert_eq!(output.code(), 4, "{output:?}");
+    for command in [command, &format!("{command} --listeners")] {
+        let output = run(&relay, command).await;
+        assert_eq!(output.code(), 4, "{output:?}");
+    }
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::interrupt::GracefulStop;
 use crate::output::delivery::{is_stopped, resume};
-use crate::output::{Screen, note, printable, with_commands};
+use crate::output::{Screen, hooksctl, note, printable, with_commands};
 use crate::ranges::Ranges;
 use anyhow::Result;
 use hooks_inspector_api::bulk_replay::{
@@ -54,6 +54,7 @@ pub struct Replay<'a> {
     inspector: &'a Inspector,
     args: &'a Args,
     batches: Batches,
+    has_one_recipient: bool,
     totals: ReplayTotals,
     results: Results,
 }
@@ -125,6 +126,7 @@ impl<'a> Replay<'a> {
             inspector,
             args,
             batches,
+            has_one_recipient: batch.subscriptions.len() == 1,
             totals: ReplayTotals::default(),
             results: Results::default(),
         };
@@ -165,11 +167,26 @@ impl<'a> Replay<'a> {
             }
         }
 
-        let is_sent = self.totals.queued > 0 || self.args.listeners;
-        if !is_sent && self.args.treats_events_singly() {
-            return Err(nothing_sent().into());
-        }
+        self.fail_if_refused()?;
         Ok(self.results)
+    }
+
+    /// Fails where the replay of each single event would fail, which keeps the exit codes of 1.0.0.
+    fn fail_if_refused(&self) -> Result<(), CommandError> {
+        if self.totals.queued > 0 || !self.args.treats_events_singly() {
+            return Ok(());
+        }
+        if !self.args.listeners {
+            return Err(nothing_sent());
+        }
+
+        if self.has_one_recipient && self.totals.filtered_out == 0 {
+            return Err(CommandError::rejected(format!(
+                "the events went to the listeners, but not to the subscription: check `{}`",
+                hooksctl!("push list")
+            )));
+        }
+        Ok(())
     }
 
     async fn queue_all(&mut self, screen: &Screen) -> Result<()> {
