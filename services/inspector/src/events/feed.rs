@@ -20,6 +20,9 @@ const MAX_LAG_EVENTS: usize = 512;
 ///
 /// A poll reads the heads of all sources, and under load notifications come every 10 ms.
 const REST_FACTOR: u32 = 4;
+/// The shortest pause after a poll. Without it, one open page raised PostgreSQL's CPU time for each
+/// event by a quarter (`bench ingest --console`).
+const MIN_REST: Duration = Duration::from_millis(100);
 /// The longest pause after a poll. People would notice a longer one.
 const MAX_REST: Duration = Duration::from_millis(250);
 /// How often the log is read without a notification.
@@ -84,7 +87,8 @@ impl EventFeed {
             }
 
             if self.updates.receiver_count() > 0 {
-                tokio::time::sleep(MAX_REST.min(started_at.elapsed() * REST_FACTOR)).await;
+                let rest = started_at.elapsed() * REST_FACTOR;
+                tokio::time::sleep(rest.clamp(MIN_REST, MAX_REST)).await;
             }
             tokio::select! {
                 () = tokio::time::sleep(POLL_EVERY) => {}
