@@ -92,7 +92,17 @@ export default async function failures({ relay, admin, step, picture }) {
   await link("422 × 2").waitFor();
   assert.equal(await on.locator(".causes li").count(), 1);
   await until("the retries to arrive", () => ledger.got.length >= 13);
+  step("the deliveries with one cause are retried in two clicks");
+
+  await hand.click(link("422 × 2"));
+  await see(on, "Cause 422");
+  await hand.click(rows(on).first());
+  await see(on, "Not delivered to bookkeeping");
+  relay.run("deliveries", "retry", "--subscription", "bookkeeping", "--yes");
+  // An event without open deliveries is refreshed only every 15 seconds.
+  await rows(on).first().getByText("Delivered: delivered").waitFor({ timeout: 60_000 });
+  await picture(on, "failures-repaired");
   ledger.stop();
   await on.context().close();
-  step("the deliveries with one cause are retried in two clicks");
+  step("the open row follows its delivery");
 }

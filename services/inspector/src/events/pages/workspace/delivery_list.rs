@@ -3,7 +3,7 @@
 use super::causes::Causes;
 use super::count::{Count, Undelivered};
 use super::event_list::select_all;
-use super::rows::{Row, RowResult, facts_of};
+use super::rows::{Row, RowResult, facts_of, row_id};
 use super::tab::Tab;
 use super::{ListPage, PAGE_ROWS, View, empty};
 use crate::event_log::store::events::ListPosition;
@@ -13,10 +13,11 @@ use crate::events::api::{cursor_key, parse_cursor_key};
 use crate::events::pages::lone_delivery::is_shown_by_event;
 use crate::events::undelivered::{Entries, Entry, FailedCursor, Part};
 use crate::http::error::Error;
-use crate::http::paging;
+use crate::http::{RequestContext, paging};
 use crate::push::pages::outcome::short_response;
 use crate::push::rights::may_change;
-use crate::push::store::deliveries::by_ids;
+use crate::push::store::deliveries::{by_ids, ids_by_event};
+use crate::push::subscriptions;
 use crate::ui::icons::icon;
 use crate::ui::layout::csrf;
 use crate::ui::links::{event_path, list_query, with_query};
@@ -315,7 +316,7 @@ fn row(
         .is_none_or(|id| id == subscription.id.as_str());
 
     let row = Row {
-        id: None,
+        id: delivery_row_id(event, subscription),
         event,
         tick: delivery
             .filter(|delivery| is_selectable(view, delivery))
@@ -337,12 +338,50 @@ fn row(
     row.render(&context.state.schemes)
 }
 
+fn delivery_row_id(event: &ListPosition, subscription: &Subscription) -> String {
+    format!("{}-{}", row_id(event), subscription.id)
+}
+
+/// The row of the open delivery, with nothing but its result. An event of the backlog has none.
+pub(super) async fn own_row(
+    context: &RequestContext,
+    tab: Tab,
+    event: &ListPosition,
+) -> Result<Markup, Error> {
+    let db = context.connection().await?;
+    let ids = ids_by_event(&db, &event.source, event.sequence).await?;
+    let deliveries = by_ids(&db, &ids).await?;
+
+    let recipient = context.query.get("recipient");
+    let is_open = |delivery: &&Delivery| recipient == Some(delivery.subscription_id.as_str());
+    let Some(delivery) = deliveries.iter().find(is_open) else {
+        return Ok(html! {});
+    };
+    let subscription = subscriptions::show(&db, &delivery.subscription_id).await?;
+
+    let row = Row {
+        id: delivery_row_id(event, &subscription),
+        event,
+        tick: None,
+        href: String::new(),
+        tooltip: String::new(),
+        is_open: false,
+        name: String::new(),
+        facts: &[],
+        recipient: None,
+        result: result(tab, &subscription, Some(delivery)),
+    };
+    Ok(row.render(&context.state.schemes))
+}
+
 /// The whole tab has one colour, so its rows say their state in plain words.
-fn result(tab: Tab, subscription: &Subscription, delivery: Option<&Delivery>) -> RowResult {
-    let tone = if tab == Tab::Failed {
-        Tone::Bad
-    } else {
-        Tone::Busy
+fn result(listed_in: Tab, subscription: &Subscription, delivery: Option<&Delivery>) -> RowResult {
+    // A row stays in its list for a while after its delivery has ended.
+    let (tab, tone) = match (delivery.map(|delivery| delivery.state), listed_in) {
+        (Some(DeliveryState::Delivered), _) => (Tab::Delivered, Tone::Good),
+        (Some(DeliveryState::Cancelled), _) => (Tab::Cancelled, Tone::Idle),
+        (Some(DeliveryState::Failed), _) | (_, Tab::Failed) => (Tab::Failed, Tone::Bad),
+        _ => (Tab::Pending, Tone::Busy),
     };
     let response = delivery
         .filter(|_| tab == Tab::Failed)

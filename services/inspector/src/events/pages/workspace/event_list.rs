@@ -1,7 +1,7 @@
 //! The tabs whose rows are events.
 
 use super::rows::event_row;
-use super::{ListPage, PAGE_ROWS, View, empty, live, parse_filter};
+use super::{ListPage, PAGE_ROWS, View, empty, live};
 use crate::event_log::store::events::{self as store, ListPosition, SequenceRange};
 use crate::event_log::titles::Titles;
 use crate::events::api::{cursor_key, parse_cursor_key};
@@ -120,9 +120,12 @@ pub(super) fn select_all(class: &str) -> Markup {
     }
 }
 
-/// A hidden list with the event's row. The browser shows the list already, and only updates that
-/// row.
-pub(super) async fn own_row(context: &RequestContext, at: &ListPosition) -> Result<Markup, Error> {
+/// The row of the open event, without its title.
+pub(super) async fn own_row(
+    context: &RequestContext,
+    filter: &EventFilter,
+    at: &ListPosition,
+) -> Result<Markup, Error> {
     let db = context.connection().await?;
     let range = SequenceRange {
         source: at.source.clone(),
@@ -131,11 +134,10 @@ pub(super) async fn own_row(context: &RequestContext, at: &ListPosition) -> Resu
     };
     let rows = store::list(&db, Day::containing(at.at), &[range], 1).await?;
 
-    let filter = parse_filter(context, &context.query, 1).unwrap_or_default();
     let states = store::push_states(&db, &rows, filter.subscription.as_ref()).await?;
     let push = states.into_values().next().unwrap_or_default();
 
-    Ok(html! { ol id="own-row" hidden { @for event in &rows {
+    Ok(html! { @for event in &rows {
         (event_row(&context.state.schemes, event, &push, &Titles::default(), "", false))
-    } } })
+    } })
 }

@@ -221,9 +221,7 @@ async fn named_event(context: &RequestContext) -> Result<Option<String>, Error> 
 pub async fn page(context: &RequestContext, open: Option<OpenEvent>) -> Result<Response, Error> {
     let position = open.as_ref().map(|open| &open.position);
     let list = match position {
-        Some(position) if browser_has_list(context) => {
-            event_list::own_row(context, position).await?
-        }
+        Some(position) if browser_has_list(context) => own_row(context, position).await?,
         _ => bar_and_list(context, position).await?,
     };
 
@@ -242,6 +240,19 @@ pub async fn page(context: &RequestContext, open: Option<OpenEvent>) -> Result<R
 /// Whether the browser shows the list already. `workspace.js` then sends the header.
 fn browser_has_list(context: &RequestContext) -> bool {
     context.incoming.is_background() || context.incoming.header("x-hooks-without-list").is_some()
+}
+
+/// A hidden list with the open row, from which the browser updates that row's result.
+async fn own_row(context: &RequestContext, event: &ListPosition) -> Result<Markup, Error> {
+    let filter = parse_filter(context, &context.query, 1).unwrap_or_default();
+    let tab = Tab::of(filter.push);
+
+    let row = if tab.lists_events() {
+        event_list::own_row(context, &filter, event).await?
+    } else {
+        delivery_list::own_row(context, tab, event).await?
+    };
+    Ok(html! { ol id="own-row" hidden { (row) } })
 }
 
 /// Renders the search and the list. If a filter is invalid, the list says why instead.

@@ -20,7 +20,8 @@ const FAN_OUT_TIME: Duration = Duration::seconds(10);
 /// One row of any tab.
 #[derive(Debug)]
 pub struct Row<'a> {
-    pub id: Option<String>,
+    /// The id of the element, by which the browser updates its result.
+    pub id: String,
     pub event: &'a ListPosition,
     /// The value of its checkbox and its name for screen readers, if it can be ticked.
     pub tick: Option<(String, String)>,
@@ -115,7 +116,7 @@ impl Row<'_> {
         let (icon, icon_class) = result.icon;
         let Columns { about, amount } = Columns::of(self.facts);
 
-        html! { li.row.troubled[result.words.is_some()] id=[&self.id] {
+        html! { li.row.troubled[result.words.is_some()] id=(self.id) {
             @if let Some((value, name)) = &self.tick {
                 input type="checkbox" name="id" value=(value) aria-label={ "Select " (name) };
             }
@@ -159,7 +160,7 @@ pub fn event_row(
     let erased = ["erased".to_owned()];
 
     let row = Row {
-        id: Some(format!("event-{}-{sequence}", encode(source))),
+        id: row_id(&event.position()),
         event: &event.position(),
         href: event_path(source, *sequence, query),
         tooltip: format!(
@@ -182,6 +183,11 @@ pub fn event_row(
         result: RowResult::of_event(event, push),
     };
     row.render(schemes)
+}
+
+/// The id of an event's row. The rows of its deliveries append the subscription's id.
+pub fn row_id(event: &ListPosition) -> String {
+    format!("event-{}-{}", encode(&event.source), event.sequence)
 }
 
 pub fn facts_of(title: Option<&Title>) -> &[String] {
