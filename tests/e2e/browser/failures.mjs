@@ -98,7 +98,8 @@ export default async function failures({ relay, admin, step, picture }) {
   await see(on, "Cause 422");
   await hand.click(rows(on).first());
   await see(on, "Not delivered to bookkeeping");
-  relay.run("deliveries", "retry", "--subscription", "bookkeeping", "--yes");
+  const event = new URL(on.url()).pathname.replace("/events/", "");
+  relay.run("deliveries", "retry", event, "--subscription", "bookkeeping");
   // An event without open deliveries is refreshed only every 15 seconds.
   await rows(on).first().getByText("Delivered: delivered").waitFor({ timeout: 60_000 });
   await picture(on, "failures-repaired");
