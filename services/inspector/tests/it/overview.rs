@@ -424,7 +424,9 @@ fn axes(page: &str) -> Vec<(OffsetDateTime, OffsetDateTime)> {
 
 /// The time that the first plot of a page covers, in minutes.
 fn plotted_minutes(page: &str) -> i64 {
-    let (from, to) = axes(page)[0];
+    let Some(&(from, to)) = axes(page).first() else {
+        panic!("the page has no plot: {page}");
+    };
     (to - from).whole_minutes()
 }
 
@@ -549,6 +551,10 @@ async fn plots_cover_the_chosen_period() {
     assert!(week.contains("Events received 3 "), "{week}");
 
     app.db.execute(history, &[&11_000]).await;
+    // If autovacuum ran during the insert, it found many pages but hardly any rows. With those
+    // statistics, each step of a plot sorts all samples.
+    app.db.execute("analyze samples", &[]).await;
+
     for (span, expected) in [("hour", 62), ("day", 1_500), ("week", 10_440)] {
         let minutes = plotted_minutes(&page(&member, &format!("/?span={span}")).await);
         assert_eq!(minutes, expected, "{span}");
