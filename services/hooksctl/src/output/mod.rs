@@ -19,10 +19,10 @@ pub mod words;
 
 pub use crate::platform::shell::quoted;
 pub use clock::{local_time, rfc3339, time_of_day, zoned_time};
-pub use hint::Hint;
-pub(crate) use hint::hooksctl;
 #[cfg(unix)]
-pub use hint::{DevLauncher, launcher_command};
+pub use hint::DevLauncher;
+pub(crate) use hint::hooksctl;
+pub use hint::{Hint, launcher_command};
 pub use hooks_inspector_api::quantity::{counted, duration, grouped, size, took};
 pub use mark::{Mark, displayable, is_unicode};
 pub use paint::{Colour, Paint};
