@@ -33,8 +33,9 @@ const MIN_BOOTSTRAP_TOKEN_BYTES: usize = 20;
 
 /// What to do about a database that has another draft of an unreleased migration.
 const START_AGAIN: &str = "To start again without its data, drop the database, create it again, \
-    and run `hooksctl migrate`. With Compose, run `docker compose down --volumes`, then `docker \
-    compose up`. With `hooksctl dev`, run `rm -r \"$(realpath .hooks/pg)\"`";
+    and run `hooksctl migrate`. With Compose, run `docker compose --profile tools down \
+    --volumes`, then `docker compose up`. With `hooksctl dev`, run `rm -r \"$(realpath \
+    .hooks/pg)\"`";
 
 /// What a run has changed.
 #[derive(Debug, Default)]
