@@ -83,6 +83,19 @@ pub async fn message(connection: &mut RawConnection, time_limit: Duration) -> Op
     tokio::time::timeout(time_limit, next).await.ok()
 }
 
+/// Reads the rest of a stream, and returns whether its end came in time.
+async fn ends_within(connection: &mut RawConnection, time_limit: Duration) -> bool {
+    let end = async {
+        loop {
+            let chunk = connection.recv_chunk().await.expect("a chunk or the end");
+            if chunk.is_empty() {
+                return;
+            }
+        }
+    };
+    tokio::time::timeout(time_limit, end).await.is_ok()
+}
+
 #[tokio::test]
 async fn live_stream_applies_the_filter_and_reports_delivery_changes() {
     let app = TestApp::open_with("push: {allow_destinations: [loopback]}").await;
@@ -322,18 +335,28 @@ async fn live_stream_ends_when_its_reader_loses_access() {
         };
         assert!(done.status < 300, "{change}: {}", done.text());
 
-        let end = async {
-            while !open
-                .recv_chunk()
-                .await
-                .expect("a chunk or the end")
-                .is_empty()
-            {}
-        };
         let time_limit = Duration::from_secs(if change == "nothing" { 5 } else { 60 });
-        let ended = tokio::time::timeout(time_limit, end).await.is_ok();
+        let ended = ends_within(&mut open, time_limit).await;
         assert_eq!(ended, change != "nothing", "{change}");
     }
+}
+
+#[tokio::test]
+async fn only_the_stream_of_a_page_ends_when_the_database_does_not_respond() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    let mut of_api = listen(&app, &ada, "/api/events/live").await;
+    let mut of_page = listen(&app, &ada, "/events/live").await;
+
+    let blocker = app.db.client().await;
+    let lock = "begin; lock table hooks_relay.users";
+    blocker.batch_execute(lock).await.expect("a lock");
+    assert!(ends_within(&mut of_page, Duration::from_secs(60)).await);
+    blocker.batch_execute("rollback").await.expect("no lock");
+
+    app.store("alpha", "1 minute", &[Stored::default()]).await;
+    let received = message(&mut of_api, Duration::from_secs(60)).await;
+    assert!(received.expect("an event").starts_with("event: received"));
 }
 
 #[tokio::test]

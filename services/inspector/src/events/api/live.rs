@@ -381,14 +381,15 @@ impl EventStream {
     /// Returns false if the caller's permissions have changed. The client then reconnects and is
     /// authenticated again.
     ///
-    /// If the check fails, the stream stays open, but gets no events. A caller who has lost access
-    /// could otherwise keep it by keeping the pool busy.
+    /// If the check fails, the stream gets no events. A caller who has lost access could otherwise
+    /// keep it by keeping the pool busy. The API's stream stays open meanwhile. That of a page
+    /// ends, because the page says "Live" for as long as it is connected.
     async fn check_access(&mut self) -> bool {
         let is_same =
             accounts::has_same_read_access(&self.context.state, &self.context.caller).await;
 
         self.is_access_confirmed = is_same.is_ok();
-        is_same.unwrap_or(true)
+        is_same.unwrap_or(matches!(self.format, MessageFormat::Json))
     }
 
     /// Whether the event matches the filter.
