@@ -13,6 +13,10 @@
   const MAX_RECONNECT_MS = 60_000;
 
   const part = (id) => document.getElementById(id);
+
+  // The open row follows its event even in a list that is not live.
+  document.addEventListener("hooks:row", ({ detail: row }) => updateResult(part(row.id), row));
+
   const button = part("live-state");
   if (!button) return;
 
@@ -188,7 +192,6 @@
     if (!follower && !isPaused()) showState(hasLoaded ? "Live" : "Reconnecting…", hasLoaded);
   });
   document.addEventListener("visibilitychange", () => follower?.open());
-  document.addEventListener("hooks:row", ({ detail: row }) => updateResult(part(row.id), row));
   document.addEventListener("hooks:replaced", ({ target }) => {
     if (target.id === "list") follow();
   });

@@ -17,9 +17,8 @@
   function rowLink(url) {
     const recipient = url.searchParams.get("recipient");
     const links = rowLinks().filter((link) => link.pathname === url.pathname);
-    return (
-      links.find((link) => new URL(link).searchParams.get("recipient") === recipient) ?? links[0]
-    );
+    if (!recipient || !part("deliveries")) return links[0];
+    return links.find((link) => new URL(link).searchParams.get("recipient") === recipient);
   }
 
   function markOpenRow(url) {
@@ -164,11 +163,28 @@
   const hasFocus = (id) => part(id)?.contains(document.activeElement);
 
   // Rows must not move under somebody who works with them.
-  const isListInUse = () =>
-    part("event") ||
-    part("rows").scrollTop > 0 ||
-    document.querySelector(".row > input:checked, #deliveries:hover, #causes:hover") ||
-    hasFocus("list");
+  function isListInUse() {
+    // A click leaves the focus in the list too, but only the keyboard needs it there.
+    if (part("list").querySelector(":focus-visible")) return true;
+    if (rowLinks().length === 0) return false;
+
+    const isTouched = document.querySelector(".row > :checked, #deliveries:hover, #causes:hover");
+    return Boolean(isTouched || part("event")) || part("rows").scrollTop > 0;
+  }
+
+  // Updates what counts the deliveries, without replacing their rows.
+  function replaceTotals(page) {
+    const ids = ["total", "bulk-actions"];
+    // The causes can change their height, which would move the rows under the pointer.
+    if (!part("list").matches(":hover")) ids.push("causes");
+
+    for (const id of ids) {
+      if (!part(id) || hasFocus(id)) continue;
+
+      if (page.getElementById(id)) replace(id, page);
+      else part(id).remove();
+    }
+  }
 
   // Loads the counts and the histogram again, and in Failed and Pending also the rows.
   async function refreshCounts() {
@@ -178,10 +194,18 @@
     const page = await load(url, { headers: { "X-Hooks-Refresh": "1" } });
     if (!list.isConnected) return;
 
-    announce(document, "hooks:counted", Boolean(page.getElementById("summary")));
+    const hasCounts = Boolean(page.getElementById("summary"));
+    announce(document, "hooks:counted", hasCounts);
+    if (!hasCounts) return;
 
-    if (part("deliveries") && !isListInUse()) replace("list", page);
-    else if (!hasFocus("summary")) replace("summary", page);
+    if (part("deliveries") && !isListInUse()) {
+      replace("list", page);
+      markOpenRow(new URL(window.location.href));
+      return;
+    }
+
+    if (!hasFocus("summary")) replace("summary", page);
+    replaceTotals(page);
   }
 
   // The counts of a search take a search of their own, so they are loaded once, after the list.

@@ -102,8 +102,30 @@ export default async function failures({ relay, admin, step, picture }) {
   relay.run("deliveries", "retry", event, "--subscription", "bookkeeping");
   // An event without open deliveries is refreshed only every 15 seconds.
   await rows(on).first().getByText("Delivered: delivered").waitFor({ timeout: 60_000 });
+  await on.locator("#result").hover();
+  await on.locator("#total").getByText("1 failed").waitFor({ timeout: 60_000 });
+  await link("Retry the 1 with the cause 422").waitFor({ timeout: 60_000 });
   await picture(on, "failures-repaired");
+  step("the open row and the counts above it follow a delivery");
+
+  await hand.click(on.locator("#event .close"));
+  await on.locator("nav.main").hover();
+  await until("the delivered row to go", async () => (await rows(on).count()) === 1, 60);
+  step("the rows are refreshed again once their event is closed");
+
+  const subscription = overview.replace("/push/", "");
+  await go(on, `/events/${event}?subscription=${subscription}&push=pending`);
+  assert.equal(await rows(on).count(), 0);
+  relay.run("push", "pause", "bookkeeping");
+  await relay.send("billing", "ledger.late", {});
+  await rows(on).first().waitFor({ timeout: 60_000 });
+  relay.run("push", "resume", "bookkeeping");
+  await until("the late event to arrive", () => ledger.got.length >= 15);
+  step("an empty list gets its first row although an event is open");
+
+  await go(on, "/events?push=failed&type=ledger.booked");
+  assert.equal(await on.locator("#live-state").count(), 0);
   ledger.stop();
   await on.context().close();
-  step("the open row follows its delivery");
+  step("a search in Failed is not repeated, so it does not claim to be live");
 }

@@ -254,8 +254,8 @@ async fn render(
 fn head_line(view: &View<'_>, head: &Head, has_selectable: bool) -> Markup {
     html! { div.rows-head.bulk {
         @if has_selectable { (select_all("")) }
-        span.cut.unless-ticked { (head.words) }
-        span.line.end.unless-ticked {
+        span.cut.unless-ticked id="total" { (head.words) }
+        span.line.end.unless-ticked id="bulk-actions" {
             (head.buttons)
             @if has_selectable && view.has_search() {
                 span.hint { "Tick rows to retry or cancel them" }

@@ -57,9 +57,13 @@ pub(super) async fn show(
         (period_chip(view))
     };
 
+    // Failed and Pending have no stream, and a search costs too much to be repeated.
+    let stays_current = view.tab.lists_events() || !view.has_search();
     let buttons = html! {
-        button.large id="live-state" type="button" aria-pressed="true" data-script hidden {
-            span.pulse {} span { "Live" }
+        @if stays_current {
+            button.large id="live-state" type="button" aria-pressed="true" data-script hidden {
+                span.pulse {} span { "Live" }
+            }
         }
         (actions(view, page, "button large wide"))
     };
