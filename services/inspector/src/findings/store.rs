@@ -2,7 +2,7 @@
 
 use super::samples::{Event, MAX_BODY_BYTES, neighbours_per_side};
 use crate::event_log::store::summaries::{self, SummaryInput, SummaryRequest};
-use hooks_core::db::{Connection, StoreError};
+use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::push::Subscription;
@@ -35,6 +35,12 @@ pub async fn erasure_revision(db: &Connection) -> Result<Option<Uuid>, StoreErro
     Ok(row.map(|row| row.get("change_id")))
 }
 
+#[derive(FromRow)]
+struct Neighbour {
+    sequence: i64,
+    received_at: OffsetDateTime,
+}
+
 /// The events around these failures that the subscription has delivered.
 pub async fn delivered_around(
     db: &Connection,
@@ -52,10 +58,12 @@ pub async fn delivered_around(
         oldest,
         per_side
     });
-    let rows = db.rows(query).await?;
-    Ok(rows
+    // A poll follows the index. Otherwise, PostgreSQL underestimates a subscription's deliveries,
+    // and sorts all of them for each failure.
+    let neighbours: Vec<Neighbour> = db.poll_list(query).await?;
+    Ok(neighbours
         .iter()
-        .map(|row| (row.get("sequence"), row.get("received_at")))
+        .map(|neighbour| (neighbour.sequence, neighbour.received_at))
         .collect())
 }
 
