@@ -11,10 +11,12 @@
   const COUNT_DELAY_MS = 250;
   const MIN_RECONNECT_MS = 1000;
   const MAX_RECONNECT_MS = 60_000;
+  // The server sends a heartbeat every 15 seconds, so two of them are missing by then.
+  const MAX_SILENCE_MS = 35_000;
 
   const part = (id) => document.getElementById(id);
 
-  // The open row follows its event even in a list that is not live.
+  // Rows follow their events even in a list that has no stream.
   document.addEventListener("hooks:row", ({ detail: row }) => updateResult(part(row.id), row));
 
   const button = part("live-state");
@@ -25,6 +27,14 @@
   function showState(text, isOn) {
     button.lastElementChild.textContent = text;
     button.toggleAttribute("data-on", isOn);
+  }
+
+  // Whether the last attempt to get news has failed. Pausing the list doesn't change that.
+  let isDisconnected = false;
+
+  function showConnection(isConnected) {
+    isDisconnected = !isConnected;
+    showState(isConnected ? "Live" : "Reconnecting…", isConnected);
   }
 
   // The row is made and escaped by the server; parsing it in a template runs nothing.
@@ -75,11 +85,13 @@
       url.searchParams.set("after", this.after);
       if (!this.wantsRows) url.searchParams.set("count", "1");
       this.stream = new EventSource(url);
+      this.reconnectIn(MAX_SILENCE_MS);
 
       this.on("open", () => {
         this.reconnectMs = MIN_RECONNECT_MS;
-        showState("Live", true);
+        showConnection(true);
       });
+      this.on("heartbeat");
       this.on("error", () => this.reconnect());
       this.on("received", (message) => this.receive(message));
       this.on("changed", (message) => this.change(parseRow(message)));
@@ -92,17 +104,27 @@
     on(type, handle) {
       this.stream.addEventListener(type, (message) => {
         if (message.lastEventId) this.after = message.lastEventId;
-        handle(message);
+        this.reconnectIn(MAX_SILENCE_MS);
+        handle?.(message);
       });
     }
 
     // The browser reconnects by itself after a broken connection, but not after an error response.
     reconnect() {
-      showState("Reconnecting…", false);
+      showConnection(false);
       if (this.stream.readyState !== EventSource.CLOSED) return;
 
-      this.reconnectTimer = window.setTimeout(() => this.open(), this.reconnectMs);
+      this.reconnectIn(this.reconnectMs);
       this.reconnectMs = Math.min(2 * this.reconnectMs, MAX_RECONNECT_MS);
+    }
+
+    // Every message postpones this, because the browser doesn't notice a stream that falls silent.
+    reconnectIn(milliseconds) {
+      window.clearTimeout(this.reconnectTimer);
+      this.reconnectTimer = window.setTimeout(() => {
+        showConnection(false);
+        this.open();
+      }, milliseconds);
     }
 
     receive(message) {
@@ -172,6 +194,7 @@
   // Failed and Pending have no stream. `workspace.js` loads them again while the button is on.
   function showWaiting() {
     if (isPaused()) showState("Paused", false);
+    else if (isDisconnected) showConnection(false);
     else showState("Live", !follower);
   }
 
@@ -189,7 +212,7 @@
     follower?.open();
   });
   document.addEventListener("hooks:counted", ({ detail: hasLoaded }) => {
-    if (!follower && !isPaused()) showState(hasLoaded ? "Live" : "Reconnecting…", hasLoaded);
+    if (!follower && !isPaused()) showConnection(hasLoaded);
   });
   document.addEventListener("visibilitychange", () => follower?.open());
   document.addEventListener("hooks:replaced", ({ target }) => {

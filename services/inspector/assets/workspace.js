@@ -150,7 +150,7 @@
   const listAddress = () =>
     new URL(part("event")?.querySelector(".close").href ?? window.location.href);
 
-  // Shows the newest page of the list, and leaves the event open.
+  // Shows what is new in the list, and leaves the event open.
   document.addEventListener("click", async (event) => {
     const link = event.target.closest("#live-more");
     if (!link || !part("event")) return;
@@ -159,8 +159,6 @@
     replace("list", await load(link.href));
     markOpenRow(new URL(window.location.href));
   });
-
-  const hasFocus = (id) => part(id)?.contains(document.activeElement);
 
   // Rows must not move under somebody who works with them.
   function isListInUse() {
@@ -172,17 +170,17 @@
     return Boolean(isTouched || part("event")) || part("rows").scrollTop > 0;
   }
 
-  // Updates what counts the deliveries, without replacing their rows.
-  function replaceTotals(page) {
-    const ids = ["total", "bulk-actions"];
-    // The causes can change their height, which would move the rows under the pointer.
-    if (!part("list").matches(":hover")) ids.push("causes");
+  // Which deliveries a page lists, and how many it counts.
+  function contentsOf(page) {
+    const ids = [...page.querySelectorAll("#deliveries .row")].map((row) => row.id);
+    return [...ids, page.getElementById("total")?.textContent].join();
+  }
 
-    for (const id of ids) {
-      if (!part(id) || hasFocus(id)) continue;
-
-      if (page.getElementById(id)) replace(id, page);
-      else part(id).remove();
+  // Updates the results of the rows that stay in place, and offers to load what else has changed.
+  function updateInPlace(page) {
+    part("live-more").hidden = contentsOf(page) === contentsOf(document);
+    for (const row of page.querySelectorAll("#deliveries .row")) {
+      announce(document, "hooks:row", row);
     }
   }
 
@@ -191,7 +189,9 @@
     const list = part("list");
     const url = listAddress();
     url.searchParams.set("counts", "1");
-    const page = await load(url, { headers: { "X-Hooks-Refresh": "1" } });
+    // Without a limit, browsers would wait minutes for an inspector that is silent.
+    const signal = AbortSignal.timeout(COUNTS_EVERY_MS);
+    const page = await load(url, { signal, headers: { "X-Hooks-Refresh": "1" } });
     if (!list.isConnected) return;
 
     const hasCounts = Boolean(page.getElementById("summary"));
@@ -204,8 +204,8 @@
       return;
     }
 
-    if (!hasFocus("summary")) replace("summary", page);
-    replaceTotals(page);
+    if (!part("summary")?.contains(document.activeElement)) replace("summary", page);
+    if (part("deliveries")) updateInPlace(page);
   }
 
   // The counts of a search take a search of their own, so they are loaded once, after the list.

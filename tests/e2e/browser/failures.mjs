@@ -102,16 +102,31 @@ export default async function failures({ relay, admin, step, picture }) {
   relay.run("deliveries", "retry", event, "--subscription", "bookkeeping");
   // An event without open deliveries is refreshed only every 15 seconds.
   await rows(on).first().getByText("Delivered: delivered").waitFor({ timeout: 60_000 });
-  await on.locator("#result").hover();
-  await on.locator("#total").getByText("1 failed").waitFor({ timeout: 60_000 });
-  await link("Retry the 1 with the cause 422").waitFor({ timeout: 60_000 });
-  await picture(on, "failures-repaired");
-  step("the open row and the counts above it follow a delivery");
+  const refresh = link("This list has changed. Refresh it");
+  await refresh.waitFor({ timeout: 60_000 });
+  assert.equal(await rows(on).count(), 2);
+  await pictures("failures-repaired");
+  step("beside an open event, the rows stay in place, and the list says that it has changed");
 
-  await hand.click(on.locator("#event .close"));
+  await hand.click(refresh);
+  await link("Retry the 1 with the cause 422").waitFor();
+  assert.equal(await rows(on).count(), 1);
+  assert.ok(await refresh.isHidden());
+  await see(on, "Delivered to bookkeeping");
+  step("refreshing the list leaves the event open");
+
+  await hand.click(rows(on).first());
+  await see(on, "Not delivered to bookkeeping");
   await on.locator("nav.main").hover();
-  await until("the delivered row to go", async () => (await rows(on).count()) === 1, 60);
-  step("the rows are refreshed again once their event is closed");
+  await on.keyboard.press("Escape");
+  Object.assign(ledger, { status: 422, text: '{"error":"unknown currency"}' });
+  await relay.send("billing", "ledger.booked", { id: "in_422_later" });
+  await refresh.waitFor({ timeout: 60_000 });
+  await on.evaluate(() => document.activeElement.blur());
+  await until("the new row", async () => (await rows(on).count()) === 2, 60);
+  await until("its last attempt", () => ledger.got.length >= 16);
+  Object.assign(ledger, { status: 200, text: "" });
+  step("the keyboard holds the rows too, and they are refreshed once it has left them");
 
   const subscription = overview.replace("/push/", "");
   await go(on, `/events/${event}?subscription=${subscription}&push=pending`);
@@ -120,7 +135,7 @@ export default async function failures({ relay, admin, step, picture }) {
   await relay.send("billing", "ledger.late", {});
   await rows(on).first().waitFor({ timeout: 60_000 });
   relay.run("push", "resume", "bookkeeping");
-  await until("the late event to arrive", () => ledger.got.length >= 15);
+  await until("the late event to arrive", () => ledger.got.length >= 17);
   step("an empty list gets its first row although an event is open");
 
   await go(on, "/events?push=failed&type=ledger.booked");

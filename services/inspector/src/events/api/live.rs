@@ -32,7 +32,8 @@ use tokio::sync::SemaphorePermit;
 use tokio::sync::broadcast::{self, error::RecvError};
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// How often a comment is sent, so that proxies keep an idle connection open.
+/// How often a comment is sent, so that proxies keep an idle connection open. `assets/live.js`
+/// reconnects after two are missing.
 const HEARTBEAT_EVERY: Duration = Duration::from_secs(15);
 /// How long a stream lasts. Browsers reconnect by themselves.
 const MAX_DURATION: Duration = Duration::from_secs(300);
@@ -325,10 +326,15 @@ impl EventStream {
         }
     }
 
-    /// A comment that keeps the connection alive and updates the client's position.
+    /// A comment that keeps the connection alive and updates the client's position. Browsers hide
+    /// comments from scripts, so a page also gets an event, which tells it that it is still live.
     fn heartbeat(&self) -> String {
+        let event = match self.format {
+            MessageFormat::Json => "",
+            MessageFormat::ListRow(_) | MessageFormat::Empty => "event: heartbeat\ndata: {}\n",
+        };
         format!(
-            ": live\nid: {}\nretry: {RECONNECT_MILLIS}\n\n",
+            ": live\n{event}id: {}\nretry: {RECONNECT_MILLIS}\n\n",
             self.position
         )
     }

@@ -238,6 +238,7 @@ async fn render(
                     "To export or replay events, see "
                     a.link href=(Tab::Undelivered.path(view)) { "all undelivered events" } "."
                 } }
+                (refresh_link(view))
             }
         }
     };
@@ -251,11 +252,21 @@ async fn render(
     })
 }
 
+/// `assets/workspace.js` shows this link when the list changes while its rows must stay in place.
+fn refresh_link(view: &View<'_>) -> Markup {
+    let path = view.path_with("cursor", view.context.query.get("cursor"));
+    html! {
+        a.button.primary.outdated id="live-more" href=(path) hidden {
+            (icon("retry")) "This list has changed. Refresh it"
+        }
+    }
+}
+
 fn head_line(view: &View<'_>, head: &Head, has_selectable: bool) -> Markup {
     html! { div.rows-head.bulk {
         @if has_selectable { (select_all("")) }
         span.cut.unless-ticked id="total" { (head.words) }
-        span.line.end.unless-ticked id="bulk-actions" {
+        span.line.end.unless-ticked {
             (head.buttons)
             @if has_selectable && view.has_search() {
                 span.hint { "Tick rows to retry or cancel them" }
