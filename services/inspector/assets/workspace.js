@@ -157,7 +157,9 @@
 
     event.preventDefault();
     replace("list", await load(link.href));
-    markOpenRow(new URL(window.location.href));
+    const url = new URL(window.location.href);
+    markOpenRow(url);
+    (rowLink(url) ?? rowLinks()[0])?.focus({ preventScroll: true });
   });
 
   // Rows must not move under somebody who works with them.
@@ -167,7 +169,9 @@
     if (rowLinks().length === 0) return false;
 
     const isTouched = document.querySelector(".row > :checked, #deliveries:hover, #causes:hover");
-    return Boolean(isTouched || part("event")) || part("rows").scrollTop > 0;
+    // On a phone, the whole page scrolls.
+    const isScrolled = part("rows").scrollTop > 0 || window.scrollY > 0;
+    return Boolean(isTouched || part("event")) || isScrolled;
   }
 
   // Which deliveries a page lists, and how many it counts.
