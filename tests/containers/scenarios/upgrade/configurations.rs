@@ -2,24 +2,16 @@
 
 use super::releases::{self, SERVICES};
 use crate::report::say;
-use crate::stack::{repository, tag};
+use crate::stack::tag;
 
 /// The previous release's `deploy/`, which `.ci/containers upgrade` extracts.
 const PREVIOUS_DEPLOY: &str = "./target/previous/deploy";
-const SHIPPED_FILES: [&str; 3] = [
+const SHIPPED_FILES: [&str; 4] = [
     "hooks.yaml",
     "hooks.production.yaml",
     "all-in-one/hooks.yaml",
+    "helm/hooks.yaml",
 ];
-
-/// The previous release's file for Kubernetes. 1.0.0 had no chart.
-fn file_for_kubernetes() -> &'static str {
-    if repository().join(PREVIOUS_DEPLOY).join("helm").exists() {
-        "helm/hooks.yaml"
-    } else {
-        "kubernetes/example/hooks.yaml"
-    }
-}
 
 /// Every service must become ready with unusual settings, and with each shipped file.
 pub async fn upgrade_needs_no_change_of_configuration() {
@@ -30,7 +22,7 @@ pub async fn upgrade_needs_no_change_of_configuration() {
     releases::replace(&stack, &SERVICES, &tag()).await;
 
     stack = stack.set("HOOKS_SECRETS_FOLDER", "./tests/containers/upgrade/secrets");
-    for file in SHIPPED_FILES.into_iter().chain([file_for_kubernetes()]) {
+    for file in SHIPPED_FILES {
         say(format_args!("starting with the previous deploy/{file}"));
         stack = stack.set("HOOKS_CONFIG_FILE", &format!("{PREVIOUS_DEPLOY}/{file}"));
         releases::replace(&stack, &SERVICES, &tag()).await;

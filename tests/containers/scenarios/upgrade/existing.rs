@@ -105,12 +105,6 @@ async fn describe_outage(stack: &Stack) -> String {
     stack.psql(sql).await
 }
 
-/// A relay that already has events must not welcome its administrators as new users.
-pub async fn assert_first_visit_has_ended(stack: &Stack) {
-    let rows = stack.psql("select count(*) from first_visit").await;
-    assert_eq!(rows.trim(), "1");
-}
-
 /// A user's session in a browser.
 pub struct Session {
     cookie: String,

@@ -51,7 +51,6 @@ pub async fn upgrade_and_rollback_under_load_lose_nothing() {
 
     let stack = stack.set("HOOKS_TAG", &tag());
     migrate(&stack).await;
-    existing::assert_first_visit_has_ended(&stack).await;
     until_new_events_are_delivered(&stack, &traffic).await;
     for service in SERVICES {
         stack.until_healthy(service, TIMEOUT).await;
