@@ -10,6 +10,7 @@
 
 pub mod admission;
 pub mod budget;
+mod capacity;
 mod connection;
 mod malformed;
 pub mod quota;
@@ -30,6 +31,7 @@ use actix_web::dev::{
 use actix_web::{App, HttpMessage as _, HttpRequest};
 use admission::RequestQuotas;
 use bytes::Bytes;
+use capacity::Capacity;
 use connection::{Connection, ResponseGuard};
 use futures_util::{StreamExt as _, TryFutureExt as _, stream};
 use ipnet::IpNet;
@@ -47,12 +49,6 @@ use tokio_util::sync::CancellationToken;
 
 /// The queue of connections that wait to be accepted. After a deploy all clients reconnect at once.
 const BACKLOG: i32 = 4096;
-/// Descriptors for everything but the connections of one port: the database, files, other ports.
-const RESERVED_DESCRIPTORS: u64 = 100;
-/// Subscribe keeps a duplicate of each socket.
-const DESCRIPTORS_PER_CONNECTION: u64 = 2;
-/// A port accepts at least this many connections, however low the limit of descriptors is.
-const MIN_CONNECTIONS: usize = 64;
 /// How long a client may go on sending after a response that closes the connection. Otherwise it
 /// would get a reset instead of the response.
 const LINGER: Duration = Duration::from_secs(5);
@@ -79,7 +75,7 @@ pub type OnConnect = Arc<dyn Fn(&TcpStream, &mut Extensions) + Send + Sync>;
 /// How a port is served.
 #[derive(Clone, derive_more::Debug)]
 pub struct ServerOptions {
-    /// The number of threads.
+    /// The number of threads, if the limit of file descriptors allows that many.
     pub workers: usize,
     /// The memory for all connections that have no trusted request, in bytes. An idle one takes 24
     /// KiB, and an upload about 60.
@@ -168,7 +164,13 @@ impl Server {
         // A second listen() on the same socket only changes the length of its queue.
         socket2::SockRef::from(&listener).listen(BACKLOG)?;
 
-        let max_connections = connection_limit(options.max_connections);
+        let wanted = Capacity {
+            workers: options.workers,
+            connections: options.max_connections,
+        };
+        let capacity = wanted.within(raise_descriptors());
+
+        let max_connections = capacity.connections;
         let crowding_threshold = max_connections - max_connections / 8;
         let quotas = RequestQuotas::new(max_connections, crowding_threshold);
 
@@ -185,8 +187,8 @@ impl Server {
         // actix's `HttpServer` accepts no custom stream.
         let server = actix_server::Server::build()
             .disable_signals()
-            .workers(options.workers)
-            .max_concurrent_connections(max_connections.div_ceil(options.workers))
+            .workers(capacity.workers)
+            .max_concurrent_connections(max_connections / capacity.workers)
             .shutdown_timeout(options.drain_seconds)
             .listen("http", listener, move || {
                 let stopping = port.stopping.clone();
@@ -284,13 +286,6 @@ impl Server {
         stopped.await;
         let _ = self.running.await;
     }
-}
-
-/// Lowers a port's limit of connections to what the file descriptors allow.
-fn connection_limit(configured: usize) -> usize {
-    let descriptors = raise_descriptors().saturating_sub(RESERVED_DESCRIPTORS);
-    let possible = usize::try_from(descriptors / DESCRIPTORS_PER_CONNECTION).unwrap_or(usize::MAX);
-    possible.min(configured).max(MIN_CONNECTIONS)
 }
 
 /// What the connections of one port share.
