@@ -35,10 +35,11 @@ x-readiness: &readiness
   retries: 6
   start_period: 30s
 
-x-config: &config ${HOOKS_CONFIG_FILE:-./deploy/hooks.yaml}:/etc/hooks/hooks.yaml:ro
+# Under SELinux, `z` labels a file so that containers may read it. Other systems ignore it.
+x-config: &config ${HOOKS_CONFIG_FILE:-./deploy/hooks.yaml}:/etc/hooks/hooks.yaml:ro,z
 
 # The files for `secret_file: /run/secrets/NAME`. Only ingest and hooksctl get them.
-x-secrets: &secrets ${HOOKS_SECRETS_FOLDER:-./.secrets}:/run/secrets:ro
+x-secrets: &secrets ${HOOKS_SECRETS_FOLDER:-./.secrets}:/run/secrets:ro,z
 
 # The name of this machine in containers. Docker Desktop has it already; Linux needs this.
 x-host: &host
@@ -54,7 +55,7 @@ x-local: &local
 
 services:
   postgres:
-    image: ${POSTGRES_IMAGE:-postgres:17}
+    image: ${POSTGRES_IMAGE:-docker.io/library/postgres:17}
     restart: unless-stopped
     environment:
       POSTGRES_USER: hooks

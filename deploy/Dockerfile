@@ -8,7 +8,7 @@
 # arm64. PROFILE is Cargo's: `dist`, or `dev`, which compiles faster and runs slower.
 ARG BINARIES=source
 
-FROM rust:1-bookworm AS source
+FROM docker.io/library/rust:1-bookworm AS source
 WORKDIR /src
 COPY . .
 ARG PROFILE=dist
@@ -30,7 +30,7 @@ COPY target/package/${TARGETARCH}/share/doc/hooks/ /out/doc/
 
 FROM ${BINARIES} AS binaries
 
-FROM debian:bookworm-slim AS runtime
+FROM docker.io/library/debian:bookworm-slim AS runtime
 RUN apt-get update \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ca-certificates \
     && rm -rf /var/lib/apt/lists/* /var/cache/apt/* \

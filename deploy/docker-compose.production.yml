@@ -17,7 +17,7 @@ x-build: &build
     PROFILE: dist
 
 x-config: &config
-  - ${HOOKS_CONFIG_FILE:?set it to your hooks.yaml, see deploy/hooks.production.yaml}:/etc/hooks/hooks.yaml:ro
+  - ${HOOKS_CONFIG_FILE:?set it to your hooks.yaml, see deploy/hooks.production.yaml}:/etc/hooks/hooks.yaml:ro,z
 
 services:
   postgres:

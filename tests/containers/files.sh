@@ -33,7 +33,7 @@ fi
 # Prints the images of hooks in a Compose project, with the example's variables and those in $1.
 images() {
   cat .env.example "$scratch/own.env" - <<< "$1" > "$scratch/images.env"
-  env -u HOOKS_TAG docker compose --env-file "$scratch/images.env" --profile demo --profile tools "${@:2}" config --images | grep -v ^postgres
+  env -u HOOKS_TAG docker compose --env-file "$scratch/images.env" --profile demo --profile tools "${@:2}" config --images | grep -v /postgres:
 }
 found=$(images '' "${production[@]}")
 ! grep -qv ':production$' <<< "$found" || fault "production uses a development image: $found"

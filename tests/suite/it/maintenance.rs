@@ -68,7 +68,7 @@ fn production_compose_keeps_the_role_from_the_workers() {
         assert!(
             volume
                 .as_str()
-                .is_some_and(|volume| volume.ends_with("/hooks.yaml:ro")),
+                .is_some_and(|volume| volume.ends_with("/hooks.yaml:ro,z")),
             "{volume}"
         );
     }
