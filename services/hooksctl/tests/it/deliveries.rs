@@ -2,13 +2,43 @@
 
 use hooks_push_api::LatestOnly;
 use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::{TIMEOUT, until};
+use hooks_testkit::relay::{Program, Relay};
+use hooks_testkit::{TIMEOUT, port, until};
 use serde_json::json;
 
 use crate::support::{
     add_subscription, as_admin, as_listener, assert_says, push_relay, show_delivery, store_demo,
-    wait_for_deliveries, whole_relay,
+    wait_for_deliveries, whole_relay, yaml,
 };
+
+#[tokio::test]
+async fn quick_start_shows_the_refused_connection_however_late_the_worker_is() {
+    let builder = Relay::builder(&yaml("")).with_admin();
+    let mut relay = builder.start(&[Program::Ingest, Program::Inspector]).await;
+    let list = ["deliveries", "list"];
+    assert_says(&relay.ctl(&list).await, 0, &["no subscription", "push add"]);
+
+    let nobody = format!("http://localhost:{}/webhooks", port::free());
+    add_subscription(&relay, "first-app", &nobody, &[]).await;
+    store_demo(&relay, "first", b"{}").await;
+
+    let early = relay.ctl(&list).await;
+    assert_says(&early, 0, &["events are waiting", "deliveries list --wait"]);
+    assert!(!early.stderr.contains("push add"), "{early:?}");
+    let shown = relay.ctl(&["deliveries", "show", "demo/1"]).await;
+    assert_says(&shown, 0, &["no push-worker has taken it yet"]);
+
+    let waiting = as_admin(&relay).launch(&list).arg("--wait").start();
+    waiting.wait_log("Waiting until", TIMEOUT).await;
+    relay.start(&[Program::PushWorker]).await;
+
+    assert!(waiting.wait_exit(TIMEOUT).await.success());
+    let table = waiting.stdout();
+    assert!(
+        table.contains("refused") && table.contains("next "),
+        "{table}"
+    );
+}
 
 #[tokio::test]
 async fn failed_deliveries_are_retried_by_filter_and_by_name() {

@@ -95,6 +95,12 @@ pub fn explain_backlog(event: &EventName, subscription: &Subscription) -> String
         return with_commands(&message, &[("resume it", &resume(subscription))]);
     }
 
+    let is_next = subscription.open == 0 && subscription.cursor + 1 == event.sequence;
+    if is_next {
+        let message = format!("{event} is pending for {name}: no push-worker has taken it yet");
+        return with_commands(&message, &[("check the relay", &hooksctl!("status"))]);
+    }
+
     let message = format!("{event} is pending for {name}: earlier events come first");
     let argument = quoted(&name);
     if subscription.settings.keeps_order() {

@@ -3,13 +3,19 @@
 use crate::args::Global;
 use crate::args::when::Bounds;
 use crate::args::window::Window;
+use crate::client::Inspector;
 use crate::output::delivery::{brief, event_name, is_stopped, last_problem, state};
 use crate::output::fields::{List, time};
 use crate::output::{Colour, Column, Paint, hooksctl, note, printable, with_commands};
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::push::{Delivery, DeliveryQuery};
+use hooks_inspector_api::push::{Delivery, DeliveryQuery, Subscription};
+use std::time::{Duration, Instant};
+
+/// How often `--wait` reads the list, and after how long it says what it is waiting for.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const SILENT_WAIT: Duration = Duration::from_secs(3);
 
 const COLUMNS: [Column; 5] = [
     Column::left("Event").keeping(12),
@@ -33,6 +39,12 @@ pub struct Args {
     /// pending, processing, delivered, failed, cancelled
     #[arg(long, value_name = "STATE")]
     state: Option<DeliveryState>,
+    /// Wait until a listed delivery has a result
+    ///
+    /// Use this right after you have sent a subscription's first event. A failed attempt counts as
+    /// a result. There is no time limit.
+    #[arg(long)]
+    wait: bool,
     #[command(flatten)]
     window: Window,
 }
@@ -43,6 +55,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         subscription,
         source,
         state,
+        wait,
         window,
     } = args;
     let Bounds { from, until } = window.period.bounds()?;
@@ -62,16 +75,18 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         limit: Some(window.page_size()),
         ..DeliveryQuery::default()
     };
-    let (deliveries, has_more) = inspector
-        .deliveries(&query)?
-        .take(window.limit as usize)
-        .await?;
+    let limit = window.limit as usize;
+    let (deliveries, has_more) = if wait {
+        wait_for_result(&inspector, &query, limit).await?
+    } else {
+        inspector.deliveries(&query)?.take(limit).await?
+    };
 
     if deliveries.is_empty() && !global.json {
         if is_filtered {
             note("No deliveries match.");
         } else {
-            note(&no_deliveries_yet());
+            note(&no_deliveries_yet(&inspector.subscriptions(None).await?));
         }
     }
     print(global, &deliveries)?;
@@ -81,12 +96,63 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     Ok(())
 }
 
-fn no_deliveries_yet() -> String {
-    let message =
-        "No deliveries yet. They appear when a source with a push subscription receives an event:";
-    let list = hooksctl!("push list");
-    let add = hooksctl!("push add SOURCE URL").needs(Role::Admin);
-    with_commands(message, &[("", &list), ("", &add)])
+/// Reads the list until one of its deliveries has a result. Also returns whether there are more.
+async fn wait_for_result(
+    inspector: &Inspector,
+    query: &DeliveryQuery,
+    limit: usize,
+) -> Result<(Vec<Delivery>, bool)> {
+    let began_at = Instant::now();
+    let mut has_explained = false;
+
+    loop {
+        let (deliveries, has_more) = inspector.deliveries(query)?.take(limit).await?;
+        if deliveries.iter().any(has_result) {
+            return Ok((deliveries, has_more));
+        }
+
+        if !has_explained && began_at.elapsed() > SILENT_WAIT {
+            note(&with_commands(
+                "Waiting until a delivery has a result. Ctrl-C stops.",
+                &[("check the relay", &hooksctl!("status"))],
+            ));
+            has_explained = true;
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Whether the delivery has ended, or waits again after a failed attempt.
+fn has_result(delivery: &Delivery) -> bool {
+    if delivery.state == DeliveryState::Pending {
+        return last_problem(delivery).is_some();
+    }
+    delivery.state.is_final()
+}
+
+/// Says why the list is empty, and what to do next.
+fn no_deliveries_yet(subscriptions: &[Subscription]) -> String {
+    if subscriptions.is_empty() {
+        let add = hooksctl!("push add SOURCE URL").needs(Role::Admin);
+        let message = "No deliveries yet, because there is no subscription.";
+        return with_commands(message, &[("add one", &add)]);
+    }
+
+    let has_backlog = subscriptions
+        .iter()
+        .any(|subscription| subscription.pending() > 0);
+    let message = if has_backlog {
+        "No deliveries yet, but events are waiting to be sent."
+    } else {
+        "No deliveries yet. They appear when an event arrives for a subscription."
+    };
+    with_commands(
+        message,
+        &[
+            ("wait for the first", &hooksctl!("deliveries list --wait")),
+            ("list subscriptions", &hooksctl!("push list")),
+        ],
+    )
 }
 
 pub fn print(global: &Global, deliveries: &[Delivery]) -> Result<()> {
