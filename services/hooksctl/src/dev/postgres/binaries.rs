@@ -1,5 +1,6 @@
 //! Finds the programs of PostgreSQL, in an installation or in a download.
 
+use super::builds::PackageManager;
 use crate::output::Hint;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -147,15 +148,24 @@ pub struct PostgresMissing {
     required_major: Option<u32>,
     /// Installed versions that `dev` cannot use.
     unusable_versions: Vec<u32>,
-    /// What `--yes` would download, and how.
-    download: Option<String>,
+    /// Set if a download would help.
+    download: Option<DownloadAdvice>,
+}
+
+/// What the user has to do to get a download.
+#[derive(Debug)]
+pub enum DownloadAdvice {
+    /// Agree to it. The text says what would be downloaded, and how.
+    Agree(String),
+    /// Install one of these package managers.
+    Install(Vec<PackageManager>),
 }
 
 impl PostgresMissing {
     /// Adds a download to the suggested solutions.
-    pub fn or_download(self, how: String) -> Self {
+    pub fn or_download(self, advice: DownloadAdvice) -> Self {
         Self {
-            download: Some(how),
+            download: Some(advice),
             ..self
         }
     }
@@ -197,8 +207,16 @@ impl PostgresMissing {
         let dev = Hint::dev("");
 
         let mut text = String::new();
-        if let Some(how) = &self.download {
-            text += &format!("\n  download it:   {dev} --yes     ({how})");
+        match &self.download {
+            Some(DownloadAdvice::Agree(how)) => {
+                text += &format!("\n  download it:   {dev} --yes     ({how})");
+            }
+            Some(DownloadAdvice::Install(managers)) => {
+                let names: Vec<_> = managers.iter().map(|manager| manager.name()).collect();
+                let names = names.join(" or ");
+                text += &format!("\n  download it:   install {names}, then run this again");
+            }
+            None => {}
         }
         text += &format!("\n  install it:    {}", install_command(&path));
         text += &format!("\n  use another:   HOOKS_DATABASE_URL=postgres://… {dev}");
@@ -251,7 +269,7 @@ mod tests {
         let missing = PostgresMissing {
             required_major: Some(16),
             unusable_versions: vec![14],
-            download: Some("24 MB, with npm".to_owned()),
+            download: Some(DownloadAdvice::Agree("24 MB, with npm".to_owned())),
         };
 
         let text = missing.to_string();

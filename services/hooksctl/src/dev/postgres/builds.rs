@@ -23,6 +23,15 @@ impl PackageManager {
     /// The package managers whose builds have `pg_basebackup` and the other tools.
     pub const WITH_TOOLS: &[Self] = &[Self::Conda, Self::Pip];
 
+    /// The name by which users know it.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Conda => "conda",
+            Self::Npm => "npm",
+            Self::Pip => "pip",
+        }
+    }
+
     /// The names of its program.
     pub const fn programs(self) -> &'static [&'static str] {
         match self {

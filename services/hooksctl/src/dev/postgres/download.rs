@@ -1,7 +1,7 @@
 //! Downloads PostgreSQL if none is installed. All projects of a user share the download.
 
 use super::account::{Account, account};
-use super::binaries::{Binaries, PostgresMissing};
+use super::binaries::{Binaries, DownloadAdvice, PostgresMissing};
 use super::builds::{Build, PackageManager};
 use super::home::{ROOT_DATA_FOLDER, create_for_all};
 use super::offer::Offer;
@@ -39,17 +39,23 @@ pub async fn find_or_download(
 ) -> Result<Binaries> {
     downloads.remove_unfinished();
 
-    match binaries::find(required_major, &downloads.bin_folders(managers)) {
-        Ok(binaries) => Ok(binaries),
-        Err(missing) if missing.is_solved_by(builds::MAJOR) => {
-            let path = std::env::var_os("PATH").unwrap_or_default();
-            let builds =
-                builds::for_this_machine().filter(|build| managers.contains(&build.manager));
-            let offers = Offer::all(builds, &path);
-            downloads.provide(missing, &offers, consent, console).await
-        }
-        Err(missing) => Err(missing.into()),
+    let missing = match binaries::find(required_major, &downloads.bin_folders(managers)) {
+        Ok(binaries) => return Ok(binaries),
+        Err(missing) if missing.is_solved_by(builds::MAJOR) => missing,
+        Err(missing) => return Err(missing.into()),
+    };
+
+    let builds: Vec<_> = builds::for_this_machine()
+        .filter(|build| managers.contains(&build.manager))
+        .collect();
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let offers = Offer::all(builds.iter().copied(), &path);
+
+    if offers.is_empty() && consent != Consent::No {
+        let advice = DownloadAdvice::Install(builds.iter().map(|build| build.manager).collect());
+        return Err(missing.or_download(advice).into());
     }
+    downloads.provide(missing, &offers, consent, console).await
 }
 
 /// Finds or downloads a PostgreSQL that has its tools, too.
@@ -137,7 +143,8 @@ impl Downloads {
             );
             console.clear();
             if !prompt_in_background(question).await? {
-                return Err(missing.or_download(first.to_string()).into());
+                let advice = DownloadAdvice::Agree(first.to_string());
+                return Err(missing.or_download(advice).into());
             }
         }
 
