@@ -11,6 +11,7 @@ mod logs;
 mod orphans;
 mod ports;
 pub mod postgres;
+mod program;
 mod run;
 mod secrets;
 mod service;

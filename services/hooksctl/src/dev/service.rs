@@ -4,6 +4,8 @@ use super::console::Console;
 use super::logs;
 use super::orphans::Registry;
 use super::ports::Ports;
+use super::program::Program;
+use crate::output::Hint;
 use crate::process::signal;
 use anyhow::{Context, Result};
 use hooks_core::ExposeSecret as _;
@@ -11,13 +13,13 @@ use hooks_core::Secret;
 use rustix::process::Signal;
 use serde::Deserialize;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader};
 use tokio::process::{Child, Command};
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, interval, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 /// How long a service may take to stop. A push-worker waits up to 30 seconds for responses.
@@ -27,8 +29,6 @@ const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const MAX_PAUSE: Duration = Duration::from_secs(30);
 /// Keeps the doubling from overflowing. The pause has reached its maximum by then.
 const MAX_DOUBLINGS: u32 = 7;
-/// How often to check whether the program was rebuilt.
-const REBUILD_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A service that crashes after running this long is restarted without an increased pause.
 const STABLE_AFTER: Duration = Duration::from_secs(60);
 
@@ -36,7 +36,7 @@ const STABLE_AFTER: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone)]
 pub struct LaunchPlan {
     pub name: &'static str,
-    pub program: PathBuf,
+    pub program: Program,
     pub config: PathBuf,
     pub folder: PathBuf,
     pub ports: Ports,
@@ -94,8 +94,16 @@ impl Supervisor {
     pub async fn run(mut self, shutdown: CancellationToken) {
         let mut failures = 0u32;
         while !shutdown.is_cancelled() {
+            self.plan.program.refresh().await;
+            if self.warn_of_other_release("stays down") {
+                tokio::select! {
+                    () = self.plan.program.replaced() => continue,
+                    Some(_) = self.reload.recv() => continue,
+                    () = shutdown.cancelled() => return,
+                }
+            }
+
             let started = Instant::now();
-            let built_at = modification_time(&self.plan.program);
             // The new process reads the current configuration anyway.
             while self.reload.try_recv().is_ok() {}
 
@@ -129,18 +137,33 @@ impl Supervisor {
             tokio::select! {
                 () = sleep(pause) => {}
                 // A new program or configuration may have fixed the crash.
-                () = wait_for_rebuild(&self.plan.program, built_at) => {}
+                () = self.plan.program.replaced() => {}
                 Some(_) = self.reload.recv() => {}
                 () = shutdown.cancelled() => return,
             }
         }
     }
 
+    /// Returns whether the program now belongs to another release. If so, tells the user what that
+    /// means for the service.
+    fn warn_of_other_release(&self, consequence: &str) -> bool {
+        let Some(version) = self.plan.program.other_release() else {
+            return false;
+        };
+
+        self.console.warn(&format!(
+            "version {version} was installed, but {} {consequence} until you restart `{}`",
+            self.plan.name,
+            Hint::dev("")
+        ));
+        true
+    }
+
     fn command(&self) -> Command {
         let ports = self.ports();
         let plan = &self.plan;
 
-        let mut command = Command::new(&plan.program);
+        let mut command = Command::new(plan.program.path());
         command
             .arg("--config")
             .arg(&plan.config)
@@ -165,11 +188,12 @@ impl Supervisor {
         let mut child = self
             .command()
             .spawn()
-            .with_context(|| format!("{} cannot be started", plan.program.display()))?;
+            .with_context(|| format!("{} cannot be started", plan.program.path().display()))?;
 
         if let Some(pid) = child.id() {
             let program = plan
                 .program
+                .path()
                 .file_name()
                 .unwrap_or_default()
                 .to_string_lossy();
@@ -211,12 +235,15 @@ impl Supervisor {
     /// Waits until the process ends, or stops it for a rebuild, a reload or the shutdown.
     async fn watch(&mut self, mut child: Child, shutdown: &CancellationToken) -> ProcessEnd {
         let pid = child.id().map(|pid| pid as i32);
-        let built_at = modification_time(&self.plan.program);
         let announcements = self.announced.subscribe();
 
         loop {
             tokio::select! {
-                () = wait_for_rebuild(&self.plan.program, built_at) => {
+                () = self.plan.program.replaced() => {
+                    if self.warn_of_other_release("keeps running the old one") {
+                        continue;
+                    }
+
                     let step = format!("{} was rebuilt; restarting it", self.plan.name);
                     self.console.show_step(&step);
                     stop(self.plan.name, &mut child, self.console).await;
@@ -234,29 +261,16 @@ impl Supervisor {
 
                     if can_reload && let Some(pid) = pid {
                         signal(pid, Signal::HUP);
-                    } else {
+                        continue;
+                    }
+
+                    self.plan.program.refresh().await;
+                    if !self.warn_of_other_release("keeps its old configuration") {
                         stop(self.plan.name, &mut child, self.console).await;
                         return ProcessEnd::Restart;
                     }
                 }
             }
-        }
-    }
-}
-
-fn modification_time(program: &Path) -> Option<SystemTime> {
-    program.metadata().and_then(|meta| meta.modified()).ok()
-}
-
-/// Returns when the program's modification time is no longer `built_at`.
-async fn wait_for_rebuild(program: &Path, built_at: Option<SystemTime>) {
-    let mut ticks = interval(REBUILD_POLL_INTERVAL);
-    loop {
-        ticks.tick().await;
-        // `None` while the program is being replaced.
-        let modified_at = modification_time(program);
-        if modified_at.is_some() && modified_at != built_at {
-            return;
         }
     }
 }

@@ -3,6 +3,7 @@
 use super::console::Console;
 use super::orphans::Registry;
 use super::ports;
+use super::program::Program;
 use super::service::{ConfigChange, LaunchPlan, ServiceAddresses, Supervisor};
 use crate::error::CommandError;
 use anyhow::{Context, Result, anyhow, bail};
@@ -279,7 +280,7 @@ fn launch_plan(
 
     LaunchPlan {
         name,
-        program: programs.join(service.file_name),
+        program: Program::new(programs.join(service.file_name)),
         config: common.config.clone(),
         folder: common.folder.clone(),
         ports: ports::for_service(common.base_port, name),
