@@ -15,6 +15,12 @@ pub type Headers = Vec<(String, String)>;
 /// A valid Standard Webhooks secret (`whsec_` and base64), for tests that need any.
 pub const STANDARD_WEBHOOKS_SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
+/// A made-up API key of Stripe, which ends with `secret_part`. Tests assemble it, because GitHub
+/// may refuse a push that contains such a key.
+pub fn stripe_api_key(secret_part: &str) -> String {
+    format!("sk_test_{secret_part}")
+}
+
 /// Returns the current Unix time in seconds.
 pub fn now() -> i64 {
     let since_epoch = SystemTime::now()

@@ -88,8 +88,14 @@ fn print_delays(label: &str, delays: &mut [Duration]) {
 #[tokio::test]
 async fn new_events_pass_a_replay_at_any_size() {
     const BASELINE_EVENTS: usize = 20;
-    let size: usize = hooks_testkit::size("HOOKS_TEST_REPLAYS", BATCH + 200);
-    let db = database_with_statistics().await;
+    const DEFAULT_SIZE: usize = BATCH + 200;
+    let size: usize = hooks_testkit::size("HOOKS_TEST_REPLAYS", DEFAULT_SIZE);
+    let prints_statements = size > DEFAULT_SIZE;
+    let db = if prints_statements {
+        database_with_statistics().await
+    } else {
+        TestDb::create().await
+    };
     let mut relay = start(db, size, &[]).await;
     relay.start(&[Program::PushWorker]).await;
 
@@ -98,10 +104,10 @@ async fn new_events_pass_a_replay_at_any_size() {
         sent_at.push(send_new(&relay, index).await);
     }
     relay.receiver.wait_for(BASELINE_EVENTS, TIMEOUT).await;
-    relay
-        .db
-        .execute("select public.pg_stat_statements_reset()", &[])
-        .await;
+    if prints_statements {
+        let reset = "select public.pg_stat_statements_reset()";
+        relay.db.execute(reset, &[]).await;
+    }
 
     let started_at = Instant::now();
     let command = replay(&relay, &format!("shop/1..{size}"));
@@ -112,7 +118,9 @@ async fn new_events_pass_a_replay_at_any_size() {
     relay.db.wait_for(DELIVERED, &size.to_string()).await;
     println!("{size} events replayed in {:.1?}", started_at.elapsed());
 
-    print_statements_per_event(&relay.db, size).await;
+    if prints_statements {
+        print_statements_per_event(&relay.db, size).await;
+    }
 
     let requests = relay.receiver.wait_for(size + sent_at.len(), TIMEOUT).await;
     let mut delays = vec![Duration::ZERO; sent_at.len()];

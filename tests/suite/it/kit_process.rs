@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use hooks_testkit::pg::BINDIR_VARIABLE;
 use hooks_testkit::process::{Launch, Signal, is_running, run};
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::{TIMEOUT, until};
@@ -98,11 +97,8 @@ async fn process_does_not_inherit_other_environment_variables() {
 
 #[tokio::test]
 async fn killing_the_test_process_removes_its_processes_and_clusters() {
-    let bindir = std::env::var(BINDIR_VARIABLE)
-        .ok()
-        .map(|dir| (BINDIR_VARIABLE, dir));
     let victim = Launch::binary(env!("CARGO_BIN_EXE_kit-victim"))
-        .envs(bindir)
+        .with_postgresql()
         .start();
 
     let line = victim.wait_log("started ", TIMEOUT).await;

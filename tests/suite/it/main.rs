@@ -14,7 +14,6 @@ mod erasure_in_commands;
 mod erasure_scenario;
 mod failover;
 mod greedy_clients;
-mod idle;
 mod imports;
 mod isolation;
 mod kit_cluster;

@@ -73,6 +73,8 @@ pub fn shop_relay() -> Builder {
 }
 
 /// Creates a database on its own server, with `pg_stat_statements` in the schema `public`.
+///
+/// Fedora packages that extension separately, so a plain `cargo test` must not need it.
 pub async fn database_with_statistics() -> TestDb {
     let options = ClusterOptions::default()
         .with("shared_preload_libraries", "pg_stat_statements")

@@ -6,6 +6,7 @@ mod erasure;
 mod erasure_scenario;
 
 mod groups;
+mod idle;
 mod managed;
 #[path = "../it/managed_server.rs"]
 mod managed_server;

@@ -1,6 +1,6 @@
 //! Asks for confirmation before an action that cannot be undone.
 
-use super::note;
+use super::{note, stderr_is_terminal};
 use crate::error::CommandError;
 use anyhow::Result;
 use std::io::{BufRead, IsTerminal, Write};
@@ -29,7 +29,7 @@ pub fn confirm_on_terminal(yes: bool, question: &str) -> Result<()> {
 }
 
 fn has_terminal() -> bool {
-    std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
+    std::io::stdin().is_terminal() && stderr_is_terminal()
 }
 
 /// Asks on the terminal. Returns `None` if there is none. Enter alone selects `default`.

@@ -1,7 +1,6 @@
 //! Symbols for results, and what to write if the terminal may not show them.
 
-use super::{Colour, Paint};
-use crate::platform::terminal::supports_unicode;
+use super::{Colour, Paint, is_unicode};
 use std::borrow::Cow;
 
 /// The symbol before a result.
@@ -41,12 +40,6 @@ impl Mark {
         };
         paint.paint(colour, self.text(unicode))
     }
-}
-
-/// True if the terminal and the locale support more than ASCII.
-pub fn is_unicode() -> bool {
-    let is_dumb = std::env::var_os("TERM").is_some_and(|value| value == "dumb");
-    !is_dumb && supports_unicode()
 }
 
 /// Replaces our own symbols by ASCII if the terminal may not show them.

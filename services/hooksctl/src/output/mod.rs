@@ -13,6 +13,7 @@ pub mod problems;
 pub mod profile;
 pub mod role;
 mod screen;
+mod streams;
 mod table;
 mod text;
 pub mod words;
@@ -24,9 +25,10 @@ pub use hint::DevLauncher;
 pub(crate) use hint::hooksctl;
 pub use hint::{Hint, launcher_command};
 pub use hooks_inspector_api::quantity::{counted, duration, grouped, size, took};
-pub use mark::{Mark, displayable, is_unicode};
+pub use mark::{Mark, displayable};
 pub use paint::{Colour, Paint};
 pub use screen::Screen;
+pub use streams::{is_unicode, stderr_is_terminal, stdout_is_terminal};
 pub use table::{
     Column, Columns, Table, cut, fold, hanging, indented_prose, shortened, stdout_width,
     terminal_width,
@@ -35,7 +37,7 @@ pub use text::{excerpt, printable};
 
 use crate::error::{CommandError, Exit};
 use crate::platform::terminal;
-use std::io::{IsTerminal, Write};
+use std::io::Write;
 
 /// The columns between the longest purpose and its command, including the colon.
 const PURPOSE_GAP: usize = 5;
@@ -106,7 +108,7 @@ pub fn note(text: &str) {
     if let Some(command) = launcher_command() {
         text = text.replace("`hooksctl ", &format!("`{command} ")).into();
     }
-    if stderr.is_terminal() {
+    if stderr_is_terminal() {
         text = fold(&text, terminal_width(&console::Term::stderr())).into();
     }
 
@@ -151,10 +153,6 @@ fn stdout_error(error: std::io::Error) -> anyhow::Error {
         }
         _ => anyhow::anyhow!("standard output cannot be written: {error}"),
     }
-}
-
-pub fn stdout_is_terminal() -> bool {
-    std::io::stdout().is_terminal()
 }
 
 #[cfg(test)]

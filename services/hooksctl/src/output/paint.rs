@@ -1,9 +1,9 @@
 //! Colours, if the terminal supports them.
 
+use super::streams::{is_dumb, stderr_is_terminal, stdout_is_terminal};
 use crate::platform::terminal::enable_colours;
 use anstyle::{AnsiColor, Style};
 use console::Term;
-use std::io::IsTerminal;
 
 /// What a text means, which decides its colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub struct Paint {
 impl Paint {
     pub fn stdout() -> Self {
         Self {
-            is_enabled: std::io::stdout().is_terminal()
+            is_enabled: stdout_is_terminal()
                 && environment_allows_colours()
                 && enable_colours(&Term::stdout()),
         }
@@ -33,7 +33,7 @@ impl Paint {
 
     pub fn stderr() -> Self {
         Self {
-            is_enabled: std::io::stderr().is_terminal()
+            is_enabled: stderr_is_terminal()
                 && environment_allows_colours()
                 && enable_colours(&Term::stderr()),
         }
@@ -62,8 +62,7 @@ impl Paint {
 /// False if `NO_COLOR` is set and not empty, or if `TERM` is `dumb`.
 fn environment_allows_colours() -> bool {
     let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-    let dumb = std::env::var_os("TERM").is_some_and(|value| value == "dumb");
-    !no_color && !dumb
+    !no_color && !is_dumb()
 }
 
 fn style(colour: Colour) -> Style {

@@ -1,9 +1,8 @@
 //! The output of a command that runs for a while: permanent lines, and on a terminal one status
 //! line or progress bar below them.
 
-use super::{Paint, cut_line, line, note};
+use super::{Paint, cut_line, line, note, stderr_is_terminal};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use std::io::IsTerminal;
 use std::time::Duration;
 
 const SPINNER_INTERVAL: Duration = Duration::from_millis(250);
@@ -33,7 +32,7 @@ impl Screen {
     /// Creates a screen that has a status line on a terminal.
     pub fn with_status(json: bool) -> Self {
         let screen = Self::plain(json);
-        if !std::io::stderr().is_terminal() {
+        if !stderr_is_terminal() {
             return screen;
         }
 
@@ -48,7 +47,7 @@ impl Screen {
     /// Creates a screen that has a progress bar of `total` steps on a terminal.
     pub fn with_progress(json: bool, total: u64) -> Self {
         let screen = Self::plain(json);
-        if !std::io::stderr().is_terminal() {
+        if !stderr_is_terminal() {
             return screen;
         }
 

@@ -1,7 +1,9 @@
 //! `dev`: from an empty folder to a running relay, with crashes and changes on the way.
 
+use std::fs::Permissions;
 use std::net::TcpListener;
-use std::path::PathBuf;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::support::assert_says;
@@ -28,7 +30,7 @@ impl Project {
         Launch::binary("hooksctl")
             .args(args.iter().copied())
             .dir(self.0.path())
-            .env("LC_ALL", "C.UTF-8")
+            .with_postgresql()
     }
 
     fn dev(&self) -> Service {
@@ -218,35 +220,75 @@ async fn feed_shows_waiting_and_replaced_deliveries() {
     stop(dev).await;
 }
 
-#[tokio::test]
-async fn rebuilt_service_is_restarted() {
-    let original = binary("hooksctl");
-    let built = original.parent().expect("the folder of the programs");
+/// Copies one of our programs into `folder`, in place of an earlier copy.
+fn install(name: &str, folder: &Path) -> PathBuf {
+    let path = folder.join(name);
+    let _ = std::fs::remove_file(&path);
 
-    // On the same file system, so that hard links work.
-    let programs = tempfile::tempdir_in(built).expect("a folder for the programs");
-    for name in [
-        "hooksctl",
-        "hooks-ingest",
-        "hooks-subscribe",
-        "hooks-inspector",
-        "hooks-push-worker",
-    ] {
-        std::fs::hard_link(binary(name), programs.path().join(name)).expect("link a program");
+    // If this process wrote the file, another test's child could inherit it, and starting it would
+    // fail.
+    let copied = std::process::Command::new("cp")
+        .arg(binary(name))
+        .arg(&path)
+        .status();
+    assert!(copied.expect("run cp").success());
+    path
+}
+
+/// Starts `dev` from a folder in which the test can replace programs.
+async fn start_installed(project: &Project, programs: &Path) -> Service {
+    for service in ["ingest", "subscribe", "inspector", "push-worker"] {
+        let name = format!("hooks-{service}");
+        std::os::unix::fs::symlink(binary(&name), programs.join(name)).expect("link a program");
     }
 
-    let project = Project::new();
-    let hooksctl = programs.path().join("hooksctl").display().to_string();
+    let hooksctl = install("hooksctl", programs).display().to_string();
     let dev = Launch::binary(&hooksctl)
         .args(["dev", "--ports", "0", "--verbose"])
         .dir(project.0.path())
+        .with_postgresql()
         .start();
     dev.wait_log("The relay is running", START).await;
+    dev
+}
+
+#[tokio::test]
+async fn program_of_another_release_is_never_started() {
+    let programs = tempfile::tempdir().expect("a folder for the programs");
+    let project = Project::new();
+    let dev = start_installed(&project, programs.path()).await;
+    let ingest = service_pid(&project, "ingest").expect("a process");
+
+    let program = programs.path().join("hooks-ingest");
+    let script = "#!/bin/sh\n[ \"$1\" = --version ] || : > started\necho hooks-ingest 99.0.0\n";
+    std::fs::remove_file(&program).expect("remove the old program");
+    std::fs::write(&program, script).expect("write the new one");
+    std::fs::set_permissions(&program, Permissions::from_mode(0o755)).expect("let it run");
+
+    dev.wait_log("version 99.0.0 was installed", TIMEOUT).await;
+    project.run(&["send", "demo"]).await.expect_success();
+
+    let config = project.read("hooks.yaml").expect("a configuration");
+    let changed = format!("{config}\ningest: {{byte_budget: 300MiB}}\n");
+    std::fs::write(project.path("hooks.yaml"), changed).expect("write");
+    dev.wait_log("ingest keeps its old configuration", TIMEOUT)
+        .await;
+    assert_eq!(service_pid(&project, "ingest"), Some(ingest));
+
+    kill(ingest);
+    dev.wait_log("ingest stays down", TIMEOUT).await;
+    stop(dev).await;
+    assert_eq!(project.read("started"), None);
+}
+
+#[tokio::test]
+async fn rebuilt_service_is_restarted() {
+    let programs = tempfile::tempdir().expect("a folder for the programs");
+    let project = Project::new();
+    let dev = start_installed(&project, programs.path()).await;
     let before = ["ingest", "subscribe"].map(|name| service_pid(&project, name));
 
-    let program = programs.path().join("hooks-subscribe");
-    std::fs::remove_file(&program).expect("remove the old program");
-    std::fs::copy(binary("hooks-subscribe"), &program).expect("put the new one there");
+    install("hooks-subscribe", programs.path());
     dev.wait_log("subscribe was rebuilt", TIMEOUT).await;
 
     let restarted = async || match service_pid(&project, "subscribe") {
@@ -460,8 +502,9 @@ async fn changed_configuration_is_applied_and_an_invalid_one_is_reported() {
         .await
         .expect_success();
 
-    let api_key = "\n  more:\n    verifier: stripe\n    secret: sk_test_0123456789abcdef\n";
-    std::fs::write(&path, format!("{first}{api_key}")).expect("write");
+    let api_key = hooks_testkit::sign::stripe_api_key("0123456789abcdef");
+    let mistaken = format!("\n  more:\n    verifier: stripe\n    secret: {api_key}\n");
+    std::fs::write(&path, format!("{first}{mistaken}")).expect("write");
     dev.wait_log("sources.more.secret: looks like an API key", TIMEOUT)
         .await;
 
@@ -615,15 +658,7 @@ async fn errors_of_cargo_dev_suggest_cargo_dev() {
 async fn missing_programs_are_listed_with_the_build_command() {
     let project = Project::new();
     let elsewhere = tempfile::tempdir().expect("a folder");
-    let alone: PathBuf = elsewhere.path().join("hooksctl");
-
-    // If this process wrote the file, another test's child could inherit it, and starting it would
-    // fail.
-    let copied = std::process::Command::new("cp")
-        .arg(binary("hooksctl"))
-        .arg(&alone)
-        .status();
-    assert!(copied.expect("run cp").success());
+    let alone = install("hooksctl", elsewhere.path());
 
     let output = tokio::process::Command::new(alone)
         .arg("dev")
@@ -641,9 +676,8 @@ async fn missing_programs_are_listed_with_the_build_command() {
 }
 
 fn kill(pid: u32) {
-    let _ = std::process::Command::new("kill")
-        .args(["-9", &pid.to_string()])
-        .status();
+    let pid = rustix::process::Pid::from_raw(pid as i32).expect("a process id");
+    let _ = rustix::process::kill_process(pid, Signal::Kill.into());
 }
 
 /// A free port, and a listener that occupies the port after it.

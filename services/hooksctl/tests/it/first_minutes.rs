@@ -18,17 +18,18 @@ fn socket_address(url: &str) -> SocketAddr {
     ([127, 0, 0, 1], port.parse().expect("a number")).into()
 }
 
-/// The URL in a line of the output, after its label.
-fn url_after(dev: &Service, label: &str) -> String {
-    let logs = dev.logs();
-    let line = logs
-        .lines()
-        .find(|line| line.trim_start().starts_with(label) && line.contains("http"))
-        .expect(label);
-    line.split_whitespace()
-        .find(|word| word.starts_with("http"))
-        .expect("a URL")
-        .to_owned()
+/// Waits for the line in which a URL follows `label`, and returns that URL.
+async fn url_after(dev: &Service, label: &str) -> String {
+    until(TIMEOUT, label, async || {
+        dev.logs()
+            .lines()
+            .filter_map(|line| line.trim_start().strip_prefix(label))
+            .filter_map(|rest| rest.split_whitespace().next())
+            .find(|word| word.starts_with("http"))
+            .map(str::to_owned)
+            .ok_or("no such line")
+    })
+    .await
 }
 
 async fn send(url: &str, method: &str, headers: &[(&str, &str)], body: &[u8]) -> RawResponse {
@@ -109,7 +110,7 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
     assert!(lines.join("\n").contains(expected), "{text}");
 
     // Any request is accepted, also twice.
-    let to = url_after(&dev, "Send to");
+    let to = url_after(&dev, "Send to").await;
     for (method, body) in [("POST", &b"{}"[..]), ("POST", b"{}"), ("GET", b"")] {
         assert_eq!(send(&to, method, &[], body).await.status, 202, "{method}");
     }
@@ -167,7 +168,7 @@ async fn first_commands_fit_into_80_columns() {
         .launch(&["dev", "--ports", "0"])
         .terminal(COLUMNS)
         .start();
-    dev.wait_log("Ctrl-C stops", START).await;
+    dev.wait_log("Your data stays in .hooks/.", START).await;
     let program_path = hooks_testkit::process::binary("hooksctl")
         .display()
         .to_string();
@@ -250,7 +251,7 @@ async fn command_of_the_first_page_sends_the_first_event() {
     let project = Project::new();
     let dev = project.start(&[]).await;
 
-    let link = url_after(&dev, "Open");
+    let link = url_after(&dev, "Open").await;
     let signed_in = enter(&link).await;
     let cookie = signed_in
         .header("set-cookie")
@@ -283,7 +284,7 @@ async fn command_of_the_first_page_sends_the_first_event() {
 async fn link_of_dev_signs_in_once_and_is_in_no_log() {
     let project = Project::new();
     let dev = project.start(&["--verbose"]).await;
-    let first = url_after(&dev, "inspector  ");
+    let first = url_after(&dev, "inspector  ").await;
 
     let response = enter(&first).await;
     assert_eq!(response.status, 303, "{}", response.text());
@@ -317,7 +318,7 @@ async fn link_of_dev_signs_in_once_and_is_in_no_log() {
 async fn key_of_try_is_masked_wherever_events_are_shown() {
     let project = Project::new();
     let dev = project.start(&[]).await;
-    let to = url_after(&dev, "Send to");
+    let to = url_after(&dev, "Send to").await;
     let key = to.split_once("key=").expect("a key").1;
 
     assert_eq!(send(&to, "POST", &[], b"{}").await.status, 202);
@@ -371,7 +372,7 @@ async fn existing_configuration_is_kept_and_its_first_source_is_shown() {
 
     let logs = dev.logs();
     assert!(
-        url_after(&dev, "Send to").ends_with("/ingest/github"),
+        url_after(&dev, "Send to").await.ends_with("/ingest/github"),
         "{logs}"
     );
     assert!(

@@ -127,7 +127,8 @@ async fn add_without_a_secret(project: &Project) {
 
 async fn set_the_secret(project: &Project) {
     let set_secret = "sources set-secret billing --secret-file -";
-    let mistaken = elsewhere(project, set_secret, "sk_test_0123456789abcdef\n").await;
+    let api_key = hooks_testkit::sign::stripe_api_key("0123456789abcdef");
+    let mistaken = elsewhere(project, set_secret, &format!("{api_key}\n")).await;
     assert_says(&mistaken, 0, &["looks like an API key"]);
     assert!(!mistaken.stderr.contains("0123456789"), "{mistaken:?}");
 

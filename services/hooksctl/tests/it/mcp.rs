@@ -696,7 +696,7 @@ async fn rejection_has_names_and_only_the_values_that_the_scheme_reads() {
 async fn finding_reaches_the_terminal_and_the_agent_but_no_log_or_metric() {
     let receiver = Receiver::start().await;
     receiver.respond_with("/", |request| {
-        Script::status(if request.json()["currency"] == "jpy" {
+        Script::status(if request.json()["currency"] == "jpy_cash" {
             500
         } else {
             200
@@ -706,7 +706,8 @@ async fn finding_reaches_the_terminal_and_the_agent_but_no_log_or_metric() {
     add_subscription(&relay, "ledger", &receiver.url("/"), &["--retry", "1h"]).await;
 
     for n in 1..=50 {
-        let currency = if n % 5 == 1 { "jpy" } else { "eur" };
+        // A random id could contain a bare `jpy`.
+        let currency = if n % 5 == 1 { "jpy_cash" } else { "eur_cash" };
         let body = json!({"type": "invoice.paid", "currency": currency}).to_string();
         store_demo(&relay, &format!("evt_{n}"), body.as_bytes()).await;
     }
@@ -717,7 +718,7 @@ async fn finding_reaches_the_terminal_and_the_agent_but_no_log_or_metric() {
 
     let shown = relay.ctl(&["push", "show", "ledger"]).await.stdout;
     assert!(
-        shown.contains("All 10 events that failed with 500 have currency = jpy. None of 40"),
+        shown.contains("All 10 events that failed with 500 have currency = jpy_cash. None of 40"),
         "{shown}"
     );
     assert!(shown.contains("events show demo/46"), "{shown}");
@@ -733,18 +734,18 @@ async fn finding_reaches_the_terminal_and_the_agent_but_no_log_or_metric() {
         let finding = explained["deliveries"][0]["untrusted"]["finding"].take();
 
         assert_eq!(
-            finding.to_string().contains("`jpy`"),
+            finding.to_string().contains("`jpy_cash`"),
             has_finding,
             "{finding}"
         );
-        assert!(!explained.to_string().contains("jpy"), "{explained}");
+        assert!(!explained.to_string().contains("jpy_cash"), "{explained}");
     }
 
     let inspector = relay.service(Program::Inspector);
     let metrics = get(inspector.admin().await, "/metrics", &[]).await.text();
     for text in [inspector.logs(), metrics] {
         assert!(
-            !text.contains("jpy") && !text.contains("currency"),
+            !text.contains("jpy_cash") && !text.contains("currency"),
             "{text}"
         );
     }

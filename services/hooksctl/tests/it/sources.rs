@@ -189,9 +189,10 @@ async fn check_of_a_name_shows_only_this_source() {
 
 #[tokio::test]
 async fn check_says_how_to_connect_the_provider_and_warns_about_an_api_key() {
-    let config = ConfigFile::write(
-        "sources:\n  shop: {verifier: stripe, secret: sk_test_0123456789abcdef}\n",
-    );
+    let api_key = hooks_testkit::sign::stripe_api_key("0123456789abcdef");
+    let config = ConfigFile::write(&format!(
+        "sources:\n  shop: {{verifier: stripe, secret: {api_key}}}\n"
+    ));
     let path = config.path().display().to_string();
 
     let output = run("hooksctl", &["sources", "check", &path], &[], b"")

@@ -341,7 +341,7 @@ async fn forward_has_one_line_per_event_and_the_command_for_what_was_given_up() 
             Script::status(200)
         }
     });
-    running.wait_log("200", TIMEOUT).await;
+    running.wait_log("✓ 200", TIMEOUT).await;
 
     as_listener(&relay)
         .run(&["send", "demo", "--type", "order.paid"])

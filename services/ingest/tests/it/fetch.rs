@@ -63,7 +63,7 @@ fn fetcher(server: &Receiver, pem: &str, timeout: Duration) -> HttpFetch {
     let root = reqwest::Certificate::from_pem(pem.as_bytes()).expect("a certificate");
     let hosts = [AMAZON, PLAID, "sns.other-name.amazonaws.com"];
     let builder = || {
-        let builder = reqwest::Client::builder().tls_certs_only([root]);
+        let builder = reqwest::Client::builder().no_proxy().tls_certs_only([root]);
         hosts.iter().fold(builder, |builder, host| {
             builder.resolve(host, server.address())
         })

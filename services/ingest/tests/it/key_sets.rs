@@ -76,6 +76,7 @@ impl Rig {
         let root = reqwest::Certificate::from_pem(pem.as_bytes()).expect("a certificate");
         let client = || {
             reqwest::Client::builder()
+                .no_proxy()
                 .tls_certs_only([root])
                 .resolve(GOOGLE, google.address())
         };

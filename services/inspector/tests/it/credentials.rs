@@ -297,6 +297,10 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
     );
 
     tables += &dump(&app.db).await;
+    hooks_testkit::until(TIMEOUT, "the name in the log", async || {
+        reveals(&process.inspector.logs(), "plain-name")
+    })
+    .await;
     let logs = process.inspector.logs();
     assert_nothing_leaked(&tables, &logs, &responses, &key);
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 const NEW: [(&str, &str); 3] = [
     ("source", "alpha"),
-    ("url", "http://127.0.0.1:9/T0K3N-path"),
+    ("url", "http://127.0.0.1:9/MY.T0K3N-path"),
     ("name", "shop"),
 ];
 const CREDENTIALS: [(&str, &str); 4] = [
@@ -190,7 +190,7 @@ async fn member_sees_only_which_settings_exist_and_the_origin() {
     let id = create(&app, &ada).await;
     let delivery = deliver(&app, &id, 1, "pending", 404).await;
     let echo = "update attempts
-        set url = 'http://127.0.0.1:9/T0K3N-path', response = 'Cannot POST /T0K3N-path'";
+        set url = 'http://127.0.0.1:9/MY.T0K3N-path', response = 'Cannot POST /MY.T0K3N-path'";
     app.db.execute(echo, &[]).await;
 
     let text = page_text(&app.visit(As::Browser(&bob), &format!("/push/{id}")).await);
@@ -209,11 +209,11 @@ async fn member_sees_only_which_settings_exist_and_the_origin() {
         format!("/api/deliveries/{delivery}"),
     ] {
         let response = app.visit(As::Browser(&ada), &path).await;
-        assert!(response.text().contains("T0K3N"), "{path}");
+        assert!(response.text().contains("MY.T0K3N"), "{path}");
 
         let seen = app.visit(As::Browser(&bob), &path).await;
         assert_eq!(seen.status, 200, "{path}");
-        for hidden in ["T0K3N", "X-Api-Key", "hunter2", "\"relay\""] {
+        for hidden in ["MY.T0K3N", "X-Api-Key", "hunter2", "\"relay\""] {
             assert!(
                 !seen.text().contains(hidden),
                 "{path} shows {hidden}: {}",

@@ -166,7 +166,7 @@ async fn event_is_shown_completely_with_masked_credentials() {
         ("X-One", "1"),
         ("authorization", "Basic c2VjcmV0"),
         ("X-One", "2"),
-        ("X-Gitlab-Token", "glt"),
+        ("X-Gitlab-Token", "gitlab.secret"),
     ];
     app.store(
         "alpha",
@@ -193,7 +193,7 @@ async fn event_is_shown_completely_with_masked_credentials() {
         .map(|h| h["name"].as_str().unwrap_or_default())
         .collect();
     assert_eq!(names, ["X-One", "authorization", "X-One", "X-Gitlab-Token"]);
-    for secret in ["c2VjcmV0", "glt", "s3cret"] {
+    for secret in ["c2VjcmV0", "gitlab.secret", "s3cret"] {
         assert!(
             !event.text().contains(secret),
             "{secret} in {}",

@@ -103,7 +103,8 @@ impl Outage {
 }
 
 fn in_yen(n: usize, fails: bool) -> Value {
-    json!({"id": n, "currency": if fails { "jpy" } else { "eur" }})
+    // A random id could contain a bare `jpy`.
+    json!({"id": n, "currency": if fails { "jpy_cash" } else { "eur_cash" }})
 }
 
 #[tokio::test]
@@ -200,7 +201,7 @@ async fn rate_limits_are_not_examined() {
 async fn only_readers_of_the_source_get_a_finding_and_nothing_else_repeats_it() {
     let outage = Outage::of(500, in_yen).await;
     let app = &outage.app;
-    assert!(outage.text().await.contains("`currency` = `jpy`"));
+    assert!(outage.text().await.contains("`currency` = `jpy_cash`"));
 
     let reader = app.user("member", "reader@example.com", &["alpha"]).await;
     let outsider = app.user("member", "outsider@example.com", &["beta"]).await;
@@ -209,7 +210,7 @@ async fn only_readers_of_the_source_get_a_finding_and_nothing_else_repeats_it() 
             app.get(As::Browser(&reader), &path)
                 .await
                 .text()
-                .contains("jpy")
+                .contains("jpy_cash")
         );
         assert_eq!(app.get(As::Browser(&outsider), &path).await.status, 404);
     }
@@ -221,7 +222,7 @@ async fn only_readers_of_the_source_get_a_finding_and_nothing_else_repeats_it() 
         &format!("/push/{}", outage.id),
     ] {
         let page = app.get(As::Browser(&outage.ada), path).await.text();
-        assert!(!page.contains("jpy"), "{path}: {page}");
+        assert!(!page.contains("jpy_cash"), "{path}: {page}");
     }
 }
 
@@ -292,7 +293,7 @@ async fn further_requests_get_the_finding_without_reading_events() {
         .execute("delete from deliveries where state = 'delivered'", &[])
         .await;
 
-    assert!(first.iter().all(|text| text.contains("jpy")));
+    assert!(first.iter().all(|text| text.contains("jpy_cash")));
     assert_eq!(outage.text().await, first[0]);
 }
 
@@ -310,7 +311,7 @@ async fn compressed_bodies_are_read() {
     })
     .await;
 
-    assert!(outage.text().await.contains("`currency` = `jpy`"));
+    assert!(outage.text().await.contains("`currency` = `jpy_cash`"));
 }
 
 /// `HOOKS_TEST_HOSTILE_EVENTS=1000` fills both samples, and `--nocapture` shows the times.

@@ -551,8 +551,7 @@ async fn plots_cover_the_chosen_period() {
     assert!(week.contains("Events received 3 "), "{week}");
 
     app.db.execute(history, &[&11_000]).await;
-    // If autovacuum ran during the insert, it found many pages but hardly any rows. With those
-    // statistics, each step of a plot sorts all samples.
+    // With outdated statistics, each step of a plot may sort all samples.
     app.db.execute("analyze samples", &[]).await;
 
     for (span, expected) in [("hour", 62), ("day", 1_500), ("week", 10_440)] {

@@ -144,6 +144,8 @@ async fn problems_come_first_at_any_size() {
     }
 
     let second = app.get(As::Browser(&member), "/push?page=2").await.text();
+    // The random token could contain any short word.
+    let second = second.replace(&member.csrf, "");
     assert!(
         second.contains("51 to 100 of")
             && !second.contains(">alpha-99<")

@@ -111,11 +111,9 @@ async fn setup_page_follows_a_source_from_its_creation_to_the_first_event() {
         );
     }
 
+    let api_key = hooks_testkit::sign::stripe_api_key("51Private0123456789");
     let page = ada
-        .submit(
-            "/sources/pay/secret",
-            &[("secret", "sk_live_51Private0123456789")],
-        )
+        .submit("/sources/pay/secret", &[("secret", &api_key)])
         .await;
     assert_has(
         &page,
@@ -218,7 +216,7 @@ async fn invalid_form_keeps_everything_but_secrets() {
             ("verifier", "meta"),
             ("name", name),
             ("secret", SECRET),
-            ("verify_token", "t0ken-t0ken"),
+            ("verify_token", "private-t0ken"),
         ];
         let response = ada.post("/sources", &fields).await;
 
@@ -232,7 +230,10 @@ async fn invalid_form_keeps_everything_but_secrets() {
                 r#"value="meta" checked"#,
             ],
         );
-        assert!(!page.contains(SECRET) && !page.contains("t0ken"), "{page}");
+        assert!(
+            !page.contains(SECRET) && !page.contains("private-t0ken"),
+            "{page}"
+        );
     }
 }
 
@@ -342,13 +343,13 @@ async fn settings_form_saves_only_what_changed() {
 
     let invalid = [
         &unchanged[..],
-        &[("retention", "soon"), ("verify_token", "t0ken-t0ken")],
+        &[("retention", "soon"), ("verify_token", "private-t0ken")],
     ]
     .concat();
     let response = ada.post("/sources/pay/settings", &invalid).await;
     assert_eq!(response.status, 400);
     assert_has(&response.text(), &["Retention: ", r#"value="soon""#]);
-    assert!(!response.text().contains("t0ken"));
+    assert!(!response.text().contains("private-t0ken"));
 
     ada.submit("/sources/pay/settings", &unchanged).await;
     assert_eq!(

@@ -1,6 +1,7 @@
 //! Helpers of the tests: a database with events and subscriptions, sessions, and workers in the
 //! test process.
 
+use futures_util::future::BoxFuture;
 use hooks_actions::push::{SettingsContext, subscriptions};
 use hooks_core::Secret;
 use hooks_core::config::{Service, parse};
@@ -9,7 +10,7 @@ use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::encode_headers;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::service::{Addresses, RunningService as _};
-use hooks_http1::destination::{Policy, SystemResolver};
+use hooks_http1::destination::{Policy, Resolver};
 use hooks_inspector_api::store::audit::Actor;
 use hooks_push_api::settings::{NewSubscription, StartPosition};
 use hooks_push_api::{DueReason, Outcome};
@@ -28,6 +29,7 @@ use hooks_testkit::events::NewEvent;
 use hooks_testkit::relay::KEYS;
 use hooks_testkit::{TIMEOUT, until};
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,13 +63,23 @@ pub fn tester() -> Actor {
     Actor::named("tester")
 }
 
+/// A resolver that knows no name. That of the machine may be slow, or invent an address for every
+/// name.
+struct NoNames;
+
+impl Resolver for NoNames {
+    fn lookup(&self, _: &str) -> BoxFuture<'static, std::io::Result<Vec<IpAddr>>> {
+        Box::pin(async { Err(std::io::Error::other("NXDOMAIN")) })
+    }
+}
+
 pub fn settings_context() -> SettingsContext {
     let policy = Policy::parse(&["loopback".to_owned()]).expect("a policy");
     SettingsContext {
         actor: tester(),
         keyring: keyring(),
         policy,
-        resolver: Arc::new(SystemResolver),
+        resolver: Arc::new(NoNames),
         scripts: hooks_outgoing::script::Runner::new(),
     }
 }
@@ -396,7 +408,10 @@ impl Rig {
         config: PushConfig,
         change: impl FnOnce(Dependencies) -> Dependencies,
     ) -> Worker {
-        let dependencies = change(Dependencies::real().expect("valid variables for spans"));
+        let dependencies = change(Dependencies {
+            resolver: Arc::new(NoNames),
+            ..Dependencies::real().expect("valid variables for spans")
+        });
         Worker(
             app::build(config, keyring(), &Addresses::free(), dependencies)
                 .await

@@ -37,7 +37,7 @@ fn find() -> Result<PathBuf, String> {
     }
 
     if !output.status.success() {
-        let help = "the tests need PostgreSQL 15 or later: install it, or micromamba or pip to \
+        let help = "the tests need PostgreSQL 15 or later: install it, or conda or pip to \
             download it";
         return Err(help.to_owned());
     }

@@ -72,6 +72,14 @@ impl Server {
             .stdin(Stdio::null())
             .env("LC_ALL", "C")
             .process_group(0);
+
+        // Variables such as `PGSSLMODE` are meant for the user's own server.
+        for (name, _) in std::env::vars_os() {
+            if name.as_encoded_bytes().starts_with(b"PG") {
+                command.env_remove(name);
+            }
+        }
+
         if let Some(account) = self.account {
             command.uid(account.uid).gid(account.gid);
         }

@@ -11,14 +11,20 @@ pub const BIN_DIR_VARIABLE: &str = "HOOKS_TEST_BIN_DIR";
 
 /// The variables that child processes inherit. `HOOKS_*` is not among them, so that the machine's
 /// settings cannot influence a test.
-const INHERITED_VARIABLES: [&str; 7] = [
+const INHERITED_VARIABLES: [&str; 5] = [
     "PATH",
     "TMPDIR",
-    "LANG",
-    "TERM",
     "RUST_BACKTRACE",
     "LLVM_PROFILE_FILE",
     "SSL_CERT_FILE",
+];
+
+/// The terminal and the time zone that tests assume, whatever those of the machine are. A test
+/// about others sets these variables itself.
+const FIXED_VARIABLES: [(&str, &str); 3] = [
+    ("TERM", "xterm-256color"),
+    ("LANG", "C.UTF-8"),
+    ("TZ", "UTC0"),
 ];
 
 /// The path of one of this workspace's binaries, built with the same profile as the running test.
@@ -100,10 +106,10 @@ fn profile_dir() -> PathBuf {
     dir.to_owned()
 }
 
-/// A command with [`INHERITED_VARIABLES`] and `env` as its whole environment.
+/// A command with [`FIXED_VARIABLES`], [`INHERITED_VARIABLES`] and `env` as its whole environment.
 pub(super) fn command(binary_name: &str, args: &[String], env: &[(String, String)]) -> Command {
     let mut command = Command::new(binary(binary_name));
-    command.args(args).env_clear();
+    command.args(args).env_clear().envs(FIXED_VARIABLES);
 
     for name in INHERITED_VARIABLES {
         if let Some(value) = std::env::var_os(name) {

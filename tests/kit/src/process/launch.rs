@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::Service;
+use crate::pg;
 
 /// Describes a process to start.
 #[derive(Debug, Clone)]
@@ -86,18 +87,17 @@ impl Launch {
 
     /// Runs the process in a terminal with this many columns. [`Service::logs`] then returns what
     /// the terminal shows. A line that is too long for it counts as one line.
-    pub fn terminal(mut self, columns: u16) -> Self {
-        let defaults = [("TERM", "xterm-256color"), ("LANG", "C.UTF-8")];
-        // A variable that was set already comes later, and so takes precedence.
-        self.env.splice(
-            0..0,
-            defaults.map(|(name, value)| (name.into(), value.into())),
-        );
-
+    pub fn terminal(self, columns: u16) -> Self {
         Self {
             columns: Some(columns),
             ..self
         }
+    }
+
+    /// Names the tests' PostgreSQL, for a process that starts a server. It could not find a
+    /// download by itself, because that is in the user's real home.
+    pub fn with_postgresql(self) -> Self {
+        self.env(pg::BINDIR_VARIABLE, pg::bindir().display().to_string())
     }
 
     /// Sets the soft and the hard limit of open file descriptors.
