@@ -4,7 +4,7 @@
 const { spawn } = require("node:child_process");
 const { constants } = require("node:os");
 const path = require("node:path");
-const { optionalDependencies } = require("./package.json");
+const { optionalDependencies, version } = require("./package.json");
 
 const IS_WINDOWS = process.platform === "win32";
 const SIGNALS = IS_WINDOWS ? ["SIGINT", "SIGBREAK"] : ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"];
@@ -41,17 +41,34 @@ function findProgram() {
   } catch {
     if (lacksGlibc())
       fail(`the programs of hooks need glibc, which this Linux doesn't have. ${alternative}`);
-    fail(
-      `the package ${name} with hooksctl's programs is not installed. Install hooksctl again ` +
-        "on this machine, and don't omit optional dependencies.",
-    );
+    fail(`the package ${name} with hooksctl's programs is not installed. ${remedy()}`);
   }
+}
+
+/** Says how to get the programs. npm keeps an installation that lacks them, and never tries again. */
+function remedy() {
+  const options = "--include=optional --prefer-online";
+
+  const installation = path.resolve(__dirname, "../..");
+  if (path.basename(path.dirname(installation)) === "_npx") {
+    return `Delete the folder ${installation}, then run:\n  npx ${options} hooksctl@${version} --version`;
+  }
+
+  const scope = isGlobal() ? "--global" : "--save-dev";
+  return (
+    "Install hooksctl again on this machine:\n" +
+    `  npm uninstall ${scope} hooksctl\n` +
+    `  npm install ${scope} ${options} hooksctl@${version}`
+  );
+}
+
+function isGlobal() {
+  return !process.argv[1].split(path.sep).includes("node_modules");
 }
 
 /** What this user types to run hooksctl. Only a global installation is on the PATH of their other terminals. */
 function command() {
-  const isGlobal = !process.argv[1].split(path.sep).includes("node_modules");
-  return isGlobal ? "hooksctl" : "npx hooksctl";
+  return isGlobal() ? "hooksctl" : "npx hooksctl";
 }
 
 const program = findProgram();
