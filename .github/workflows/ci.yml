@@ -11,7 +11,7 @@ on:
   # For release.yml.
   workflow_call:
     inputs:
-      full:
+      release:
         type: boolean
         default: true
 permissions:
@@ -37,48 +37,58 @@ jobs:
           - steps: containers
     steps:
       - uses: actions/checkout@v4
-      - uses: Swatinem/rust-cache@v2
+      - uses: ./.github/actions/steps
         with:
-          key: ${{ matrix.steps }}
-      - run: sudo --preserve-env=PATH,HOME,CI .ci/run packages ${{ matrix.steps }}
+          steps: ${{ matrix.steps }}
 
-  # What `.ci/run --full` adds: every night, and before a release.
-  full:
-    if: inputs.full || github.event.schedule == '17 2 * * *'
+  # The steps of `.ci/run --full` that a release depends on. They also run every night.
+  release:
+    if: inputs.release || github.event.schedule == '17 2 * * *'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The upgrade builds the previous release.
+          fetch-depth: 0
+      - uses: ./.github/actions/steps
+        with:
+          steps: upgrade release one_container
+
+  # The rest of `.ci/run --full`. These steps have never run on Ubuntu, so a release does not depend on them.
+  nightly:
+    if: github.event.schedule == '17 2 * * *'
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
         include:
-          - steps: full_size download destinations sources failover soak deploy release
-          - steps: docs platforms postgres18 aged model bench power_cut packet_loss pg_upgrade queue one_container upgrade pods provider_sdks
+          - steps: full_size download destinations sources failover soak deploy
+          - steps: docs platforms tests_as_root aged model bench power_cut packet_loss pg_upgrade queue pods provider_sdks
     steps:
       - uses: actions/checkout@v4
+      - uses: ./.github/actions/steps
         with:
-          # The upgrade builds the previous release.
-          fetch-depth: 0
-      - uses: Swatinem/rust-cache@v2
-        with:
-          key: ${{ matrix.steps }}
-      - run: sudo --preserve-env=PATH,HOME,CI .ci/run packages ${{ matrix.steps }}
+          steps: ${{ matrix.steps }}
 
   advisories:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
       - uses: actions/checkout@v4
+      - uses: ./.github/actions/rust
       - run: .ci/run advisories
 
   # The README's test command, every night. It has never run, so a release does not depend on it. Once it has passed,
-  # begin its condition with `inputs.full ||`, and update shared/docs/guides/install.md and the README.
+  # begin its condition with `inputs.release ||`, and update shared/docs/guides/install.md and the README.
   macos:
     if: github.event.schedule == '17 2 * * *'
     runs-on: macos-15
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
-      - run: rustup update stable --no-self-update && rustup default stable
+      - uses: ./.github/actions/rust
       - uses: Swatinem/rust-cache@v2
       - run: brew install postgresql@17
       - run: cargo test --locked --workspace --no-fail-fast
@@ -89,4 +99,5 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
+      - uses: ./.github/actions/rust
       - run: .ci/run fuzz

@@ -41,7 +41,7 @@ jobs:
     timeout-minutes: 15
     steps:
       - uses: actions/checkout@v4
-      - run: rustup update stable --no-self-update && rustup default stable
+      - uses: ./.github/actions/rust
       - run: .ci/release notices
       - uses: actions/upload-artifact@v4
         with:
@@ -63,7 +63,7 @@ jobs:
         with:
           name: notices
           path: target/notices
-      - run: rustup update stable --no-self-update && rustup default stable
+      - uses: ./.github/actions/rust
       # Programs need the glibc that they were built with. AlmaLinux 9 has 2.34, so they also run on RHEL 9, Amazon
       # Linux 2023, Ubuntu 22.04 and Debian 12.
       - name: Build for Linux
@@ -76,9 +76,10 @@ jobs:
           sudo apt-get install --yes --no-install-recommends postgresql
       - name: Build for macOS
         if: runner.os == 'macOS'
-        run: |
-          HOOKS_COMMIT=${GITHUB_SHA::10} cargo build --locked --profile dist
-          brew install postgresql@17
+        run: HOOKS_COMMIT=${GITHUB_SHA::10} cargo build --locked --profile dist
+      # On Intel, Homebrew may have to compile PostgreSQL, so there `dev` downloads it.
+      - if: runner.os == 'macOS' && runner.arch == 'ARM64'
+        run: brew install postgresql@17
       - name: Pack, install and try the archive
         run: |
           .ci/release archive dist
@@ -110,7 +111,7 @@ jobs:
         with:
           name: notices
           path: target/notices
-      - run: rustup update stable --no-self-update && rustup default stable
+      - uses: ./.github/actions/rust
       - name: Build hooksctl
         run: HOOKS_COMMIT=${GITHUB_SHA::10} cargo build --locked --profile dist --package hooksctl
         env:
@@ -226,25 +227,23 @@ jobs:
     needs: [prepare, publish]
     if: ${{ !cancelled() && needs.publish.result == 'success' && github.event_name == 'push' && vars.PUBLISH_TO_NPM == 'true' }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 15
+    # npm can take an hour to serve a large package.
+    timeout-minutes: 180
     permissions:
+      contents: read
       id-token: write
     env:
       VERSION: ${{ needs.prepare.outputs.version }}
-      TAG: ${{ contains(needs.prepare.outputs.version, '-') && 'next' || 'latest' }}
     steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
       - uses: actions/download-artifact@v4
         with:
           name: npm
+          path: target/npm
       # Its npm can publish without a token.
       - uses: actions/setup-node@v4
         with:
           node-version: 24
-      # The launcher comes last, so that it never names a package that does not exist. A second run skips what the
-      # first has published.
-      - run: |
-          for file in ./hooksctl-{linux,darwin,win32}-*.tgz "./hooksctl-$VERSION.tgz"; do
-            [ -e "$file" ] || continue
-            name=$(tar -xzOf "$file" package/package.json | jq -r .name)
-            [ "$(npm view "$name@$VERSION" version 2>/dev/null)" = "$VERSION" ] || npm publish "$file" --access public --tag "$TAG"
-          done
+      - run: deploy/npm/publish.sh "$VERSION" target/npm
