@@ -270,6 +270,12 @@ fn signs_every_byte(name: &str) -> bool {
         && !matches!(name, "twilio" | "braintree")
 }
 
+/// Whether a byte of Paystack's `t=…,v1=KEY_ID:…` belongs to the key's id, which is not signed.
+fn is_in_key_id(value: &[u8], index: usize) -> bool {
+    let (before, rest) = value.split_at(index);
+    before.windows(3).any(|part| part == b"v1=") && rest[1..].contains(&b':')
+}
+
 /// The index of the header with the signature.
 fn signature_header(name: &str, parts: &OwnedRequest) -> Option<usize> {
     let tables = preset(name)?.verifier;
@@ -366,6 +372,7 @@ proptest! {
         let index = at.index(value.len());
         // The space after WorkOS's comma is not part of the time or the signature.
         prop_assume!(value[index] != b' ');
+        prop_assume!(name != "paystack" || !is_in_key_id(value, index));
         value[index] = other_character(value[index], salt);
 
         let actual = verdict(name, secret_for(name), &parts, now);
