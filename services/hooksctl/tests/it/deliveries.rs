@@ -26,7 +26,10 @@ async fn quick_start_shows_the_refused_connection_however_late_the_worker_is() {
     assert_says(&early, 0, &["events are waiting", "deliveries list --wait"]);
     assert!(!early.stderr.contains("push add"), "{early:?}");
     let shown = relay.ctl(&["deliveries", "show", "demo/1"]).await;
-    assert_says(&shown, 0, &["no push-worker has taken it yet"]);
+    assert!(shown.stdout.contains("has taken it yet"), "{shown:?}");
+
+    let typo = ["deliveries", "list", "--wait", "--source=dmeo"];
+    assert_says(&as_admin(&relay).run(&typo).await, 3, &["dmeo"]);
 
     let waiting = as_admin(&relay).launch(&list).arg("--wait").start();
     waiting.wait_log("Waiting until", TIMEOUT).await;

@@ -4,6 +4,7 @@ use crate::args::Global;
 use crate::args::when::Bounds;
 use crate::args::window::Window;
 use crate::client::Inspector;
+use crate::error::CommandError;
 use crate::output::delivery::{brief, event_name, is_stopped, last_problem, state};
 use crate::output::fields::{List, time};
 use crate::output::{Colour, Column, Paint, hooksctl, note, printable, with_commands};
@@ -41,9 +42,9 @@ pub struct Args {
     state: Option<DeliveryState>,
     /// Wait until a listed delivery has a result
     ///
-    /// Use this right after you have sent a subscription's first event. A failed attempt counts as
-    /// a result. There is no time limit.
-    #[arg(long)]
+    /// A failed attempt counts, and so does the result of an older delivery, so name a new
+    /// subscription with --subscription to wait for its first event. There is no time limit.
+    #[arg(long, conflicts_with = "until")]
     wait: bool,
     #[command(flatten)]
     window: Window,
@@ -102,6 +103,19 @@ async fn wait_for_result(
     query: &DeliveryQuery,
     limit: usize,
 ) -> Result<(Vec<Delivery>, bool)> {
+    let source = query.source.as_deref();
+    if query.subscription.is_none() && inspector.subscriptions(source).await?.is_empty() {
+        let message = match source {
+            Some(name) => format!("no subscription has the source {}", printable(name)),
+            None => "there is no subscription".to_owned(),
+        };
+        return Err(CommandError::not_found(with_commands(
+            &format!("{message}, so there is nothing to wait for"),
+            &[("list subscriptions", &hooksctl!("push list"))],
+        ))
+        .into());
+    }
+
     let began_at = Instant::now();
     let mut has_explained = false;
 
