@@ -88,8 +88,8 @@ RUN apt-get update \
 USER 10001:10001
 COPY --from=binaries /out/hooks* /usr/local/bin/
 COPY deploy/all-in-one/ /usr/share/hooks/
-# `start` selects the configuration file. Few arenas keep memory low on hosts with many cores.
-ENV HOOKS_CONFIG= HOOKS_ENVIRONMENT=production MALLOC_ARENA_MAX=2
+# `start` selects the configuration file. Few arenas and threads keep the container small on hosts with many cores.
+ENV HOOKS_CONFIG= HOOKS_ENVIRONMENT=production MALLOC_ARENA_MAX=2 TOKIO_WORKER_THREADS=2
 EXPOSE 8080
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["/usr/share/hooks/healthcheck"]
 ENTRYPOINT ["hooks-start"]

@@ -27,8 +27,8 @@ publish() {
 wait_until_served() {
   local package
   package=$(package_in "$1")
-  until npm cache add "$package" --cache "$(mktemp -d "$scratch/XXXXXX")" 2>/dev/null; do
-    echo "waiting for the registry to serve $package"
+  until npm cache add "$package" --cache "$(mktemp -d "$scratch/XXXXXX")" 2> "$scratch/error"; do
+    echo "waiting for the registry to serve $package: $(head -n 1 "$scratch/error")"
     sleep 10
   done
 }

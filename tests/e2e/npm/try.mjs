@@ -71,6 +71,7 @@ function install() {
 
 /** Follows the hints of `dev` until a handler has an event. Returns the two running commands. */
 async function deliverAnEvent() {
+  // If the machine has no PostgreSQL, `.ci/release try` has downloaded one.
   const dev = start("npx hooksctl dev --ports 0");
   await dev.says("Ctrl-C stops everything");
   assert(!dev.output.includes("node_modules"), dev.output);
