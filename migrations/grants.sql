@@ -58,6 +58,8 @@ grant select, insert, delete
 grant select, insert, update
     on hooks_relay.source_secrets, hooks_relay.captured_secrets, hooks_relay.source_rejections
     to PREFIX_ingest;
+grant select, insert, update, delete on hooks_relay.signature_checks to PREFIX_ingest;
+grant select on hooks_relay.provider_heads to PREFIX_ingest, PREFIX_inspector;
 grant select on hooks_relay.renewing_subscriptions to PREFIX_ingest, PREFIX_inspector;
 grant select, insert, update on hooks_relay.recoveries to PREFIX_ingest;
 grant select, insert, update, delete on hooks_relay.redelivery_requests to PREFIX_ingest;
@@ -92,7 +94,7 @@ grant select
 grant select, delete on hooks_relay.rejected_requests to PREFIX_inspector;
 grant select
     on hooks_relay.source_rejections, hooks_relay.rejection_minutes, hooks_relay.rejecting_sources,
-        hooks_relay.rejection_streaks
+        hooks_relay.rejection_streaks, hooks_relay.signature_checks
     to PREFIX_inspector;
 grant select (source, captured_at, renewable_until)
     on hooks_relay.captured_secrets

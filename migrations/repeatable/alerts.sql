@@ -36,6 +36,13 @@ create or replace function hooks_relay.time_text(at timestamptz)
     language sql stable
     return to_char(at at time zone 'UTC', 'Mon FMDD, HH24:MI');
 
+-- How the command in an alert names a subscription: by its id, unless its name is safe in every
+-- chat and shell. The inspector's `name_or_id` does the same.
+create or replace function hooks_relay.name_or_id(name text, id text)
+    returns text
+    language sql immutable
+    return case when name ~ '^[A-Za-z0-9_.][A-Za-z0-9_.-]*$' then name else id end;
+
 -- Says when the problem of an incident began and ended. Null if `data` lacks either.
 create or replace function hooks_relay.period_text(data jsonb)
     returns text
@@ -285,7 +292,7 @@ create or replace function hooks_relay.system_event_text(
             )
             when 'subscription.disabled' then format(
                 'Subscription %s was disabled, because %s. Its events wait until you run '
-                '`hooksctl push resume %1$s`, so fix the receiver first.%3$s',
+                '`hooksctl push resume %4$s`, so fix the receiver first.%3$s',
                 name,
                 case data->>'reason'
                     when 'gone' then 'the receiver responded with 410 Gone'
@@ -295,7 +302,8 @@ create or replace function hooks_relay.system_event_text(
                 case when data->>'reason' = 'gone' then
                     ' If it responds with 410 only to events that it doesn''t want, you can add '
                     '410 to `--success-statuses`, but those events then count as delivered.'
-                end
+                end,
+                hooks_relay.name_or_id(name, data->>'subscription_id')
             )
             when 'delivery.failed' then format(
                 '%s to subscription %s failed for good: %s.%s',
@@ -315,7 +323,7 @@ create or replace function hooks_relay.system_event_text(
                     else format(
                         ' hooks won''t try again by itself. Once you have fixed the receiver, run '
                         '`hooksctl deliveries retry --subscription %s`.',
-                        name
+                        hooks_relay.name_or_id(name, data->>'subscription_id')
                     )
                 end
             )
@@ -460,7 +468,11 @@ begin
                     concat_ws(
                         ' ',
                         hooks_relay.dated_text(
-                            type, coalesce(subscription.name, subject), occurrences, data, stored_at
+                            type,
+                            coalesce(subscription.name, subject),
+                            occurrences,
+                            data || jsonb_build_object('subscription_id', subscription.id),
+                            stored_at
                         ),
                         link
                     ),

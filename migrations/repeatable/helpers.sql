@@ -3,13 +3,35 @@
 
 -- Returns the server's WAL timeline, which changes when a standby is promoted, or null if the server
 -- hides it. Each call finds that out anew, because a dump can be restored on another server.
+--
+-- On Neon, the WAL's timeline is always 1. Its storage has timelines of its own, and a restore
+-- begins a new one.
 create or replace function hooks_relay.current_timeline()
     returns text
     language plpgsql volatile as $$
 begin
+    if current_setting('neon.timeline_id', true) <> '' then
+        return 'neon/' || current_setting('neon.timeline_id');
+    end if;
     return left(pg_walfile_name(pg_current_wal_lsn()), 8);
 exception when others then
     return null;
+end
+$$;
+
+-- On Neon, 1.1.0 remembered the WAL's timeline, so the function above would make the upgrade look
+-- like a failover. A migration would correct that too late, because the services keep running. With
+-- the lock, they see the new function and the new value at the same moment.
+do $$
+begin
+    if hooks_relay.current_timeline() like 'neon/%'
+        and to_regclass('hooks_relay.log_state') is not null
+    then
+        lock table hooks_relay.log_state;
+        update hooks_relay.log_state
+        set timeline = hooks_relay.current_timeline()
+        where timeline is null or timeline not like 'neon/%';
+    end if;
 end
 $$;
 

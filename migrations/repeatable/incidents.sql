@@ -154,10 +154,10 @@ begin
         when 'source.recovered' then return coalesce(
             (
                 select '{"setting_changed": true}'::jsonb
-                from hooks_relay.source_heads
+                from hooks_relay.provider_heads
                 where source = subject
                     and data->>'after' = 'source.silent'
-                    and last_received_at <= (data->>'since')::timestamptz
+                    and provider_received_at <= (data->>'since')::timestamptz
             ),
             '{}'
         );

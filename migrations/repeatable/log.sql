@@ -112,8 +112,26 @@ end
 $$;
 revoke execute on function hooks_relay.raise_heads from public;
 
--- Returns a number that changes with every promotion and restore, and is never 0 on a primary.
--- Readers drop their cached events when it changes, because the log may have lost them.
+-- Returns a number that changes with every promotion and restore that the relay knows of.
+create or replace function hooks_relay.log_identity()
+    returns bigint
+    language plpgsql volatile as $$
+begin
+    return (
+        select 1 | hashtextextended(
+            concat_ws(
+                '/', hooks_relay.current_timeline(), hooks_relay.current_database_id(), floor),
+            0)
+        from hooks_relay.log_state);
+end
+$$;
+revoke execute on function hooks_relay.log_identity from public;
+
+-- Returns a number that changes whenever the log may have lost events, and is never 0 on a primary.
+-- Readers drop their cached events when it changes.
+--
+-- It also changes with every start of the server, which may be all that shows of a restored
+-- snapshot. The numbers of the lost events then belong to other events.
 create or replace function hooks_relay.log_version()
     returns bigint
     language sql volatile security definer set search_path = pg_catalog, pg_temp as $$
@@ -121,11 +139,8 @@ create or replace function hooks_relay.log_version()
         case
             when pg_is_in_recovery() then 0
             else 1 | hashtextextended(
-                concat_ws(
-                    '/', hooks_relay.current_timeline(), hooks_relay.current_database_id(), floor),
-                0)
+                extract(epoch from pg_postmaster_start_time())::text, hooks_relay.log_identity())
         end
-    from hooks_relay.log_state
 $$;
 
 -- Raises the replay number to the clock's microseconds. Subscribe reads the replays after the last

@@ -46,7 +46,7 @@ create or replace function hooks_relay.record_log_change()
     language plpgsql as $$
 declare
     -- It is read first, because another process may raise the heads while this function runs.
-    changed_log bigint := hooks_relay.log_version();
+    changed_log bigint := hooks_relay.log_identity();
     change text;
     last_event timestamptz;
     last_heartbeat timestamptz;

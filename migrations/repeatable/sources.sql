@@ -296,6 +296,26 @@ end
 $$;
 revoke execute on function hooks_relay.erase_source_secrets from public;
 
+-- Samples -----------------------------------------------------------------------------------------
+
+-- Each head, and where the provider's newest event has left it. `hooksctl send` signs with our own
+-- secret, so whatever judges the provider must read the last two columns, which ignore its samples.
+-- Events that ingest has fetched and signed count as samples too.
+--
+-- Any event after the last sample is the provider's, so storing one needs no further write.
+create or replace view hooks_relay.provider_heads as
+select source, last_sequence, last_received_at,
+    case when newest.is_sample then sequence_without_samples else last_sequence end
+        as provider_sequence,
+    case when newest.is_sample then received_at_without_samples else last_received_at end
+        as provider_received_at
+from hooks_relay.source_heads
+cross join lateral (
+    -- A restore raises the head without an event, so comparing the numbers is not enough.
+    select last_sample_sequence is not null
+        and hooks_relay.count_events(source, last_sample_sequence, last_sequence) = 0 as is_sample
+) newest;
+
 -- Rejected requests -------------------------------------------------------------------------------
 
 -- How many requests each source has rejected since the start of a minute within the last day.
@@ -338,36 +358,36 @@ from (
         provider_last_status as last_status, provider_last_reason as last_reason,
         -- One burst is enough if no event has followed it.
         provider_requests >= 3 and hooks_relay.has_lasted(provider_first_at, '5 minutes', case
-            when provider_first_at > head.last_received_at then now()
+            when provider_first_at > head.provider_received_at then now()
             else provider_last_at
         end)
             as is_persistent,
         -- An event alone proves little, because a second webhook may still have a wrong secret.
         (
-            head.last_received_at > provider_last_at
+            head.provider_received_at > provider_last_at
             and (
                 provider_last_at <= now() - interval '30 seconds'
-                or secret_changed_at between provider_last_at and head.last_received_at
+                or secret_changed_at between provider_last_at and head.provider_received_at
             )
         ) is true as is_over,
-        case when requests >= 3 and first_at > head.last_received_at then first_at end
+        case when requests >= 3 and first_at > head.provider_received_at then first_at end
             as outage_since
     from hooks_relay.source_rejections
-    left join hooks_relay.source_heads head using (source)
+    left join hooks_relay.provider_heads head using (source)
     where provider_last_at > now() - interval '1 hour'
     union all
     -- Requests of unknown senders count until the next event. Anybody can send one, so a source
     -- that has worked before needs three.
     select source, false, requests, first_at, last_at, last_status, last_reason,
         requests >= 3 and hooks_relay.has_lasted(first_at, '5 minutes', now())
-            and head.last_received_at > 'epoch',
+            and head.provider_received_at > 'epoch',
         false, null
     from hooks_relay.source_rejections
-    join hooks_relay.source_heads head using (source)
+    join hooks_relay.provider_heads head using (source)
     where classified_total is distinct from total
-        and head.last_received_at < first_at
+        and head.provider_received_at < first_at
         and last_at > now() - interval '1 day'
-        and (requests >= 3 or head.last_received_at = 'epoch')
+        and (requests >= 3 or head.provider_received_at = 'epoch')
 ) streak
 order by source, is_over, is_persistent desc, is_from_provider desc;
 

@@ -58,6 +58,7 @@ pub fn statements() -> Vec<Sql> {
         hooks_inspector_api::store::captured::STATEMENTS,
         hooks_inspector_api::store::recovery::STATEMENTS,
         hooks_subscribe_api::duplicates::STATEMENTS,
+        hooks_subscribe_api::revision::STATEMENTS,
         hooks_core::event::stored_body::STATEMENTS,
         hooks_subscribe_api::event_days::STATEMENTS,
         hooks_ingest_api::store_problems::STATEMENTS,

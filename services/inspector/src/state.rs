@@ -16,6 +16,7 @@ use hooks_core::sources::{LiveSources, Snapshot};
 use hooks_http1::destination::{Policy, Resolver};
 use hooks_inspector_api::dev::Dev;
 use hooks_inspector_api::push::Finding;
+use hooks_subscribe_api::revision::LogRevision;
 use parking_lot::{Mutex, RwLock};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,7 +24,6 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
-use uuid::Uuid;
 
 /// Shared state of the process, with the configuration and the sources of one moment. A request
 /// keeps them until it ends. Cheap to clone.
@@ -46,10 +46,10 @@ struct CompiledSources {
     schemes: Arc<Schemes>,
 }
 
-/// The findings of a subscription, which an erasure makes invalid.
+/// The findings of a subscription, which an erasure or a restore makes invalid.
 #[derive(Debug, Clone)]
 pub struct RecentFindings {
-    pub erasure_revision: Option<Uuid>,
+    pub revision: LogRevision,
     pub findings: Vec<Finding>,
 }
 

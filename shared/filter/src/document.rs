@@ -46,6 +46,28 @@ enum Content {
 #[error("not valid JSON: {0}")]
 pub struct NotJson(#[from] serde_json::Error);
 
+/// How much of a body [`Document::each_value`] visits.
+#[derive(Debug, Clone, Copy)]
+pub struct WalkLimits {
+    /// The most levels of objects and lists. It bounds a recursion.
+    pub depth: usize,
+    /// The most work. Each value costs the bytes of its path and a fixed amount, because the paths
+    /// of a body can be a hundred times as long as the body itself.
+    pub cost: usize,
+}
+
+impl WalkLimits {
+    /// For the recent events that a request reads to make suggestions. It allows about 4,000
+    /// ordinary values, and a pull request of GitHub has about 700.
+    pub const SAMPLE: Self = Self {
+        depth: 64,
+        cost: 256 << 10,
+    };
+
+    /// What a value costs besides its path: about as much as an ordinary path.
+    const COST_PER_VALUE: usize = 32;
+}
+
 impl Document {
     /// The document for an event. Does not parse the body yet.
     pub fn event(event: &EventParts<'_>) -> Self {
@@ -60,7 +82,7 @@ impl Document {
         Ok(Self(Content::Json(Json::parse(text.into())?)))
     }
 
-    /// Visits every value of the body, up to `depth` levels of objects and lists.
+    /// Visits the values of the body, within `limits` and [`crate::MAX_PATH_BYTES`].
     ///
     /// `visit` gets the value's path, joined by dots, and its text unless it is an object or a
     /// list. Elements have the path of their list. The walk stops when `visit` returns false.
@@ -68,15 +90,26 @@ impl Document {
     /// Returns whether all values were visited.
     pub fn each_value(
         &self,
-        depth: usize,
+        limits: WalkLimits,
         visit: &mut dyn FnMut(&str, Option<&str>) -> bool,
     ) -> bool {
         let Some(Value::Json(body)) = self.root().member("body") else {
             return true;
         };
 
+        let mut cost = 0;
+        let mut visit_within_limit = |path: &str, value: Option<&str>| {
+            cost += WalkLimits::COST_PER_VALUE + path.len();
+            cost <= limits.cost && visit(path, value)
+        };
+
         let mut is_complete = true;
-        let has_finished = body.walk(&mut String::new(), depth, visit, &mut is_complete);
+        let has_finished = body.walk(
+            &mut String::new(),
+            limits.depth,
+            &mut visit_within_limit,
+            &mut is_complete,
+        );
         has_finished && is_complete
     }
 

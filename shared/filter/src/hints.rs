@@ -1,13 +1,11 @@
 //! Explains why a search may have found nothing. Pages, APIs and commands all give these hints.
 
-use crate::document::Document;
+use crate::document::{Document, WalkLimits};
 use crate::field::Field;
 use crate::filter::Filter;
 use crate::search::{EventSearch, fold_case};
 use crate::short::{Operator, Term, Test, write_value};
 
-/// How deep the fields of a sample are read. It bounds a recursion.
-const MAX_DEPTH: usize = 32;
 /// How many conditions of a search are checked. Each costs a pass over all samples.
 const MAX_CONDITIONS: usize = 4;
 
@@ -115,8 +113,10 @@ impl EventSearch {
 
         let closest = closest_field(samples, |path, value| {
             let has_value = searched_value.is_none() || searched_value == value;
-            let is_longer = fold_case(&format!(".{path}")).ends_with(&ending);
-            let leads_into_it = searched_path.starts_with(&format!("{path}."));
+            let is_longer = has_ending(path, &ending);
+            let leads_into_it = searched_path
+                .strip_prefix(path)
+                .is_some_and(|rest| rest.starts_with('.'));
 
             match (path == searched_path, is_longer) {
                 (true, _) if has_value => Some(Relation::Satisfies),
@@ -174,6 +174,15 @@ impl EventSearch {
     }
 }
 
+/// Whether a path ends with these names, such as `.OBJECT.ID`, whose case is folded already.
+///
+/// This runs for every value of every sample, so it reads no more of the path than it must.
+fn has_ending(path: &str, ending: &str) -> bool {
+    let folded = path.chars().flat_map(char::to_uppercase);
+    let mut backwards = folded.rev().chain(['.']);
+    ending.chars().rev().all(|c| backwards.next() == Some(c))
+}
+
 /// Adds a bare word to the value of the condition before it, if both are made of letters.
 fn continued_value(words: &[&str], word: &str) -> Option<String> {
     let at = words
@@ -206,7 +215,8 @@ fn closest_field(
 
     for sample in samples.iter().filter(|sample| !(sample.is_credential)("")) {
         let mut closest_here: Option<(Relation, usize, String)> = None;
-        sample.document.each_value(MAX_DEPTH, &mut |path, value| {
+        let document = &sample.document;
+        let is_complete = document.each_value(WalkLimits::SAMPLE, &mut |path, value| {
             let Some(relation) = relate(path, value) else {
                 return true;
             };
@@ -219,10 +229,15 @@ fn closest_field(
             true
         });
 
+        // The part that was not read may show that the search is right as it is.
+        if !is_complete {
+            continue;
+        }
+
         let Some((relation, _, path)) = closest_here else {
             continue;
         };
-        let Some(name) = name_in(&sample.document, &path) else {
+        let Some(name) = name_in(document, &path) else {
             continue;
         };
         if closest
@@ -301,14 +316,14 @@ mod tests {
         "id": "in_1", "currency": "eur", "name": "Ada Lovelace", "lines": [{"currency": "usd"}]}}}"#;
     const BOUNCE: &str = r#"{"Message": "{\"bounce\":{\"kind\":\"Transient\"}}"}"#;
 
-    fn suggestions(text: &str, body: &'static str) -> Vec<String> {
+    fn suggestions(text: &str, body: &str) -> Vec<String> {
         let sample = Sample {
             document: Document::event(&EventParts {
                 event_type: None,
                 method: "POST",
                 target: b"/",
                 headers: &[],
-                body: body.into(),
+                body: body.to_owned().into(),
             }),
             is_credential: Box::new(|name| name == "token"),
         };
@@ -351,6 +366,19 @@ mod tests {
             "secret",
         ] {
             assert_eq!(suggestions(text, INVOICE), [""; 0], "{text}");
+        }
+    }
+
+    #[test]
+    fn sample_beyond_the_limits_suggests_nothing() {
+        let body = |name: &str, count: usize| {
+            format!(r#"{{"data": {{"id": 1}}, "{name}": {:?}}}"#, vec![0; count])
+        };
+        assert_eq!(suggestions("id=1", &body("list", 2_000)), ["data.id=1"]);
+
+        for (letters, count) in [(140, 2_000), (15_000, 0), (1, 30_000)] {
+            let body = body(&"é".repeat(letters), count);
+            assert_eq!(suggestions("id=1", &body), [""; 0], "{letters}");
         }
     }
 

@@ -9,8 +9,10 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::fmt;
 
-/// The longest path that [`Node::walk`] follows. This limits the work on hostile bodies.
-const MAX_PATH_BYTES: usize = 300;
+/// The longest path of a field that a walk through a body follows, with its dots.
+///
+/// A sender can choose a name of any length, and the path of every value below it repeats that name.
+pub const MAX_PATH_BYTES: usize = 300;
 
 /// JSON as it was sent: numbers keep their digits, and objects keep repeated names.
 #[derive(Debug)]
@@ -239,7 +241,7 @@ impl<'a> Node<'a> {
     /// Visits this value and everything inside it; see [`crate::Document::each_value`].
     ///
     /// Returns false if `visit` has stopped the walk. Clears `is_complete` if it leaves out
-    /// something that is nested too deeply.
+    /// something that is nested too deeply, or whose path is too long.
     pub(crate) fn walk(
         self,
         path: &mut String,
@@ -247,11 +249,16 @@ impl<'a> Node<'a> {
         visit: &mut dyn FnMut(&str, Option<&str>) -> bool,
         is_complete: &mut bool,
     ) -> bool {
+        if path.len() > MAX_PATH_BYTES {
+            *is_complete = false;
+            return true;
+        }
+
         if !visit(path, self.text().as_deref()) {
             return false;
         }
 
-        if depth == 0 || path.len() > MAX_PATH_BYTES {
+        if depth == 0 {
             *is_complete &= self.scalar().is_some();
             return true;
         }

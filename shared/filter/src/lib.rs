@@ -19,13 +19,13 @@ mod short;
 mod types;
 
 pub use body::{BodyFormat, Unreadable};
-pub use document::{Document, EventParts, NotJson, split_types};
+pub use document::{Document, EventParts, NotJson, WalkLimits, split_types};
 pub use error::{FilterError, FilterErrors};
 pub use field::Field;
 pub use filter::{Exclusion, Filter};
 pub use hints::{Hint, Sample};
 pub use index::Index;
-pub use json::{Json, Node};
+pub use json::{Json, MAX_PATH_BYTES, Node};
 pub use json_string::JsonString;
 pub use search::{EventSearch, SearchableEvent, fold_case};
 pub use setting::{check, setting};

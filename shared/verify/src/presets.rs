@@ -6,6 +6,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
+use std::time::Duration;
 
 /// One entry of `presets.json`. [`Preset`] documents the fields.
 #[derive(Debug, Deserialize)]
@@ -16,6 +17,7 @@ struct Entry {
     duplicates_reference: Option<String>,
     #[serde(default)]
     more_methods: Vec<String>,
+    signature_check: Option<SignatureCheck>,
     verify: Option<Value>,
     setup: Option<Setup>,
     summary: Option<SummaryFields>,
@@ -45,12 +47,29 @@ pub struct Preset {
     /// body is listed only if the URL is signed, because its signature would otherwise fit every
     /// query.
     pub more_methods: &'static [String],
+    /// Set if the provider tests a URL with deliberately wrong signatures.
+    pub signature_check: Option<&'static SignatureCheck>,
     /// The scheme: a table, a list of alternatives, or a combination.
     pub verifier: &'static Value,
     /// How to connect the provider. Only the most used providers have it.
     pub setup: Option<&'static Setup>,
     /// The fields that say what an event is about.
     pub summary: Option<&'static SummaryFields>,
+}
+
+/// The correctly signed request that comes with a provider's deliberately wrong signatures.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SignatureCheck {
+    /// A signed handshake.
+    Handshake,
+    /// An event of this type.
+    EventType(String),
+}
+
+impl SignatureCheck {
+    /// How long before or after that request the wrong signatures may arrive.
+    pub const WINDOW: Duration = Duration::from_secs(60);
 }
 
 /// Every preset, by name.
@@ -74,6 +93,7 @@ pub fn preset(name: &str) -> Option<Preset> {
         is_synonym,
         duplicates_reference: entry.duplicates_reference.as_deref(),
         more_methods: &target.more_methods,
+        signature_check: target.signature_check.as_ref(),
         verifier: target.verify.as_ref()?,
         setup: if is_synonym {
             target.setup.as_ref()

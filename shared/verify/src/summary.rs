@@ -22,6 +22,10 @@ pub struct SummaryFields {
     action: Option<String>,
     /// Each fact is a list of alternatives. The first one whose fields all have a value counts.
     facts: Vec<Vec<Fact>>,
+    /// For the event types that are about only a part of their object's amount, such as a refund:
+    /// the alternatives that replace those of the last fact. If none counts, no amount is shown.
+    #[serde(default)]
+    amount_by_type: BTreeMap<String, Vec<Fact>>,
     /// The currencies for which the provider differs from ISO 4217, each with its number of
     /// decimals.
     #[serde(default)]
@@ -34,7 +38,12 @@ enum Fact {
     /// Text with pointers in braces: `{/repository/full_name} #{/issue/number}`.
     Text(String),
     /// A whole number in the currency's smallest unit, and the currency's code.
-    Money { amount: String, currency: String },
+    Money {
+        amount: String,
+        currency: String,
+        /// If `amount` is a running total: its value before the event, which is subtracted.
+        previous: Option<String>,
+    },
 }
 
 /// What one event is about. The texts come from its body, so they are untrusted.
@@ -48,14 +57,20 @@ pub struct EventSummary {
 
 impl SummaryFields {
     /// Summarizes a body. Leaves out what the body does not have.
-    pub fn read(&self, body: &Value) -> EventSummary {
+    pub fn read(&self, event_type: Option<&str>, body: &Value) -> EventSummary {
         let action = self
             .action
             .as_ref()
             .and_then(|pointer| text_at(body, pointer));
 
+        let mut wanted: Vec<&Vec<Fact>> = self.facts.iter().collect();
+        if let Some(amount) = event_type.and_then(|name| self.amount_by_type.get(name)) {
+            wanted.pop();
+            wanted.push(amount);
+        }
+
         let mut facts = Vec::new();
-        for alternatives in &self.facts {
+        for alternatives in wanted {
             facts.extend(alternatives.iter().find_map(|fact| self.fact(fact, body)));
         }
 
@@ -65,9 +80,18 @@ impl SummaryFields {
     fn fact(&self, fact: &Fact, body: &Value) -> Option<String> {
         match fact {
             Fact::Text(template) => fill(template, body),
-            Fact::Money { amount, currency } => {
+            Fact::Money {
+                amount,
+                currency,
+                previous,
+            } => {
+                let mut minor_units: i64 = text_at(body, amount)?.parse().ok()?;
+                if let Some(previous) = previous {
+                    let before = text_at(body, previous)?.parse().ok()?;
+                    minor_units = minor_units.checked_sub(before)?;
+                }
+
                 let currency = text_at(body, currency)?.to_ascii_uppercase();
-                let minor_units = text_at(body, amount)?.parse().ok()?;
                 let amount = decimal(minor_units, self.decimals_of(&currency));
                 Some(format!("{amount} {currency}"))
             }
@@ -132,7 +156,7 @@ mod tests {
         preset(name)
             .and_then(|preset| preset.summary)
             .expect("a summary")
-            .read(body)
+            .read(body["type"].as_str(), body)
     }
 
     #[test]
@@ -178,6 +202,36 @@ mod tests {
     }
 
     #[test]
+    fn refund_shows_its_own_amount() {
+        let charge = json!({"amount": 98988, "amount_refunded": 500, "currency": "usd"});
+        let mut body = json!({"type": "charge.refunded", "data": {"object": charge}});
+        assert_eq!(read("stripe", &body).facts, ["5.00 USD"]);
+
+        body["data"]["previous_attributes"] = json!({"amount_refunded": 200});
+        assert_eq!(read("stripe", &body).facts, ["3.00 USD"]);
+
+        body["type"] = json!("charge.updated");
+        assert_eq!(read("stripe", &body).facts, ["989.88 USD"]);
+    }
+
+    #[test]
+    fn whole_amount_does_not_stand_in_for_a_part() {
+        let charge = json!({"amount": 900, "amount_captured": 500, "currency": "usd"});
+        let capture = json!({"type": "charge.captured", "data": {"object": charge}});
+        assert_eq!(read("stripe", &capture).facts, ["5.00 USD"]);
+
+        let entity = |amount: i64| json!({"entity": {"amount": amount, "currency": "INR"}});
+        let dispute = json!({"payload": {"payment": entity(900), "dispute": entity(500)}});
+        assert_eq!(read("razorpay", &dispute).facts, ["5.00 INR"]);
+
+        let order = json!({"id": "o1", "total_amount": 900, "currency": "usd"});
+        let refund = json!({"type": "order.refunded", "data": order});
+        for name in ["polar", "polar_legacy"] {
+            assert_eq!(read(name, &refund).facts, ["o1"]);
+        }
+    }
+
+    #[test]
     fn long_values_are_shortened() {
         let summary = read("github", &json!({"action": "é".repeat(500)}));
 
@@ -187,7 +241,15 @@ mod tests {
     fn pointers(fact: &Fact) -> Vec<&str> {
         match fact {
             Fact::Text(template) => template.split(['{', '}']).skip(1).step_by(2).collect(),
-            Fact::Money { amount, currency } => vec![amount, currency],
+            Fact::Money {
+                amount,
+                currency,
+                previous,
+            } => [amount, currency]
+                .into_iter()
+                .chain(previous)
+                .map(String::as_str)
+                .collect(),
         }
     }
 
@@ -199,7 +261,8 @@ mod tests {
             };
             let hidden = credentials(&json!(preset.name));
 
-            let fact_pointers = fields.facts.iter().flatten().flat_map(pointers);
+            let facts = fields.facts.iter().chain(fields.amount_by_type.values());
+            let fact_pointers = facts.flatten().flat_map(pointers);
             for pointer in fact_pointers.chain(fields.action.as_deref()) {
                 let name = pointer.rsplit('/').next();
                 let is_credential = hidden

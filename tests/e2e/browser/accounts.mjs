@@ -22,7 +22,7 @@ export async function firstEvent({ relay, admin: ada, step, picture }) {
   await relay.send("orders", "push", { data: { id: "o-1" } });
   await see(ada, "One step is left");
   await press(ada, "Hide this step");
-  await see(ada, "Events arrive. No subscription pushes them to a URL yet.");
+  await see(ada, "Events have arrived. No subscription pushes them to a URL yet.");
   await ada.locator("#first-steps").waitFor({ state: "detached" });
   await picture(ada, "overview-fine");
   step("the first page follows the first event without a reload, and its steps can be hidden");

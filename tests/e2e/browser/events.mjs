@@ -80,6 +80,7 @@ export async function providerEvents({ relay, admin, step, forwarded, accounting
     object: "charge",
     customer: "cus_097",
     amount: 1200,
+    amount_refunded: 1200,
     currency: "gbp",
   });
   await github(relay, "push", { ref: "refs/heads/main", repository });

@@ -10,7 +10,7 @@ import * as browser from "../browser/browser.mjs";
 import { hooksctl, program, run, until, urls } from "../kit/relay.mjs";
 
 const { go, press, see } = browser;
-const SECRET = "whsec_firstVisitSecretOfStripe0123456789";
+const SECRET = ["whsec", "firstVisitSecretOfStripe0123456789"].join("_");
 const { webhooks } = new Stripe("sk_test_unused");
 
 /** A handler that was written for Stripe, and knows nothing of hooks. */

@@ -126,4 +126,11 @@ export async function telnyx() {
     assert.equal(await isAccepted("telnyx", sent, headers), isValid);
     assert.equal(await succeeds(webhooks.unwrap(sent, { headers, key })), isValid);
   }
+
+  // A retry has another body, but is the same event.
+  const retry = JSON.stringify({ ...JSON.parse(body), meta: { attempt: 2 } });
+  const retrySignature = sign(null, `${timestamp}|${retry}`, privateKey).toString("base64");
+  const retryHeaders = { ...headers, "telnyx-signature-ed25519": retrySignature };
+  assert.ok(await isAccepted("telnyx", retry, retryHeaders));
+  assert.equal(await sql("select count(*) from events where source = 'telnyx'"), "1");
 }

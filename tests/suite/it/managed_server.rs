@@ -41,7 +41,8 @@ pub async fn owned_database(cluster: &Cluster) -> TestDb {
     db
 }
 
-fn url(db: &TestDb, user: &str, password: &str) -> String {
+/// The URL with which `user` connects to the database.
+pub fn url(db: &TestDb, user: &str, password: &str) -> String {
     format!(
         "postgres://{user}:{password}@127.0.0.1:{}/{}",
         db.cluster().port(),

@@ -158,6 +158,40 @@ async fn doctor_shows_every_rejection_and_unknown_sources() {
 }
 
 #[tokio::test]
+async fn malformed_requests_are_counted_and_listed_without_their_content() {
+    let relay = whole_relay(SOURCES).await;
+    let json = ("Content-Type", "application/json");
+    let repeated = [json, json, ("X-Api-Key", KEY)];
+
+    for (bytes, status) in [
+        (request("POST", "/ingest/nowhere", &repeated, b""), 400),
+        (request("POST", "/elsewhere/door", &repeated, b""), 400),
+        (request("POST", "/ingest/door/a?b=c", &repeated, b"{}"), 400),
+        (request("POST", "/publish/shop", &[("X", ""); 99], b""), 431),
+        (request("GET", "http://me@host/ingest/basic", &[], b""), 400),
+        (b"POST /ingest/mail?text=a b HTTP/1.1\r\n".to_vec(), 400),
+    ] {
+        let response = exchange(relay.address(Program::Ingest), &bytes).await;
+        assert_eq!(response.status, status);
+    }
+
+    let listed = "select coalesce(string_agg(
+            verdict || ' ' || convert_from(target || headers || body, 'UTF8'), ', ' order by id), '')
+        from rejected_requests";
+    let expected = "repeated_content_type /ingest/door, headers_too_large /publish/shop, \
+        invalid_http /ingest/basic, invalid_http /ingest/mail";
+    relay.db.wait_for(listed, expected).await;
+
+    let counted = "select count(*) from source_rejections where total = 1";
+    relay.db.wait_for(counted, "4").await;
+    let rejecting = "select count(*) from rejecting_sources where source = 'door'";
+    relay.db.wait_for(rejecting, "1").await;
+
+    let doctor = relay.try_ctl_on_database(&["doctor"]).await.stdout;
+    assert!(doctor.contains("repeated content type"), "{doctor}");
+}
+
+#[tokio::test]
 async fn push_to_its_own_source_ends_after_three_hops() {
     let relay = push_relay(SOURCES).await;
     relay

@@ -191,6 +191,33 @@ async fn unsigned_test_of_the_url_gets_the_challenge_setting() {
 }
 
 #[tokio::test]
+async fn event_by_get_gets_the_methods_setting() {
+    let source = |methods: &str| {
+        format!("  sms: {{verifier: {{type: token, from: 'query:key'}}, secret: KEY, {methods}}}\n")
+    };
+    let others = "  unsigned: {verifier: generic_api_key, secret: KEY}
+  bare: {verifier: generic_api_key, secret: KEY}";
+    let sms = |text: &str| format!("sms?key={KEY}&msisdn=1&text={text}");
+    let relay = start(&(source("") + others)).await;
+
+    call_ingest(&relay, "GET", &sms("hi"), &[]).await;
+    call_ingest(&relay, "GET", "unsigned?msisdn=1&text=hi", &[]).await;
+    call_ingest(&relay, "GET", "bare", &[("X-Api-Key", KEY)]).await;
+    for name in ["sms", "unsigned", "bare"] {
+        let advice = explanation(&relay, name).await;
+        assert!(!advice.contains("challenge"), "{advice}");
+    }
+
+    let advice = explanation(&relay, "sms").await;
+    let corrected = source(code(&advice, "methods:"));
+    let relay = relay.restart(&with_sources(&corrected)).await;
+    for (text, sequence) in [("hi", 1), ("bye", 2)] {
+        let stored = call_ingest(&relay, "GET", &sms(text), &[]).await;
+        assert_eq!(stored.sequence(), sequence);
+    }
+}
+
+#[tokio::test]
 async fn preflight_is_explained_only_to_operators() {
     let relay = shop_relay().start(&SERVICES).await;
     let headers = [

@@ -12,7 +12,7 @@ use serde_json::Value;
 const DOOR: &str = "  door: {verifier: generic_api_key, secret: KEY}";
 
 #[track_caller]
-fn assert_has(text: &str, parts: &[&str]) {
+pub fn assert_has(text: &str, parts: &[&str]) {
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     for part in parts {
         assert!(text.contains(part), "{part}: {text}");
@@ -20,7 +20,7 @@ fn assert_has(text: &str, parts: &[&str]) {
 }
 
 /// The text of a page, with a space for each tag.
-async fn page(relay: &Relay, path: &str) -> String {
+pub async fn page(relay: &Relay, path: &str) -> String {
     let html = relay.get(ADMIN, path).await.text();
     html.split('<')
         .filter_map(|part| Some(part.split_once('>')?.1))

@@ -267,6 +267,31 @@ async fn malformed_requests_cost_others_no_webhook() {
     }
 }
 
+#[tokio::test]
+async fn repeated_content_type_passes_with_the_advised_nginx_setting() {
+    let relay = whole_relay("  shop: {verifier: generic_api_key, secret: KEY}").await;
+    let ingest = relay.address(Program::Ingest).to_string();
+    let upstream = ("127.0.0.1:8080", ingest.as_str());
+    let json = ("Content-Type", "application/json");
+    let headers = [json, json, ("X-Api-Key", KEY)];
+    let webhook = request("POST", "/ingest/shop", &headers, b"{}");
+
+    let proxy = nginx(&[upstream]).await;
+    assert_eq!(exchange(proxy.address, &webhook).await.status, 400);
+
+    let listed = "select count(*) from rejected_requests";
+    relay.db.wait_for(listed, "1").await;
+    let explain = ["sources", "explain", "shop"];
+    let advice = relay.try_ctl_with(&explain, &[]).await.stdout;
+    assert!(!advice.contains("verify"), "{advice}");
+
+    let setting = advice.split('`').nth(1).expect("a setting");
+    let neighbour = "proxy_set_header Host $http_host;";
+    let corrected = format!("{neighbour}\n{setting}");
+    let proxy = nginx(&[upstream, (neighbour, &corrected)]).await;
+    assert_eq!(exchange(proxy.address, &webhook).await.sequence(), 1);
+}
+
 /// Only Caddy passes such a long header on.
 #[tokio::test(flavor = "multi_thread")]
 async fn huge_header_name_is_rejected_behind_caddy() {

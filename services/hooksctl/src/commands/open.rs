@@ -5,7 +5,7 @@ use crate::client::{ServiceKind, not_running};
 use crate::discovery::DevFolder;
 use crate::error::CommandError;
 use crate::interrupt::Interrupts;
-use crate::output::{Hint, hooksctl, line, note, printable, with_commands};
+use crate::output::{Hint, hooksctl, line, note, printable, quoted, with_commands};
 use crate::platform::HAS_DEV;
 use anyhow::{Context as _, Result};
 use hooks_core::ExposeSecret as _;
@@ -125,8 +125,8 @@ async fn welcome(global: &Global) -> Result<()> {
     if let Some(url) = dev_from_env().and_then(|dev| dev.try_url) {
         line("Try it in another terminal:")?;
         line(&format!(
-            "  curl -i '{}' -d '{{\"test\":true}}'",
-            url.expose_secret()
+            "  curl -i {} -d '{{\"test\":true}}'",
+            quoted(url.expose_secret())
         ))?;
         line(&format!("  {}", hooksctl!("forward try --to 3000")))?;
     }

@@ -4,7 +4,9 @@ use super::config::ConfigFile;
 use super::console::Console;
 use super::secrets::{Tokens, hint};
 use super::services::Services;
-use crate::output::{Colour, Hint, Mark, hooksctl, is_unicode, launcher_command, stdout_width};
+use crate::output::{
+    Colour, Hint, Mark, hooksctl, is_unicode, launcher_command, quoted, stdout_width,
+};
 use console::measure_text_width;
 use hooks_core::ExposeSecret as _;
 use std::path::Path;
@@ -154,7 +156,8 @@ fn show_row(console: Console, label: &str, value: &str, remark: &str) {
 fn show_first_commands(console: Console, source: &str, source_url: &str) {
     let has_key = source_url.contains('?');
     let send = if has_key {
-        Hint::verbatim(format!("curl -i '{source_url}' -d '{{\"test\":true}}'"))
+        let url = quoted(source_url);
+        Hint::verbatim(format!("curl -i {url} -d '{{\"test\":true}}'"))
     } else {
         hooksctl!("send {source}")
     };

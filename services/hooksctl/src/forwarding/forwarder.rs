@@ -8,6 +8,7 @@ use crate::error::CommandError;
 use crate::output::printable;
 use anyhow::Result;
 use bytes::Bytes;
+use hooks_core::event::SAMPLE_HEADER;
 use hooks_http1::{Request, forwarded_headers};
 use hooks_outgoing::script::{Outcome, Runner};
 use hooks_outgoing::{Draft, FinishError, RequestPlan, Script, SendReason, Signing, probe};
@@ -94,6 +95,8 @@ pub struct Forwarder {
     client: Client,
     plan: RequestPlan,
     script: Option<CheckedScript>,
+    /// Whether requests get the [`SAMPLE_HEADER`], which matters if the target is a relay.
+    pub sends_samples: bool,
 }
 
 impl Forwarder {
@@ -103,6 +106,7 @@ impl Forwarder {
             client,
             plan,
             script,
+            sends_samples: false,
         }
     }
 
@@ -162,7 +166,7 @@ impl Forwarder {
         number: u32,
     ) -> Result<Attempt> {
         let mut logs = Vec::new();
-        let request = match self.request(message, body, replay, &mut logs).await? {
+        let mut request = match self.request(message, body, replay, &mut logs).await? {
             Ok(request) => request,
             Err(outcome) => {
                 return Ok(Attempt {
@@ -175,6 +179,10 @@ impl Forwarder {
                 });
             }
         };
+
+        if self.sends_samples {
+            request.add(SAMPLE_HEADER, "1");
+        }
 
         let started = Instant::now();
         let outcome = match self.send(&request, message).await {

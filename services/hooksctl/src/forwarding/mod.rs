@@ -9,7 +9,7 @@ mod sender;
 pub mod suggestion;
 
 pub use forwarder::{Attempt, CheckedScript, Forwarder, masked_headers, unchanged};
-pub use redact::for_relay;
+pub use redact::ErrorResponse;
 pub use report::AttemptPrinter;
 pub use result::AttemptResult;
 pub use rule::{NextStep, RetryRule};

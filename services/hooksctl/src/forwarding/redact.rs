@@ -4,18 +4,23 @@ use crate::client::receiver::TargetResponse;
 use crate::client::stream::Message;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
 use hooks_core::net::redirect;
 use hooks_core::{ExposeSecret as _, Secret};
+use hooks_filter::{BodyFormat, Json, Node};
 use hooks_http1::Request;
 use hooks_verify::mask::{MASK, Secrets};
 use hooks_verify::{CredentialFields, Locations, presets};
 use percent_encoding::percent_decode_str;
-use serde_json::Value;
 use std::cmp::Reverse;
 use std::sync::LazyLock;
 
 /// The shortest value to mask. Masking shorter ones would damage ordinary words.
 const MIN_SECRET_BYTES: usize = 6;
+/// How deeply a body may be nested, because it is searched recursively. The limit of `serde_json`.
+const MAX_DEPTH: usize = 128;
+/// How many bytes of credentials a body may have, because each costs a pass over the response.
+const MAX_CREDENTIAL_BYTES: usize = 256 << 10;
 
 /// Masks the values of the request's headers and query in what is shown of a response: its body and
 /// `Location`.
@@ -37,72 +42,101 @@ pub fn response(response: &mut TargetResponse, request: &Request, event: &Messag
     }
 }
 
-/// The text of a response as the relay may store it. [`response`] has masked the request's headers
-/// already. This also masks its path and query, the credentials in the event's body, and the
-/// command's own secrets.
-pub fn for_relay(
-    response: &TargetResponse,
-    request_target: &str,
-    event_body: &[u8],
-    own_secrets: &[Secret],
-) -> String {
-    let decoded_target = percent_decode_str(request_target).decode_utf8_lossy();
-    let mut url_parts: Vec<&str> = [request_target, &decoded_target]
-        .into_iter()
-        .flat_map(|target| target.split(['/', '?', '&', '=']))
-        .filter(|part| !part.is_empty())
-        .collect();
-    url_parts.sort_by_key(|part| Reverse(part.len()));
+/// A handler's error response, together with what it may repeat of its request.
+pub struct ErrorResponse {
+    /// The beginning of the response, in which [`response`] has masked the request's headers.
+    pub excerpt: Vec<u8>,
+    pub request_target: String,
+    pub event_format: BodyFormat,
+    pub event_body: Bytes,
+}
 
-    let mut values: Vec<String> = url_parts.iter().map(|part| (*part).to_owned()).collect();
-    values.extend(
-        own_secrets
-            .iter()
-            .map(|secret| secret.expose_secret().to_owned()),
-    );
-    if let Ok(body) = serde_json::from_slice(event_body) {
-        add_credentials(&body, false, &mut values);
-    } else {
-        let fields = url::form_urlencoded::parse(event_body);
+impl ErrorResponse {
+    /// The text as the relay may store it: without the request's path and query, the credentials in
+    /// the event's body, and the command's own secrets. None if those credentials are unknown.
+    ///
+    /// This decompresses and parses the body, so it needs its own thread.
+    pub fn for_relay(&self, own_secrets: &[Secret]) -> Option<String> {
+        let decoded_target = percent_decode_str(&self.request_target).decode_utf8_lossy();
+        let mut url_parts: Vec<&str> = [self.request_target.as_str(), &decoded_target]
+            .into_iter()
+            .flat_map(|target| target.split(['/', '?', '&', '=']))
+            .filter(|part| !part.is_empty())
+            .collect();
+        url_parts.sort_by_key(|part| Reverse(part.len()));
+
+        let mut values = body_credentials(&self.event_format, &self.event_body)?;
+        values.extend(url_parts.iter().map(|part| (*part).to_owned()));
         values.extend(
-            fields
-                .filter(|(name, _)| is_credential(name))
-                .map(|(_, value)| value.into_owned()),
+            own_secrets
+                .iter()
+                .map(|secret| secret.expose_secret().to_owned()),
         );
+
+        let excerpt = String::from_utf8_lossy(&self.excerpt);
+        let mut text = secrets(values.into_iter()).mask(&excerpt);
+        for part in url_parts {
+            text = mask_word(&text, part);
+        }
+        Some(text)
+    }
+}
+
+/// The credentials in a body, which is read as filters read it. None if the body can't be
+/// decompressed, or exceeds a limit.
+fn body_credentials(format: &BodyFormat, body: &Bytes) -> Option<Vec<String>> {
+    let body = format.decompress(body).ok()?;
+    if body.trim_ascii().is_empty() {
+        return Some(Vec::new());
     }
 
-    let excerpt = String::from_utf8_lossy(&response.excerpt);
-    let text = secrets(values.into_iter()).mask(&excerpt);
-    url_parts
-        .into_iter()
-        .fold(text, |text, part| mask_word(&text, part))
+    // A handler may read a form that its sender has not declared as one.
+    let form = BodyFormat::from_headers(&[(
+        b"content-type".to_vec(),
+        b"application/x-www-form-urlencoded".to_vec(),
+    )]);
+    let text = format.json(&body).or_else(|| form.json(&body))?;
+    let json = Json::parse(text).ok()?;
+    if json.depth > MAX_DEPTH {
+        return None;
+    }
+
+    let mut found = Vec::new();
+    add_credentials(json.root(), false, &mut found);
+    if found.iter().map(String::len).sum::<usize>() > MAX_CREDENTIAL_BYTES {
+        return None;
+    }
+    Some(found)
 }
 
 /// Whether a body's field holds a credential for any provider. A listener can't ask for the preset.
 fn is_credential(name: &str) -> bool {
-    static FIELDS: LazyLock<Vec<CredentialFields>> = LazyLock::new(|| {
-        let locations = presets().map(|preset| Locations::from_verifier(preset.verifier));
-        locations
-            .map(|locations| locations.credential_fields())
-            .collect()
+    static FIELDS: LazyLock<CredentialFields> = LazyLock::new(|| {
+        let mut locations = Locations::default();
+        for preset in presets() {
+            locations.extend(&Locations::from_verifier(preset.verifier));
+        }
+        locations.credential_fields()
     });
-    FIELDS.iter().any(|fields| fields.forbids_quoting(name))
+    FIELDS.forbids_quoting(name)
 }
 
-fn add_credentials(value: &Value, is_in_credential: bool, found: &mut Vec<String>) {
-    match value {
-        Value::String(text) if is_in_credential => found.push(text.clone()),
-        Value::Array(items) => {
-            for item in items {
-                add_credentials(item, is_in_credential, found);
-            }
-        }
-        Value::Object(members) => {
-            for (name, member) in members {
-                add_credentials(member, is_in_credential || is_credential(name), found);
-            }
-        }
-        _ => {}
+fn add_credentials(value: Node<'_>, is_in_credential: bool, found: &mut Vec<String>) {
+    if is_in_credential
+        && value.is_string()
+        && let Some(text) = value.text()
+        && text.len() >= MIN_SECRET_BYTES
+    {
+        found.push(text.into_owned());
+    }
+
+    for item in value.elements() {
+        add_credentials(item, is_in_credential, found);
+    }
+
+    for (name, member) in value.members() {
+        let name = String::from_utf8_lossy(&name);
+        add_credentials(member, is_in_credential || is_credential(&name), found);
     }
 }
 

@@ -1,19 +1,6 @@
 //! Makes untrusted text safe for a terminal.
 
-use hooks_core::api::name::is_invisible;
-
-/// Escapes control characters, which could manipulate the terminal.
-pub fn printable(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for c in text.chars() {
-        if is_invisible(c) {
-            out.extend(c.escape_default())
-        } else {
-            out.push(c)
-        }
-    }
-    out
-}
+pub use hooks_inspector_api::shell::printable;
 
 /// The beginning of a body on one line. The terminal's width limits it further.
 pub fn excerpt(body: &[u8]) -> String {
@@ -30,27 +17,11 @@ pub fn excerpt(body: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::output::quoted;
 
     #[test]
     fn control_characters_are_escaped() {
         assert_eq!(printable("a\u{1b}[2Jb\u{202e}c"), "a\\u{1b}[2Jb\\u{202e}c");
         assert_eq!(excerpt(b"{\n  \"a\": \x1b\n}"), "{ \"a\": \\u{1b} }");
         assert_eq!(excerpt(b"\x1f\x8b\xff"), "(binary)");
-    }
-
-    #[test]
-    fn words_with_special_characters_are_quoted() {
-        for (text, expected) in [
-            (
-                "http://localhost:3000/webhooks",
-                "http://localhost:3000/webhooks",
-            ),
-            ("http://localhost/?a=1&b=2", "'http://localhost/?a=1&b=2'"),
-            ("it's", "'it'\\''s'"),
-            ("", "''"),
-        ] {
-            assert_eq!(quoted(text), expected);
-        }
     }
 }

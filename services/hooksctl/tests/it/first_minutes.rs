@@ -4,6 +4,7 @@
 use crate::dev::{Project, START, stop};
 use crate::screen::{self, COLUMNS};
 use crate::support::assert_says;
+use hooks_inspector_api::shell::quoted;
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::process::Service;
 use hooks_testkit::{TIMEOUT, until};
@@ -53,6 +54,12 @@ async fn enter(link: &str) -> RawResponse {
     send(page, "POST", &form, format!("code={code}").as_bytes()).await
 }
 
+/// Replaces the path of hooksctl, which is in quotes if it has a space.
+fn without_program_path(text: &str) -> String {
+    let path = hooks_testkit::process::binary("hooksctl");
+    text.replace(&quoted(&path.to_string_lossy()), "hooksctl")
+}
+
 /// Replaces numbers, codes and keys, which differ each time.
 fn masked(text: &str) -> String {
     let mut out = String::new();
@@ -83,10 +90,7 @@ async fn dev_says_how_to_begin_and_shows_what_happens() {
         "five digits: {logs}"
     );
 
-    let program_path = hooks_testkit::process::binary("hooksctl")
-        .display()
-        .to_string();
-    let text = masked(&logs.replace(&program_path, "hooksctl"));
+    let text = masked(&without_program_path(&logs));
     let expected = "
   Open       http://localhost:00000/enter?code=CODE         signs you in (works once)
   Send to    http://localhost:00000/ingest/try?key=KEY
@@ -169,18 +173,13 @@ async fn first_commands_fit_into_80_columns() {
         .terminal(COLUMNS)
         .start();
     dev.wait_log("Your data stays in .hooks/.", START).await;
-    let program_path = hooks_testkit::process::binary("hooksctl")
-        .display()
-        .to_string();
 
     // Text on the right stays in its column, however long the version is.
     let version = env!("CARGO_PKG_VERSION");
-    let first = screen::shown(&dev)
-        .replace(&program_path, "hooksctl")
-        .replace(
-            &format!("hooks {version}"),
-            &format!("{:>1$}", "hooks X.Y.Z", "hooks ".len() + version.len()),
-        );
+    let first = without_program_path(&screen::shown(&dev)).replace(
+        &format!("hooks {version}"),
+        &format!("{:>1$}", "hooks X.Y.Z", "hooks ".len() + version.len()),
+    );
     let expected = "
 ✓ Ready in N s                                      hooks X.Y.Z, PostgreSQL VERSION
 
@@ -271,10 +270,10 @@ async fn command_of_the_first_page_sends_the_first_event() {
         .replace("&amp;", "&");
     assert!(command.starts_with("curl "), "{command}");
 
-    let run = std::process::Command::new("sh")
-        .args(["-c", &format!("{command} --silent --fail")])
-        .status();
-    assert!(run.expect("a shell").success(), "{command}");
+    let script = format!("{command} --silent --show-error --fail");
+    hooks_testkit::process::run("/bin/sh", &["-c", &script], &[], b"")
+        .await
+        .expect_success();
 
     dev.wait_log("try/1", TIMEOUT).await;
     stop(dev).await;

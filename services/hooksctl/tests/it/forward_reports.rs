@@ -1,10 +1,13 @@
 //! What `forward` tells the relay about its results, and that it never depends on it.
 
-use crate::support::{TOKEN, as_listener, store_demo, stream_relay_from, yaml};
+use crate::support::{SECRET, TOKEN, as_listener, store_demo, stream_relay_from, yaml};
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use hooks_testkit::process::{Service, Signal};
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::relay::Relay;
-use hooks_testkit::{TIMEOUT, port};
+use hooks_testkit::{TIMEOUT, port, sign};
+use std::io::Write as _;
 
 const SIGNING_SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 const RESULTS: &str =
@@ -77,6 +80,42 @@ async fn report_has_neither_the_path_nor_any_secret_that_the_handler_repeats() {
         .db
         .wait_for("select forward_target from listeners", &target)
         .await;
+}
+
+#[tokio::test]
+async fn credentials_are_masked_in_every_format_or_the_response_is_left_out() {
+    let relay = recording_relay().await;
+    let receiver = Receiver::start().await;
+    receiver.respond_elsewhere(Script::status(400).body("got open-sesame"));
+
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    let json = br#"{"password": "open-sesame"}"#;
+    encoder.write_all(json).expect("a write to memory");
+    let compressed = encoder.finish().expect("a write to memory");
+    let multipart =
+        b"--b\r\nContent-Disposition: form-data; name=\"token\"\r\n\r\nopen-sesame\r\n--b--\r\n";
+    let lines = b"{}\n{\"token\": \"open-sesame\"}";
+    let form = br#"payload={"token":"open-sesame"}"#;
+    let events: [(&str, &str, &[u8]); 6] = [
+        ("Content-Encoding", "gzip", &compressed),
+        ("Content-Type", "multipart/form-data; boundary=b", multipart),
+        ("Content-Type", "application/x-ndjson", lines),
+        ("Content-Type", "application/x-www-form-urlencoded", form),
+        ("Content-Type", "text/plain", b"token=open-sesame"),
+        ("Content-Encoding", "unknown", &compressed),
+    ];
+    for (id, (name, value, body)) in events.into_iter().enumerate() {
+        let mut headers = sign::standard_webhooks(SECRET, &id.to_string(), sign::now(), body);
+        headers.push((name.into(), value.into()));
+        assert_eq!(relay.post_signed("demo", &headers, body).await.status, 202);
+    }
+
+    let _forward = forward(&relay, &receiver.url("/"), &[]);
+
+    let responses = "select coalesce(string_agg(coalesce(response, 'none'), ', ' order by id), '')
+        from forward_results";
+    let expected = "got ***, ".repeat(5) + "none";
+    relay.db.wait_for(responses, &expected).await;
 }
 
 #[tokio::test]

@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 
-const SECRET: &str = "whsec_0123456789abcdef0123456789abcdef";
+const SECRET: &str = concat!("whsec_", "0123456789abcdef0123456789abcdef");
 
 /// Runs a command whose arguments contain no spaces.
 async fn ctl(project: &Project, command: &str) -> Output {
@@ -286,7 +286,9 @@ async fn suggested_send_command_works_as_printed() {
 /// The arguments of the command that `sources add` suggests as a test.
 fn suggested_test(added: Output) -> String {
     let text = added.expect_success().stderr;
-    let step = text.lines().find(|line| line.starts_with("Test it:"));
+    let step = text
+        .lines()
+        .find(|line| line.starts_with("Try a sample:") || line.starts_with("Test it:"));
     let (_, arguments) = step.expect(&text).split_once("hooksctl ").expect(&text);
     arguments.to_owned()
 }

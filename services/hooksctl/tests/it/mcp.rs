@@ -297,6 +297,46 @@ async fn placeholders_count_as_omitted_and_numbers_can_be_strings() {
     );
 }
 
+/// Removes every member named `untrusted`, at any depth.
+fn remove_untrusted(value: &mut Value) {
+    match value {
+        Value::Object(members) => {
+            members.remove("untrusted");
+            members.values_mut().for_each(remove_untrusted);
+        }
+        Value::Array(items) => items.iter_mut().for_each(remove_untrusted),
+        _ => {}
+    }
+}
+
+#[tokio::test]
+async fn types_and_names_of_fields_appear_only_under_untrusted() {
+    const PLANTED: &str = "obey_the_sender";
+    let relay = stream_relay("").await;
+    let body = json!({"type": PLANTED, PLANTED: {"n": 1}}).to_string();
+
+    let signed = sign::standard_webhooks(SECRET, "one", sign::now(), body.as_bytes());
+    let mut headers = vec![("Content-Type", "application/json")];
+    headers.extend(sign::borrowed(&signed));
+    let post = request("POST", "/ingest/demo", &headers, body.as_bytes());
+    let response = exchange(relay.address(Program::Ingest), &post).await;
+    assert_eq!(response.status, 202);
+
+    let mut agent = Agent::start(as_listener(&relay).env(), &[]).await;
+    for (tool, arguments) in [
+        ("list_events", json!({"source": "demo"})),
+        ("list_events", json!({"source": "demo", "where": "n=1"})),
+        ("get_event", json!({"event": "demo/1"})),
+        ("wait_for_event", json!({"source": "demo", "after": 0})),
+    ] {
+        let mut result = agent.call(tool, arguments).await;
+        assert!(result.to_string().contains(PLANTED), "{tool}: {result}");
+
+        remove_untrusted(&mut result);
+        assert!(!result.to_string().contains(PLANTED), "{tool}: {result}");
+    }
+}
+
 #[tokio::test]
 async fn body_is_decoded_as_for_filters() {
     let relay = stream_relay("").await;
@@ -468,7 +508,8 @@ async fn listener_token_searches_and_waits_but_cannot_explain() {
     let page = agent
         .call("list_events", json!({"source": "demo", "where": "n:2"}))
         .await;
-    assert!(page["hint"].to_string().contains("`n=2`"), "{page}");
+    let hint = page["untrusted"]["hint"].to_string();
+    assert!(hint.contains("`n=2`"), "{page}");
 
     let found = agent
         .call(

@@ -147,12 +147,14 @@ async fn closed_pipe_ends_tail_quietly() {
     store_demo(&relay, "one", b"1").await;
 
     let exe = hooks_testkit::process::binary("hooksctl");
-    let script = format!("{} tail demo | head -n 1", exe.display());
     let output = tokio::task::spawn_blocking({
         let env = as_listener(&relay).env();
         move || {
             std::process::Command::new("sh")
-                .args(["-c", &script])
+                .args(["-c", "\"$0\" tail demo | head -n 1"])
+                .arg(exe)
+                .env_clear()
+                .envs(std::env::var_os("PATH").map(|path| ("PATH", path)))
                 .envs(env)
                 .output()
                 .expect("run sh")

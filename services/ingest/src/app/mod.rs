@@ -24,7 +24,7 @@ use hooks_core::config;
 use hooks_core::db::Target;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::server::budget::Budget;
-use hooks_core::server::{Server, ServerOptions};
+use hooks_core::server::{OnMalformed, Server, ServerOptions};
 use hooks_core::service::dev::is_development;
 use hooks_core::service::{self, Addresses, ReloadOutcome, Skeleton, StartError};
 use hooks_core::sources::LiveSources;
@@ -281,7 +281,12 @@ fn serve(
 ) -> std::io::Result<Server> {
     let unverified_bytes = MIN_UNVERIFIED_BYTES.max(ingest.budget.limit() / 2);
     let data = web::Data::new(ingest);
+
+    let ingest = data.clone();
+    let on_malformed: OnMalformed =
+        Arc::new(move |error, head| ingest.record_malformed(error, head));
     let options = ServerOptions {
+        on_malformed: Some(on_malformed),
         drain_seconds: DRAIN_SECONDS,
         ..ServerOptions::public(&skeleton.metrics, unverified_bytes, &data.trusted_proxies)
     };

@@ -74,6 +74,8 @@ pub enum IngestError {
 pub enum Purpose {
     /// A browser asks whether a web page may send a request (CORS).
     Preflight,
+    /// A sender may deliver its events with GET, as some SMS gateways do.
+    EventByGet,
     /// A sender may be testing its URL with this method.
     UrlTest(&'static str),
     Unknown,
@@ -251,9 +253,15 @@ fn method_advice(allow: &str, purpose: Purpose) -> String {
         Purpose::Preflight => "This is a browser's preflight request. Ingest has no CORS, because \
             a web page cannot keep a secret. Send the webhook from a server."
             .into(),
+        Purpose::EventByGet => format!(
+            "The source accepts only {allow}, but this GET request may be an event. If it is from \
+             your provider, set `methods: [{allow}, GET]` for the source."
+        ),
         Purpose::UrlTest(method) => format!(
             "{general} If it only tests the URL this way, set `challenge: [{{when: {{method: \
-             {method}}}, signed: false, respond: {{status: 200}}}}]` in the verifier."
+             {method}}}, signed: false, respond: {{status: 200}}}}]` in the verifier. Every \
+             {method} request then gets 200 and is not stored, so first make sure that no event \
+             uses {method}."
         ),
         Purpose::Unknown => general,
     }

@@ -10,7 +10,7 @@ use crate::sources::senders::Sender;
 use actix_web::http::header::{HeaderName, HeaderValue};
 use actix_web::web::Bytes;
 use actix_web::{HttpRequest, HttpResponse};
-use hooks_core::event::ids;
+use hooks_core::event::{SAMPLE_HEADER, ids};
 use hooks_core::telemetry::logging::target;
 use hooks_core::timing::clock::Clock;
 use std::sync::Arc;
@@ -61,12 +61,12 @@ impl Ingest {
         match self.sources.find(name) {
             Ok(source) => self.record_with_advice(request, &source, raw_head, error),
             Err(IngestError::InvalidSource(name)) => {
-                counts.add_rejected(
-                    &name,
-                    Sender::Unknown,
-                    error.status().as_u16(),
-                    error.label(),
-                );
+                let sender = if request.headers().contains_key(SAMPLE_HEADER) {
+                    Sender::Stray
+                } else {
+                    Sender::Unknown
+                };
+                counts.add_rejected(&name, sender, error.status().as_u16(), error.label());
             }
             Err(IngestError::SourcesNotLoaded) => {
                 return self.count_and_respond(UNKNOWN_SOURCE_LABEL, error);

@@ -9,11 +9,12 @@ use std::net::IpAddr;
 use time::OffsetDateTime;
 
 /// The values for a statement that appends a batch, one array for each column.
-pub type AppendParameters<'a> = [Parameter<'a>; 15];
+pub type AppendParameters<'a> = [Parameter<'a>];
 
-/// Binds the columns to a statement. Both statements use the same names, but in another order.
+/// Binds the columns to a statement. Both statements use these names, but in another order.
+/// Further arguments name the columns that only this statement has.
 macro_rules! bind {
-    ($statement:ident, $columns:ident) => {
+    ($statement:ident, $columns:ident $(, $more:ident)*) => {
         *params!($statement {
             sources: $columns.sources,
             event_ids: $columns.event_ids,
@@ -30,6 +31,7 @@ macro_rules! bind {
             bodies: $columns.bodies,
             body_hashes: $columns.body_hashes,
             verified_schemes: $columns.verified_schemes,
+            $($more: $columns.$more,)*
         })
     };
 }
@@ -54,6 +56,7 @@ pub struct Columns<'a> {
     bodies: Vec<&'a [u8]>,
     body_hashes: Vec<&'a [u8]>,
     verified_schemes: Vec<Option<i64>>,
+    is_sample: Vec<bool>,
 }
 
 impl<'a> Columns<'a> {
@@ -84,13 +87,14 @@ impl<'a> Columns<'a> {
         self.bodies.push(&event.body);
         self.body_hashes.push(&event.body_sha256);
         self.verified_schemes.push(event.verified_scheme);
+        self.is_sample.push(event.is_sample);
     }
 
-    pub fn append_parameters(&self) -> AppendParameters<'_> {
-        bind!(APPEND, self)
+    pub fn append_parameters(&self) -> [Parameter<'_>; 16] {
+        bind!(APPEND, self, is_sample)
     }
 
-    pub fn append_once_parameters(&self) -> AppendParameters<'_> {
+    pub fn append_once_parameters(&self) -> [Parameter<'_>; 15] {
         bind!(APPEND_ONCE, self)
     }
 }

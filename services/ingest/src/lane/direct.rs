@@ -56,7 +56,8 @@ impl DirectWriter {
             };
         }
 
-        if has_duplicates(jobs) {
+        let has_sample = jobs.iter().any(|job| job.event.is_sample);
+        if has_sample || has_duplicates(jobs) {
             return Ok(None);
         }
 

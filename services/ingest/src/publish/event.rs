@@ -83,6 +83,7 @@ impl PublishedEvent {
             event_type: Some(self.event_type),
             provider_timestamp: None,
             verified_scheme: None,
+            is_sample: false,
             method: "POST".to_owned(),
             target: format!("/publish/{}", source.name).into_bytes(),
             headers: encode_headers(&headers),

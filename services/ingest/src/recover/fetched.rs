@@ -46,7 +46,10 @@ impl Ingest {
         memory.grow_to(body_bytes).map_err(BodyError::from)?;
         memory.protect().map_err(BodyError::from)?;
 
-        let event = self.build_event(source, checked, verified, raw_head);
+        let mut event = self.build_event(source, checked, verified, raw_head);
+        // We have signed it ourselves, so it must not certify the secret either.
+        event.is_sample = true;
+
         let storing = self
             .lanes
             .store(event, Origin::Retrying, memory, Instant::now());

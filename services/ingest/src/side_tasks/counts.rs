@@ -7,6 +7,7 @@ use crate::store;
 use hooks_core::db::{Connection, Pool, StoreError};
 use hooks_core::query;
 use hooks_core::tasks::restarting;
+use hooks_verify::SignatureCheck;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,6 +19,10 @@ const MAX_NAMES: usize = 20;
 /// How many characters of an unknown name are kept: one more than a valid name can have.
 const MAX_CHARACTERS: usize = 64;
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
+/// How many wrong signatures may come with one verified check. Xero sends three.
+const WRONG_SIGNATURES_PER_CHECK: usize = 3;
+/// How many wrong signatures of a source can be excused in one write. Each takes a statement.
+const MAX_UNDECIDED: usize = 4 * WRONG_SIGNATURES_PER_CHECK;
 
 /// Counts requests in memory, and writes the counts every second. Cheap to clone.
 #[derive(Debug, Clone, Default)]
@@ -39,6 +44,10 @@ struct SourceCounts {
     from_provider: Option<Rejections>,
     /// Whether the source could not tell who has sent one of the suspects.
     has_unknown_sender: bool,
+    /// Wrong signatures that may belong to a [`SignatureCheck`], oldest first. So far, they count
+    /// only in `all`.
+    undecided: Vec<Rejections>,
+    verified_checks: usize,
 }
 
 /// A number of rejected requests, and the last one.
@@ -54,6 +63,8 @@ impl Rejections {
     fn add_to(mut self, group: &mut Option<Self>) {
         if let Some(earlier) = group {
             self.requests += earlier.requests;
+            // An undecided rejection is added late.
+            self.at = self.at.max(earlier.at);
         }
         *group = Some(self);
     }
@@ -64,6 +75,51 @@ impl Rejections {
 }
 
 impl SourceCounts {
+    fn add_from_provider(&mut self, rejection: Rejections) {
+        rejection.add_to(&mut self.suspects);
+        rejection.add_to(&mut self.from_provider);
+    }
+
+    /// Records verified checks, and drops the undecided rejections that belong to one.
+    ///
+    /// The database matches them, because the requests of one check can reach several processes.
+    async fn excuse(&mut self, connection: &Connection, source: &str) -> Result<(), StoreError> {
+        if self.verified_checks > 0 {
+            let expected = self.verified_checks * WRONG_SIGNATURES_PER_CHECK;
+            let expected = expected.min(MAX_UNDECIDED) as i32;
+            let query = query!(store::INSERT_SIGNATURE_CHECK { source, expected });
+            connection.run(query).await?;
+        }
+
+        let window_seconds = SignatureCheck::WINDOW.as_secs_f64();
+        while let Some(newest) = self.undecided.last() {
+            let age_seconds = newest.age_seconds();
+            let query = query!(store::EXCUSE_WRONG_SIGNATURE {
+                source,
+                age_seconds,
+                window_seconds
+            });
+            if connection.row(query).await?.is_none() {
+                break;
+            }
+            self.undecided.pop();
+        }
+        Ok(())
+    }
+
+    /// Counts the undecided rejections as the provider's if no later check could explain them.
+    fn count_unexplained(&mut self, now: Instant) {
+        let are_too_many = self.undecided.len() > WRONG_SIGNATURES_PER_CHECK;
+
+        for rejection in std::mem::take(&mut self.undecided) {
+            if are_too_many || now.duration_since(rejection.at) > SignatureCheck::WINDOW {
+                self.add_from_provider(rejection);
+            } else {
+                self.undecided.push(rejection);
+            }
+        }
+    }
+
     async fn write(&self, connection: &Connection, source: &str) -> Result<(), StoreError> {
         if let Some(all) = self.all {
             let age_seconds = all.age_seconds();
@@ -155,11 +211,30 @@ impl RejectionCounts {
                 rejection.add_to(&mut counts.suspects);
                 counts.has_unknown_sender = true;
             }
-            Sender::Provider => {
-                rejection.add_to(&mut counts.suspects);
-                rejection.add_to(&mut counts.from_provider);
+            Sender::TestingProvider if counts.undecided.len() < MAX_UNDECIDED => {
+                counts.undecided.push(rejection);
             }
+            Sender::Provider | Sender::TestingProvider => counts.add_from_provider(rejection),
         }
+    }
+
+    /// Counts the correctly signed request of a [`SignatureCheck`].
+    pub fn add_verified_check(&self, source: &Arc<str>) {
+        let mut pending = self.lock();
+        let counts = pending.rejected.entry(source.clone()).or_default();
+        counts.verified_checks += 1;
+    }
+
+    /// Keeps rejections for the next write, because their check may still arrive.
+    fn keep_undecided(&self, source: Arc<str>, mut undecided: Vec<Rejections>) {
+        if undecided.is_empty() {
+            return;
+        }
+
+        let mut pending = self.lock();
+        let counts = pending.rejected.entry(source).or_default();
+        undecided.append(&mut counts.undecided);
+        counts.undecided = undecided;
     }
 
     /// Counts a request for an unknown source. Returns the name as it is safe to show.
@@ -177,9 +252,12 @@ impl RejectionCounts {
     async fn write(&self, pool: &Pool) -> Result<(), StoreError> {
         let PendingCounts { unknown, rejected } = std::mem::take(&mut *self.lock());
 
-        for (source, counts) in rejected {
+        for (source, mut counts) in rejected {
             let connection = pool.get().await?;
+            counts.excuse(&connection, &source).await?;
+            counts.count_unexplained(Instant::now());
             counts.write(&connection, &source).await?;
+            self.keep_undecided(source, counts.undecided);
         }
 
         if !unknown.is_empty() {
@@ -191,5 +269,29 @@ impl RejectionCounts {
             connection.run(query!(store::PURGE_UNKNOWN)).await?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn single_wrong_signature_counts_once_no_check_has_followed() {
+        let at = Instant::now();
+        let mut counts = SourceCounts::default();
+        counts.undecided.push(Rejections {
+            requests: 1,
+            at,
+            status: 401,
+            reason: "bad_signature",
+        });
+
+        counts.count_unexplained(at + SignatureCheck::WINDOW);
+        assert!(counts.from_provider.is_none());
+
+        counts.count_unexplained(at + SignatureCheck::WINDOW + WRITE_INTERVAL);
+        assert_eq!(counts.from_provider.map(|group| group.requests), Some(1));
+        assert!(counts.undecided.is_empty());
     }
 }

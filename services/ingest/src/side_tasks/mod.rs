@@ -20,6 +20,7 @@ use duplicates::Duplicates;
 use handshakes::{Handshake, HandshakeLog, HandshakeOutcome};
 use hooks_core::Secret;
 use hooks_core::db::Pool;
+use hooks_core::event::SAMPLE_HEADER;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::service::StartError;
 use hooks_core::tasks::restarting;
@@ -193,8 +194,10 @@ impl SideTasks {
             RejectionCause::Known { .. } => None,
         };
         // Scanners try passwords with methods that no provider uses.
-        let sender = if cause.status(source) == 405 {
+        let sender = if cause.status(source) == 405 || headers.contains_key(SAMPLE_HEADER) {
             Sender::Stray
+        } else if source.signature_check.is_some() && reason == Some(Reason::BadSignature) {
+            Sender::TestingProvider
         } else {
             source.provider_headers.sender(headers, reason)
         };

@@ -6,7 +6,7 @@ use crate::http::head::CapturedHead;
 use crate::sources::{CurrentSources, ReadySource};
 use crate::store;
 use hooks_core::db::{Pool, StoreError, describe};
-use hooks_core::event::encode_headers;
+use hooks_core::event::{SAMPLE_HEADER, encode_headers, header};
 use hooks_core::tasks::restarting;
 use hooks_core::timing::clock::Clock;
 use hooks_core::{Secret, query};
@@ -100,12 +100,22 @@ impl RejectedRequest {
             RejectionCause::Verification(rejection) if is_truncated => {
                 diagnose_truncated(rejection)
             }
-            RejectionCause::Verification(_) => doctor::examine(&Case {
-                settings: &self.source.settings,
-                request: &self.request,
-                now,
-                others,
-            }),
+            RejectionCause::Verification(rejection) => {
+                let mut diagnosis = doctor::examine(&Case {
+                    settings: &self.source.settings,
+                    request: &self.request,
+                    now,
+                    others,
+                });
+
+                let is_bad_signature = rejection.reason == hooks_verify::Reason::BadSignature;
+                if is_bad_signature && self.source.signature_check.is_some() {
+                    let note = "This provider sends wrong signatures on purpose when it checks a \
+                        URL. If that check has succeeded, nothing is wrong.";
+                    diagnosis.reasons.push(note.to_owned());
+                }
+                diagnosis
+            }
         }
     }
 
@@ -262,6 +272,7 @@ async fn insert(
     let status = rejected.cause.status(&rejected.source);
     let body_bytes = i64::try_from(rejected.body_bytes).unwrap_or(i64::MAX);
     let body = &request.body[..request.body.len().min(MAX_STORED_BYTES)];
+    let is_sample = header(&request.headers, SAMPLE_HEADER).is_some();
 
     connection
         .run(query!(store::INSERT_REJECTED {
@@ -275,7 +286,8 @@ async fn insert(
             headers: encode_headers(&request.headers),
             remote_addr: request.remote_addr,
             body,
-            body_bytes
+            body_bytes,
+            is_sample
         }))
         .await?;
     Ok(())

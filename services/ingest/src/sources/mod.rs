@@ -13,7 +13,8 @@ use hooks_core::config::{DEFAULT_BODY_LIMIT, DedupeWindow, Recover, Source};
 use hooks_core::service::StartError;
 use hooks_core::{Config, ExposeSecret as _, Secret};
 use hooks_verify::{
-    Ack, CompiledVerifier, KeyStore, SettingsError, Verifier, VerifierSettings, stale_after,
+    Ack, CompiledVerifier, KeyStore, SettingsError, SignatureCheck, Verifier, VerifierSettings,
+    stale_after,
 };
 use senders::ProviderHeaders;
 use serde_json::Value;
@@ -36,6 +37,8 @@ pub struct ReadySource {
     pub settings: VerifierSettings,
     pub record_rejected: bool,
     pub provider_headers: ProviderHeaders,
+    /// Set if the provider tests the URL with wrong signatures.
+    pub signature_check: Option<&'static SignatureCheck>,
     /// Whether the operator's own applications publish the events, instead of a provider.
     pub is_published: bool,
     /// The largest body that the source's settings or its preset allow, in bytes.
@@ -89,6 +92,7 @@ impl ReadySource {
         let limit = source.body_size_limit.or(default_limit);
         let configured_body_limit = limit.unwrap_or(DEFAULT_BODY_LIMIT);
 
+        let preset = verifier.preset().and_then(hooks_verify::preset);
         let ready = Self {
             name: Arc::from(source.name.as_str()),
             token_max_age: token_max_age(&verifier),
@@ -105,6 +109,7 @@ impl ReadySource {
             dedupe_window: source.dedupe_window,
             verification_slots: Arc::new(Semaphore::new(MAX_LARGE_VERIFICATIONS / 2)),
             provider_headers: ProviderHeaders::new(&source.verifier, source.is_published()),
+            signature_check: preset.and_then(|preset| preset.signature_check),
             definition: source.clone(),
             captured: captured.cloned(),
             compiled_at: Instant::now(),

@@ -21,7 +21,9 @@ const COMMON_HEADERS: [&str; 6] = [
 pub enum Sender {
     /// It has the scheme's signature or credential, or one of the provider's headers.
     Provider,
-    /// It lacks the headers that the provider sends.
+    /// It has a wrong signature, and the provider is known to send some on purpose.
+    TestingProvider,
+    /// It lacks the headers that the provider sends, or is a sample of `hooksctl send`.
     Stray,
     /// The source cannot tell. With `bearer`, a provider without its token looks like anybody.
     Unknown,

@@ -17,12 +17,13 @@ with input as materialized (
         $sources::text[], $event_ids::text[], $dedupe_keys::bytea[], $window_seconds::bigint[],
         $provider_ids::text[], $event_types::text[], $provider_timestamps::timestamptz[],
         $methods::text[], $targets::bytea[], $headers::bytea[], $exact::bool[],
-        $remote_addrs::inet[], $bodies::bytea[], $body_hashes::bytea[], $verified_schemes::bigint[]
+        $remote_addrs::inet[], $bodies::bytea[], $body_hashes::bytea[], $verified_schemes::bigint[],
+        $is_sample::bool[]
     ) with ordinality as event (
         source, event_id, dedupe_key, window_seconds,
         provider_id, event_type, provider_timestamp,
         method, target, headers, exact,
-        remote_addr, body, body_sha256, verified_scheme, ordinal
+        remote_addr, body, body_sha256, verified_scheme, is_sample, ordinal
     )
     where not (select hooks_relay.must_raise_heads())
 ),
@@ -65,19 +66,32 @@ inserted_events as (
         verified_scheme
     from numbered_events
     where is_new
-    returning source, sequence, received_at
 ),
 per_source as (
     -- The range of sequences that each source has got, and its day.
     select source, min(sequence) as first_sequence, max(sequence) as last_sequence,
-        max(received_at) as at, (max(received_at) at time zone 'UTC')::date as day
-    from inserted_events
+        max(sequence) filter (where is_sample) as sample_sequence,
+        max(sequence) filter (where not is_sample) as provider_sequence,
+        max(at) as at, (max(at) at time zone 'UTC')::date as day
+    from numbered_events
+    where is_new
     group by source
 ),
 moved_heads as (
-    -- Moves each head to its newest event.
+    -- Moves each head to its newest event. If that is a sample, remembers the provider's newest.
     update hooks_relay.source_heads
-    set last_sequence = per_source.last_sequence, last_received_at = per_source.at
+    set last_sequence = per_source.last_sequence, last_received_at = per_source.at,
+        (last_sample_sequence, sequence_without_samples, received_at_without_samples) = (
+            select per_source.sample_sequence,
+                coalesce(per_source.provider_sequence, earlier.provider_sequence),
+                case
+                    when per_source.provider_sequence is null then earlier.provider_received_at
+                    else per_source.at
+                end
+            from hooks_relay.provider_heads earlier
+            where per_source.sample_sequence = per_source.last_sequence
+                and earlier.source = per_source.source
+        )
     from per_source
     where source_heads.source = per_source.source
 ),

@@ -10,7 +10,8 @@
 --
 -- The parameters are those of append, with one element per event. They are read by subscript `n`,
 -- the event's ordinal in the batch, because `unnest` would copy each value.
--- No two events of the batch may be duplicates of each other.
+-- No two events of the batch may be duplicates of each other. None may be a sample of
+-- `hooksctl send`, so that ordinary batches don't pay for telling samples apart.
 --
 -- Each row of the result has ordinals in the batch, whose sequence numbers follow `before`. There
 -- is one row for the new events of each source, and one for each event that was in the log already.

@@ -12,8 +12,8 @@ set (provider_requests, provider_first_at, provider_longest_pause) = (
             -- a day, so that a provider which rarely sends also reaches three.
             select existing.provider_last_at > now() - interval '1 hour'
                 or existing.provider_last_at > (
-                    select greatest(last_received_at, now() - interval '1 day')
-                    from hooks_relay.source_heads
+                    select greatest(provider_received_at, now() - interval '1 day')
+                    from hooks_relay.provider_heads
                     where source = existing.source
                 ) as continues
         ) streak

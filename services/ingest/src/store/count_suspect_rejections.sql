@@ -15,7 +15,7 @@ set (requests, first_at, classified_total) = (
             -- The series starts again after an event, or after a day without such a request.
             select existing.last_at > now() - interval '1 day'
                 and existing.first_at > (
-                    select last_received_at from hooks_relay.source_heads
+                    select provider_received_at from hooks_relay.provider_heads
                     where source = existing.source
                 ) as continues
         ) streak

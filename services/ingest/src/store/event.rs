@@ -30,6 +30,9 @@ pub struct NewEvent {
     pub provider_timestamp: Option<OffsetDateTime>,
     /// See [`hooks_verify::VerifiedEvent::scheme`].
     pub verified_scheme: Option<i64>,
+    /// Whether it says nothing about the provider's webhook, because it has the
+    /// [`hooks_core::event::SAMPLE_HEADER`] or was fetched from the provider's API.
+    pub is_sample: bool,
     pub method: String,
     pub target: Vec<u8>,
     /// Encoded by [`hooks_core::event::encode_headers`].
@@ -90,6 +93,7 @@ impl NewEvent {
             event_type: None,
             provider_timestamp: None,
             verified_scheme: None,
+            is_sample: false,
             method: "POST".to_owned(),
             target: b"/".to_vec(),
             headers: Vec::new(),

@@ -3,10 +3,10 @@
 with inserted as (
     insert into hooks_relay.rejected_requests (
         source, verdict, status, certain, reasons,
-        method, target, headers, remote_addr, body, body_bytes)
+        method, target, headers, remote_addr, body, body_bytes, is_sample)
     values (
         $source, $verdict, $status, $certain, $reasons,
-        $method, $target, $headers, $remote_addr, $body, $body_bytes)
+        $method, $target, $headers, $remote_addr, $body, $body_bytes, $is_sample)
 )
 delete from hooks_relay.rejected_requests
 where source = $source

@@ -104,6 +104,13 @@ hooks_core::statements! {
          set secret_changed_at = now() - make_interval(secs => $age_seconds)
          where source = $source";
 
+    /// Records a verified check, with which `$expected` wrong signatures may come.
+    pub INSERT_SIGNATURE_CHECK =
+        "insert into hooks_relay.signature_checks (source, expected) values ($source, $expected)
+         on conflict do nothing";
+
+    pub EXCUSE_WRONG_SIGNATURE = include_str!("excuse_wrong_signature.sql");
+
     pub INSERT_REJECTED = include_str!("insert_rejected.sql");
 
     /// Deletes rejected requests and their counts after a day, also those of sources that are no
@@ -111,6 +118,9 @@ hooks_core::statements! {
     pub PURGE_REJECTED =
         "with counts as (
              delete from hooks_relay.rejection_minutes where minute < now() - interval '25 hours'
+         ),
+         checks as (
+             delete from hooks_relay.signature_checks where at < now() - interval '2 hours'
          )
          delete from hooks_relay.rejected_requests
          where at < clock_timestamp() - interval '1 day'";

@@ -12,7 +12,7 @@ where source = $source and delivered_at > $retention_cutoff and not arrived and 
         and (request_count < 2
             or $is_manual
             or requested_at < (
-                select last_received_at from hooks_relay.source_heads where source = $source)
+                select provider_received_at from hooks_relay.provider_heads where source = $source)
             or delivered_at < clock_timestamp() - interval '2 days'))
 order by requested_at nulls first, delivered_at
 limit 100

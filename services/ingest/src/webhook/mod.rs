@@ -19,7 +19,9 @@ use futures_util::future::Abortable;
 use hooks_core::net::remote;
 use hooks_core::server;
 use hooks_core::server::budget::Reservation;
-use hooks_verify::{Ack, ChallengeResponse, DuplicatePolicy, Rejection, Verdict, VerifiedEvent};
+use hooks_verify::{
+    Ack, ChallengeResponse, DuplicatePolicy, Reason, Rejection, Verdict, VerifiedEvent,
+};
 use std::sync::Arc;
 use std::time::Instant;
 use time::OffsetDateTime;
@@ -122,10 +124,14 @@ impl Ingest {
 
         // A handshake can use any method, and may come before the source has a secret.
         if !checked.is_handshake() {
-            check_method(source, &checked.incoming)?;
+            check_method(source, &checked)?;
             if source.verifier.needs_secret() {
                 return Err(IngestError::NeedsSecret);
             }
+        }
+
+        if checked.is_verified_check(source) {
+            self.side_tasks.counts.add_verified_check(&source.name);
         }
 
         match &checked.verdict {
@@ -289,16 +295,17 @@ impl Ingest {
     }
 }
 
-fn check_method(source: &ReadySource, incoming: &IncomingRequest) -> Result<(), IngestError> {
-    if !source.methods.contains(&incoming.method) {
+fn check_method(source: &ReadySource, checked: &CheckedRequest) -> Result<(), IngestError> {
+    if !source.methods.contains(&checked.incoming.method) {
         let allow = source.methods.join(", ");
-        let purpose = guess_purpose(source, incoming);
+        let purpose = guess_purpose(source, checked);
         return Err(IngestError::MethodNotAllowed { allow, purpose });
     }
     Ok(())
 }
 
-fn guess_purpose(source: &ReadySource, incoming: &IncomingRequest) -> Purpose {
+fn guess_purpose(source: &ReadySource, checked: &CheckedRequest) -> Purpose {
+    let incoming = &checked.incoming;
     let asks_for_cors = incoming
         .headers
         .iter()
@@ -308,11 +315,24 @@ fn guess_purpose(source: &ReadySource, incoming: &IncomingRequest) -> Purpose {
         "OPTIONS" if asks_for_cors => Purpose::Preflight,
         // A `challenge` of the source would replace the handshakes of its preset.
         _ if source.verifier.has_handshakes() => Purpose::Unknown,
+        "GET" if may_be_event(checked) => Purpose::EventByGet,
         "GET" => Purpose::UrlTest("GET"),
         "HEAD" => Purpose::UrlTest("HEAD"),
         "OPTIONS" => Purpose::UrlTest("OPTIONS"),
         _ => Purpose::Unknown,
     }
+}
+
+/// Whether a request has data, a signature or a credential, as an SMS in a query does.
+///
+/// A `challenge` for such a request would acknowledge events without storing them.
+fn may_be_event(checked: &CheckedRequest) -> bool {
+    let has_data = checked.incoming.target.contains('?') || !checked.incoming.body.is_empty();
+    let is_unsigned = matches!(
+        &checked.verdict,
+        Verdict::Rejected(rejection) if rejection.reason == Reason::MissingHeader
+    );
+    has_data || !is_unsigned
 }
 
 /// Rejects an event that is in a loop of relays.

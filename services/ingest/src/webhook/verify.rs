@@ -7,10 +7,10 @@ use crate::intake::state::Ingest;
 use crate::sources::ReadySource;
 use crate::store::event::{DedupeRule, Identity, NewEvent};
 use hooks_core::config::DedupeWindow;
-use hooks_core::event::{encode_headers, header, ids};
+use hooks_core::event::{SAMPLE_HEADER, encode_headers, header, ids};
 use hooks_core::server::budget::Reservation;
 use hooks_filter::BodyFormat;
-use hooks_verify::{Dedupe, Rejection, Request, Verdict, VerifiedEvent};
+use hooks_verify::{Dedupe, Rejection, Request, SignatureCheck, Verdict, VerifiedEvent};
 use sha2::{Digest, Sha256};
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -52,6 +52,18 @@ impl CheckedRequest {
             Verdict::Rejected(rejection) => rejection.handshake.is_some(),
             Verdict::Ok(_) => false,
         }
+    }
+
+    /// Whether this is the correctly signed request of a provider that also sends wrong signatures.
+    pub fn is_verified_check(&self, source: &ReadySource) -> bool {
+        let is_check = match (source.signature_check, &self.verdict) {
+            (Some(SignatureCheck::Handshake), Verdict::Challenge(challenge)) => challenge.is_signed,
+            (Some(SignatureCheck::EventType(name)), Verdict::Ok(verified)) => {
+                verified.event_type.as_ref() == Some(name)
+            }
+            _ => false,
+        };
+        is_check && header(&self.incoming.headers, SAMPLE_HEADER).is_none()
     }
 }
 
@@ -235,6 +247,7 @@ impl Ingest {
             event_type: verified.event_type,
             provider_timestamp: verified.timestamp,
             verified_scheme: verified.scheme,
+            is_sample: header(&incoming.headers, SAMPLE_HEADER).is_some(),
             method: incoming.method,
             target: head_to_store.target,
             headers: encode_headers(&head_to_store.headers),

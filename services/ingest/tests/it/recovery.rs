@@ -481,6 +481,10 @@ async fn stripe_events_are_fetched_signed_and_marked() {
     )
     .await;
 
+    // Ingest has signed them itself, so they don't show that Stripe has the same secret.
+    let sent = "select provider_sequence from provider_heads where source = 'pay'";
+    relay.db.wait_for(sent, "0").await;
+
     // Stripe's own retries are duplicates, although their bodies differ and they come days later.
     relay.db.age_events("pay", "2 days").await;
     let statuses = stripe.retry(relay.address(Program::Ingest)).await;

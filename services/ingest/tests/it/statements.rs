@@ -78,6 +78,7 @@ async fn append(client: &Client, source: &str, window_seconds: i64, count: usize
                 &bytes,
                 &bytes,
                 &vec![None::<i64>; count],
+                &vec![false; count],
             ],
         )
         .await

@@ -18,6 +18,7 @@ pub mod quantity;
 mod query;
 pub mod response_text;
 mod roles;
+pub mod shell;
 pub mod sources;
 pub mod store;
 

@@ -84,6 +84,11 @@ pub struct Source {
     pub last_sequence: i64,
     /// When its newest event was received.
     pub last_received_at: Option<Timestamp>,
+    /// Sequence of the newest event that the provider has sent. Samples of `hooksctl send` and
+    /// fetched events don't count, because hooks signs them itself.
+    pub last_provider_sequence: Option<i64>,
+    /// When the event of `last_provider_sequence` was received.
+    pub last_provider_received_at: Option<Timestamp>,
     /// Number of connected listeners.
     pub listeners: i64,
     /// Number of push subscriptions.

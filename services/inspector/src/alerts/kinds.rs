@@ -208,7 +208,7 @@ pub fn describe(kind: ProblemKind) -> Description {
             },
             sentence: "Requests that look like the provider's are rejected.",
             advice: "Compare the source's secret and settings with the provider's.",
-            end: "An event arrives after the secret was changed, or an event arrives and nothing \
+            end: "An event arrives from the provider, and the secret was changed or nothing \
                   is rejected for 30 seconds. A warning of the kind `webhooks_missing` remains.",
         },
         ProblemKind::WebhookDisabled => Description {
@@ -226,7 +226,7 @@ pub fn describe(kind: ProblemKind) -> Description {
             },
             sentence: "No event has arrived within `expect_every`.",
             advice: "Check the webhook at the provider, or raise `expect_every`.",
-            end: "An event arrives, or the setting changes.",
+            end: "An event arrives from the provider, or the setting changes.",
         },
         ProblemKind::RecoveryFailed => Description {
             alerting: Alerting::AnnouncedBy("recovery.failed"),

@@ -7,6 +7,7 @@
 use super::step::Incident;
 use crate::problems::relay::{INGEST, WORKER};
 use hooks_inspector_api::problems::{ProblemKind, Severity};
+use hooks_inspector_api::shell::name_or_id;
 
 /// What has happened, what it costs, and what to do.
 pub fn opened(incident: &Incident) -> Option<String> {
@@ -15,7 +16,8 @@ pub fn opened(incident: &Incident) -> Option<String> {
     Some(match incident.kind {
         ProblemKind::AlertsUndelivered => format!(
             "Alerts do not arrive at subscription {name}, so its readers miss them. Run \
-             `hooksctl push show {name}` to see why."
+             `hooksctl push show {}` to see why.",
+            name_or_id(name, &incident.subject)
         ),
         ProblemKind::SetAside => format!(
             "Subscription {name} gets no events, because the database fails on its work. Nothing \
@@ -65,6 +67,9 @@ pub fn opened(incident: &Incident) -> Option<String> {
 }
 
 /// What works again. The database adds how long the problem has lasted.
+///
+/// Many problems also end when a setting is removed or nothing is left to send, so their texts
+/// claim no success.
 pub fn repaired(incident: &Incident, resend_advice: Option<String>) -> Option<String> {
     let name = &incident.name;
     let was_outage = incident.severity == Severity::Error;
@@ -89,31 +94,31 @@ pub fn repaired(incident: &Incident, resend_advice: Option<String>) -> Option<St
         ProblemKind::AlertsUndelivered => format!("Alerts arrive at subscription {name} again."),
         ProblemKind::Disabled | ProblemKind::Paused => format!("Subscription {name} was resumed."),
         ProblemKind::SourcePaused => format!("Source {name} was resumed."),
-        ProblemKind::SetAside => format!("Subscription {name} gets its events again."),
+        ProblemKind::SetAside => format!("Subscription {name} is no longer set aside."),
         ProblemKind::FailedDeliveries => {
             format!("Subscription {name} has no failed deliveries any more.")
         }
         ProblemKind::Retrying => {
-            format!("The deliveries to subscription {name} that kept failing have succeeded.")
+            format!("The deliveries to subscription {name} no longer keep failing.")
         }
         ProblemKind::BackingOff => {
-            format!("The receiver of subscription {name} is no longer overloaded.")
+            format!("No events of subscription {name} wait because of an overload any more.")
         }
         ProblemKind::CertificateExpiring | ProblemKind::CertificateUnreadable => {
-            format!("The certificates of subscription {name} are in order again.")
+            format!("The warning about the certificates of subscription {name} no longer applies.")
         }
         ProblemKind::SignatureNotRenewed => {
-            format!("Late deliveries to subscription {name} get a new signature again.")
+            format!("Subscription {name} no longer waits for a secret to renew signatures.")
         }
         ProblemKind::SourceInvalid | ProblemKind::NeedsSecret => format!(
-            "Source {name} accepts webhooks now. Unless its provider retries, resend those that \
+            "Source {name} can check webhooks now. Unless its provider retries, resend those that \
              got 503."
         ),
         ProblemKind::WebhookDisabled => format!(
-            "The webhook of source {name} is enabled again, but the provider won't send the events \
-             that you have missed. Fetch them as the first alert describes."
+            "The webhook of source {name} is no longer reported as disabled, but the provider won't \
+             send the events that you have missed. Fetch them as the first alert describes."
         ),
-        ProblemKind::RecoveryFailed => format!("Source {name} can recover missed events again."),
+        ProblemKind::RecoveryFailed => format!("Recovery no longer fails for source {name}."),
         ProblemKind::SourceRemoved => format!("Source {name} is back."),
         ProblemKind::SourceOverridden => format!("Source {name} has only one definition again."),
         ProblemKind::BodyLimitLowered => {

@@ -57,7 +57,7 @@ impl Title {
         body: Option<Value>,
     ) -> Self {
         let summary = match (fields, body) {
-            (Some(fields), Some(body)) => fields.read(&body),
+            (Some(fields), Some(body)) => fields.read(event_type, &body),
             _ => Default::default(),
         };
 

@@ -1,10 +1,11 @@
 //! Lists the values of bodies by their field. The elements of a list have the field of the list.
 
-use hooks_filter::{Json, Node};
+use hooks_filter::{Json, MAX_PATH_BYTES, Node};
 use std::borrow::Cow;
 use std::collections::HashMap;
 
-// A body beyond one of these limits has only a size. A pull request of GitHub has about 700 values.
+// A body beyond one of these limits, or `MAX_PATH_BYTES`, has only a size. A pull request of GitHub
+// has about 700 values.
 const MAX_DEPTH: usize = 64;
 const MAX_VALUES_PER_BODY: usize = 5_000;
 const MAX_FIELDS: usize = 20_000;
@@ -21,6 +22,8 @@ type Member<'a> = (FieldId, Cow<'a, [u8]>);
 pub struct Fields<'a> {
     /// The member that each field is, except [`BODY`].
     members: Vec<Member<'a>>,
+    /// For each field, the length of what precedes a member's name in its path, such as `data.`.
+    prefix_bytes: Vec<usize>,
     /// None for a member that holds a credential.
     ids: HashMap<Member<'a>, Option<FieldId>>,
     is_credential: &'a dyn Fn(&str) -> bool,
@@ -30,6 +33,7 @@ impl<'a> Fields<'a> {
     pub fn new(is_credential: &'a dyn Fn(&str) -> bool) -> Self {
         Self {
             members: Vec::new(),
+            prefix_bytes: vec![0],
             ids: HashMap::new(),
             is_credential,
         }
@@ -50,6 +54,9 @@ impl<'a> Fields<'a> {
                     .map(|element| (field, element)),
             );
             for (name, value) in node.members() {
+                if self.prefix_bytes[field] + name.len() > MAX_PATH_BYTES {
+                    return None;
+                }
                 if let Some(member_field) = self.id((field, name)) {
                     values.push((member_field, value));
                 }
@@ -73,6 +80,9 @@ impl<'a> Fields<'a> {
 
         let mut id = None;
         if !(self.is_credential)(&String::from_utf8_lossy(&member.1)) {
+            let (parent, name) = &member;
+            let prefix_bytes = self.prefix_bytes[*parent] + name.len() + ".".len();
+            self.prefix_bytes.push(prefix_bytes);
             self.members.push(member.clone());
             id = Some(self.members.len());
         }
@@ -81,11 +91,11 @@ impl<'a> Fields<'a> {
     }
 
     /// The names that lead to a field.
-    pub fn path(&self, mut field: FieldId) -> Vec<String> {
+    pub fn path(&self, mut field: FieldId) -> Vec<Cow<'_, str>> {
         let mut names = Vec::new();
         while field != BODY {
             let (parent, name) = &self.members[field - 1];
-            names.push(String::from_utf8_lossy(name).into_owned());
+            names.push(String::from_utf8_lossy(name));
             field = *parent;
         }
         names.reverse();

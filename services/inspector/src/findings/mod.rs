@@ -20,6 +20,7 @@ use crate::http::{Json, RequestContext};
 use crate::push::api::subscriptions::find;
 use crate::state::{RecentFindings, State};
 use hooks_inspector_api::push::{Finding, Findings, Subscription};
+use hooks_subscribe_api::revision::LogRevision;
 use std::time::Duration;
 
 /// How long the findings of a subscription are kept.
@@ -54,22 +55,22 @@ async fn of(state: &State, subscription: &Subscription) -> Result<Vec<Finding>, 
     task.await.map_err(|_| Error::Internal)?
 }
 
-/// The findings that are kept, unless an event has been erased since.
+/// The findings that are kept, unless their events may have changed since.
 async fn recent(state: &State, subscription: &Subscription) -> Result<Option<Vec<Finding>>, Error> {
     let Some(kept) = state.recent_findings.lock().get(&subscription.id).cloned() else {
         return Ok(None);
     };
 
-    let revision = store::erasure_revision(&*state.connection().await?).await?;
-    Ok((kept.erasure_revision == revision).then_some(kept.findings))
+    let revision = LogRevision::read(&*state.connection().await?).await?;
+    Ok((kept.revision == revision).then_some(kept.findings))
 }
 
 async fn examine_and_keep(state: State, subscription: Subscription) -> Result<Vec<Finding>, Error> {
-    let erasure_revision = store::erasure_revision(&*state.connection().await?).await?;
+    let revision = LogRevision::read(&*state.connection().await?).await?;
     let findings = examine::examine(&state, &subscription).await?;
 
     let kept = RecentFindings {
-        erasure_revision,
+        revision,
         findings: findings.clone(),
     };
     state

@@ -5,6 +5,7 @@ use super::conditions::{Delivered, Difference, Gap, Test, Value};
 use super::fields::{BODY, FieldId, Fields};
 use super::samples::{Event, Samples};
 use hooks_filter::{Json, Node};
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -290,11 +291,23 @@ impl Tally {
     }
 }
 
-/// A condition that is convincing.
+/// A condition that is convincing. There can be thousands, so only the winners get a path.
 struct Candidate {
     field: FieldId,
-    condition: Condition,
+    test: Test,
+    gap: Option<Gap>,
     failures: Vec<usize>,
+}
+
+impl Candidate {
+    fn into_condition(self, fields: &Fields<'_>) -> Condition {
+        let names = fields.path(self.field);
+        Condition {
+            path: names.into_iter().map(Cow::into_owned).collect(),
+            test: self.test,
+            gap: self.gap,
+        }
+    }
 }
 
 fn by_content(
@@ -327,14 +340,10 @@ fn by_content(
             let gap = gaps
                 .into_iter()
                 .min_by(|a, b| a.width().total_cmp(&b.width()));
-            let condition = Condition {
-                path: fields.path(field),
-                test,
-                gap,
-            };
             candidates.push(Candidate {
                 field,
-                condition,
+                test,
+                gap,
                 failures,
             });
         }
@@ -342,13 +351,16 @@ fn by_content(
 
     let winners = winners(candidates, &fields);
     let best = winners.first()?;
-    let compared = baseline.compared(&best.condition.test);
+    let compared = baseline.compared(&best.test);
     Some(Pattern {
         events: sequences(samples, &best.failures),
         delivered: compared.len(),
         shared: Shared::Content {
             types: types_by_frequency(compared),
-            conditions: winners.into_iter().map(|winner| winner.condition).collect(),
+            conditions: winners
+                .into_iter()
+                .map(|winner| winner.into_condition(&fields))
+                .collect(),
         },
     })
 }
@@ -361,22 +373,16 @@ fn may_hold_credential(text: &str, is_credential: &dyn Fn(&str) -> bool) -> bool
 
 /// The condition that the most failures meet, followed by those that the same failures meet.
 fn winners(mut candidates: Vec<Candidate>, fields: &Fields<'_>) -> Vec<Candidate> {
-    candidates.sort_by_cached_key(
-        |Candidate {
-             field,
-             condition,
-             failures,
-         }| {
-            let Condition { path, test, .. } = condition;
-            (
-                Reverse(failures.len()),
-                *field == BODY,
-                test.clone(),
-                path.len(),
-                path.clone(),
-            )
-        },
-    );
+    candidates.sort_by_cached_key(|candidate| {
+        let path = fields.path(candidate.field);
+        (
+            Reverse(candidate.failures.len()),
+            candidate.field == BODY,
+            candidate.test.clone(),
+            path.len(),
+            path,
+        )
+    });
     let Some(failures) = candidates.first().map(|best| best.failures.clone()) else {
         return candidates;
     };
@@ -393,7 +399,7 @@ fn winners(mut candidates: Vec<Candidate>, fields: &Fields<'_>) -> Vec<Candidate
     // A missing customer explains a missing `customer.id`. A long list doesn't explain its items.
     let explaining: HashSet<FieldId> = candidates
         .iter()
-        .filter(|candidate| !matches!(candidate.condition.test, Test::Longer(_)))
+        .filter(|candidate| !matches!(candidate.test, Test::Longer(_)))
         .map(|candidate| candidate.field)
         .collect();
     candidates.retain(|candidate| {

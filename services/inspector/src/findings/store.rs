@@ -8,13 +8,11 @@ use hooks_core::timing::day::Day;
 use hooks_inspector_api::push::Subscription;
 use std::collections::BTreeMap;
 use time::OffsetDateTime;
-use uuid::Uuid;
 
 /// How many bodies one statement reads.
 const BODIES_PER_STATEMENT: usize = 50;
 
 hooks_core::statements! {
-    ERASURE_REVISION = "select change_id from hooks_relay.erasure_revision";
     DELIVERED_AROUND = include_str!("delivered_around.sql");
 
     /// Events of one day without their bodies, unless they were erased.
@@ -28,12 +26,6 @@ hooks_core::statements! {
 
 /// When each of some events of a source was received, by sequence.
 pub type Times = BTreeMap<i64, OffsetDateTime>;
-
-/// An id that changes with every erasure.
-pub async fn erasure_revision(db: &Connection) -> Result<Option<Uuid>, StoreError> {
-    let row = db.row(query!(ERASURE_REVISION)).await?;
-    Ok(row.map(|row| row.get("change_id")))
-}
 
 #[derive(FromRow)]
 struct Neighbour {

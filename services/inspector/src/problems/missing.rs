@@ -93,8 +93,8 @@ impl MissingPeriod {
     fn cause_text(&self) -> &'static str {
         match self.cause.as_str() {
             "promotion" => {
-                "A standby or a base backup became the primary database. A synchronous standby or \
-                 a planned move loses nothing."
+                "A standby or a restored backup became the primary database. A synchronous standby \
+                 or a planned move loses nothing."
             }
             "restore" => "The database was restored. A planned move loses nothing.",
             "declared" => {

@@ -200,6 +200,10 @@ fn disabled_webhook(source: &Source, state: &State, facts: &SourceFacts) -> Opti
 
 /// Mentions other rejected requests. Anybody can send them, so their number means nothing.
 fn strays(facts: &SourceFacts, recent: &Rejections) -> Option<Draft> {
+    if recent.requests <= facts.excused_rejections {
+        return None;
+    }
+
     // The warning about missing webhooks has these.
     if facts.is_rejection_over && facts.rejected_requests >= MIN_REJECTIONS {
         return None;

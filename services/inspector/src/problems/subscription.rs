@@ -10,6 +10,7 @@ use hooks_filter::Filter;
 use hooks_http1::certificate_expiry;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject, SubjectKind};
 use hooks_inspector_api::push::{DISABLED_BY_WORKER, MIN_UNMATCHED, REDIRECT_ADVICE, window};
+use hooks_inspector_api::shell::name_or_id;
 use hooks_push_api::settings::SubscriptionSettings;
 use hooks_push_api::{
     LatestOnly, RemovedCredential, SignatureRenewal, SubscriptionState, WindowReason,
@@ -227,8 +228,9 @@ impl Rules<'_> {
             )
             .alert(format!(
                 "Subscription {name} has been paused for {}.{backlog} Run `hooksctl push resume \
-                 {name}` to send them.",
+                 {argument}` to send them.",
                 span(facts.read_at - facts.state_at),
+                argument = name_or_id(&facts.name, facts.id.as_str()),
                 name = facts.name
             )),
             SubscriptionState::Disabled => {
@@ -605,8 +607,9 @@ impl Rules<'_> {
             {
                 let alert = format!(
                     "Subscription {subscription} needs a new certificate, or its deliveries will \
-                     fail. {} Replace it with `hooksctl push update {subscription}`.",
+                     fail. {} Replace it with `hooksctl push update {argument}`.",
                     draft.message,
+                    argument = name_or_id(&self.facts.name, self.facts.id.as_str()),
                     subscription = self.facts.name
                 );
                 drafts.push(draft.alert(alert).action(action).advice("Replace it."));

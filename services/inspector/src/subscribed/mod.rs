@@ -14,7 +14,6 @@ use crate::push::filter::{DEFAULT_EVENTS, Trial, try_filter};
 use crate::push::ordering::PREVIEW_TIME;
 use crate::push::pages::{alerts, new_subscription};
 use crate::sources::pages::guide::test_command;
-use crate::ui::fields::shell_quote;
 use crate::ui::icons::icon;
 use crate::ui::layout::{csrf, saved_warnings};
 use crate::ui::phrases::counted;
@@ -23,6 +22,7 @@ use crate::ui::words::{prose, without_scheme};
 use hooks_core::Secret;
 use hooks_filter::Filter;
 use hooks_inspector_api::push::Subscription;
+use hooks_inspector_api::shell::{can_quote, quoted};
 use maud::{Markup, html};
 use serde_json::json;
 use tokio::time::timeout;
@@ -230,9 +230,9 @@ fn sample_command(context: &RequestContext, name: &str, form: &Pairs) -> Option<
     let command = test_command(context, name);
     let ticked = form
         .all("type")
-        .find(|kind| !kind.is_empty() && !kind.contains(['*', ',']));
+        .find(|kind| !kind.is_empty() && !kind.contains(['*', ',']) && can_quote(kind));
     Some(match ticked {
-        Some(kind) => format!("{command} --type {}", shell_quote(kind)),
+        Some(kind) => format!("{command} --type {}", quoted(kind)),
         None => command,
     })
 }

@@ -318,16 +318,3 @@ pub fn filter_text(filter: &Value) -> String {
         json => json.to_string(),
     }
 }
-
-/// Quotes text as one argument for a POSIX shell.
-pub fn shell_quote(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "'\\''"))
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn a_quote_in_the_text_does_not_end_the_argument() {
-        assert_eq!(super::shell_quote("it's; rm -rf"), "'it'\\''s; rm -rf'");
-    }
-}

@@ -81,7 +81,7 @@ fn every_sample_of_a_provider_has_a_summary() {
         let fields = hooks_verify::preset(name).and_then(|preset| preset.summary);
         for body in bodies_of(&sample) {
             let facts = fields
-                .map(|fields| fields.read(&body).facts)
+                .map(|fields| fields.read(None, &body).facts)
                 .unwrap_or_default();
 
             assert_eq!(facts.is_empty(), name == "generic", "{name}: {body}");

@@ -193,6 +193,24 @@ async fn each_condition_has_its_words_and_a_search_that_finds_its_events() {
 }
 
 #[tokio::test]
+async fn body_with_a_very_long_path_has_only_a_size() {
+    // Each name is within the limit, but their path is not.
+    let name = "n".repeat(200);
+    let large = json!({&name: {&name: "x".repeat(3_000)}});
+    let body = |_, fails| {
+        if fails {
+            large.clone()
+        } else {
+            json!({"a": 1})
+        }
+    };
+
+    let text = Outage::of(500, body).await.text().await;
+
+    assert!(text.contains("KiB or larger."), "{text}");
+}
+
+#[tokio::test]
 async fn rate_limits_are_not_examined() {
     assert_eq!(Outage::of(429, in_yen).await.text().await, "");
 }
@@ -240,6 +258,18 @@ async fn credentials_are_never_named() {
 }
 
 #[tokio::test]
+async fn restore_ends_a_finding_at_once() {
+    let outage = Outage::of(500, in_yen).await;
+    assert!(outage.text().await.starts_with("All 12 events"));
+
+    let db = &outage.app.db;
+    db.execute("delete from deliveries", &[]).await;
+    db.execute("select raise_heads(true)", &[]).await;
+
+    assert_eq!(outage.text().await, "");
+}
+
+#[tokio::test]
 async fn erasure_ends_a_finding_at_once() {
     let outage = Outage::of(500, in_yen).await;
     let erase = async |last: i64| {
@@ -258,7 +288,7 @@ async fn erasure_ends_a_finding_at_once() {
 
 #[tokio::test]
 async fn names_and_values_are_escaped_and_cut() {
-    let name = format!("<img>`\u{1b}[2J\u{202e}{}", "n".repeat(5_000));
+    let name = format!("<img>`\u{1b}[2J\u{202e}{}", "n".repeat(280));
     let outage = Outage::of(
         500,
         |_, fails| json!({&name: if fails { "`<b>\n" } else { "fine" }}),

@@ -76,7 +76,7 @@ async fn first_page_without_any_source_says_whom_to_ask() {
 }
 
 #[tokio::test]
-async fn one_line_says_that_everything_is_delivered() {
+async fn one_line_says_that_no_delivery_is_waiting() {
     let app = TestApp::open_with(LOOPBACK).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
@@ -93,10 +93,7 @@ async fn one_line_says_that_everything_is_delivered() {
     subscribe(&app, &ada, "shop", "delivered").await;
     for caller in [&ada, &member] {
         let page = overview(&app, caller).await;
-        assert!(
-            page.contains("Everything received has been delivered."),
-            "{page}"
-        );
+        assert!(page.contains("No delivery is waiting."), "{page}");
         assert!(!page.contains("attention"), "{page}");
     }
 

@@ -257,10 +257,12 @@ pub struct MovedCursor {
 }
 
 /// Creates the deliveries of matching events and moves the cursors. Omits subscriptions whose
-/// cursor was locked, or whose cursor, filter or state has changed.
+/// cursor was locked, or whose cursor, filter or state has changed, and all if the log no longer
+/// has the `log_version` from which the events were read.
 pub async fn pass_events(
     connection: &Connection,
     protocol: i32,
+    log_version: i64,
     moves: &[CursorMove<'_>],
 ) -> Result<Vec<MovedCursor>, Error> {
     let mut matches = Vec::new();
@@ -275,6 +277,7 @@ pub async fn pass_events(
     connection
         .list(query!(PASS_EVENTS {
             protocol,
+            log_version,
             subscription_ids: column(moves, |cursor_move| cursor_move.subscription),
             filter_ids: column(moves, |cursor_move| cursor_move.filter_id),
             old_cursors: column(moves, |cursor_move| cursor_move.began),

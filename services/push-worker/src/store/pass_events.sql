@@ -22,6 +22,8 @@ locked as materialized (
         and cursor_row.state = 'active'
         -- A worker that is too old for the database must do nothing.
         and exists (select from hooks_relay.claim_protocol where version <= $protocol)
+        -- Behind a pooler, the events may have been read from a server that has been replaced.
+        and (select hooks_relay.log_version()) = $log_version
     order by cursor_row.subscription_id
     for no key update of cursor_row skip locked
 ),

@@ -209,6 +209,7 @@ async fn events_are_not_passed_under_another_filter_cursor_or_state() {
     let new = filter().await.expect("a filter");
 
     let at = time::OffsetDateTime::now_utc();
+    let log_version = rig.db.query_one("select log_version()", &[]).await.get(0);
     let pass = async |filter_id, began, protocol| {
         let matching = &[store::MatchingEvent {
             sequence: 1,
@@ -223,7 +224,7 @@ async fn events_are_not_passed_under_another_filter_cursor_or_state() {
             is_newest: true,
             matching,
         };
-        store::pass_events(&connection, protocol, &[passing])
+        store::pass_events(&connection, protocol, log_version, &[passing])
             .await
             .expect("a response")
             .len()
@@ -244,6 +245,10 @@ async fn events_are_not_passed_under_another_filter_cursor_or_state() {
         0,
         "the protocol is older"
     );
+
+    rig.db.execute("update log_state set floor = 1", &[]).await;
+    assert_eq!(pass(new, 0, PROTOCOL_VERSION).await, 0, "another log");
+    rig.db.execute("update log_state set floor = 0", &[]).await;
 
     subscriptions::pause(&rig.operator().await, &tester(), &id, None)
         .await

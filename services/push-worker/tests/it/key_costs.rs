@@ -70,6 +70,7 @@ impl Meter {
         )
         .await;
         let Some(store::FilteredSubscription {
+            log_version,
             cursor,
             filter_id,
             is_full,
@@ -101,7 +102,7 @@ impl Meter {
             is_newest: true,
             matching: &matching,
         };
-        let passed = store::pass_events(&self.filtering, PROTOCOL_VERSION, &[passing])
+        let passed = store::pass_events(&self.filtering, PROTOCOL_VERSION, log_version, &[passing])
             .await
             .expect("passed");
         assert_eq!(passed[0].cursor, reached);

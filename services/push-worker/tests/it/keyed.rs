@@ -85,6 +85,7 @@ impl KeyedSubscription {
             .await
             .expect("subscriptions");
         let Some(store::FilteredSubscription {
+            log_version,
             filter_id,
             cursor: began,
             newest,
@@ -118,7 +119,7 @@ impl KeyedSubscription {
             is_newest: false,
             matching,
         };
-        store::pass_events(&self.worker, PROTOCOL_VERSION, &[passing])
+        store::pass_events(&self.worker, PROTOCOL_VERSION, log_version, &[passing])
             .await
             .expect("passed");
     }

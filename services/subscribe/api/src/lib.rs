@@ -24,6 +24,7 @@ pub mod forward;
 mod headers;
 pub mod json_line;
 mod query;
+pub mod revision;
 mod stream;
 
 pub use event::{

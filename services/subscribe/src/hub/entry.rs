@@ -3,7 +3,7 @@
 use super::selection::Verdicts;
 use crate::document::is_large;
 use crate::frame::{self, MessageKind};
-use crate::store::{PageRow, StoredEvent};
+use crate::store::{EventKey, PageRow, StoredEvent};
 use bytes::Bytes;
 use hooks_subscribe_api::MissedEvents;
 use std::sync::Arc;
@@ -77,6 +77,13 @@ impl Entry {
             with_credentials: stored.with_credentials().as_ref().and_then(serialise),
             is_erased: false,
             verdicts: Verdicts::default(),
+        }
+    }
+
+    pub fn key(&self) -> EventKey {
+        EventKey {
+            sequence: self.sequence,
+            received_at: self.received_at,
         }
     }
 

@@ -1,13 +1,12 @@
-//! Keeps erased events from being sent from memory. The hub polls a value that every erasure
-//! changes, and then reads its events again. Listeners pause while that value cannot be read. No
+//! Keeps erased or lost events from being sent from memory. The hub polls the log's revision, and
+//! reads its events again when that changes. Listeners pause while the revision cannot be read. No
 //! notification is involved.
 
 use super::Hub;
-use crate::store;
 use hooks_core::db::StoreError;
+use hooks_subscribe_api::revision::LogRevision;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use uuid::Uuid;
 
 /// How often to check for erasures. This also limits how often a long series of them reloads the
 /// rings.
@@ -16,10 +15,10 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// (stream.md).
 const VALID_FOR: Duration = Duration::from_secs(4);
 
-/// The newest check. All events in memory were read after the erasure that set `revision`.
+/// The newest check. All events in memory were read after the change that set `revision`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ErasureCheck {
-    revision: Uuid,
+    revision: LogRevision,
     /// A time before the revision was read.
     began: Instant,
 }
@@ -44,7 +43,7 @@ impl Hub {
         let began = Instant::now();
         let revision = self
             .database
-            .run(async move |connection| store::erasure_revision(&connection).await)
+            .run(async move |connection| LogRevision::read(&connection).await)
             .await?;
 
         self.apply_check(ErasureCheck { revision, began });
@@ -61,14 +60,14 @@ impl Hub {
 
             let connection = self.link.connection().await;
             let began = Instant::now();
-            let reading = store::erasure_revision(&connection);
+            let reading = LogRevision::read(&connection);
             if let Some(revision) = self.link.run(&connection, reading).await {
                 self.apply_check(ErasureCheck { revision, began });
             }
         }
     }
 
-    /// Records a check. Reloads all rings if something was erased, and wakes paused listeners.
+    /// Records a check. Reloads all rings if the revision has changed, and wakes paused listeners.
     fn apply_check(&self, check: ErasureCheck) {
         // Listeners wait for this lock, so none sees the new check together with old events.
         let mut last = self.erasure_check.write();

@@ -5,7 +5,7 @@ use super::ring::{InitialPage, Lookup, Ring};
 use super::selection::Selectors;
 use crate::metrics::SourceMetrics;
 use crate::rules::SourceRules;
-use crate::store::Head;
+use crate::store::{EventKey, Head};
 use parking_lot::{Mutex, RwLock};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -52,14 +52,6 @@ impl Replays {
         self.first + self.entries.len() as u64
     }
 
-    /// Drops all replays. Their numbers are not used again.
-    fn clear(&mut self) {
-        *self = Self {
-            first: self.next_number(),
-            ..Self::default()
-        };
-    }
-
     /// Adds a replay, and drops the oldest ones above the limits.
     fn push(&mut self, entry: Arc<Entry>, recipient: Option<Uuid>) {
         self.bytes += entry.message_bytes();
@@ -76,9 +68,9 @@ impl Replays {
 
     /// Empties the replays of these events. The entries stay, because their positions are the
     /// numbers of the replays.
-    fn erase(&mut self, sequences: &[i64]) {
+    fn erase(&mut self, events: &[EventKey]) {
         for (entry, _) in &mut self.entries {
-            if sequences.contains(&entry.sequence) {
+            if events.contains(&entry.key()) {
                 self.bytes -= entry.message_bytes();
                 *entry = entry.to_erased();
             }
@@ -209,29 +201,26 @@ impl Feed {
         }
     }
 
-    /// Drops all events in memory, because a failover or a restore may have lost them. The feeder
-    /// loads the ring again.
+    /// Replaces the head and reloads the events, because a failover or a restore may have lost some.
     pub fn reset(&self, head: Head) {
-        self.drop_ring(Replays::clear);
-        self.head.send_replace(head);
+        self.drop_ring(|current| *current = head);
     }
 
     /// Drops the ring, because its messages may be out of date. Replays wait until the feeder has
-    /// loaded it again.
+    /// loaded it again, and has checked that their events still exist.
     pub(super) fn reload(&self) {
         self.drop_ring(|_| {});
-        // The feeder watches the head, so this wakes it.
-        self.head.send_modify(|_| {});
     }
 
-    fn drop_ring(&self, change_replays: impl FnOnce(&mut Replays)) {
+    fn drop_ring(&self, change_head: impl FnOnce(&mut Head)) {
         // Counting under both locks keeps `load` and `add_replay` from storing what was read
         // before.
         let mut ring = self.ring.write();
-        let mut replays = self.replays.lock();
+        let _replays = self.replays.lock();
 
         *ring = None;
-        change_replays(&mut replays);
+        // The feeder watches the head, so this wakes it.
+        self.head.send_modify(change_head);
         self.resets.fetch_add(1, Ordering::SeqCst);
     }
 
@@ -259,26 +248,26 @@ impl Feed {
     }
 
     /// The events of the replays in memory.
-    pub(super) fn replayed_sequences(&self) -> Vec<i64> {
+    pub(super) fn replayed_events(&self) -> Vec<EventKey> {
         self.replays
             .lock()
             .entries
             .iter()
-            .map(|(entry, _)| entry.sequence)
+            .map(|(entry, _)| entry.key())
             .collect()
     }
 
-    /// Creates the ring, and empties the replays of the `erased` events.
+    /// Creates the ring, and empties the replays of the events that are `gone`.
     ///
     /// `resets` is the value of [`Feed::resets`] before both were read. If it has changed since,
     /// this stores nothing and returns false.
-    pub(super) fn load(&self, resets: u64, initial: InitialPage, erased: &[i64]) -> bool {
+    pub(super) fn load(&self, resets: u64, initial: InitialPage, gone: &[EventKey]) -> bool {
         let mut ring = self.ring.write();
         if resets != self.resets() {
             return false;
         }
 
-        self.replays.lock().erase(erased);
+        self.replays.lock().erase(gone);
         let new_ring = Ring::new(self.ring_limit, initial.base, initial.page);
         let weight = ring.insert(new_ring).weight();
         drop(ring);
@@ -354,7 +343,7 @@ impl Feed {
             return None;
         }
 
-        // Without a ring, the replays have not been checked for erasures yet.
+        // Without a ring, nobody has checked yet that the replayed events still exist.
         let ring = self.ring.read();
         if ring.is_none() {
             return None;

@@ -63,14 +63,14 @@ impl Feeder {
             let request = self.request(0);
 
             let reading = async {
-                let replayed = self.feed.replayed_sequences();
-                let erased = store::erased_among(&connection, &request.source, &replayed).await?;
+                let replayed = self.feed.replayed_events();
+                let gone = store::gone_among(&connection, &request.source, replayed).await?;
                 let page = reader::newest(&connection, &request, self.initial_bytes).await?;
-                Ok((page, erased))
+                Ok((page, gone))
             };
 
-            if let Some((page, erased)) = self.link.run(&connection, reading).await
-                && self.feed.load(resets, page, &erased)
+            if let Some((page, gone)) = self.link.run(&connection, reading).await
+                && self.feed.load(resets, page, &gone)
             {
                 return;
             }

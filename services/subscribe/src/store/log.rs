@@ -9,9 +9,9 @@ use hooks_subscribe_api::MissedEvents;
 use hooks_subscribe_api::event_days::day_after;
 use hooks_verify::{Header, Locations};
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use time::OffsetDateTime;
 use tokio_postgres::{Error, Row};
-use uuid::Uuid;
 
 hooks_core::statements! {
     /// The newest sequence of each source in `$sources` (text[]), its arrival time, and whether
@@ -49,7 +49,12 @@ hooks_core::statements! {
 
     USED_SOURCES = "select source from hooks_relay.source_heads where last_sequence > 0";
 
-    ERASURE_REVISION = "select change_id from hooks_relay.erasure_revision";
+    /// Those of some events of one day that are stored, and not erased.
+    STORED_AMONG =
+        "select sequence, received_at from hooks_relay.events
+         where source = $source and sequence = any($sequences)
+             and received_at >= $day_start and received_at < $day_end
+             and erased_at is null";
 
     ERASED_AMONG =
         "select sequence from hooks_relay.erased_events
@@ -204,12 +209,38 @@ async fn first_after(
     Ok(None)
 }
 
-/// Reads a value that changes with every erasure.
-pub async fn erasure_revision(connection: &Connection) -> Result<Uuid, Error> {
-    match connection.row(query!(ERASURE_REVISION)).await? {
-        Some(row) => row.try_get("change_id"),
-        None => Ok(Uuid::nil()),
+/// Identifies an event of a source. After a restore, its number alone may belong to another event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, FromRow)]
+pub struct EventKey {
+    pub sequence: i64,
+    pub received_at: OffsetDateTime,
+}
+
+/// Returns those of the events that were erased, deleted, or lost in a failover or a restore.
+pub async fn gone_among(
+    connection: &Connection,
+    source: &str,
+    mut events: Vec<EventKey>,
+) -> Result<Vec<EventKey>, Error> {
+    let sequences: Vec<i64> = events.iter().map(|event| event.sequence).collect();
+    let days: BTreeSet<Day> = events
+        .iter()
+        .map(|event| Day::containing(event.received_at))
+        .collect();
+
+    for day in days {
+        let day_start = day.start();
+        let day_end = day.end();
+        let query = query!(STORED_AMONG {
+            source,
+            sequences,
+            day_start,
+            day_end
+        });
+        let stored: Vec<EventKey> = connection.list(query).await?;
+        events.retain(|event| !stored.contains(event));
     }
+    Ok(events)
 }
 
 /// Returns those of the sequences whose events were erased.

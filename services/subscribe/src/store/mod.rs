@@ -13,8 +13,8 @@ pub use hooks_subscribe_api::event_days::{day_after, day_containing};
 pub use list::{ListPage, ListedEvent, list};
 pub use listeners::{ListenerRow, delete_listeners, upsert_listeners};
 pub use log::{
-    DayQuery, Head, PageRow, StoredEvent, body, count_after, count_between, erased_among,
-    erasure_revision, event, heads, locations, newest, page, used_sources,
+    DayQuery, EventKey, Head, PageRow, StoredEvent, body, count_after, count_between, erased_among,
+    event, gone_among, heads, locations, newest, page, used_sources,
 };
 pub use push::deliveries;
 pub use replays::{ReplayRow, replay_head, replays};
@@ -37,6 +37,7 @@ pub fn statements() -> Vec<Sql> {
         replays::STATEMENTS,
         tokens::STATEMENTS,
         hooks_subscribe_api::duplicates::STATEMENTS,
+        hooks_subscribe_api::revision::STATEMENTS,
         hooks_core::event::stored_body::STATEMENTS,
         hooks_subscribe_api::event_days::STATEMENTS,
     ]

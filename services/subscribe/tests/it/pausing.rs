@@ -1,14 +1,19 @@
 //! Paused sources, and configuration changes while streams are open.
 
+use crate::replays::request_replay;
 use crate::support::{
-    QUICK, Setup, TestApp, configured, fresh_event, now, sequences, signed_event,
+    QUICK, Setup, TestApp, Writer, configured, fresh_event, now, sequences, signed_event,
 };
 use hooks_core::service::RunningService as _;
 use hooks_subscribe::config::SubscribeConfig;
-use hooks_testkit::TIMEOUT;
+use hooks_testkit::db::TestDb;
+use hooks_testkit::events::NewEvent;
+use hooks_testkit::pg::{Cluster, ClusterOptions};
 use hooks_testkit::sse::{SseItem, StreamEnd};
+use hooks_testkit::{TIMEOUT, until};
 
 const PAUSED: &str = "verifier: standard_webhooks, skew_window: 5m, paused: true";
+const REPLAYS: &str = "hooks_subscribe_replays_total{source=\"render\"}";
 
 fn config_with(relay: &TestApp, verifier: &'static str) -> SubscribeConfig {
     Setup {
@@ -73,4 +78,53 @@ async fn reload_cuts_streams_of_removed_sources_and_adds_new_ones() {
 
     relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut render, 1).await, [1]);
+}
+
+/// The pause keeps the replays waiting in memory.
+#[tokio::test(flavor = "multi_thread")]
+async fn waiting_replay_survives_a_new_server_unless_that_lacks_its_event() {
+    let cluster = Cluster::start(ClusterOptions::default()).await;
+    let mut relay = Setup::default().start_on(TestDb::on(&cluster).await).await;
+    let mut stream = relay.listen("/subscribe/render").await;
+    relay.writer.append(&fresh_event()).await;
+    assert_eq!(sequences(&mut stream, 1).await, [1]);
+
+    let paused = config_with(&relay, PAUSED);
+    relay.running.reload(&paused).await.expect("reload");
+    request_replay(&relay, "render", 1).await;
+    relay.wait_metric(REPLAYS, |count| count == 1.0).await;
+
+    // For the service, taking the snapshot is an ordinary restart.
+    let snapshot = cluster.snapshot().await;
+    relay.writer = Writer::new(&relay.db).await;
+    relay.writer.append(&fresh_event()).await;
+    request_replay(&relay, "render", 2).await;
+    relay.wait_metric(REPLAYS, |count| count == 2.0).await;
+
+    cluster.restore(&snapshot).await;
+    relay.writer = Writer::new(&relay.db).await;
+    let other_event = NewEvent {
+        delivery_id: Some("after-restore"),
+        ..fresh_event()
+    };
+    assert_eq!(relay.writer.append(&other_event).await, 2);
+
+    // A new listener makes the service look at the new server.
+    until(TIMEOUT, "a connection", async || {
+        relay.get("/subscribe/render/count").await.status == 200
+    })
+    .await;
+    relay.listen("/subscribe/render").await;
+    let resumed = config_with(&relay, Setup::default().verifier);
+    relay.running.reload(&resumed).await.expect("reload");
+
+    let replay = stream.next_message(TIMEOUT).await.json();
+    assert!(
+        replay["replay"] == true && replay["sequence"] == 1,
+        "{replay}"
+    );
+    let event = stream.next_message(TIMEOUT).await.json();
+    assert_eq!(event["delivery_id"], "after-restore", "{event}");
+    relay.writer.append(&fresh_event()).await;
+    assert_eq!(sequences(&mut stream, 1).await, [3]);
 }

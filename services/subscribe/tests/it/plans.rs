@@ -42,7 +42,7 @@ async fn every_statement_can_be_prepared() {
         .map(|sql| sql.name.split("::").next())
         .collect();
     modules.dedup();
-    let shared = 3;
+    let shared = 4;
     assert_eq!(
         text.matches("statements! {").count() + shared,
         modules.len(),

@@ -13,6 +13,11 @@ use std::net::IpAddr;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
+/// Marks a sample of `hooksctl send`, which says nothing about the source's provider.
+///
+/// No signature covers it, so it must never affect verification, duplicates or delivery.
+pub const SAMPLE_HEADER: &str = "x-hooks-sample";
+
 /// One stored webhook.
 #[derive(Debug, Clone)]
 pub struct Event {

@@ -1,10 +1,10 @@
 //! Tracks one connection: its phase, the time limit of that phase, and the memory that it takes
 //! while its client is unauthenticated.
 
-use super::ServerMetrics;
 use super::malformed::HeadError;
 use super::quota::Share;
 use super::tap::HeadTap;
+use super::{OnMalformed, ServerMetrics};
 use crate::server::budget::{Budget, Reservation};
 use bytes::{Buf as _, Bytes};
 use futures_util::future::Abortable;
@@ -243,6 +243,7 @@ impl Connection {
         serving: impl Future,
         stopping: CancellationToken,
         metrics: &ServerMetrics,
+        on_malformed: Option<OnMalformed>,
     ) {
         let mut serving = pin!(serving);
         let mut stopping = pin!(stopping.cancelled());
@@ -274,6 +275,10 @@ impl Connection {
                     (since + HEAD_TIMEOUT, CloseReason::TooSlow)
                 }
                 Phase::Rejected(error) => {
+                    if let Some(report) = &on_malformed {
+                        report(error, state.tap.head_so_far());
+                    }
+
                     // The connection is closed whether or not the client reads this.
                     let _ = state.socket.try_write(error.response().as_bytes());
                     return Poll::Ready(None);
@@ -501,8 +506,8 @@ impl AsyncWrite for Connection {
 
         // No handler has run, so this is actix's own response.
         if matches!(state.phase, Phase::Head(_)) {
-            let head = state.tap.take();
-            state.phase = Phase::Rejected(HeadError::diagnose(buf, head.as_deref()));
+            let error = HeadError::diagnose(buf, state.tap.head_so_far());
+            state.phase = Phase::Rejected(error);
         }
         if matches!(state.phase, Phase::Rejected(_)) {
             // `watch` sends ours instead and ends the task, so this needs no wake-up.

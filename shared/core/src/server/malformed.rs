@@ -1,7 +1,7 @@
 //! Tells a client why actix has rejected the head of its request.
 //!
-//! No handler sees such a request, so it is not listed among the rejected ones. The response is
-//! often all that the sender's operator has to go on, and actix's own has no body.
+//! No handler sees such a request. The response is often all that the sender's operator has to go
+//! on, and actix's own has no body.
 
 use super::MAX_HEADERS;
 use crate::telemetry::logging::printable;
@@ -11,15 +11,18 @@ const MAX_AGENT_CHARACTERS: usize = 100;
 
 /// What is wrong with a head.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum HeadError {
+pub enum HeadError {
+    /// It has too many headers, or too many bytes.
     TooLarge,
+    /// It has more than one `Content-Type` header.
     RepeatedContentType,
+    /// It is not valid HTTP/1.1 for another reason.
     Other,
 }
 
 impl HeadError {
-    /// Finds the cause from actix's response, and from the head if it was complete.
-    pub(super) fn diagnose(response: &[u8], head: Option<&[u8]>) -> Self {
+    /// Finds the cause from actix's response, and from as much of the head as has arrived.
+    pub(super) fn diagnose(response: &[u8], head: &[u8]) -> Self {
         let status = response.split(|byte| *byte == b' ').nth(1);
         if status == Some(b"431") {
             return Self::TooLarge;
@@ -27,7 +30,7 @@ impl HeadError {
 
         let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
         let mut request = httparse::Request::new(&mut headers);
-        if request.parse(head.unwrap_or_default()).is_err() {
+        if request.parse(head).is_err() {
             return Self::Other;
         }
         if values(&request, "content-type").count() < 2 {

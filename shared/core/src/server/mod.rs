@@ -17,6 +17,7 @@ pub mod quota;
 mod sandbox;
 mod tap;
 
+pub use malformed::HeadError;
 pub use tap::MAX_HEADERS;
 
 use crate::net::remote;
@@ -72,6 +73,10 @@ crate::metrics! {
 /// Prepares a new connection. Handlers find what it inserts with [`HttpRequest::conn_data`].
 pub type OnConnect = Arc<dyn Fn(&TcpStream, &mut Extensions) + Send + Sync>;
 
+/// Learns of a request that no handler sees, with as much of its head as has arrived. Anybody can
+/// send such requests, so it must be cheap and must not wait.
+pub type OnMalformed = Arc<dyn Fn(HeadError, &[u8]) + Send + Sync>;
+
 /// How a port is served.
 #[derive(Clone, derive_more::Debug)]
 pub struct ServerOptions {
@@ -94,6 +99,9 @@ pub struct ServerOptions {
     /// A function that is called for each new connection.
     #[debug(skip)]
     pub on_connect: Option<OnConnect>,
+    /// A function that is called for each request whose head the server rejects.
+    #[debug(skip)]
+    pub on_malformed: Option<OnMalformed>,
     /// Where the port counts its connections.
     pub metrics: ServerMetrics,
 }
@@ -110,6 +118,7 @@ impl ServerOptions {
             allows_half_closed: true,
             serves_pages: false,
             on_connect: None,
+            on_malformed: None,
             metrics: ServerMetrics::register(&Arc::default()),
         }
     }
@@ -236,8 +245,11 @@ impl Server {
 
                     let stopping = port.stopping.clone();
                     let metrics = port.options.metrics.clone();
+                    let on_malformed = port.options.on_malformed.clone();
                     async move {
-                        connection.watch(serving, stopping, &metrics).await;
+                        connection
+                            .watch(serving, stopping, &metrics, on_malformed)
+                            .await;
                         drop(counted);
                         Ok::<_, actix_http::error::DispatchError>(())
                     }

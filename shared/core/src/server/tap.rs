@@ -17,6 +17,8 @@ enum State {
     Body(u64),
     Chunked(Chunk),
     Complete,
+    /// The head is too long to find its end. Contains its beginning.
+    Overlong(Vec<u8>),
     /// The framing is invalid, so the request has no end.
     Lost,
 }
@@ -83,7 +85,7 @@ impl HeadTap {
                     consumed
                 }
                 State::Chunked(_) => self.feed_chunked(rest),
-                State::Complete | State::Lost => break,
+                State::Complete | State::Overlong(_) | State::Lost => break,
             };
             rest = &rest[consumed..];
         }
@@ -93,6 +95,14 @@ impl HeadTap {
     /// Takes the head, once it is complete.
     pub(super) fn take(&mut self) -> Option<Vec<u8>> {
         self.head.take()
+    }
+
+    /// As much of the head as has arrived. actix can reject a head before its end.
+    pub(super) fn head_so_far(&self) -> &[u8] {
+        match &self.state {
+            State::Head(head) | State::Overlong(head) => head,
+            _ => self.head.as_deref().unwrap_or_default(),
+        }
     }
 
     pub(super) fn is_complete(&self) -> bool {
@@ -105,7 +115,7 @@ impl HeadTap {
 
     /// Whether the framing is invalid, so that the end of the request cannot be found.
     pub(super) fn is_lost(&self) -> bool {
-        matches!(self.state, State::Lost)
+        matches!(self.state, State::Overlong(_) | State::Lost)
     }
 
     /// Collects bytes up to the end of the head. Returns how many it has consumed.
@@ -127,7 +137,7 @@ impl HeadTap {
         for line in bytes[consumed..].split_inclusive(|byte| *byte == b'\n') {
             consumed += line.len();
             if head.len() + line.len() > MAX_HEAD_BYTES {
-                self.state = State::Lost;
+                self.state = State::Overlong(std::mem::take(head));
                 return consumed;
             }
 
@@ -356,6 +366,6 @@ mod tests {
             tap.feed(&[b'a'; 4096]);
         }
 
-        assert!(matches!(tap.state, State::Lost));
+        assert!(tap.is_lost());
     }
 }

@@ -257,6 +257,14 @@ fn test_step(preset: &Preset, setup: &Setup) -> Section {
         "If ingest rejects a request, `hooksctl sources explain {name}` \
          [shows why](../reference/verifiers.md#why-a-request-is-rejected)."
     );
+    let help = if can_send {
+        format!(
+            "`send` signs its sample with the source's own secret, so only an event from the \
+             provider shows that the secret is right. {help}"
+        )
+    } else {
+        help
+    };
     let test_event = paragraph(setup.test_event.as_deref().unwrap_or_default());
     (
         "Test it",

@@ -16,7 +16,13 @@ declare
 begin
     perform create_events_partition(day) from unnest(days) day;
 
-    update source_heads set last_received_at = last_received_at - shift where source = aged_source;
+    update source_heads
+    set last_received_at = last_received_at - shift,
+        received_at_without_samples = case received_at_without_samples
+            when 'epoch' then received_at_without_samples
+            else received_at_without_samples - shift
+        end
+    where source = aged_source;
     update events set received_at = received_at - shift where source = aged_source;
     update deliveries set received_at = received_at - shift where source = aged_source;
     update duplicates set received_at = received_at - shift where source = aged_source;

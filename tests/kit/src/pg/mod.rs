@@ -6,6 +6,7 @@ mod cluster;
 mod directory;
 mod seed;
 mod server;
+mod snapshot;
 mod standby;
 mod watchdog;
 
@@ -14,6 +15,7 @@ pub use cluster::{Cluster, ClusterOptions, StopMode};
 pub use directory::DIR_VARIABLE;
 pub use seed::{ROLE_PASSWORD, ROLES, role_password_env};
 pub(crate) use seed::{TEMPLATE, TEMPLATE_DAY};
+pub use snapshot::Snapshot;
 
 /// The superuser of every test cluster.
 pub const SUPERUSER: &str = "postgres";

@@ -16,6 +16,15 @@ const UNTIL_GROWN: Step = AwaitEvaluation("select count(grown_since) = 1 from tr
 const FIVE_MINUTES_OF_GROWTH: Step =
     Elapse("update tracked_problems set grown_since = grown_since - interval '5 minutes'");
 const UNTIL_HEALTHY: Step = Await("select failing_since is null from subscription_cursors");
+const SIX_MINUTES_LATER: Step = Elapse(
+    "update subscription_cursors
+    set failing_since = failing_since - interval '6 minutes',
+        recovered_at = recovered_at - interval '6 minutes';
+    update attempts set started_at = started_at - interval '6 minutes';
+    update tracked_problems set announced_at = announced_at - interval '6 minutes'",
+);
+const RETRY_IS_DUE: Step =
+    Elapse("update deliveries set next_attempt_at = now() where state = 'pending'");
 
 /// Lets the receiver respond to the customer `PRIVATE` with this status, and accept all others.
 fn reject_one_customer(relay: &Relay, status: u16) {
@@ -42,6 +51,49 @@ async fn shop_with_a_bad_event() -> Relay {
     .await;
     assert_only(&relay, "subscription.failing").await;
     relay
+}
+
+/// One event was reported as being retried, and since then nothing but its retry has been sent.
+async fn quiet_shop_with_a_reported_event() -> Relay {
+    let mut relay = broken_shop().await;
+    reject_one_customer(&relay, 500);
+    run(&mut relay, &[Run("push update NAME --retry 1h,1h,1h")]).await;
+    run(&mut relay, &FAIL_FOR_SIX_MINUTES[..3]).await;
+
+    let another_succeeds = [Store(1, "cus_fine"), UNTIL_HEALTHY, SIX_MINUTES_LATER];
+    run(&mut relay, &another_succeeds).await;
+    system_events(&relay, "problem.opened").await;
+
+    let has_failed = Await("select consecutive_failures = 1 from subscription_cursors");
+    run(&mut relay, &[RETRY_IS_DUE, has_failed, SIX_MINUTES_LATER]).await;
+    assert_only(&relay, "problem.opened").await;
+    relay
+}
+
+#[tokio::test]
+async fn retries_of_a_reported_event_are_no_outage_and_end_once() {
+    let mut relay = quiet_shop_with_a_reported_event().await;
+
+    reject_one_customer(&relay, 200);
+    run(&mut relay, &[RETRY_IS_DUE, UNTIL_HEALTHY]).await;
+
+    assert_only(&relay, "problem.opened problem.ended").await;
+}
+
+#[tokio::test]
+async fn new_event_or_new_response_shows_an_outage_among_reported_retries() {
+    for (status, request) in [(500, Store(1, "cus_fine")), (401, RETRY_IS_DUE)] {
+        let mut relay = quiet_shop_with_a_reported_event().await;
+
+        let response = Script::status(status);
+        relay.receiver.respond("/shop/PRIVATE", response);
+        let has_failed = Await("select consecutive_failures = 2 from subscription_cursors");
+        run(&mut relay, &[request, has_failed]).await;
+        assert_only(&relay, "problem.opened").await;
+
+        run(&mut relay, &[SIX_MINUTES_LATER]).await;
+        assert_only(&relay, "problem.opened subscription.failing").await;
+    }
 }
 
 #[tokio::test]

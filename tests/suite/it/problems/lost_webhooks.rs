@@ -72,6 +72,11 @@ async fn rejected_webhooks_of_github_are_announced_once_after_the_provider_is_co
     assert_eq!(kinds(&relay).await, "");
     assert_only(&relay, "problem.opened").await;
 
+    // They are no longer a problem, but they were rejected.
+    let report = relay.hooksctl(ADMIN).run(&["doctor"]).await.stdout;
+    let count = "4 requests rejected in the last hour";
+    assert!(report.contains(count), "{report}");
+
     // Further requests of that hour are listed again, but anybody may have sent them.
     send(&relay, "forged", 3, 401).await;
     run(

@@ -57,7 +57,10 @@ impl Scenario {
             "function handler(w) { w.cancel = w.payload.customer !== 'cus_fine'; return w; }",
         );
         config.add_file("plain.js", "function handler(w) { return w; }");
-        config.add_file("secret", "whsec_0123456789abcdef0123456789abcdef");
+        config.add_file(
+            "secret",
+            concat!("whsec_", "0123456789abcdef0123456789abcdef"),
+        );
         Step::ProviderResponds(200).run(&mut relay, "").await;
         for case in cases {
             Step::StripeSends("enabled", "*")

@@ -193,7 +193,8 @@ async fn server(
             "autovacuum is off, so push gets slower and the disk fills; switch it on",
         ))?;
     }
-    if !row.get::<_, bool>("fsync") {
+    // Neon turns it off, because a commit waits for its storage instead of the server's disk.
+    if !row.get::<_, bool>("fsync") && !row.get::<_, bool>("is_neon") {
         report.add(Finding::warning(
             "durability",
             "fsync is off: a crash of the machine loses accepted events",
@@ -489,8 +490,10 @@ async fn timeline(connection: &Connection, report: &mut DoctorReport) -> Result<
 
     let Some(current) = current else {
         let detail = format!(
-            "this server does not tell its timeline: after a failover run `{}`",
-            hooksctl!("doctor --after-failover")
+            "this server does not tell its timeline: after a failover run `{}`, and after a \
+             restore `{}`",
+            hooksctl!("doctor --after-failover"),
+            hooksctl!("doctor --after-restore")
         );
         return report.add(Finding::warning("timeline", detail));
     };
@@ -499,8 +502,8 @@ async fn timeline(connection: &Connection, report: &mut DoctorReport) -> Result<
         && old != current
     {
         let detail = format!(
-            "the server was promoted (timeline {old} to {current}); the next event raises the \
-             numbers, or do it now with --after-failover"
+            "the server was promoted or restored (timeline {old} to {current}); the next event \
+             raises the numbers, or do it now with --after-failover"
         );
         return report.add(Finding::warning("timeline", detail));
     }

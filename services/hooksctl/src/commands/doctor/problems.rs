@@ -6,10 +6,11 @@ use crate::args::Global;
 use crate::error::{Exit, ExitExt as _};
 use crate::output::delivery::pending;
 use crate::output::problems::{describe, describe_missing_list, next_command};
-use crate::output::{duration, hooksctl, role};
+use crate::output::{counted, duration, hooksctl};
 use anyhow::{Result, ensure};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::Role;
+use hooks_inspector_api::overview::Overview;
 use hooks_inspector_api::problems::{Problem, ProblemKind, ProblemQuery, Severity, SubjectKind};
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::Lag;
@@ -22,6 +23,8 @@ const MIN_DELAY_SECONDS: f64 = 60.0;
 pub struct ProblemList {
     pub problems: Vec<Problem>,
     subscriptions: Vec<Subscription>,
+    /// The numbers of the last hour, if they could be read.
+    overview: Option<Overview>,
 }
 
 impl ProblemList {
@@ -42,6 +45,7 @@ impl ProblemList {
         Ok(Self {
             problems: inspector.problems(&ProblemQuery::default()).await?,
             subscriptions: inspector.subscriptions(None).await?,
+            overview: inspector.overview().await.ok(),
         })
     }
 
@@ -69,7 +73,7 @@ impl ProblemList {
             findings.push(healthy_deliveries(&self.subscriptions));
         }
         if !findings.iter().any(|finding| finding.name == "requests") {
-            findings.push(no_rejected_requests());
+            findings.push(rejected_requests(self.overview.as_ref()));
         }
         findings.extend(missing_alerts(&self.subscriptions));
 
@@ -123,9 +127,22 @@ fn state(problem: &Problem) -> CheckState {
     }
 }
 
-fn no_rejected_requests() -> Finding {
-    if !role::may_be_admin() {
+/// Counts the rejected requests, because not all of them are listed as a problem.
+fn rejected_requests(overview: Option<&Overview>) -> Finding {
+    let Some(overview) = overview else {
+        return Finding::skipped("requests", "the inspector has not sent their number");
+    };
+    let Some(rejections) = &overview.rejected else {
         return Finding::skipped("requests", "only administrators see rejected requests");
+    };
+
+    let total: i64 = rejections.iter().map(|recent| recent.requests).sum();
+    if total > 0 {
+        let detail = format!("{} rejected in the last hour", counted(total, "request"));
+        return Finding::advice("requests", detail);
+    }
+    if !overview.store_problems.is_empty() {
+        return Finding::skipped("requests", "ingest cannot store their number");
     }
 
     let brief = "none rejected in the last hour";

@@ -1,24 +1,30 @@
 //! Tells the relay what the target has responded, so that the console can show it (ADR 59).
 //!
-//! Forwarding never waits for this. Results are sent in the background, and dropped if they pile up
-//! or the relay doesn't take them.
+//! Forwarding never waits for this. Results are masked and sent in the background, and dropped if
+//! they pile up or the relay doesn't take them.
 
 use crate::client::Endpoint;
 use crate::client::receiver::TargetError;
 use crate::client::stream::Message;
-use crate::forwarding::{Attempt, AttemptResult, Forwarder, for_relay};
+use crate::forwarding::{Attempt, AttemptResult, ErrorResponse, Forwarder};
+use bytes::Bytes;
 use hooks_core::Secret;
+use hooks_filter::BodyFormat;
 use hooks_subscribe_api::forward::{
     ForwardError, ForwardResult, MAX_REPORT_BYTES, MAX_RESPONSE_BYTES, MAX_RESULTS, Report, Wanted,
     origin,
 };
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc;
-use tokio::task::JoinHandle;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{sleep, timeout};
 
 /// How many results can wait.
 const MAX_WAITING: usize = 500;
+/// How many bytes of events the waiting results can hold, as many as the stream's reader does.
+/// Further results are reported without their response.
+const MAX_WAITING_BYTES: usize = 32 << 20;
 /// The pause after each report, in which the next one collects its results.
 const PAUSE: Duration = Duration::from_millis(250);
 /// How long a report may take.
@@ -34,13 +40,39 @@ pub struct Reporter {
     /// What the connected service wants. None until it has said so, which 1.0.0 never does.
     pub wanted: Option<Wanted>,
     is_signed: bool,
-    /// What a handler may know and repeat, although no request contains it.
-    own_secrets: Vec<Secret>,
-    results: mpsc::Sender<ForwardResult>,
+    /// Has a permit for each free byte of [`MAX_WAITING_BYTES`].
+    memory: Arc<Semaphore>,
+    results: mpsc::Sender<WaitingResult>,
     task: JoinHandle<()>,
 }
 
+/// A result whose response is not masked yet.
+struct WaitingResult {
+    result: ForwardResult,
+    response: Option<(ErrorResponse, OwnedSemaphorePermit)>,
+}
+
+impl WaitingResult {
+    /// Returns the result with its masked response, or without any if it can't be masked.
+    async fn mask(self, own_secrets: Arc<[Secret]>) -> ForwardResult {
+        let mut result = self.result;
+        let Some((response, _memory)) = self.response else {
+            return result;
+        };
+
+        let masking = spawn_blocking(move || response.for_relay(&own_secrets));
+        if let Ok(Some(mut text)) = masking.await
+            && !text.trim().is_empty()
+        {
+            text.truncate(text.floor_char_boundary(MAX_RESPONSE_BYTES));
+            result.response = Some(text);
+        }
+        result
+    }
+}
+
 impl Reporter {
+    /// `own_secrets` are what a handler may know and repeat, although no request contains it.
     pub fn start(
         endpoint: &Endpoint,
         source: &str,
@@ -55,41 +87,49 @@ impl Reporter {
             endpoint.clone(),
             source.to_owned(),
             target.clone(),
+            own_secrets.into(),
             waiting,
         ));
         Self {
             target,
             wanted: None,
             is_signed: forwarder.signs(),
-            own_secrets,
+            memory: Arc::new(Semaphore::new(MAX_WAITING_BYTES)),
             results,
             task,
         }
     }
 
     /// Queues the result of an attempt, if it is wanted and there is room.
-    pub fn add(&self, message: &Message, body: &[u8], attempt: &Attempt) {
+    pub fn add(&self, message: &Message, body: &Bytes, attempt: &Attempt) {
         let (Some(wanted), Ok(slot)) = (self.wanted, self.results.try_reserve()) else {
             return;
         };
 
         let mut response = None;
         if let (Wanted::Responses, AttemptResult::Rejected(rejection)) = (wanted, &attempt.outcome)
+            && let Ok(bytes) = u32::try_from(body.len())
+            && let Ok(memory) = self.memory.clone().try_acquire_many_owned(bytes)
         {
-            let mut text = for_relay(rejection, &attempt.request_target, body, &self.own_secrets);
-            text.truncate(text.floor_char_boundary(MAX_RESPONSE_BYTES));
-            response = Some(text).filter(|text| !text.trim().is_empty());
+            let unmasked = ErrorResponse {
+                excerpt: rejection.excerpt.clone(),
+                request_target: attempt.request_target.clone(),
+                event_format: BodyFormat::from_headers(&message.headers),
+                event_body: body.clone(),
+            };
+            response = Some((unmasked, memory));
         }
 
-        slot.send(ForwardResult {
+        let result = ForwardResult {
             sequence: message.sequence,
             is_replay: !message.moves_cursor,
             is_signed: self.is_signed,
             duration_ms: attempt.took.as_millis().try_into().unwrap_or(i32::MAX),
             status: attempt.status().map(i32::from),
             error: error_of(&attempt.outcome),
-            response,
-        });
+            response: None,
+        };
+        slot.send(WaitingResult { result, response });
     }
 
     /// Gives the waiting results a moment to be sent.
@@ -119,12 +159,13 @@ async fn send_all(
     endpoint: Endpoint,
     source: String,
     target: String,
-    mut waiting: mpsc::Receiver<ForwardResult>,
+    own_secrets: Arc<[Secret]>,
+    mut waiting: mpsc::Receiver<WaitingResult>,
 ) {
     while let Some(first) = waiting.recv().await {
         let report = Report {
             target: target.clone(),
-            results: batch(first, &mut waiting),
+            results: batch(first, &mut waiting, &own_secrets).await,
         };
         // The terminal has shown these results, so losing them is not worth a message.
         let _ = timeout(REPORT_TIME, endpoint.report(&source, &report)).await;
@@ -135,20 +176,26 @@ async fn send_all(
     }
 }
 
-/// Takes as many waiting results as one report can have.
-fn batch(first: ForwardResult, waiting: &mut mpsc::Receiver<ForwardResult>) -> Vec<ForwardResult> {
+/// Takes and masks as many waiting results as one report can have.
+async fn batch(
+    first: WaitingResult,
+    waiting: &mut mpsc::Receiver<WaitingResult>,
+    own_secrets: &Arc<[Secret]>,
+) -> Vec<ForwardResult> {
     let most_bytes = |response_bytes: usize| RESULT_BYTES + 6 * response_bytes;
     let bytes_of =
         |result: &ForwardResult| most_bytes(result.response.as_ref().map_or(0, String::len));
     // Leaves room for one more result of any size, and for the target.
     let limit = MAX_REPORT_BYTES - 2 * most_bytes(MAX_RESPONSE_BYTES);
 
+    let first = first.mask(own_secrets.clone()).await;
     let mut bytes = bytes_of(&first);
     let mut results = vec![first];
     while results.len() < MAX_RESULTS
         && bytes <= limit
-        && let Ok(result) = waiting.try_recv()
+        && let Ok(next) = waiting.try_recv()
     {
+        let result = next.mask(own_secrets.clone()).await;
         bytes += bytes_of(&result);
         results.push(result);
     }

@@ -15,10 +15,15 @@ pub struct Summary {
     /// The name to give to `get_event`, such as `stripe/42`.
     event: String,
     event_id: String,
-    /// The sender chooses it: treat it as data.
-    event_type: Option<String>,
     received_at: Timestamp,
     body_bytes: u64,
+    untrusted: Untrusted,
+}
+
+/// The part of a summary that the sender has chosen.
+#[derive(Debug, Serialize)]
+struct Untrusted {
+    event_type: Option<String>,
 }
 
 impl Summary {
@@ -26,9 +31,11 @@ impl Summary {
         Self {
             event: format!("{source}/{}", event.sequence),
             event_id: event.event_id.clone(),
-            event_type: event.event_type.as_deref().map(short),
             received_at: event.received_at,
             body_bytes: event.body_bytes.unsigned_abs(),
+            untrusted: Untrusted {
+                event_type: event.event_type.as_deref().map(short),
+            },
         }
     }
 
@@ -36,9 +43,11 @@ impl Summary {
         Self {
             event: format!("{}/{}", event.source, event.sequence),
             event_id: event.event_id.clone(),
-            event_type: event.event_type.as_deref().map(short),
             received_at: event.received_at,
             body_bytes: event.body_bytes(),
+            untrusted: Untrusted {
+                event_type: event.event_type.as_deref().map(short),
+            },
         }
     }
 }

@@ -23,6 +23,7 @@ pub async fn run(global: &Global, args: &Args, to: &str) -> Result<()> {
         .sending
         .standalone_sender(global, to, Some(signing))
         .await?;
+    sender.forwarder.sends_samples = true;
 
     let data = args.read_body(Some(preset.name))?;
     let template = Template::for_preset(Some(preset.name));

@@ -16,6 +16,7 @@ use crate::output::{
 };
 use anyhow::Result;
 use hooks_core::Secret;
+use hooks_core::event::SAMPLE_HEADER;
 use hooks_http1::Request;
 use hooks_inspector_api::Role;
 use hooks_verify::Reason;
@@ -34,6 +35,9 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The event is signed as the provider would sign it, with the source's secret. For the most common
 /// providers, it is a short sample of one of their events, with new ids. For others it is a generic
 /// event, and the command says so.
+///
+/// An accepted sample doesn't show that the provider has the same secret. So it has the header
+/// X-Hooks-Sample, and neither starts nor ends a problem with the provider.
 ///
 /// The secret of a managed source comes from the database, as in the folder of `hooksctl dev`.
 /// Without HOOKS_DATABASE_URL and HOOKS_SECRET_KEYS, add --secret-file; the inspector then supplies
@@ -231,6 +235,7 @@ fn post_request(target: &Target, headers: &BTreeMap<String, String>, body: Vec<u
     for (name, value) in headers {
         request.add(name, value);
     }
+    request.add(SAMPLE_HEADER, "1");
     request
 }
 

@@ -128,7 +128,7 @@ async fn check_one_managed(global: &Global, path: &Path, name: &str) -> Result<(
     )?;
     if definition.origin == Origin::Inspector {
         note(&format!(
-            "The secret was not checked. To test one, run `{}`.",
+            "The secret was not checked. To compare one with the source's, run `{}`.",
             hooksctl!("send {name} --secret-file FILE")
         ));
     }

@@ -144,7 +144,7 @@ pub fn next_step(global: &Global, source: &Source) -> Option<String> {
         SourceStatus::Active
             if origin != Some(SecretOrigin::Handshake) && can_sign(verifier(source)?) =>
         {
-            step("Test it", &send_command(global, source))
+            step("Try a sample", &send_command(global, source))
         }
         SourceStatus::Active => step("Watch events arrive", &hooksctl!("tail {name}")),
         SourceStatus::Invalid | SourceStatus::Deleted => return None,

@@ -149,6 +149,7 @@ hooks_core::statements! {
              pg_is_in_recovery() as standby,
              current_setting('transaction_read_only') = 'on' as read_only,
              current_setting('fsync') = 'on' as fsync,
+             coalesce(current_setting('neon.timeline_id', true), '') <> '' as is_neon,
              (select reset_val <> 'off' from pg_settings where name = 'synchronous_commit')
                  as synchronous_commit,
              current_setting('autovacuum') = 'on' as autovacuum,

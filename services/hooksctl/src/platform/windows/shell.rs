@@ -1,5 +1,7 @@
 //! Spells suggested commands for PowerShell, including version 5.1, which comes with Windows.
 
+use hooks_inspector_api::shell::pasteable;
+
 pub const PAGER: &str = "more";
 
 /// PowerShell also takes the typographic quotes as single quotes.
@@ -11,9 +13,12 @@ pub fn quoted(text: &str) -> String {
     if !text.is_empty() && text.chars().all(is_plain) {
         return text.to_owned();
     }
+    in_quotes(text)
+}
 
+fn in_quotes(text: &str) -> String {
     let mut word = String::from('\'');
-    for c in text.chars() {
+    for c in pasteable(text).chars() {
         // A quote is escaped by doubling it.
         if QUOTES.contains(&c) {
             word.push(c);
@@ -24,7 +29,7 @@ pub fn quoted(text: &str) -> String {
 }
 
 pub fn set_variable(name: &str, value: &str) -> String {
-    format!("$env:{name} = '{value}'")
+    format!("$env:{name} = {}", in_quotes(value))
 }
 
 pub fn and_then(first: &str, second: &str) -> String {

@@ -49,7 +49,7 @@ introduction: |
 
 advanced_introduction: |
   Most installations need none of these keys. They are for standby reads, outboxes, tuning, and signature schemes without a preset.
-  [Traces](environment.md#traces) and [groups of sources](../guides/scale-out.md#3-split-the-sources-into-groups) have no keys.
+  [Traces](environment.md#traces) and [groups of sources](../guides/scale-out.md#4-split-the-sources-into-groups) have no keys.
 
 types:
   variable:

@@ -10,6 +10,7 @@ use crate::ui::fields::{Field, check, copyable};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{anonymous_page, csrf, error_note, page};
 use crate::ui::words::time_ago;
+use hooks_inspector_api::shell::quoted;
 use maud::{Markup, html};
 
 /// The page after a sign-in. Only paths of the inspector are accepted.
@@ -102,7 +103,7 @@ pub async fn login(context: RequestContext) -> Result<Response, Error> {
 ///
 /// Only somebody with access to the server can create the first administrator, so there is no form.
 fn first_visit(context: &RequestContext) -> Markup {
-    let url = context.incoming.base_url(&context.state);
+    let url = quoted(&context.incoming.base_url(&context.state));
     let init_command = format!("HOOKS_INSPECTOR={url} hooksctl admin init");
     let invite_command =
         format!("HOOKS_INSPECTOR={url} HOOKS_TOKEN=TOKEN hooksctl users invites add --role admin");

@@ -24,8 +24,8 @@ select incident.*,
     case
         -- The provider may just have given up.
         when incident.kind = 'rejecting' and (
-            select last_received_at < greatest(incident.since, provider_last_at)
-            from hooks_relay.source_heads
+            select provider_received_at < greatest(incident.since, provider_last_at)
+            from hooks_relay.provider_heads
             left join hooks_relay.source_rejections using (source)
             where source = incident.subject)
             then 'expired'

@@ -157,7 +157,7 @@ pub async fn completions(
     sources.retain(|source| filter.covers(source));
 
     let prefix = query.prefix.unwrap_or_default();
-    let items = completion::complete(&db, &sources, context.state.schemes.clone(), &prefix).await?;
+    let items = completion::complete(db, &sources, context.state.schemes.clone(), &prefix).await?;
     Ok(Json(Completions { items }))
 }
 

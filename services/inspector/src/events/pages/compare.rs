@@ -14,7 +14,7 @@ use crate::ui::links::{event_name, event_path};
 use crate::ui::phrases::{counted, grouped};
 use crate::ui::words::duration;
 use hooks_core::event::Event;
-use hooks_filter::Node;
+use hooks_filter::{MAX_PATH_BYTES, Node};
 use hooks_inspector_api::erasure::EventKey;
 use maud::{Markup, html};
 use std::collections::HashMap;
@@ -43,6 +43,16 @@ struct Difference {
 struct Comparison {
     different: Vec<Difference>,
     same: Vec<NamedValue>,
+    /// Whether some fields were not compared.
+    is_partial: bool,
+}
+
+/// The fields of a body.
+#[derive(Default)]
+struct Payload {
+    fields: Vec<NamedValue>,
+    /// Whether some were left out, because of their number or the length of their path.
+    is_partial: bool,
 }
 
 fn compare(old: Vec<NamedValue>, new: Vec<NamedValue>) -> Comparison {
@@ -71,13 +81,32 @@ fn compare(old: Vec<NamedValue>, new: Vec<NamedValue>) -> Comparison {
     comparison
 }
 
-/// Every scalar of a JSON value with its path, such as `items[0].id`.
-fn flatten(path: &str, value: Node<'_>, out: &mut Vec<NamedValue>) {
-    if out.len() >= MAX_FIELDS {
+/// Compares two bodies. A field that a partial one seems to lack may only have been left out, so it
+/// counts as neither added nor removed.
+fn compare_payloads(old: Payload, new: Payload) -> Comparison {
+    let mut comparison = compare(
+        number_repeated_names(old.fields.into_iter()),
+        number_repeated_names(new.fields.into_iter()),
+    );
+
+    if old.is_partial {
+        comparison.different.retain(|field| field.old.is_some());
+    }
+    if new.is_partial {
+        comparison.different.retain(|field| field.new.is_some());
+    }
+    comparison.is_partial = old.is_partial || new.is_partial;
+    comparison
+}
+
+/// Adds the scalars of a JSON value with their paths, such as `items[0].id`.
+fn flatten(path: &str, value: Node<'_>, out: &mut Payload) {
+    if out.fields.len() >= MAX_FIELDS || path.len() > MAX_PATH_BYTES {
+        out.is_partial = true;
         return;
     }
     if value.is_leaf() {
-        out.push((path.to_owned(), leaf_json(value)));
+        out.fields.push((path.to_owned(), leaf_json(value)));
         return;
     }
 
@@ -92,22 +121,23 @@ fn flatten(path: &str, value: Node<'_>, out: &mut Vec<NamedValue>) {
 }
 
 /// The fields of a JSON body or a form. Of any other body, its size and its hash.
-fn payload(event: &Event, body_bytes: i64) -> Vec<NamedValue> {
+fn payload(event: &Event, body_bytes: i64) -> Payload {
+    let is_form = content_type(event) == "application/x-www-form-urlencoded";
+
+    let mut payload = Payload::default();
     if let Some(json) = read_json(&event.body) {
-        let mut fields = Vec::new();
-        flatten("", json.root(), &mut fields);
-        return number_repeated_names(fields.into_iter());
+        flatten("", json.root(), &mut payload);
+    } else if is_form && body_bytes <= MAX_BODY_BYTES {
+        let mut pairs = url::form_urlencoded::parse(&event.body).into_owned();
+        payload.fields.extend(pairs.by_ref().take(MAX_FIELDS));
+        payload.is_partial = pairs.next().is_some();
+    } else {
+        payload.fields.extend([
+            ("size".to_owned(), format!("{} bytes", grouped(body_bytes))),
+            ("SHA-256".to_owned(), hex::encode(&event.body_sha256)),
+        ]);
     }
-
-    if content_type(event) == "application/x-www-form-urlencoded" {
-        let pairs = url::form_urlencoded::parse(&event.body).into_owned();
-        return number_repeated_names(pairs.take(MAX_FIELDS));
-    }
-
-    vec![
-        ("size".to_owned(), format!("{} bytes", grouped(body_bytes))),
-        ("SHA-256".to_owned(), hex::encode(&event.body_sha256)),
-    ]
+    payload
 }
 
 fn headers(context: &RequestContext, event: &Event) -> Vec<NamedValue> {
@@ -216,7 +246,7 @@ async fn differences(
         find_one(context, &other.source, other.sequence, MAX_BODY_BYTES).await?;
     context.state.schemes.mask_body(&mut old);
 
-    let payloads = compare(payload(&old, old_bytes), payload(event, body_bytes));
+    let payloads = compare_payloads(payload(&old, old_bytes), payload(event, body_bytes));
     let headers = compare(headers(context, &old), headers(context, event));
     let different_fields = payloads.different.len() + headers.different.len();
     let same_fields = payloads.same.len() + headers.same.len();
@@ -266,8 +296,13 @@ fn difference_row(Difference { name, old, new }: &Difference) -> Markup {
 
 fn table(comparison: &Comparison) -> Markup {
     html! {
-        @if comparison.different.is_empty() { p.quiet { "No differences." } }
-        @else { div.card.scroll { table.records.compared {
+        @if comparison.is_partial { p.note {
+            "This comparison is incomplete, because a payload has more than "
+            (grouped(MAX_FIELDS as i64)) " fields, or a field with a very long path."
+        } }
+        @if comparison.different.is_empty() {
+            @if !comparison.is_partial { p.quiet { "No differences." } }
+        } @else { div.card.scroll { table.records.compared {
             thead {
                 tr { th { span.sr { "Change" } } th { "Field" } th { "Before" } th { "After" } }
             }
@@ -313,11 +348,11 @@ pub async fn pick(context: RequestContext) -> Result<Response, Error> {
 mod tests {
     use super::*;
 
-    fn fields(value: serde_json::Value) -> Vec<NamedValue> {
+    fn fields(value: serde_json::Value) -> Payload {
         let text = value.to_string();
         let json = read_json(text.as_bytes()).expect("JSON");
 
-        let mut fields = Vec::new();
+        let mut fields = Payload::default();
         flatten("", json.root(), &mut fields);
         fields
     }
@@ -345,7 +380,7 @@ mod tests {
             "ok": true
         });
 
-        let comparison = compare(fields(old), fields(new));
+        let comparison = compare_payloads(fields(old), fields(new));
 
         assert_eq!(
             comparison.different,
@@ -357,6 +392,30 @@ mod tests {
             ]
         );
         assert_eq!(comparison.same.len(), 2);
+    }
+
+    #[test]
+    fn fields_below_a_very_long_name_are_left_out_with_a_note() {
+        let name = "n".repeat(30_000);
+        let body = |n: u8| fields(serde_json::json!({&name: [n, n], "ok": true}));
+
+        let comparison = compare_payloads(body(1), body(2));
+
+        assert_eq!((comparison.different.len(), comparison.same.len()), (0, 1));
+        let html = table(&comparison).into_string();
+        assert!(html.contains("is incomplete") && !html.contains("No differences"));
+    }
+
+    #[test]
+    fn field_beyond_the_limit_is_neither_added_nor_removed() {
+        let body = |count: usize| fields(serde_json::json!({"a": vec![0; count], "z": 1}));
+
+        for (old, new) in [(1, MAX_FIELDS), (MAX_FIELDS, 1)] {
+            let comparison = compare_payloads(body(old), body(new));
+
+            assert!(comparison.is_partial);
+            assert!(comparison.different.iter().all(|field| field.name != "z"));
+        }
     }
 
     #[test]

@@ -2,8 +2,9 @@
 
 use super::detail_data::EventData;
 use crate::http::RequestContext;
-use crate::ui::fields::shell_quote;
+use crate::ui::links::event_path;
 use hooks_core::event::Event;
+use hooks_inspector_api::shell::{can_quote, quoted};
 use hooks_verify::mask::MASK;
 use maud::{Markup, html};
 
@@ -21,11 +22,22 @@ const AUTOMATIC_HEADERS: [&str; 5] = [
 /// Shows the command. A body that cannot be part of it has to be downloaded.
 pub fn show(context: &RequestContext, data: &EventData) -> Markup {
     let body = inline_body(data);
-    let command = command(context, &data.event, body);
+    let (headers, omitted_headers): (Vec<_>, Vec<_>) = header_lines(context, &data.event)
+        .into_iter()
+        .partition(|line| can_quote(line));
+    let command = command(&data.event.method, &headers, body);
+    let path = event_path(&data.event.source, data.event.sequence, "");
 
     html! {
         pre id="body" tabindex="0" { (command) }
-        @if body.is_none() { p.hint { "Download the body as " code { "body.bin" } " first." } }
+        @if body.is_none() { p.hint {
+            "First " a.link href={ (path) "/body" } { "download the body" }
+            " and rename it to " code { "body.bin" } "."
+        } }
+        @if !omitted_headers.is_empty() {
+            p.hint { "Headers with invisible characters are left out, because they aren’t safe to paste." }
+        }
+        p.hint { "The command is for bash, zsh or fish. Don’t paste it into another shell." }
     }
 }
 
@@ -37,32 +49,37 @@ fn inline_body(data: &EventData) -> Option<&str> {
     }
 
     let text = std::str::from_utf8(&data.event.body).ok()?;
-    // A shell argument cannot contain NUL.
-    if text.len() >= MAX_INLINE_BODY_BYTES || text.contains('\0') {
+    if text.len() >= MAX_INLINE_BODY_BYTES || !can_quote(text) {
         return None;
     }
     Some(text)
 }
 
-/// Builds the command, without credentials. Without `body`, it reads the body from a file.
-fn command(context: &RequestContext, event: &Event, body: Option<&str>) -> String {
-    let mut out = format!("curl -X {}", event.method);
+/// The headers that curl has to be given, as `Name: value`, without credentials.
+fn header_lines(context: &RequestContext, event: &Event) -> Vec<String> {
+    let mut lines = Vec::new();
 
     let schemes = &context.state.schemes;
     for (name, value) in schemes.shown_headers(&event.source, &event.target, &event.headers) {
         let is_automatic = AUTOMATIC_HEADERS.contains(&name.to_ascii_lowercase().as_str());
         if !value.contains(MASK) && !is_automatic {
-            out.push_str(&format!(
-                " \\\n  -H {}",
-                shell_quote(&format!("{name}: {value}"))
-            ));
+            lines.push(format!("{name}: {value}"));
         }
+    }
+    lines
+}
+
+/// Builds the command. Without `body`, it reads the body from a file.
+fn command(method: &str, headers: &[String], body: Option<&str>) -> String {
+    let mut out = format!("curl -X {}", quoted(method));
+    for header in headers {
+        out.push_str(&format!(" \\\n  -H {}", quoted(header)));
     }
 
     match body {
         Some("") => {}
         // With `--data-binary`, a body such as `@/etc/passwd` would name a local file.
-        Some(text) => out.push_str(&format!(" \\\n  --data-raw {}", shell_quote(text))),
+        Some(text) => out.push_str(&format!(" \\\n  --data-raw {}", quoted(text))),
         None => out.push_str(" \\\n  --data-binary @body.bin"),
     }
     out + " \\\n  http://localhost:3000/"

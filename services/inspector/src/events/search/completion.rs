@@ -1,15 +1,15 @@
 //! Completes event types and field paths from recent events. It never offers a value of a field,
 //! nor a field that holds a credential. Nothing is cached, so an erasure takes effect at once.
 
-use super::{MAX_DEPTH, MAX_INDEXED_BODY, search_for};
+use super::{MAX_INDEXED_BODY, search_for};
 use crate::event_log::schemes::Schemes;
 use crate::event_log::store::days;
 use crate::event_log::store::events::{self, DayFilter, EventRow, SearchHit};
 use crate::http::error::Error;
-use hooks_core::db::{Connection, StoreError};
+use hooks_core::db::{Connection, PooledConnection, StoreError};
 use hooks_core::event::decode_headers;
 use hooks_core::timing::day::Day;
-use hooks_filter::{Document, Filter, split_types};
+use hooks_filter::{Document, Filter, WalkLimits, split_types};
 use hooks_inspector_api::events::{Completion, CompletionKind};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -34,13 +34,15 @@ const MAX_TESTED_PATHS: usize = 200;
 /// The types and fields in recent events of the sources that contain `input`, in any case. Types
 /// come first, and shorter texts before longer ones.
 pub async fn complete(
-    db: &Connection,
+    db: PooledConnection,
     sources: &[String],
     schemes: Arc<Schemes>,
     input: &str,
 ) -> Result<Vec<Completion>, Error> {
-    let rows = recent(db, sources).await?;
-    let samples = samples(db, &rows).await?;
+    let rows = recent(&db, sources).await?;
+    let samples = samples(&db, &rows).await?;
+    drop(db);
+
     let input = input.to_lowercase();
 
     // Parsing the bodies takes a while, which must not delay other requests.
@@ -204,7 +206,7 @@ fn each_path(
 
     let credentials = schemes.locations(&row.source).credential_fields();
     if !credentials.contains("") {
-        document.each_value(MAX_DEPTH, &mut |path, value| {
+        document.each_value(WalkLimits::SAMPLE, &mut |path, value| {
             if value.is_some() && !path.split('.').any(|name| credentials.contains(name)) {
                 visit(format!("body.{path}"));
             }

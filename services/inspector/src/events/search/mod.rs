@@ -14,14 +14,17 @@ pub use postings::Term;
 pub use query::{Search, search_for};
 pub use terms::{PARTIAL, event_terms};
 
-use hooks_filter::{Document, EventParts};
+use hooks_filter::{Document, EventParts, WalkLimits};
 use hooks_verify::Locations;
 
-/// Maximum size of an indexed body, in bytes. An event with a longer body or deeper nesting is
-/// marked as [`PARTIAL`], and is a candidate in every search for something in the body.
+/// Maximum size of an indexed body, in bytes. An event whose body is longer, or beyond the limits of
+/// the walk, is marked as [`PARTIAL`], and is a candidate in every search for something in the body.
 pub const MAX_INDEXED_BODY: i64 = 256 * 1024;
-/// Maximum nesting depth of objects and lists. It bounds a recursion.
-pub const MAX_DEPTH: usize = 64;
+/// How much of a body is indexed. An ordinary body costs up to five times its size.
+const INDEX_LIMITS: WalkLimits = WalkLimits {
+    depth: 64,
+    cost: 16 * MAX_INDEXED_BODY as usize,
+};
 
 /// Passes the event to `read` with the credentials in its headers and query masked. Otherwise
 /// `query.key^=a` would reveal a key, one character at a time.

@@ -293,6 +293,16 @@ mod tests {
     }
 
     #[test]
+    fn bodies_with_long_or_costly_paths_are_indexed_in_part() {
+        for (letters, count, is_partial) in [(140, 10, false), (140, 30_000, true), (151, 1, true)]
+        {
+            let body = format!(r#"{{"{}": {:?}}}"#, "é".repeat(letters), vec![0; count]);
+
+            assert_eq!(terms(body.into()).contains(&PARTIAL), is_partial);
+        }
+    }
+
+    #[test]
     fn value_is_written_as_the_search_that_finds_it() {
         for (path, value, search) in [
             ("body.data.id", "ch_18", Some("body.data.id=ch_18")),

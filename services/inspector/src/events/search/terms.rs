@@ -1,7 +1,7 @@
 //! Terms of the index: hashes of values, of names, and of names with their values.
 
 use super::postings::{FIRST_HASH, Term};
-use super::{MAX_DEPTH, MAX_INDEXED_BODY, with_masked};
+use super::{INDEX_LIMITS, MAX_INDEXED_BODY, with_masked};
 use hooks_filter::{EventParts, fold_case, split_types};
 use hooks_verify::Locations;
 use siphasher::sip::SipHasher13;
@@ -99,7 +99,7 @@ pub fn event_terms(
         });
 
         let is_complete = indexes_body
-            && document.each_value(MAX_DEPTH, &mut |path, value| {
+            && document.each_value(INDEX_LIMITS, &mut |path, value| {
                 terms.push(value_term(path, None));
                 terms.extend(value.map(|value| value_term(path, Some(value))));
                 true

@@ -21,6 +21,7 @@ use hooks_core::ExposeSecret as _;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::Connection;
 use hooks_inspector_api::problems::{ProblemKind, Severity};
+use hooks_inspector_api::shell::quoted;
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
@@ -81,10 +82,11 @@ impl<'a> FirstVisit<'a> {
         Ok(Some(visit))
     }
 
-    /// A source that has accepted an event, and is not an example.
+    /// A source that has accepted an event other than a sample, and is not an example.
     pub fn provider(&self) -> Option<&'a Source> {
         self.sources.iter().copied().find(|source| {
-            source.last_received_at.is_some() && !EXAMPLE_SOURCES.contains(&source.name.as_str())
+            source.last_provider_received_at.is_some()
+                && !EXAMPLE_SOURCES.contains(&source.name.as_str())
         })
     }
 
@@ -173,7 +175,7 @@ impl<'a> FirstVisit<'a> {
 
     fn event_step(&self, newest: Option<&PreviewRow>) -> Step {
         let send = match (try_url(self.context), self.example_source()) {
-            (Some(url), _) => Some(format!("curl -i '{url}' -d '{{\"test\":true}}'")),
+            (Some(url), _) => Some(format!("curl -i {} -d '{{\"test\":true}}'", quoted(url))),
             (None, Some(source)) => Some(test_command(self.context, source)),
             (None, None) => None,
         };
@@ -239,7 +241,7 @@ impl<'a> FirstVisit<'a> {
                 a.button.plain.large href="/sources?new" { "All providers" }
             }
             @if let Some(source) = waiting { div.quiet {
-                "The source " (source.name) " is waiting for its first event. "
+                "The source " (source.name) " is waiting for its first event from the provider. "
                 a.link href={ "/sources/" (source.name) "/setup" } { "Finish setting it up" }
             } }
         };

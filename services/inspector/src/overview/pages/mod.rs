@@ -36,7 +36,6 @@ struct RelayStatus {
     /// Whether more events may have arrived before the first sample.
     is_partial: bool,
     problems: Problems,
-    has_subscriptions: bool,
     attempts: AttemptChart,
 }
 
@@ -77,7 +76,6 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let attempts = AttemptChart::of_caller(&context, period, span.axis).await?;
     let routes = routes::show(&context, &sources, &problems, &received, period, span).await?;
     let alerts = alerts::offer(&context, &sources);
-    let has_subscriptions = sources.iter().any(|source| source.push_subscriptions > 0);
 
     // The relay's own events are not what users look for here.
     sources.retain(|source| source.name != SYSTEM_SOURCE);
@@ -92,7 +90,6 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
         received,
         is_partial,
         problems,
-        has_subscriptions,
         attempts,
     };
 
@@ -133,22 +130,24 @@ impl RelayStatus {
         html! { ul.problems.card { (self.no_problems()) (brief_failures) } }
     }
 
+    /// Says only what is known. An empty queue doesn't mean that all events were delivered, because
+    /// they may have been filtered out or cancelled, or be older than their subscription.
     fn no_problems(&self) -> Markup {
         let lag = self.lag();
         let has_events = self.sources.iter().any(|source| source.last_sequence > 0);
+        let is_pushed = |source: &Source| source.push_subscriptions > 0;
 
         let (tone, text) = if lag.events != 0 {
             (Tone::Busy, format!("Sending. {}", pending_since(&lag)))
         } else if !has_events {
             (Tone::Idle, "No event has arrived yet.".to_owned())
-        } else if !self.has_subscriptions {
-            let text = "Events arrive. No subscription pushes them to a URL yet.";
+        } else if !self.sources.iter().any(is_pushed) {
+            let text = "Events have arrived. No subscription pushes them to a URL yet.";
             (Tone::Good, text.to_owned())
         } else if !self.problems.all.is_empty() {
             (Tone::Good, "Nothing needs attention.".to_owned())
         } else {
-            let text = "Everything received has been delivered.";
-            (Tone::Good, text.to_owned())
+            (Tone::Good, "No delivery is waiting.".to_owned())
         };
         html! { li.calm { (styled_icon(tone.icon(), tone.class())) (text) } }
     }

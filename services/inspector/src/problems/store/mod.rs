@@ -89,6 +89,8 @@ pub struct SubscriptionFacts {
     pub unmatched: i64,
     /// Whether its script has cancelled all of the last [`MIN_UNMATCHED`] deliveries.
     pub script_cancels_all: bool,
+    /// Since when no request succeeds. After five minutes, it leaves out the retries of events that
+    /// were failing in the same way before, because those say nothing new about the receiver.
     pub failing_since: Option<OffsetDateTime>,
     /// When a request last succeeded after a failure.
     pub recovered_at: Option<OffsetDateTime>,
@@ -200,6 +202,8 @@ pub struct SourceFacts {
     pub rejecting_since: Option<OffsetDateTime>,
     /// The number of those requests.
     pub rejected_requests: i64,
+    /// How many wrong signatures its provider has sent on purpose within the last hour.
+    pub excused_rejections: i64,
     pub last_rejected_at: Option<OffsetDateTime>,
     /// The id of the newest stored request with the last one's verdict.
     pub rejected_example: Option<i64>,

@@ -8,12 +8,13 @@ select head.source,
     rejections.last_at as last_rejected_at,
     rejections.is_from_provider is true as rejects_provider,
     rejections.is_persistent is true as keeps_rejecting,
-    (head.last_received_at > rejections.last_at) is true as has_accepted_since,
+    (head.provider_received_at > rejections.last_at) is true as has_accepted_since,
     rejections.is_over is true as is_rejection_over,
     (select extract(epoch from provider_longest_pause)::float8
      from hooks_relay.source_rejections where source = rejections.source)
         as longest_rejection_pause,
     rejections.outage_since as rejects_all_since,
+    coalesce(checks.excused, 0) as excused_rejections,
     example.id as rejected_example,
     example.reasons[1] as rejection_diagnosis,
     case when source_row.expects_handshake
@@ -23,16 +24,22 @@ select head.source,
     case when recovery.ran_at > now() - interval '25 hours'
         then recovery.problem end as recovery_problem,
     (recovery.report#>>'{webhook,is_enabled}')::bool as is_webhook_enabled
-from hooks_relay.source_heads head
+from hooks_relay.provider_heads head
 left join hooks_relay.sources source_row on source_row.name = head.source
 left join hooks_relay.rejection_streaks rejections on rejections.source = head.source
 left join lateral (
     select request.id, request.reasons from hooks_relay.rejected_requests request
     where rejections.source is not null and request.source = rejections.source
-        and request.verdict = rejections.last_reason
+        and request.verdict = rejections.last_reason and not request.is_sample
     order by request.id desc
     limit 1
 ) example on true
+left join (
+    -- The last hour's rejections are counted by whole minutes, and follow a check by up to one.
+    select source, sum(excused) as excused from hooks_relay.signature_checks
+    where at > now() - interval '62 minutes'
+    group by source
+) checks on checks.source = head.source
 left join hooks_relay.recoveries recovery on recovery.source = head.source
-cross join greatest(head.last_received_at, source_row.expected_since) as last_sign (at)
+cross join greatest(head.provider_received_at, source_row.expected_since) as last_sign (at)
 where $source::text is null or head.source = $source

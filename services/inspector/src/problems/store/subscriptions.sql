@@ -39,7 +39,8 @@ subscriptions as (
             as lacks_renewal_secret,
         $id is not null or subscription.id in (select id from with_failed) as may_have_failed,
         cursor_row.state, cursor_row.state_reason, cursor_row.state_by, cursor_row.state_at,
-        cursor_row.unmatched, cursor_row.failing_since, cursor_row.last_status,
+        cursor_row.unmatched, cursor_row.failing_since as streak_since, cursor_row.probe_failed,
+        cursor_row.last_status,
         cursor_row.last_error, cursor_row.recovered_at, cursor_row.outage_ended_at,
         case when provider.types is not null then subscription.filter end as filter,
         case when subscription.filter is not null then provider.types end as sent_types,
@@ -66,6 +67,11 @@ subscriptions as (
     offset 0
 )
 select subscription.*, now() as read_at,
+    case
+        when not streak.may_be_only_retries then subscription.streak_since
+        when new_failure.since is not null then greatest(new_failure.since, subscription.streak_since)
+        when subscription.probe_failed then subscription.streak_since
+    end as failing_since,
     failures.total as failed, failures.since as failed_since,
     blocked.since as blocked_since, coalesce(blocked.ids, '{}') as blockers,
     script.cancels_all as script_cancels_all,
@@ -167,7 +173,8 @@ left join lateral (
 ) retrying on true
 -- Its open deliveries that have been tried. Those are due last.
 cross join lateral (
-    select count(*) as total, max(id) filter (where not from_other_source) as newest_id
+    select count(*) as total, array_agg(id) as ids,
+        max(id) filter (where not from_other_source) as newest_id
     from (
         select id, from_other_source, attempts + unsent_total as tries
         from hooks_relay.deliveries
@@ -179,6 +186,50 @@ cross join lateral (
     ) due_last
     where tries > 0
 ) retries
+-- The streak is the failed tries since the last success. On a quiet source, the retries of a few bad
+-- events are enough for one. It is only examined once it would count as an outage (`BRIEF_FAILURE`).
+cross join lateral (
+    select (
+        subscription.streak_since between subscription.recovered_at and now() - interval '5 minutes'
+        and retrying.since < subscription.recovered_at
+        and retries.total <= 1000
+        and subscription.backoff_until is null
+    ) is true as may_be_only_retries
+) streak
+-- The first try of that streak which those bad events don't explain.
+cross join lateral (
+    select min(at) as since
+    from (
+        select try.at, try.error_kind,
+            min(try.at) over (partition by retried.id) as event_fails_since,
+            min(try.at) over (partition by try.outcome, try.status) as response_seen_since
+        from unnest(retries.ids) as retried (id)
+        cross join lateral (
+            select started_at as at, outcome, status, error_kind
+            from hooks_relay.attempts
+            where delivery_id = retried.id
+            union all
+            select (unsent_try->>'at')::timestamptz, 'unsent', null, null
+            from hooks_relay.deliveries, jsonb_array_elements(unsent_history) unsent_try
+            where id = retried.id
+            offset 0
+        ) try
+        where streak.may_be_only_retries
+            -- A replayed delivery may have succeeded before.
+            and try.outcome <> 'succeeded'
+    ) failed_try
+    where at > subscription.recovered_at and (
+        -- The request has not reached the handler.
+        error_kind is not null
+        -- The receiver did not respond like this while it accepted other events.
+        or response_seen_since > subscription.recovered_at
+        -- The event has begun to fail after the last success, and no alert has counted it.
+        or event_fails_since > greatest(subscription.recovered_at, (
+            select max(announced_at)
+            from hooks_relay.tracked_problems
+            where kind in ('retrying', 'blocked') and subject = subscription.id collate "default"))
+    )
+) new_failure
 -- The last tries of the deliveries that `failures`, `retrying` and `last_tried` have found. It
 -- leaves out replays from other sources, which the caller may not be allowed to see.
 cross join lateral (

@@ -134,6 +134,8 @@ fn view(
         url: ingest_url(state, is_admin, name),
         last_sequence: head.map_or(0, |head| head.newest),
         last_received_at: head.and_then(|head| head.received_at).map(Timestamp),
+        last_provider_sequence: head.and_then(|head| head.provider_sequence),
+        last_provider_received_at: head.and_then(|head| head.provider_received_at.map(Timestamp)),
         listeners: head.map_or(0, |head| head.listeners),
         push_subscriptions: head.map_or(0, |head| head.subscriptions),
         last_hour,

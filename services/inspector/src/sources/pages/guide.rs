@@ -5,6 +5,7 @@ use crate::ui::fields::{Field, copyable};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::task::section;
 use crate::ui::words::prose;
+use hooks_inspector_api::shell::quoted;
 use hooks_verify::{Preset, Setup, SourceCredential, Verifier, VerifierSettings, presets};
 use maud::{Markup, html};
 use serde_json::Value;
@@ -136,9 +137,9 @@ pub fn address(context: &RequestContext, name: &str) -> String {
 /// The command that stores a test event in a source.
 pub fn test_command(context: &RequestContext, source: &str) -> String {
     if context.state.is_published(source) {
-        format!("hooksctl publish {source} test '{{}}'")
+        format!("hooksctl publish {} test '{{}}'", quoted(source))
     } else {
-        format!("hooksctl send {source}")
+        format!("hooksctl send {}", quoted(source))
     }
 }
 

@@ -232,6 +232,9 @@ fn advice(source: Option<&Source>, verdict: &str) -> String {
                 "If the address below belongs to the provider, add it to `allow` in {settings}."
             )
         }
+        "headers_too_large" | "invalid_http" | "repeated_content_type" => {
+            "Correct the request at its sender or in your proxy, as the cause describes.".to_owned()
+        }
         "config_error" => "Run `hooksctl sources check` and fix what it reports.".to_owned(),
         _ => format!(
             "Check that {provider} sends to the right source, and that its `verifier` in \

@@ -83,9 +83,10 @@ pub fn form(
 
 /// Asks how long the previous secret stays valid.
 ///
-/// A secret that never verified an event is probably wrong, so it ends at once by default.
+/// A secret that never verified an event of the provider is probably wrong, so it ends at once by
+/// default.
 fn overlap_choice(source: &Source, errors: &FormErrors) -> Markup {
-    let has_worked = source.last_sequence > 0;
+    let has_worked = source.last_provider_sequence.is_some();
     let cancel_path = format!("/deliveries/cancel?source={}&undelivered=1", source.name);
 
     let choices = html! {
@@ -95,7 +96,7 @@ fn overlap_choice(source: &Source, errors: &FormErrors) -> Markup {
         @let hint = "For a secret that is wrong or has leaked.";
         (check("radio", "previous", "now", "Stops working now", hint, !has_worked))
 
-        @if has_worked && source.push_subscriptions > 0 { p.quiet {
+        @if source.last_sequence > 0 && source.push_subscriptions > 0 { p.quiet {
             "If it stops now, push no longer renews the signatures of its events. "
             "If it has leaked, also " a href=(cancel_path) { "cancel the undelivered events" }
             " afterwards."

@@ -61,8 +61,8 @@ async fn newest_rejected(
     context: &RequestContext,
     source: &Source,
 ) -> Result<Option<RejectedRequest>, Error> {
-    let row = store::rejected::show(&*context.connection().await?, &source.name, None).await?;
-    Ok(row.map(|(rejected, _)| rejected))
+    let db = context.connection().await?;
+    Ok(store::rejected::newest_unexpected(&db, source).await?)
 }
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
@@ -168,7 +168,7 @@ impl<'a> SetupPage<'a> {
         };
 
         let has_later_event = source
-            .last_received_at
+            .last_provider_received_at
             .is_some_and(|at| at.0 >= rejection.at.0);
         if rejection.id > baseline.rejection_id && !has_later_event {
             page.rejected = Some(rejection);
@@ -229,9 +229,15 @@ impl<'a> SetupPage<'a> {
         page.respond(self.context)
     }
 
-    /// Whether an event was verified since the last change.
+    /// The sequence of the provider's newest event, if it has arrived since the last change.
+    fn provider_event(&self) -> Option<i64> {
+        let newest = self.source.last_provider_sequence;
+        newest.filter(|sequence| *sequence > self.baseline.sequence)
+    }
+
+    /// Whether an event of the provider was verified since the last change.
     fn works(&self) -> bool {
-        self.source.last_sequence > self.baseline.sequence && self.rejected.is_none()
+        self.provider_event().is_some() && self.rejected.is_none()
     }
 
     fn live_view(&self) -> Markup {
@@ -292,8 +298,12 @@ impl<'a> SetupPage<'a> {
             return finding(Tone::Busy, words, html! {});
         }
 
+        let Some(sequence) = self.provider_event() else {
+            return self.sample_result();
+        };
+
         let words = html! {
-            strong { "It works." } " Event " (source.name) "/" (source.last_sequence)
+            strong { "It works." } " Event " (source.name) "/" (sequence)
             " was verified and stored."
             @if source.previous_secret_expires_at.is_some() {
                 " It may have used the previous secret."
@@ -308,11 +318,24 @@ impl<'a> SetupPage<'a> {
             @if needs_receiver {
                 a.button.primary href=(new_subscription_path(&source.name)) { "Send events to a URL" }
             }
-            a.button.primary[!needs_receiver] href=(event_path(&source.name, source.last_sequence, "")) {
+            a.button.primary[!needs_receiver] href=(event_path(&source.name, sequence, "")) {
                 "View event"
             }
         };
         finding(Tone::Good, words, links)
+    }
+
+    /// The result while only samples of `hooksctl send`, or fetched events, have arrived.
+    fn sample_result(&self) -> Markup {
+        let words = html! {
+            strong { "Stored, but hooks has signed this event itself." }
+            " Only a webhook from "
+            (self.provider()) " can show that the secret is right."
+        };
+
+        let sample_path = event_path(&self.source.name, self.source.last_sequence, "");
+        let link = html! { a.button href=(sample_path) { "View event" } };
+        finding(Tone::Busy, words, link)
     }
 
     fn address_step(&self) -> Step {
@@ -395,7 +418,7 @@ impl<'a> SetupPage<'a> {
             content: html! {
                 p {
                     "Trigger an event at " (self.provider()) ", and this page shows the result."
-                    @if can_send { " You can also send a signed sample yourself:" }
+                    @if can_send { " To try your app before that, send a signed sample:" }
                 }
                 @if can_send { (task::command("send", &test_command(self.context, &self.source.name))) }
             },

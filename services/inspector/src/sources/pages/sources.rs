@@ -257,7 +257,7 @@ fn findings(
     let mut relevant = problems.of_source(&source.name).chain(problems.of_relay());
     let is_healthy =
         source.status == SourceStatus::Active && !relevant.any(Problem::needs_attention);
-    let tone = if source.last_sequence > 0 && is_healthy {
+    let tone = if source.last_provider_sequence.is_some() && is_healthy {
         Tone::Good
     } else {
         Tone::Idle

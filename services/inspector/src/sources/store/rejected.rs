@@ -3,8 +3,8 @@
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::decode_headers;
 use hooks_core::query;
-use hooks_inspector_api::sources::RejectedRequest;
-use hooks_verify::Header;
+use hooks_inspector_api::sources::{RejectedRequest, Source};
+use hooks_verify::{Header, SignatureCheck};
 
 hooks_core::statements! {
     /// A page of rejected requests, newest first. A condition whose parameter is null does not
@@ -19,6 +19,7 @@ hooks_core::statements! {
          limit 100";
 
     CAUSES = include_str!("rejected_causes.sql");
+    NEWEST_UNEXPECTED = include_str!("rejected_unexpected.sql");
 
     /// How many requests one source or all have rejected within a day.
     COUNT_OF_DAY =
@@ -102,6 +103,23 @@ pub async fn show(
         body: row.try_get("body")?,
     };
     Ok(Some((RejectedRequest::try_from_row(row)?, request)))
+}
+
+/// The newest request that is neither our own sample nor a provider's deliberately wrong signature.
+pub async fn newest_unexpected(
+    db: &Connection,
+    source: &Source,
+) -> Result<Option<RejectedRequest>, StoreError> {
+    let is_rejecting = source.rejecting.is_some();
+    let window_seconds = SignatureCheck::WINDOW.as_secs_f64();
+
+    let query = query!(NEWEST_UNEXPECTED {
+        source: source.name,
+        is_rejecting,
+        window_seconds
+    });
+    let mut requests: Vec<RejectedRequest> = db.list(query).await?;
+    Ok(requests.pop())
 }
 
 /// Counts the requests that one source or all have rejected in the last 24 hours.

@@ -53,6 +53,9 @@ pub struct Head {
     pub newest: i64,
     /// None if the source has no event yet.
     pub received_at: Option<OffsetDateTime>,
+    /// The sequence of its newest event that is not a sample of `hooksctl send`.
+    pub provider_sequence: Option<i64>,
+    pub provider_received_at: Option<OffsetDateTime>,
     pub listeners: i64,
     pub subscriptions: i64,
     /// The last verdict, if the source currently rejects requests.

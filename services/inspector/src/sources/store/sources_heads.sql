@@ -6,10 +6,13 @@ select head.source,
     coalesce(upper(hooks_relay.used_sequences(head.source, 0, head.last_sequence)) - 1, 0)
         as newest,
     nullif(head.last_received_at, 'epoch') as received_at,
+    upper(hooks_relay.used_sequences(head.source, 0, head.provider_sequence)) - 1
+        as provider_sequence,
+    nullif(head.provider_received_at, 'epoch') as provider_received_at,
     coalesce(listener_count.total, 0) as listeners,
     coalesce(subscription_count.total, 0) as subscriptions,
     rejection.last_reason as rejecting
-from hooks_relay.source_heads as head
+from hooks_relay.provider_heads as head
 left join hooks_relay.rejecting_sources as rejection on rejection.source = head.source
 left join (
     select source, count(*) as total from hooks_relay.listeners

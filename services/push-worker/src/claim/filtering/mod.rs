@@ -545,7 +545,8 @@ impl Filtering {
             .iter()
             .map(|progress| progress.cursor_move(newest))
             .collect();
-        let moved_cursors = store::pass_events(connection, self.protocol, &moves).await?;
+        let moved_cursors =
+            store::pass_events(connection, self.protocol, self.log_version, &moves).await?;
         self.is_contended |= moved_cursors.len() < chunk.len();
 
         let by_id: HashMap<&SubscriptionId, &Progress> = chunk

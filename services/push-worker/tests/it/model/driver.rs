@@ -242,9 +242,15 @@ impl Play<'_> {
             is_newest: false,
             matching: &page.matching,
         };
-        store::pass_events(&self.driver.filtering, PROTOCOL_VERSION, &[cursor_move])
-            .await
-            .expect("passed");
+        let log_version = page.subscription.log_version;
+        store::pass_events(
+            &self.driver.filtering,
+            PROTOCOL_VERSION,
+            log_version,
+            &[cursor_move],
+        )
+        .await
+        .expect("passed");
         self.compare(&[]).await
     }
 

@@ -63,7 +63,7 @@ async fn describe_source(endpoint: &Endpoint, name: String) -> Result<Value> {
 
 /// Lists or searches the stored events of a source, newest first, without their bodies. If
 /// `next_before` is not null, more events may match, even if the list is empty: call again with it
-/// as `before`.
+/// as `before`. If a search finds nothing, a `hint` under `untrusted` may say why.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ListEvents {
@@ -108,7 +108,9 @@ impl Tool for ListEvents {
         if events.is_empty() {
             let hints = search_hints(&context.global, Some(&self.source), query.q.as_deref()).await;
             if !hints.is_empty() {
-                result["hint"] = json!(hints.join(" "));
+                // A hint can quote the name of a field.
+                let hints: Vec<String> = hints.iter().map(|hint| short(hint)).collect();
+                result["untrusted"] = json!({"hint": hints.join(" ")});
             }
         }
         Ok(result)
@@ -205,8 +207,8 @@ async fn fetch(
     event["decoded"] = json!(is_decoded);
     event["encoding"] = json!(excerpt.encoding);
     event["next_offset"] = json!(excerpt.next_offset);
-    event["untrusted"] =
-        json!({"content_type": content_type.as_deref().map(short), "body": excerpt.content});
+    event["untrusted"]["content_type"] = json!(content_type.as_deref().map(short));
+    event["untrusted"]["body"] = json!(excerpt.content);
     Ok(event)
 }
 

@@ -123,7 +123,8 @@ async fn send(context: &Context, event: &EventArgument) -> Result<Value> {
     let is_replay = true;
     let request = forwarder
         .request(&message, &body, is_replay, &mut Vec::new())
-        .await?
+        .await
+        .unwrap_or_else(|error| Err(AttemptResult::Unsendable(error.to_string())))
         .map_err(not_delivered)?;
     let started = Instant::now();
     let response = forwarder.send(&request, &message).await;
@@ -148,7 +149,7 @@ async fn send(context: &Context, event: &EventArgument) -> Result<Value> {
 
 fn not_delivered(outcome: AttemptResult) -> anyhow::Error {
     let reason = match outcome {
-        // A script's error can quote the event.
+        // The error of a script or a signer can quote the event.
         AttemptResult::Unsendable(reason) => json!({"untrusted": short(&reason)}).to_string(),
         _ => outcome
             .explanation()

@@ -132,8 +132,11 @@ fn verify_again(
     } = detail;
 
     // These rejections have nothing to do with the signature.
-    if matches!(rejected.status, 405 | 408 | 413 | 500 | 508)
-        || rejected.verdict == "late_handshake"
+    if matches!(rejected.status, 405 | 408 | 413 | 431 | 500 | 508)
+        || matches!(
+            rejected.verdict.as_str(),
+            "late_handshake" | "broken_body" | "invalid_http" | "repeated_content_type"
+        )
         || target.starts_with("/publish/")
     {
         return None;

@@ -62,7 +62,7 @@ fn empty_tab(view: &View<'_>) -> Markup {
 
     html! { @match view.tab {
         Tab::Failed => {
-            h2 { "Nothing has failed" }
+            h2 { "No failed deliveries" }
             p { "Deliveries appear here when they wait for a retry or are given up." }
         },
         Tab::Pending => {

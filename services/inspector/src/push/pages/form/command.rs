@@ -2,9 +2,10 @@
 
 use super::entered::Entered;
 use crate::push::pages::{destination, retry_schedule};
-use crate::ui::fields::{filter_text, shell_quote};
+use crate::ui::fields::filter_text;
 use crate::ui::task::{command, section};
 use hooks_http1::destination::origin;
+use hooks_inspector_api::shell::{can_quote, quoted};
 use hooks_push_api::encrypted::{EncryptedSetting, MASK};
 use maud::{Markup, html};
 use serde_json::{Map, Value};
@@ -12,19 +13,26 @@ use serde_json::{Map, Value};
 /// An option begins a new line if its line would become longer than this.
 const LINE_LENGTH: usize = 72;
 
-/// Renders the command for these changes. Empty if there is nothing to run.
+/// Renders the command for these changes. Empty if there is nothing to run, or if a command cannot
+/// contain them.
 pub fn show(entered: &Entered<'_>, mut changes: Map<String, Value>) -> Markup {
+    if !can_quote_all(&changes) {
+        return html! {};
+    }
+
     let url = changes.remove("url").map(|_| masked_url(entered));
 
     let mut parts = match (entered.subscription, &url) {
         (None, None) => return html! {},
         (Some(_), None) if changes.is_empty() => return html! {},
+        // hooksctl would take it for an option.
+        (None, Some(url)) if url.starts_with('-') => return html! {},
         (None, Some(url)) => {
-            let source = argument(entered.source);
-            vec![format!("hooksctl push add {source} {}", argument(url))]
+            let source = quoted(entered.source);
+            vec![format!("hooksctl push add {source} {}", quoted(url))]
         }
         (Some(subscription), _) => {
-            let name = argument(&subscription.settings.name);
+            let name = quoted(&subscription.settings.name);
             let mut parts = vec![format!("hooksctl push update {name}")];
             parts.extend(url.iter().map(|url| option("url", url)));
             parts
@@ -54,6 +62,14 @@ pub fn show(entered: &Entered<'_>, mut changes: Map<String, Value>) -> Markup {
         }
     };
     section("The same from the command line", content)
+}
+
+/// Whether the command can repeat these texts exactly. It never shows the encrypted settings.
+fn can_quote_all(changes: &Map<String, Value>) -> bool {
+    changes
+        .iter()
+        .filter(|(name, _)| name.parse::<EncryptedSetting>().is_err())
+        .all(|(_, value)| can_quote(&text(value)))
 }
 
 /// The URL without the parts that can be a credential.
@@ -117,16 +133,7 @@ fn text(value: &Value) -> String {
 }
 
 fn option(flag: &str, value: &str) -> String {
-    format!("--{flag} {}", argument(value))
-}
-
-/// Quotes text if a shell would otherwise change it.
-fn argument(text: &str) -> String {
-    let is_safe = |c: char| c.is_ascii_alphanumeric() || "._-:/=,@".contains(c);
-    if !text.is_empty() && text.chars().all(is_safe) {
-        return text.to_owned();
-    }
-    shell_quote(text)
+    format!("--{flag} {}", quoted(value))
 }
 
 fn wrapped(parts: &[String]) -> String {

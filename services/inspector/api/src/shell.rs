@@ -1,0 +1,116 @@
+//! Puts foreign text into the commands that pages, alerts and hooksctl suggest.
+//!
+//! A pasted command passes through a terminal and a line editor before a shell parses it. Quotes
+//! mean nothing to those two, so some characters must not be in the command at all.
+
+use hooks_core::api::name::is_invisible;
+
+/// Writes text as one argument for bash, zsh and fish, in quotes if it needs them.
+///
+/// The result is always safe to paste, but it has the same value only if [`can_quote`] says so.
+pub fn quoted(text: &str) -> String {
+    if is_plain(text) {
+        return text.to_owned();
+    }
+
+    let mut word = String::from('\'');
+    for c in pasteable(text).chars() {
+        match c {
+            // Only fish reads escapes inside single quotes, so both are escaped outside of them.
+            '\'' | '\\' => word.extend(['\'', '\\', c, '\'']),
+            _ => word.push(c),
+        }
+    }
+    word + "'"
+}
+
+/// Whether text in quotes reaches the program unchanged when somebody pastes it.
+pub fn can_quote(text: &str) -> bool {
+    // After a line break, bash may expand `!` and `^` from its history, and ssh obeys `~`.
+    if text.contains('\n') && text.contains(['!', '^', '~']) {
+        return false;
+    }
+
+    text.chars().all(|c| c == '\n' || !is_unsafe(c))
+}
+
+/// The text itself if quotes can protect it, and otherwise its [`printable`] form.
+pub fn pasteable(text: &str) -> String {
+    if can_quote(text) {
+        return text.to_owned();
+    }
+    printable(text)
+}
+
+/// Escapes the characters that could manipulate a terminal or a line editor.
+pub fn printable(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for c in text.chars() {
+        if is_unsafe(c) {
+            out.extend(c.escape_default())
+        } else {
+            out.push(c)
+        }
+    }
+    out
+}
+
+/// How the command in an alert names a subscription. The SQL function `name_or_id` does the same.
+///
+/// Quotes would not help there, because a chat formats the text, and we don't know the shell.
+pub fn name_or_id<'a>(name: &'a str, id: &'a str) -> &'a str {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+    if name.starts_with('-') || !name.chars().all(is_allowed) {
+        return id;
+    }
+    name
+}
+
+/// Whether a terminal or a line editor may take this character for something else.
+///
+/// Control characters act as keys. Even a tab does, and its completion can close our quotes.
+fn is_unsafe(c: char) -> bool {
+    // zsh and fish use private characters and noncharacters themselves: zsh reads U+E027 as `'`.
+    is_invisible(c) || matches!(c, '\u{e000}'..='\u{f8ff}' | '\u{fdd0}'..='\u{fdef}')
+}
+
+/// Whether every shell reads this text as it is.
+fn is_plain(text: &str) -> bool {
+    // zsh expands `=ls`, and fish `%self`.
+    if text.is_empty() || text.starts_with(['=', '%']) {
+        return false;
+    }
+
+    text.chars()
+        .all(|c| c.is_ascii_alphanumeric() || "-_./:@%+=,".contains(c))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn words_with_special_characters_are_quoted() {
+        for (text, expected) in [
+            ("http://localhost:3000/a", "http://localhost:3000/a"),
+            ("http://localhost/?a=1&b=2", "'http://localhost/?a=1&b=2'"),
+            ("it's", r"'it'\''s'"),
+            (r"a\b", r"'a'\\'b'"),
+            ("=ls", "'=ls'"),
+            ("", "''"),
+            ("a\nb", "'a\nb'"),
+            ("a\n!!", r"'a'\\'n!!'"),
+            ("a\u{15}b", r"'a'\\'u{15}b'"),
+        ] {
+            assert_eq!(quoted(text), expected);
+        }
+    }
+
+    #[test]
+    fn alerts_use_only_simple_names() {
+        assert_eq!(name_or_id("shop-2.eu", "sub_1"), "shop-2.eu");
+        for name in ["my shop", "a;b", "a`b", "--help"] {
+            assert_eq!(name_or_id(name, "sub_1"), "sub_1");
+        }
+    }
+}

@@ -1,0 +1,13 @@
+-- The newest rejected request of a source that is not a sample of `hooksctl send`. Unless the source
+-- $is_rejecting, wrong signatures within $window_seconds of a verified check don't count either.
+select id, source, at, verdict, status, certain, reasons, method, body_bytes
+from hooks_relay.rejected_requests request
+where source = $source
+    and not is_sample
+    and ($is_rejecting::bool or verdict <> 'bad_signature' or not exists (
+        select from hooks_relay.signature_checks verified
+        where verified.source = request.source
+            and verified.at >= request.at - make_interval(secs => $window_seconds)
+            and verified.at <= request.at + make_interval(secs => $window_seconds)))
+order by id desc
+limit 1
