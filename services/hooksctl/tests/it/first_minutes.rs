@@ -141,7 +141,8 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
 
     dev.wait_log("rejected: header webhook-signature is missing", TIMEOUT)
         .await;
-    dev.wait_log("hooksctl sources explain demo", TIMEOUT).await;
+    let hint = without_program_path(&dev.wait_log("sources explain", TIMEOUT).await);
+    assert_eq!(hint.trim(), "hooksctl sources explain demo");
 
     // A saved file and a normal end are no reason for warnings.
     let config = project.read("hooks.yaml").expect("created");
