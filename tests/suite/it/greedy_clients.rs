@@ -75,7 +75,12 @@ async fn connect(
 async fn open_streams(address: SocketAddr, path: &str, token: &str, count: usize) -> Vec<Stream> {
     let mut streams = Vec::new();
     for _ in 0..count {
-        streams.push(Stream::open(address, path, token).await);
+        // On a busy machine, the open streams can occupy the database for a moment.
+        let stream = until(TIMEOUT, "a stream", async || {
+            let stream = connect(address, path, token, "*/*").await;
+            stream.map_err(|response| response.text())
+        });
+        streams.push(stream.await);
     }
     streams
 }

@@ -4,7 +4,7 @@
 use crate::support::{SECRET, signed};
 use futures_util::future::join_all;
 use hooks_testkit::events::NewEvent;
-use hooks_testkit::http::{RawConnection, get, request};
+use hooks_testkit::http::{Body, RawConnection, request};
 use hooks_testkit::process::Service;
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::sign::borrowed;
@@ -49,24 +49,30 @@ fn assert_peak_below(name: &str, service: &Service, limit_mib: usize) {
     assert!(peak < limit_mib, "{name} took {peak} MiB of {limit_mib}");
 }
 
-/// Sends a GET, and reads only the head of its response.
-async fn leave_unread(service: &Service, path: &str) -> RawConnection {
+async fn send_get(service: &Service, path: &str) -> RawConnection {
     let token = format!("Bearer {ADMIN}");
     let mut connection = RawConnection::connect(service.address().await).await;
     connection
         .send(&request("GET", path, &[("Authorization", &token)], b""))
         .await
         .expect("send");
+    connection
+}
 
+/// Sends a GET, and reads only the head of its response.
+async fn leave_unread(service: &Service, path: &str) -> RawConnection {
+    let mut connection = send_get(service, path).await;
     connection.recv_head(TIMEOUT).await.expect("a head");
     connection
 }
 
 /// Repeats a GET until it succeeds, and returns the body of its response.
 async fn download(service: &Service, path: &str) -> Vec<u8> {
-    let token = format!("Bearer {ADMIN}");
     until(TIMEOUT, path, async || {
-        let response = get(service.address().await, path, &[("Authorization", &token)]).await;
+        // Searches of large bodies take turns, so they need longer than other responses.
+        let mut connection = send_get(service, path).await;
+        let response = connection.recv_within(TIMEOUT, Body::Declared).await;
+        let response = response.expect("a response");
         if response.status != 200 {
             return Err(response.text());
         }
