@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 const STRIPE: &str = "  pay: {verifier: stripe, secrets: [live-secret, test-secret]}";
 const API_KEY_SOURCE: &str = "  door: {verifier: generic_api_key, secret: KEY}";
-const SIX_MINUTES: &str = "interval '6 minutes'";
+const SIX_MINUTES: &str = "interval '6 minutes 5 seconds'";
 
 /// Stores an event whose signature is `age` seconds old. Returns that signature.
 async fn pay(relay: &Relay, secret: &str, id: &str, age: i64) -> String {

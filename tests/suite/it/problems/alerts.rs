@@ -13,10 +13,12 @@ pub const FAIL_FOR_SIX_MINUTES: &[Step] = &[
     Store(1, "PRIVATE"),
     Await("select count(*) = 1 from deliveries where state = 'pending' and attempts = 1"),
     Await("select failing_since is not null from subscription_cursors"),
-    Sql("update subscription_cursors set failing_since = now() - interval '6 minutes'"),
+    Sql("update subscription_cursors set failing_since = now() - interval '6min 5s'"),
 ];
+/// An evaluation can see this change although it has read its clock a moment earlier, so ages that
+/// appear in texts need a margin.
 pub const AGE_PAUSES: Step =
-    Sql("update subscription_cursors set state_at = now() - interval '2h'");
+    Sql("update subscription_cursors set state_at = now() - interval '2h 1min'");
 
 pub async fn run(relay: &mut Relay, steps: &[Step]) {
     for step in steps {
